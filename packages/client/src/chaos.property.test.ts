@@ -13,8 +13,14 @@ const NODES = 3;
 const verdict: fc.Arbitrary<Verdict> = fc.oneof(
   { weight: 6, arbitrary: fc.constant<Verdict>("answer") },
   { weight: 2, arbitrary: fc.constant<Verdict>("lose") },
-  { weight: 1, arbitrary: fc.constant<Verdict>(new KQueueyError("UNAVAILABLE", "an election")) },
-  { weight: 1, arbitrary: fc.constant<Verdict>(new KQueueyError("THROTTLED", "too much in hand")) },
+  {
+    weight: 1,
+    arbitrary: fc.constant<Verdict>(new KQueueyError("UNAVAILABLE", "an election is in progress")),
+  },
+  {
+    weight: 1,
+    arbitrary: fc.constant<Verdict>(new KQueueyError("THROTTLED", "the node is overloaded")),
+  },
 );
 
 const fault = fc.record({
@@ -23,17 +29,17 @@ const fault = fc.record({
   kind: fc.constantFrom("crash", "restart", "pause", "resume", "elect", "goAway", "leaderless"),
 });
 
-test("every message is stored once and handled, whatever fails on the way", async () => {
+test("every message is stored once and handled, despite random node faults and lost responses", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(verdict, { maxLength: 60 }),
       fc.array(fault, { maxLength: 15 }),
       async (verdicts, faults) => {
-        let judged = 0;
+        let intercepted = 0;
         const cluster = createTestCluster({
           time: "manual",
           nodes: NODES,
-          intercept: () => verdicts[judged++] ?? "answer",
+          intercept: () => verdicts[intercepted++] ?? "answer",
         });
         const { endpoints, transport } = cluster;
         const client = createClient({ endpoints, transport, batch: { maxMessages: 3 } });

@@ -24,11 +24,11 @@ async function codeOf(promise: Promise<unknown>): Promise<string> {
     await promise;
     return "resolved";
   } catch (error) {
-    return KQueueyError.is(error) ? error.code : `not ours: ${String(error)}`;
+    return KQueueyError.is(error) ? error.code : `not a KQueueyError: ${String(error)}`;
   }
 }
 
-test("a message goes in, comes out with everything it had, and is gone after its ack", async () => {
+test("a message is received with all its properties and is deleted by ack", async () => {
   const { client, queue } = await start();
   const sent = await queue.send({
     body: "größe",
@@ -53,7 +53,7 @@ test("a message goes in, comes out with everything it had, and is gone after its
   expect(await client.describeQueue("q")).toMatchObject({ available: 0, inFlight: 0, delayed: 0 });
 });
 
-test("a log shows what a message is, and no more", async () => {
+test("a logged or serialised message shows only its main fields", async () => {
   const { queue } = await start();
   await queue.send({ body: "größe", attributes: { kind: "test" } });
   const [message] = await queue.receive({ waitMs: 0 });
@@ -62,7 +62,7 @@ test("a log shows what a message is, and no more", async () => {
   expect(inspect(message)).toBe(inspect({ id: message?.id, ...shown }));
 });
 
-test("a body is text, bytes or JSON", async () => {
+test("a body can be read as a string, as bytes or as JSON", async () => {
   const { queue } = await start();
   await queue.sendBatch(["{}", new Uint8Array([0xff]), '{"a":1}']);
   const [empty, raw, json] = await queue.receive({ maxMessages: 3, waitMs: 0 });
@@ -73,7 +73,7 @@ test("a body is text, bytes or JSON", async () => {
   expect(json?.json()).toEqual({ a: 1 });
 });
 
-test("a lease ends by its deadline; what is done after that says so", async () => {
+test("a lease expires at its deadline, and ack and extend return false afterwards", async () => {
   const { cluster, queue } = await start();
   await queue.send("x");
   const [first] = await queue.receive({ visibilityTimeoutMs: 5_000, waitMs: 0 });
@@ -93,7 +93,7 @@ test("a lease ends by its deadline; what is done after that says so", async () =
   expect(third?.receiveCount).toBe(3);
 });
 
-test("a receive waits for a first message, as long as it is told to", async () => {
+test("a receive waits up to waitMs for the first message", async () => {
   const { cluster, queue } = await start();
   const empty = queue.receive({ waitMs: 5_000 });
   await cluster.advance(5_000);
@@ -104,12 +104,12 @@ test("a receive waits for a first message, as long as it is told to", async () =
   expect((await waiting)[0]?.text).toBe("late");
 });
 
-test("batches of receipts answer each in its place", async () => {
+test("tombstone returns one outcome per receipt, in order", async () => {
   const { queue } = await start();
   await queue.sendBatch(["a", "b"]);
   const messages = await queue.receive({ maxMessages: 2, waitMs: 0 });
   const [a, b] = messages;
-  if (a === undefined || b === undefined) throw new Error("two messages were sent");
+  if (a === undefined || b === undefined) throw new Error("expected two messages");
   const outcomes = await queue.tombstone([a, "garbage", b.receiptHandle, a]);
   expect(outcomes.map(({ outcome }) => outcome)).toEqual([
     "effective",
@@ -121,7 +121,7 @@ test("batches of receipts answer each in its place", async () => {
   expect(await queue.tombstone([])).toEqual([]);
 });
 
-test("batches larger than one request are cut", async () => {
+test("batches that exceed one request are split", async () => {
   const { client, queue } = await start();
   const result = await queue.sendBatch(Array.from({ length: 2_500 }, (_, i) => `${i}`));
   expect(result).toEqual({ sent: 2_500, failures: [], ids: undefined });
@@ -135,7 +135,7 @@ test("batches larger than one request are cut", async () => {
   expect(await client.describeQueue("q")).toMatchObject({ available: 0, inFlight: 0 });
 });
 
-test("administration", async () => {
+test("queues and move tasks can be created, listed, changed and removed", async () => {
   const { client } = await start();
   expect(await client.createQueue("q")).toEqual({ created: false });
   expect(await client.createQueue("dead", { tags: { team: "a" } })).toEqual({ created: true });
@@ -190,7 +190,7 @@ test("administration", async () => {
   });
 });
 
-test("what is wrong with a call is said before anything is sent", async () => {
+test("invalid arguments are rejected before anything is sent", async () => {
   const { client, queue } = await start();
   expect(() => client.queue("a b")).toThrow('character 2 of the queue name is " "');
   expect(await codeOf(client.describeQueue(""))).toBe("INVALID_QUEUE_NAME");
@@ -208,7 +208,7 @@ test("what is wrong with a call is said before anything is sent", async () => {
   );
 });
 
-test("errors of the cluster arrive with their code", async () => {
+test("errors from the cluster keep their code", async () => {
   const { client } = await start();
   const nowhere = client.queue("nowhere");
   expect(await codeOf(nowhere.send("x"))).toBe("QUEUE_NOT_FOUND");
@@ -217,7 +217,7 @@ test("errors of the cluster arrive with their code", async () => {
   expect(await codeOf(nowhere.tombstone(["test"]))).toBe("QUEUE_NOT_FOUND");
 });
 
-test("close() sends what waits, ends polls and refuses calls from then on", async () => {
+test("close() flushes pending sends, cancels polls and rejects later calls", async () => {
   const { cluster, client, queue } = await start();
   const poll = queue.receive({ waitMs: 20_000 }).catch((error: KQueueyError) => error.code);
   await cluster.settle();
@@ -233,7 +233,7 @@ test("close() sends what waits, ends polls and refuses calls from then on", asyn
   await other.close();
 });
 
-test("a client that is closed leaves no timer that would keep its process", async () => {
+test("a closed client leaves no timer that would keep the process alive", async () => {
   const { endpoints, transport } = createTestCluster();
   const { timers } = transport;
   const running = new Set<object>();

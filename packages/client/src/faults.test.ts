@@ -14,13 +14,13 @@ import {
 /** Starts three nodes. Requests are recorded, and `rules.verdict` decides what happens to each. */
 async function start(clientOptions: Partial<ClientOptions> = {}) {
   const requests: TestRequest[] = [];
-  const rules = { judge: (_request: TestRequest): Verdict => "answer" };
+  const rules = { verdict: (_request: TestRequest): Verdict => "answer" };
   const cluster = createTestCluster({
     time: "manual",
     nodes: 3,
     intercept: (request) => {
       requests.push(request);
-      return rules.judge(request);
+      return rules.verdict(request);
     },
   });
   const { endpoints, transport } = cluster;
@@ -54,10 +54,10 @@ function once(verdict: Verdict): () => Verdict {
   };
 }
 
-describe("lost answers", () => {
-  test("a send whose answer was lost is asked for again by the same id, on any node, and stored once", async () => {
+describe("lost responses", () => {
+  test("a send whose response was lost is retried with the same id on another node and stored once", async () => {
     const { cluster, client, queue, requests, rules } = await start();
-    rules.judge = once("lose");
+    rules.verdict = once("lose");
     const sent = queue.send("only once");
     await cluster.advance(1_000);
     expect((await sent).sequence).toBe(1);
@@ -67,10 +67,10 @@ describe("lost answers", () => {
     expect(await client.describeQueue("q")).toMatchObject({ available: 1 });
   });
 
-  test("a receive whose answer was lost gets the same messages again", async () => {
+  test("a receive whose response was lost gets the same messages on retry", async () => {
     const { cluster, queue, rules } = await start();
     await queue.send("x");
-    rules.judge = once("lose");
+    rules.verdict = once("lose");
     const receiving = queue.receive({ waitMs: 0 });
     await cluster.advance(1_000);
     const [message] = await receiving;
@@ -78,25 +78,25 @@ describe("lost answers", () => {
     expect(await message?.ack()).toBe(true);
   });
 
-  test("a tombstone whose answer was lost is reported effective all the same", async () => {
+  test("a tombstone whose response was lost is still reported as effective", async () => {
     const { cluster, queue, rules } = await start();
     await queue.send("x");
     const [message] = await queue.receive({ waitMs: 0 });
-    rules.judge = once("lose");
+    rules.verdict = once("lose");
     const acked = message?.ack();
     await cluster.advance(1_000);
     expect(await acked).toBe(true);
   });
 
-  test("a retry that would come too late to be recognised is not made", async () => {
+  test("a call is not retried after the request id window, and fails with OUTCOME_UNKNOWN", async () => {
     const { cluster, queue, requests, rules } = await start({ timeoutMs: 600_000 });
-    rules.judge = once("lose");
+    rules.verdict = once("lose");
     const code = codeOf(queue.send("x"));
     await cluster.settle();
     for (const each of cluster.nodes) each.crash();
     await cluster.advance(50_000);
     for (const each of cluster.nodes) each.restart();
-    rules.judge = once("lose");
+    rules.verdict = once("lose");
     await cluster.advance(10_000);
     expect(await code).toBe("OUTCOME_UNKNOWN");
     expect(requests.length).toBeLessThanOrEqual(2);
@@ -110,8 +110,8 @@ describe("lost answers", () => {
   });
 });
 
-describe("leaders", () => {
-  test("calls go to the leader, also right after it changed", async () => {
+describe("leader routing", () => {
+  test("calls go to the leader, and follow it after one forwarded call", async () => {
     const { cluster, queue, requests } = await start();
     await queue.send("a");
     expect(requests.at(-1)?.nodeId).toBe(1);
@@ -121,23 +121,23 @@ describe("leaders", () => {
     expect(requests.map(({ nodeId }) => nodeId)).toEqual([1, 1, 3]);
   });
 
-  test("a node that names the leader in its error is followed at once", async () => {
+  test("a leader hint in an error is followed immediately", async () => {
     const { cluster, queue, requests, rules } = await start();
     const details = { leaderUrl: node(cluster, 2).url };
-    rules.judge = once(new KQueueyError("UNAVAILABLE", "not the leader", { details }));
+    rules.verdict = once(new KQueueyError("UNAVAILABLE", "not the leader", { details }));
     const sent = queue.send("a");
     await cluster.advance(1);
     await sent;
     expect(requests.map(({ nodeId }) => nodeId)).toEqual([1, 2]);
   });
 
-  test("without a leader calls wait for one, with growing pauses, and fail when their time is over", async () => {
+  test("without a leader, calls retry with backoff until one is elected or they time out", async () => {
     const { cluster, queue, requests } = await start();
     cluster.elect(undefined);
     const sent = queue.send("patient");
-    const hurried = codeOf(queue.send("hurried", { timeoutMs: 2_000 }));
+    const impatient = codeOf(queue.send("hurried", { timeoutMs: 2_000 }));
     await cluster.advance(2_000);
-    expect(await hurried).toBe("DEADLINE_EXCEEDED");
+    expect(await impatient).toBe("DEADLINE_EXCEEDED");
     const tries = requests.length;
     expect(tries).toBeGreaterThan(2);
     expect(tries).toBeLessThan(40);
@@ -150,24 +150,24 @@ describe("leaders", () => {
     expect(await code).toBe("UNAVAILABLE");
   });
 
-  test("nodes that endpoints does not name are learned, unless discovery is off", async () => {
+  test("the client connects to nodes outside endpoints, unless discover is false", async () => {
     const cluster = createTestCluster({ time: "manual", nodes: 3 });
     cluster.elect(3);
     const endpoints = cluster.endpoints.slice(0, 1);
     const { transport } = cluster;
-    const curious = createClient({ endpoints, transport });
-    await curious.createQueue("q");
+    const discovering = createClient({ endpoints, transport });
+    await discovering.createQueue("q");
     await cluster.settle();
     expect(node(cluster, 3).connections).toBe(1);
-    await curious.close();
-    const modest = createClient({ endpoints, transport, discover: false });
-    await modest.queue("q").send("x");
+    await discovering.close();
+    const fixed = createClient({ endpoints, transport, discover: false });
+    await fixed.queue("q").send("x");
     await cluster.settle();
     expect(node(cluster, 3).connections).toBe(0);
     expect(node(cluster, 1).connections).toBe(1);
   });
 
-  test("a node that says it will go away gets no new calls", async () => {
+  test("a node that announces its shutdown gets no new calls", async () => {
     const { cluster, queue, requests } = await start();
     await queue.send("a");
     cluster.elect(2);
@@ -177,7 +177,7 @@ describe("leaders", () => {
     expect(requests.map(({ nodeId }) => nodeId)).toEqual([1, 2]);
   });
 
-  test("nodes that all said so, and stayed, are used again", async () => {
+  test("nodes that announced a shutdown but stayed up are used again", async () => {
     const { cluster, queue } = await start();
     await queue.send("a");
     for (const each of cluster.nodes) each.goAway("maintenance");
@@ -189,9 +189,9 @@ describe("leaders", () => {
 });
 
 describe("connections", () => {
-  test("calls in flight on a node that dies are finished by another", async () => {
+  test("calls in flight on a node that crashes are completed by another node", async () => {
     const { cluster, queue, rules } = await start();
-    rules.judge = ({ nodeId }) => (nodeId === 1 ? "ignore" : "answer");
+    rules.verdict = ({ nodeId }) => (nodeId === 1 ? "ignore" : "answer");
     const sent = queue.send("x");
     const received = queue.receive({ waitMs: 20_000 });
     await cluster.settle();
@@ -202,7 +202,7 @@ describe("connections", () => {
     expect((await received)[0]?.text).toBe("x");
   });
 
-  test("a node that stands still is found out by pings, within seconds", async () => {
+  test("a stalled node is detected by pings within seconds", async () => {
     const { cluster, queue, requests } = await start();
     node(cluster, 1).pause();
     const sent = queue.send("x");
@@ -213,9 +213,9 @@ describe("connections", () => {
     expect(requests.at(-1)?.nodeId).toBe(2);
   });
 
-  test("a process that itself stood still does not take its nodes for dead", async () => {
+  test("a client process that stalls does not mistake its nodes for dead", async () => {
     const { cluster, queue, requests, rules } = await start();
-    rules.judge = () => "ignore";
+    rules.verdict = () => "ignore";
     const code = codeOf(queue.send("x", { timeoutMs: 60_000 }));
     await cluster.advance(2_900);
     cluster.jump(10_000);
@@ -226,7 +226,7 @@ describe("connections", () => {
     expect(await code).toBe("DEADLINE_EXCEEDED");
   });
 
-  test("a dead node is tried again, with pauses, and used when it is back", async () => {
+  test("the client reconnects to a crashed node with backoff once it restarts", async () => {
     const { cluster, queue } = await start();
     node(cluster, 2).crash();
     await cluster.advance(60_000);
@@ -237,7 +237,7 @@ describe("connections", () => {
     await queue.send("x");
   });
 
-  test("when no node can be reached the error says why for each", async () => {
+  test("when no node is reachable, the error gives the reason for each", async () => {
     const cluster = createTestCluster({ time: "manual", nodes: 2 });
     for (const each of cluster.nodes) each.crash();
     const { endpoints, transport } = cluster;
@@ -251,7 +251,7 @@ describe("connections", () => {
     });
   });
 
-  test("a node of another cluster is refused", async () => {
+  test("a node of another cluster is rejected", async () => {
     const cluster = createTestCluster({ time: "manual" });
     const { endpoints, transport } = cluster;
     const client = createClient({ endpoints, transport, clusterId: "another" });
@@ -260,7 +260,7 @@ describe("connections", () => {
     expect(await outcome).toMatchObject({ message: expect.stringContaining("not another") });
   });
 
-  test("close() during a first connect leaves nothing open", async () => {
+  test("close() during the first connection attempt leaves no connection open", async () => {
     const cluster = createTestCluster({ time: "manual", nodes: 3 });
     const client = createClient({ endpoints: cluster.endpoints, transport: cluster.transport });
     const code = codeOf(client.clusterStatus());
@@ -271,10 +271,10 @@ describe("connections", () => {
   });
 });
 
-describe("bounds and cancellation", () => {
-  test("calls beyond the limit wait their turn; waiting receives take none of it", async () => {
+describe("limits and cancellation", () => {
+  test("calls beyond maxCallsInFlight are queued, and long polls do not count towards it", async () => {
     const { cluster, client, queue, requests, rules } = await start({ maxCallsInFlight: 2 });
-    rules.judge = ({ method }) => (method === "describeQueue" ? "ignore" : "answer");
+    rules.verdict = ({ method }) => (method === "describeQueue" ? "ignore" : "answer");
     // Use different visibility timeouts, because otherwise the polls would share one call.
     const polls = [1_000, 2_000].map((visibilityTimeoutMs) =>
       queue.receive({ waitMs: 20_000, visibilityTimeoutMs }),
@@ -285,16 +285,16 @@ describe("bounds and cancellation", () => {
     expect(requests.filter(({ method }) => method === "receive").length).toBe(2);
     await cluster.advance(1_000);
     expect(await Promise.all(codes)).toEqual(Array(3).fill("DEADLINE_EXCEEDED"));
-    rules.judge = () => "answer";
+    rules.verdict = () => "answer";
     expect(await client.describeQueue("q")).toMatchObject({ name: "q" });
     await cluster.advance(20_000);
     await Promise.all(polls);
   });
 
-  test("a throttled call comes back no sooner than asked to", async () => {
+  test("a throttled call is retried no sooner than retryAfterMs", async () => {
     const { cluster, queue, requests, rules } = await start();
     const details = { retryAfterMs: 500 };
-    rules.judge = once(new KQueueyError("THROTTLED", "slow down", { details }));
+    rules.verdict = once(new KQueueyError("THROTTLED", "slow down", { details }));
     const sent = queue.send("x");
     await cluster.advance(499);
     expect(requests.length).toBe(1);
@@ -303,7 +303,7 @@ describe("bounds and cancellation", () => {
     expect(requests.length).toBe(2);
   });
 
-  test("a receive that is cancelled leases nothing, also when its messages crossed the cancel", async () => {
+  test("a cancelled receive leases nothing, even if its response raced with the cancellation", async () => {
     const { cluster, client, queue } = await start();
     const abort = new AbortController();
     const poll = codeOf(queue.receive({ waitMs: 20_000, signal: abort.signal }));
@@ -327,7 +327,7 @@ describe("bounds and cancellation", () => {
     expect(await client.describeQueue("q")).toMatchObject({ available: 1, inFlight: 0 });
   });
 
-  test("an answer that is no answer fails its call, not the others", async () => {
+  test("a call with invalid arguments fails without affecting later calls", async () => {
     const { queue } = await start();
     expect(await codeOf(queue.receive({ waitMs: 0, maxMessages: 2_000 }))).toBe("INVALID_ARGUMENT");
     expect(await codeOf(queue.receive({ timeoutMs: 0 }))).toBe("INVALID_ARGUMENT");
@@ -335,52 +335,52 @@ describe("bounds and cancellation", () => {
   });
 });
 
-describe("calls that wait for the cluster", () => {
-  test("are told after a second, with the reason, and again while they wait", async () => {
-    const told: string[] = [];
-    const { cluster, queue, rules } = await start({ onWaiting: (why) => told.push(why.code) });
+describe("onWaiting", () => {
+  test("onWaiting is called with the reason after one second, and again while the call waits", async () => {
+    const reports: string[] = [];
+    const { cluster, queue, rules } = await start({ onWaiting: (why) => reports.push(why.code) });
     await queue.send("no trouble");
     const polling = queue.receive({ waitMs: 20_000, maxMessages: 10 });
     await cluster.advance(2_000);
     await polling;
-    expect(told).toEqual([]);
-    rules.judge = () => new KQueueyError("STORAGE_FULL", "no room");
+    expect(reports).toEqual([]);
+    rules.verdict = () => new KQueueyError("STORAGE_FULL", "the disk is full");
     const sent = codeOf(queue.send("waits"));
     await cluster.advance(900);
-    expect(told).toEqual([]);
+    expect(reports).toEqual([]);
     await cluster.advance(200);
-    expect(told).toEqual(["STORAGE_FULL"]);
+    expect(reports).toEqual(["STORAGE_FULL"]);
     await cluster.advance(10_000);
-    expect(told).toEqual(["STORAGE_FULL", "STORAGE_FULL"]);
-    rules.judge = () => "answer";
+    expect(reports).toEqual(["STORAGE_FULL", "STORAGE_FULL"]);
+    rules.verdict = () => "answer";
     await cluster.advance(20_000);
     expect(await sent).toBe("resolved");
-    expect(told).toHaveLength(2);
+    expect(reports).toHaveLength(2);
   });
 
-  test("go on, and are told again, when whoever is told throws", async () => {
+  test("calls keep retrying, and onWaiting is called again, after onWaiting throws", async () => {
     const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
     onTestFinished(() => warned.mockRestore());
-    let told = 0;
+    let reports = 0;
     const onWaiting = (): void => {
-      told += 1;
-      throw new Error("no logs today");
+      reports += 1;
+      throw new Error("the logger is broken");
     };
     const { cluster, queue, rules } = await start({ onWaiting });
-    rules.judge = () => new KQueueyError("STORAGE_FULL", "no room");
+    rules.verdict = () => new KQueueyError("STORAGE_FULL", "the disk is full");
     const sent = codeOf(queue.send("waits"));
     await cluster.advance(12_000);
-    expect(told).toBe(2);
+    expect(reports).toBe(2);
     expect(warned).toHaveBeenCalledTimes(2);
-    rules.judge = () => "answer";
+    rules.verdict = () => "answer";
     await cluster.advance(5_000);
     expect(await sent).toBe("resolved");
   });
 });
 
-test("an abort of several calls sends none of those that waited for their turn", async () => {
+test("aborting a shared signal sends none of the calls that were queued for a permit", async () => {
   const { cluster, client, requests, rules } = await start({ maxCallsInFlight: 1 });
-  rules.judge = () => "ignore";
+  rules.verdict = () => "ignore";
   const abort = new AbortController();
   const { signal } = abort;
   const held = codeOf(client.describeQueue("q", { signal }));

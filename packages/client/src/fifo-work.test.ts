@@ -27,24 +27,24 @@ function draws(seed: number): (end: number) => number {
   };
 }
 
-test("messages of one group are worked on one after the other, those of others meanwhile", async () => {
+test("messages of one group run one at a time, while other groups run concurrently", async () => {
   const { kq, accounts } = await start({ a: 20, b: 1 });
-  const begun: string[] = [];
+  const started: string[] = [];
   const finish = new Map<string, () => void>();
   accounts.work(({ text }) => {
-    begun.push(text);
+    started.push(text);
     return new Promise<void>((resolve) => finish.set(text, resolve));
   });
   await kq.advance("1s");
-  expect(begun).toEqual(["a0", "b0"]);
+  expect(started).toEqual(["a0", "b0"]);
   finish.get("a0")?.();
   await kq.advance("1s");
-  expect(begun).toEqual(["a0", "b0", "a1"]);
+  expect(started).toEqual(["a0", "b0", "a1"]);
   for (const end of finish.values()) end();
   await kq.stop();
 });
 
-test("a group waits for its message that failed, and others go on", async () => {
+test("a failed message blocks its own group but no other", async () => {
   const { kq, accounts } = await start({ a: 3, b: 30 });
   const done: string[] = [];
   const worker = accounts.work(
@@ -61,7 +61,7 @@ test("a group waits for its message that failed, and others go on", async () => 
   await kq.stop();
 });
 
-test("a loop that gives a message back gets others of its group after it", async () => {
+test("a message released in a messages() loop is redelivered before the rest of its group", async () => {
   const { kq, accounts } = await start({ a: 3 });
   const seen: string[] = [];
   const loop = async (): Promise<void> => {
@@ -79,22 +79,22 @@ test("a loop that gives a message back gets others of its group after it", async
   await kq.stop();
 });
 
-test("messages of three groups are fetched together, and each group's run one by one in their order", async () => {
+test("three groups are prefetched together, and each runs sequentially in order", async () => {
   const { kq, accounts, pass } = await start({ a: 40, b: 40, c: 40 });
-  const begun: string[] = [];
+  const started: string[] = [];
   const running = new Set<string | undefined>();
   let mostWaiting = 0;
   const worker = accounts.work(async ({ text, groupId }) => {
     expect(running.has(groupId)).toBe(false);
     running.add(groupId);
-    begun.push(text);
+    started.push(text);
     mostWaiting = Math.max(mostWaiting, worker.stats().waiting);
     await pass(5);
     running.delete(groupId);
   });
   await kq.until(() => worker.stats().completed === 120);
   for (const group of ["a", "b", "c"]) {
-    const texts = begun.filter((text) => text.startsWith(group));
+    const texts = started.filter((text) => text.startsWith(group));
     expect(texts).toEqual(Array.from({ length: 40 }, (_, i) => `${group}${i}`));
   }
   expect(mostWaiting).toBeGreaterThan(20);
@@ -108,9 +108,9 @@ type Pass = (ms: number) => Promise<void>;
 const ENDS: readonly (readonly [string, (message: Message, pass: Pass) => Promise<unknown>])[] = [
   ["fails", () => Promise.reject(new Error("not yet"))],
   ["is released", (message) => message.release()],
-  ["runs longer than it may", (_, pass) => pass(10_000)],
+  ["times out", (_, pass) => pass(10_000)],
   [
-    "was released elsewhere meanwhile, so that its ack fails,",
+    "was released elsewhere, so that its ack fails,",
     ({ receiptHandle }, pass) => pass(1).then(() => releaseElsewhere(receiptHandle)),
   ],
 ];
@@ -118,65 +118,65 @@ const ENDS: readonly (readonly [string, (message: Message, pass: Pass) => Promis
 let releaseElsewhere: (receiptHandle: string) => Promise<unknown> = () => Promise.resolve();
 
 test.each(ENDS)(
-  "a message that %s comes again before those after it, whose wait is not counted",
+  "a message that %s is redelivered before its successors, whose receives are not counted",
   async (_, end) => {
     const { kq, accounts, pass } = await start({ a: 30 });
     releaseElsewhere = (receiptHandle) => accounts.release([receiptHandle]);
-    const begun: string[] = [];
+    const started: string[] = [];
     let ended: string | undefined;
     const worker = accounts.work(
       async (message) => {
         const { text, receiveCount } = message;
-        begun.push(`${text} ${receiveCount}`);
+        started.push(`${text} ${receiveCount}`);
         if (ended !== undefined || worker.stats().waiting < 3) return;
         ended = text;
         await end(message, pass);
       },
       { onError: () => undefined, handlerTimeoutMs: 1_000, visibilityTimeoutMs: 3_000 },
     );
-    await kq.until(() => begun.includes("a29 1"));
+    await kq.until(() => started.includes("a29 1"));
     const inOrder = Array.from({ length: 30 }, (__, i) => `a${i} 1`);
     const at = inOrder.indexOf(`${ended} 1`) + 1;
-    expect(begun).toEqual([...inOrder.slice(0, at), `${ended} 2`, ...inOrder.slice(at)]);
+    expect(started).toEqual([...inOrder.slice(0, at), `${ended} 2`, ...inOrder.slice(at)]);
     await kq.until(() => worker.stats().running === 0);
     await kq.stop();
   },
 );
 
-test("the next of a group begins when a handler's own ack has deleted the one before, awaited or not", async () => {
+test("the next message of a group starts after the handler's own ack, even if the ack is not awaited", async () => {
   const { kq, accounts } = await start({ a: 30 });
-  const begun: string[] = [];
+  const started: string[] = [];
   const worker = accounts.work((message) => {
-    begun.push(`${message.text} ${message.receiveCount}`);
+    started.push(`${message.text} ${message.receiveCount}`);
     void message.ack();
   });
   await kq.until(() => worker.stats().completed === 30);
-  expect(begun).toEqual(Array.from({ length: 30 }, (_, i) => `a${i} 1`));
+  expect(started).toEqual(Array.from({ length: 30 }, (_, i) => `a${i} 1`));
   await kq.stop();
 });
 
-test("a worker that stops gives back what waits for its group, in order and not counted", async () => {
+test("a stopping worker releases blocked messages in order, without counting their receives", async () => {
   const { kq, accounts, pass } = await start({ a: 30 });
-  const begun: string[] = [];
-  let inHand = 0;
+  const started: string[] = [];
+  let prefetched = 0;
   const worker = accounts.work(async ({ text }) => {
-    begun.push(text);
-    inHand = worker.stats().waiting;
-    if (inHand > 2) await pass(1_000);
+    started.push(text);
+    prefetched = worker.stats().waiting;
+    if (prefetched > 2) await pass(1_000);
   });
-  await kq.until(() => inHand > 2);
+  await kq.until(() => prefetched > 2);
   const stopped = worker.stop();
   await kq.advance("2s");
   await stopped;
   const left = await accounts.receive({ maxMessages: 30 });
   const given = left.map(({ text, receiveCount }) => `${text} ${receiveCount}`);
-  const expected = Array.from({ length: 30 }, (_, i) => `a${i} 1`).slice(begun.length);
+  const expected = Array.from({ length: 30 }, (_, i) => `a${i} 1`).slice(started.length);
   expect(given).toEqual(expected);
-  expect(expected.length).toBeGreaterThan(inHand);
+  expect(expected.length).toBeGreaterThan(prefetched);
   await kq.stop();
 });
 
-test("once handlers are slow, what waits for its group goes back: another worker may be free for it", async () => {
+test("when handlers become slow, blocked messages are released for other workers", async () => {
   const { kq, accounts, pass } = await start({ a: 60, b: 60 });
   let ms = 1;
   const worker = accounts.work(() => pass(ms), { concurrency: 1 });
@@ -190,19 +190,20 @@ test("once handlers are slow, what waits for its group goes back: another worker
 });
 
 test.each([1, 2, 3])(
-  "no message begins before all earlier ones of its group are done, whatever fails (seed %i)",
+  "under faults, no message starts before all earlier ones of its group are done (seed %i)",
   async (seed) => {
     const groups = { a: 20, b: 12, c: 5, d: 1 };
     const { kq, accounts, pass } = await start(groups, { seed });
     const draw = draws(seed);
     const done = new Set<string>();
     const last = new Map<string, number>();
-    const wrong: string[] = [];
+    const violations: string[] = [];
     const handler = async (message: Message): Promise<void> => {
       const { text, groupId = "" } = message;
       const at = Number(text.slice(1));
-      if (at > 0 && !done.has(`${groupId}${at - 1}`)) wrong.push(`${text} too early`);
-      if (at < (last.get(groupId) ?? 0)) wrong.push(`${text} once more after a later one`);
+      if (at > 0 && !done.has(`${groupId}${at - 1}`)) violations.push(`${text} started too early`);
+      if (at < (last.get(groupId) ?? 0))
+        violations.push(`${text} was repeated after a later message`);
       last.set(groupId, at);
       await pass(draw(20));
       const how = draw(12);
@@ -220,7 +221,7 @@ test.each([1, 2, 3])(
       accounts.work(handler, { ...options, concurrency }),
     );
     await kq.until(() => done.size === 38);
-    expect(wrong).toEqual([]);
+    expect(violations).toEqual([]);
     await Promise.all([...workers.map((worker) => worker.stop()), kq.advance("1m")]);
     await kq.stop();
   },

@@ -5,7 +5,7 @@ import type { Message } from "./api/types.ts";
 import { createClient } from "./client.ts";
 import { createTestCluster, startTestCluster } from "./testing/index.ts";
 
-test("deployments make no dead letters: what no handler began is not counted", async () => {
+test("repeated deployments dead-letter nothing, because unprocessed messages are not counted", async () => {
   const kq = await startTestCluster({ nodes: 3 });
   const client = kq.client();
   await client.createQueue("dead");
@@ -14,14 +14,14 @@ test("deployments make no dead letters: what no handler began is not counted", a
   const jobs = client.queue("jobs");
   await jobs.sendBatch(Array.from({ length: 20 }, (_, i) => `${i}`));
   for (let deployment = 0; deployment < 4; deployment++) {
-    const begun: Message[] = [];
+    const started: Message[] = [];
     const handler = (message: Message): Promise<void> => {
-      begun.push(message);
+      started.push(message);
       return new Promise(() => undefined);
     };
     const worker = jobs.work(handler, { concurrency: 1, prefetch: 19, stopTimeoutMs: 0 });
     await kq.until(() => worker.stats().waiting === 19);
-    const [message] = begun;
+    const [message] = started;
     expect(message?.receiveCount).toBe(1);
     await message?.ack();
     await jobs.send("another");
@@ -36,7 +36,7 @@ test("deployments make no dead letters: what no handler began is not counted", a
   await kq.stop();
 });
 
-test("a worker that stops after its leader died gives back what no handler began, uncounted", async () => {
+test("a worker that stops after a failover releases unprocessed messages without counting them", async () => {
   const kq = await startTestCluster({ nodes: 3 });
   const client = kq.client();
   await client.createQueue("jobs");
@@ -61,7 +61,7 @@ test("a worker that stops after its leader died gives back what no handler began
   await kq.stop();
 });
 
-test("a loop that is left gives back what it has not seen, uncounted", async () => {
+test("leaving a messages() loop releases prefetched messages without counting them", async () => {
   const kq = await startTestCluster();
   const jobs = kq.client().queue("jobs");
   await kq.client().createQueue("jobs");
@@ -78,10 +78,10 @@ test("a loop that is left gives back what it has not seen, uncounted", async () 
   await kq.stop();
 });
 
-test("what the last poll was granted while the worker stopped is given back before the client closes", async () => {
+test("messages granted to a stopping worker's last poll are released before the client closes", async () => {
   const cluster = createTestCluster({ time: "manual" });
   const { endpoints, transport } = cluster;
-  const far = farFrom(transport);
+  const far = withLatency(transport);
   const near = createClient({ endpoints, transport });
   await near.createQueue("jobs");
   const client = createClient({ endpoints, transport: far });
@@ -96,13 +96,13 @@ test("what the last poll was granted while the worker stopped is given back befo
   expect(left.map(({ receiveCount }) => receiveCount)).toEqual([1, 1, 1]);
 });
 
-test("what a loop's last poll was granted is given back before the client closes", async () => {
+test("messages granted to a loop's last poll are released before the client closes", async () => {
   const cluster = createTestCluster({ time: "manual" });
   const { endpoints, transport } = cluster;
   const near = createClient({ endpoints, transport });
   await near.createQueue("jobs");
   await near.queue("jobs").sendBatch(["a", "b", "c"]);
-  const client = createClient({ endpoints, transport: farFrom(transport) });
+  const client = createClient({ endpoints, transport: withLatency(transport) });
   const loop = async (): Promise<void> => {
     for await (const _ of client.queue("jobs").messages({ prefetch: 1 })) {
       // Wait until the next poll is in flight.
@@ -117,12 +117,12 @@ test("what a loop's last poll was granted is given back before the client closes
   expect(await near.describeQueue("jobs")).toMatchObject({ available: 2, inFlight: 1 });
 });
 
-test("no handler begins a message whose lease ended while the process stood still", async () => {
+test("no handler starts a message whose lease expired while the process was stalled", async () => {
   const cluster = createTestCluster({ time: "manual" });
   const { endpoints, transport } = cluster;
   const near = createClient({ endpoints, transport });
   await near.createQueue("jobs");
-  const client = createClient({ endpoints, transport: farFrom(transport) });
+  const client = createClient({ endpoints, transport: withLatency(transport) });
   const counts: number[] = [];
   const errors: unknown[] = [];
   const worker = client.queue("jobs").work(({ receiveCount }) => void counts.push(receiveCount), {
@@ -139,7 +139,7 @@ test("no handler begins a message whose lease ended while the process stood stil
 });
 
 /** Wraps a transport so that responses take 5 ms. */
-function farFrom(transport: Transport): Transport {
+function withLatency(transport: Transport): Transport {
   const { timers } = transport;
   return {
     timers,
@@ -154,7 +154,7 @@ function farFrom(transport: Transport): Transport {
   };
 }
 
-test("a message that waits for its handler to end after a time-out makes no tries meanwhile", async () => {
+test("a message that is held back behind its timed-out handler uses up no attempts", async () => {
   const kq = await startTestCluster();
   const client = kq.client();
   await client.createQueue("dead");
@@ -187,7 +187,7 @@ test("a message that waits for its handler to end after a time-out makes no trie
   await kq.stop();
 });
 
-test("a client that is closed gives back what its loops have not seen, uncounted", async () => {
+test("closing the client releases the prefetched messages of its loops without counting them", async () => {
   const kq = await startTestCluster();
   const client = kq.client();
   await client.createQueue("jobs");

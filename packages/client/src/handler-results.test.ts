@@ -12,7 +12,7 @@ import { createTestCluster, startTestCluster } from "./testing/index.ts";
 /** A Promise from another realm, as test runners with per-file globals and some libraries have. */
 const ForeignPromise: PromiseConstructor = runInNewContext("Promise");
 
-test("a message stays until its handler's promise is fulfilled, whosever promise that is", async () => {
+test("a message stays leased until the handler's promise is fulfilled, even one from another realm", async () => {
   const kq = await startTestCluster();
   const client = kq.client();
   await client.createQueue("jobs");
@@ -35,26 +35,26 @@ test("a message stays until its handler's promise is fulfilled, whosever promise
   await kq.stop();
 });
 
-test("what a deployment cuts off is no failure, and the next worker goes on at once", async () => {
+test("a handler interrupted by a shutdown has not failed, and its message is available at once", async () => {
   const kq = await startTestCluster();
   const client = kq.client();
   await client.createQueue("jobs");
   const jobs = client.queue("jobs");
-  await jobs.sendBatch(["told by the program", "told by the worker"]);
+  await jobs.sendBatch(["aborted by the program", "aborted by the worker"]);
   const errors: unknown[] = [];
   const shutdown = new AbortController();
-  let begun = 0;
+  let started = 0;
   const worker = jobs.work(
     ({ text }, { signal: own }) => {
-      begun += 1;
-      const signal = text === "told by the worker" ? own : shutdown.signal;
+      started += 1;
+      const signal = text === "aborted by the worker" ? own : shutdown.signal;
       return new Promise((_, reject) => {
         signal.addEventListener("abort", () => reject(signal.reason), { once: true });
       });
     },
     { signal: shutdown.signal, stopTimeoutMs: 5_000, onError: (error) => errors.push(error) },
   );
-  await kq.until(() => begun === 2);
+  await kq.until(() => started === 2);
   shutdown.abort();
   await kq.until(async () => (await client.describeQueue("jobs")).available === 1);
   expect(worker.stats()).toMatchObject({ running: 1, failed: 0 });
@@ -63,12 +63,12 @@ test("what a deployment cuts off is no failure, and the next worker goes on at o
   expect(errors).toEqual([]);
   expect(worker.stats()).toMatchObject({ completed: 0, failed: 0 });
   const left = await jobs.receive({ maxMessages: 2 });
-  const next = { receiveCount: 2, lastError: "the worker stopped while it worked on this" };
+  const next = { receiveCount: 2, lastError: "the worker stopped while processing this message" };
   expect(left).toMatchObject([next, next]);
   await kq.stop();
 });
 
-test("a retryDelayMs that returns no number is told, and the message waits as usual", async () => {
+test("a retryDelayMs that returns no number is reported, and the default delay applies", async () => {
   const kq = await startTestCluster();
   const client = kq.client();
   await client.createQueue("jobs");
@@ -84,14 +84,14 @@ test("a retryDelayMs that returns no number is told, and the message waits as us
     if (receiveCount < 3) throw new Error("not yet");
   }, options);
   await kq.until(() => errors.length === 2);
-  expect(errors[1]).toContain("what retryDelayMs returned is a promise (await it); it must be");
+  expect(errors[1]).toContain("the result of retryDelayMs is a promise (await it); it must be");
   await kq.advance("900ms");
   expect(counts).toEqual([1]);
   await kq.until(() => worker.stats().completed === 1);
   await kq.stop();
 });
 
-test("an errorText that returns no text is told, and the message is tried again", async () => {
+test("an errorText that returns no string is reported, and the message is retried", async () => {
   const kq = await startTestCluster();
   const client = kq.client();
   await client.createQueue("jobs");
@@ -105,17 +105,17 @@ test("an errorText that returns no text is told, and the message is tried again"
     if (receiveCount < 2) throw new Error("not yet");
   }, options);
   await kq.until(() => worker.stats().completed === 1);
-  expect(errors[1]).toContain("what errorText returned is null; it must be a text");
+  expect(errors[1]).toContain("the result of errorText is null; it must be a string");
   await kq.stop();
 });
 
 test.each<[string, (message: Message, queue: Queue) => Promise<unknown>, number]>([
-  ["deletes its message", (message) => message.ack(), 1],
-  ["deletes its message by its queue", (message, queue) => queue.tombstone([message]), 1],
-  ["gives its message back", (message) => message.release({ delayMs: 40_000 }), 2],
-  ["gives it back by its queue", (message, queue) => queue.release([message]), 2],
-  ["ends its lease", (message) => message.extend(0), 2],
-])("a handler that %s and goes on has lost nothing", async (_, settle, deliveries) => {
+  ["acknowledges its message", (message) => message.ack(), 1],
+  ["acknowledges its message through the queue", (message, queue) => queue.tombstone([message]), 1],
+  ["releases its message", (message) => message.release({ delayMs: 40_000 }), 2],
+  ["releases its message through the queue", (message, queue) => queue.release([message]), 2],
+  ["extends its lease by 0 ms", (message) => message.extend(0), 2],
+])("a handler that %s and keeps running is not aborted", async (_, settle, deliveries) => {
   const cluster = createTestCluster({ time: "manual" });
   const { endpoints, transport } = cluster;
   const client = createClient({ endpoints, transport });
@@ -141,8 +141,8 @@ test.each<[string, (message: Message, queue: Queue) => Promise<unknown>, number]
 });
 
 test.each([
-  ["and returns has its message deleted", true, []],
-  ["and throws has its message tried again soon", false, [2]],
+  ["and that returns has its message deleted", true, []],
+  ["and that throws has its message retried soon", false, [2]],
 ])("a handler whose ack failed %s", async (_, isCaught, counts) => {
   let failures = 1;
   const cluster = createTestCluster({

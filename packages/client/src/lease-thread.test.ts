@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import ts from "typescript";
 import { expect, test } from "vitest";
 
-test("the text of the thread is its source without types", () => {
+test("the generated thread source equals renewal-thread-main.ts without its types", () => {
   const source = readFileSync(new URL("lease-thread-worker.ts", import.meta.url), "utf8");
   const { outputText } = ts.transpileModule(source, {
     compilerOptions: {

@@ -11,11 +11,11 @@ setFlagsFromString("--expose-gc");
 const collect: unknown = runInNewContext("gc");
 
 /** Runs the garbage collector and returns how many of the objects are still alive. */
-async function left(things: readonly WeakRef<object>[]): Promise<number> {
+async function countAlive(refs: readonly WeakRef<object>[]): Promise<number> {
   // A WeakRef keeps its target alive until the end of the current job.
   await new Promise((resolve) => setImmediate(resolve));
   if (typeof collect === "function") collect();
-  return things.filter((thing) => thing.deref() !== undefined).length;
+  return refs.filter((thing) => thing.deref() !== undefined).length;
 }
 
 function start() {
@@ -24,7 +24,7 @@ function start() {
   return { cluster, client: createClient({ endpoints, transport }) };
 }
 
-test("a worker of a queue with a schema lets go of the messages that it has handled", async () => {
+test("a worker on a queue with a schema does not retain handled messages", async () => {
   const { cluster, client } = start();
   await client.createQueue("jobs");
   const schema: StandardSchema = {
@@ -38,11 +38,11 @@ test("a worker of a queue with a schema lets go of the messages that it has hand
     await cluster.advance(100);
   }
   expect(handled.length).toBe(50);
-  expect(await left(handled)).toBeLessThan(10);
+  expect(await countAlive(handled)).toBeLessThan(10);
   await worker.stop();
 });
 
-test("while no node can be reached, sends whose time is over take no memory", async () => {
+test("sends that time out during an outage are not retained", async () => {
   const { cluster, client } = start();
   for (const node of cluster.nodes) node.crash();
   const bodies: WeakRef<object>[] = [];
@@ -56,17 +56,17 @@ test("while no node can be reached, sends whose time is over take no memory", as
     await cluster.advance(1_000);
     expect(await sent).toBe("failed");
   }
-  expect(await left(bodies)).toBeLessThan(10);
+  expect(await countAlive(bodies)).toBeLessThan(10);
 });
 
-test("a message that can't be sent leaves no listener at its caller's signal", async () => {
+test("an invalid message leaves no listener on the caller's signal", async () => {
   const { client } = start();
   const { signal } = new AbortController();
   await expect(client.queue("jobs").send("", { signal })).rejects.toThrow("must not be empty");
   expect(getEventListeners(signal, "abort")).toHaveLength(0);
 });
 
-test("a client that is closed stops the workers of all queues, however many it has used", async () => {
+test("close() stops the workers of all queues, including those whose handles are not cached", async () => {
   const { cluster, client } = start();
   await client.createQueue("jobs");
   for (let i = 0; i < 10_000; i++) client.queue(`customer-${i}`);
@@ -81,7 +81,7 @@ test("a client that is closed stops the workers of all queues, however many it h
   expect(hasStopped).toBe(true);
 });
 
-test("a worker that is begun when its client is closed says so once, and ends", async () => {
+test("a worker started on a closed client reports one error and finishes", async () => {
   const { cluster, client } = start();
   await client.createQueue("jobs");
   await client.close();

@@ -4,7 +4,7 @@ import type { Queue } from "./api/types.ts";
 import { createClient } from "./client.ts";
 import { createTestCluster } from "./testing/index.ts";
 
-test("a few polls wait side by side while messages come singly, and one while many come or none", async () => {
+test("a worker runs concurrent polls while messages arrive singly, and one poll when busy or idle", async () => {
   let polls = 0;
   const cluster = createTestCluster({
     time: "manual",
@@ -38,34 +38,31 @@ test("a few polls wait side by side while messages come singly, and one while ma
 
 test.each<[string, (queue: Queue, signal: AbortSignal) => void]>([
   ["a worker", (queue, signal) => void queue.work(() => {}, { waitMs: 0, signal })],
-  ["a loop", (queue, signal) => void queue.messages({ waitMs: 0, signal }).next()],
-])(
-  "polls of %s that do not wait leave some time between them while there is nothing",
-  async (_, begin) => {
-    let polls = 0;
-    const cluster = createTestCluster({
-      time: "manual",
-      intercept: ({ method }) => {
-        if (method === "receive") polls += 1;
-        return polls > 1_000 ? "ignore" : "answer";
-      },
-    });
-    const { endpoints, transport } = cluster;
-    const client = createClient({ endpoints, transport });
-    await client.createQueue("q");
-    const end = new AbortController();
-    begin(client.queue("q"), end.signal);
-    await cluster.advance(1_050);
-    expect(polls).toBe(11);
-    end.abort();
-    await cluster.advance(1_050);
-    expect(polls).toBe(11);
-  },
-);
+  ["a messages() loop", (queue, signal) => void queue.messages({ waitMs: 0, signal }).next()],
+])("%s with waitMs 0 pauses between empty polls", async (_, begin) => {
+  let polls = 0;
+  const cluster = createTestCluster({
+    time: "manual",
+    intercept: ({ method }) => {
+      if (method === "receive") polls += 1;
+      return polls > 1_000 ? "ignore" : "answer";
+    },
+  });
+  const { endpoints, transport } = cluster;
+  const client = createClient({ endpoints, transport });
+  await client.createQueue("q");
+  const end = new AbortController();
+  begin(client.queue("q"), end.signal);
+  await cluster.advance(1_050);
+  expect(polls).toBe(11);
+  end.abort();
+  await cluster.advance(1_050);
+  expect(polls).toBe(11);
+});
 
 test.each([5_000, 12_000, 18_000])(
-  "a receive whose node dies after %d ms waits no longer for it, and no idle worker fails",
-  async (diesMs) => {
+  "a receive whose node crashes after %d ms still ends at its waitMs, and idle workers report no error",
+  async (crashMs) => {
     const cluster = createTestCluster({ time: "manual", nodes: 3 });
     const { endpoints, transport } = cluster;
     const client = createClient({ endpoints, transport });
@@ -77,10 +74,10 @@ test.each([5_000, 12_000, 18_000])(
     void jobs.receive({ waitMs: 20_000, visibilityTimeoutMs: 5_000 }).then((messages) => {
       received = messages;
     });
-    await cluster.advance(diesMs);
+    await cluster.advance(crashMs);
     cluster.nodes[0]?.crash();
     cluster.elect(2);
-    await cluster.advance(19_900 - diesMs);
+    await cluster.advance(19_900 - crashMs);
     expect(received).toBe(undefined);
     await cluster.advance(200);
     expect(received).toEqual([]);

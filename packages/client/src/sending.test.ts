@@ -9,12 +9,12 @@ import { createTestCluster, type TestRequest, type Verdict } from "./testing/ind
 /** Starts a cluster. Requests are recorded, and `rules.verdict` decides what happens to each. */
 async function start(clientOptions: Partial<ClientOptions> = {}) {
   const requests: TestRequest[] = [];
-  const rules = { judge: (_request: TestRequest): Verdict => "answer" };
+  const rules = { verdict: (_request: TestRequest): Verdict => "answer" };
   const cluster = createTestCluster({
     time: "manual",
     intercept: (request) => {
       requests.push(request);
-      return rules.judge(request);
+      return rules.verdict(request);
     },
   });
   const { endpoints, transport } = cluster;
@@ -26,7 +26,7 @@ async function start(clientOptions: Partial<ClientOptions> = {}) {
 }
 
 describe("send", () => {
-  test("sends of one turn travel in one batch, and each learns its own id", async () => {
+  test("sends in one event-loop iteration share a batch, and each gets its own id", async () => {
     const { queue, sends } = await start();
     const all = await Promise.all(Array.from({ length: 50 }, (_, i) => queue.send(`${i}`)));
     expect(sends()).toBe(1);
@@ -36,14 +36,14 @@ describe("send", () => {
     expect(new Set(all.map(({ messageId }) => messageId)).size).toBe(50);
   });
 
-  test("a lone send waits for nothing; while a batch is under way the next one gathers", async () => {
+  test("a lone send leaves immediately, and later sends linger while a batch is in flight", async () => {
     const { cluster, queue, sends, rules } = await start({ batch: { lingerMs: 5 } });
     await queue.send("alone");
     expect(sends()).toBe(1);
-    rules.judge = () => "ignore";
+    rules.verdict = () => "ignore";
     const stuck = queue.send("stuck").catch(() => "failed");
     await cluster.settle();
-    rules.judge = () => "answer";
+    rules.verdict = () => "answer";
     const gathered = [queue.send("a")];
     await cluster.advance(3);
     gathered.push(queue.send("b"));
@@ -55,7 +55,7 @@ describe("send", () => {
     expect(await stuck).toBe("failed");
   });
 
-  test("a full batch leaves at once, by count and by bytes", async () => {
+  test("a batch is sent as soon as it reaches its message or byte limit", async () => {
     const { queue, sends } = await start({ batch: { maxMessages: 10, maxBytes: 1_000 } });
     await Promise.all(Array.from({ length: 25 }, () => queue.send("x")));
     expect(sends()).toBe(3);
@@ -63,11 +63,11 @@ describe("send", () => {
     expect(sends()).toBe(5);
   });
 
-  test("what is not awaited is bounded: past it send is refused", async () => {
+  test("send is rejected with THROTTLED beyond maxPendingBytes", async () => {
     const { cluster, queue, rules } = await start({
       batch: { maxPendingBytes: 1_000, maxMessages: 1, maxInFlight: 1 },
     });
-    rules.judge = () => "ignore";
+    rules.verdict = () => "ignore";
     const codes: Promise<string>[] = [];
     for (let i = 0; i < 5; i++) {
       const sent = queue.send("x".repeat(400));
@@ -82,9 +82,9 @@ describe("send", () => {
     expect((await Promise.all(codes)).filter((code) => code === "THROTTLED").length).toBe(3);
   });
 
-  test("a signal ends one send alone; one that had not left stays behind", async () => {
+  test("a signal cancels only its own send, and a message that was still queued is not sent", async () => {
     const { cluster, client, queue, rules } = await start({ batch: { maxInFlight: 1 } });
-    rules.judge = ({ method }) => (method === "send" ? "ignore" : "answer");
+    rules.verdict = ({ method }) => (method === "send" ? "ignore" : "answer");
     const abort = new AbortController();
     const stuck = queue.send("stuck", { timeoutMs: 5_000 }).catch((e: KQueueyError) => e.code);
     await cluster.settle();
@@ -92,7 +92,7 @@ describe("send", () => {
     const kept = queue.send("kept");
     abort.abort();
     expect(await ended).toBe("CANCELLED");
-    rules.judge = () => "answer";
+    rules.verdict = () => "answer";
     await cluster.advance(5_000);
     expect(await stuck).toBe("DEADLINE_EXCEEDED");
     await kept;
@@ -102,28 +102,28 @@ describe("send", () => {
     );
   });
 
-  test("an error of one message is that send's alone", async () => {
+  test("a send rejects with the error that the cluster returned", async () => {
     const { queue, rules } = await start();
-    rules.judge = () => new KQueueyError("ACCESS_DENIED", "no");
+    rules.verdict = () => new KQueueyError("ACCESS_DENIED", "no");
     expect(await queue.send("x").catch((e: KQueueyError) => e.code)).toBe("ACCESS_DENIED");
   });
 });
 
 describe("sendBatch", () => {
-  test("answers ids when asked, in the order of the messages", async () => {
+  test("sendBatch returns ids in message order when asked to", async () => {
     const { queue } = await start({ batch: { maxMessages: 2 } });
     const { sent, ids } = await queue.sendBatch(["a", "b", "c"], { ids: true });
     expect(sent).toBe(3);
     expect(ids?.map((id) => id?.sequence)).toEqual([1, 2, 3]);
   });
 
-  test("reads an async source no faster than it is sent", async () => {
+  test("sendBatch reads an async source no faster than it sends", async () => {
     const { cluster, queue, rules } = await start({ batch: { maxMessages: 10, maxInFlight: 2 } });
     let given = 0;
     async function* source(): AsyncGenerator<NewMessage> {
       for (; given < 1_000; given++) yield `${given}`;
     }
-    rules.judge = () => "ignore";
+    rules.verdict = () => "ignore";
     const sending = queue
       .sendBatch(source(), { timeoutMs: 5_000 })
       .catch((e: KQueueyError) => e.code);
@@ -134,7 +134,7 @@ describe("sendBatch", () => {
     expect(given).toBeLessThanOrEqual(31);
   });
 
-  test("what a slow source gave is sent after the linger", async () => {
+  test("messages from a slow source are sent after the linger time", async () => {
     const { cluster, client, queue } = await start({ batch: { lingerMs: 5 } });
     let giveMore: () => void = () => {};
     async function* source(): AsyncGenerator<NewMessage> {
@@ -151,10 +151,10 @@ describe("sendBatch", () => {
     expect(await sending).toMatchObject({ sent: 2 });
   });
 
-  test("a failure throws by default and says how many were stored, or is returned", async () => {
+  test("a failed chunk rejects sendBatch by default, or is listed with failures: return", async () => {
     const { queue, rules } = await start({ batch: { maxMessages: 2, maxInFlight: 1 } });
     let sends = 0;
-    rules.judge = () => (++sends === 2 ? new KQueueyError("ACCESS_DENIED", "no") : "answer");
+    rules.verdict = () => (++sends === 2 ? new KQueueyError("ACCESS_DENIED", "no") : "answer");
     const thrown = await queue.sendBatch(["a", "b", "c", "d", "e"]).catch((e: unknown) => e);
     expect(thrown).toMatchObject({ code: "ACCESS_DENIED" });
     sends = 0;
@@ -167,7 +167,7 @@ describe("sendBatch", () => {
     expect(result.ids?.map((id) => id !== undefined)).toEqual([true, true, false, false, true]);
   });
 
-  test("a source that throws ends the call with its error, after what was under way", async () => {
+  test("a source that throws rejects sendBatch with its error, after the chunks in flight", async () => {
     const { client, queue } = await start({ batch: { maxMessages: 1 } });
     let closed = false;
     async function* source(): AsyncGenerator<NewMessage> {
@@ -183,7 +183,7 @@ describe("sendBatch", () => {
     expect(await client.describeQueue("q")).toMatchObject({ available: 1 });
   });
 
-  test("the signal ends the call also while a source lets wait", async () => {
+  test("the signal cancels sendBatch even while the source is blocked", async () => {
     const { cluster, queue } = await start();
     const abort = new AbortController();
     async function* source(): AsyncGenerator<NewMessage> {
@@ -197,7 +197,7 @@ describe("sendBatch", () => {
     expect(await code).toBe("CANCELLED");
   });
 
-  test("what no node would take is a failure of its own, or ends the call and says how far it came", async () => {
+  test("an invalid message is listed as a failure, or rejects sendBatch with the progress so far", async () => {
     const { queue } = await start({ batch: { maxMessages: 2 } });
     const messages = ["a", "b", "c", "", "e"];
     const result = await queue.sendBatch(messages, { failures: "return", ids: true });
@@ -210,27 +210,27 @@ describe("sendBatch", () => {
     });
   });
 
-  test("an empty source is no call", async () => {
+  test("an empty source causes no request", async () => {
     const { queue, sends } = await start();
     expect(await queue.sendBatch([])).toEqual({ sent: 0, failures: [], ids: undefined });
     expect(sends()).toBe(0);
   });
 });
 
-describe("wrong arguments", () => {
+describe("invalid arguments", () => {
   // Bypasses the type checker, as a JavaScript caller does.
   const anything = (value: unknown): never => value as never;
 
   test.each([
     ["no endpoints", {}],
-    ["an endpoint alone", { endpoints: "http://127.0.0.1:9324" }],
+    ["a string for endpoints", { endpoints: "http://127.0.0.1:9324" }],
     ["no options", undefined],
-  ])("a client with %s says what would be right", (_, options) => {
+  ])("createClient with %s throws an error that shows valid endpoints", (_, options) => {
     expect(() => createClient(anything(options))).toThrow(KQueueyError);
     expect(() => createClient(anything(options))).toThrow('["http://127.0.0.1:9324"]');
   });
 
-  test("a message that is none says what would be right", async () => {
+  test("a value that is not a message is rejected with INVALID_MESSAGE", async () => {
     const { queue } = await start();
     for (const message of [undefined, null, 7, true]) {
       const failure = { name: "KQueueyError", code: "INVALID_MESSAGE" };
@@ -239,7 +239,7 @@ describe("wrong arguments", () => {
   });
 });
 
-test("in an outage each send ends within the client's timeout, however many wait before it", async () => {
+test("in an outage, each send fails within the client's timeout, however many are queued before it", async () => {
   const { cluster, queue } = await start({
     timeoutMs: 1_000,
     batch: { maxMessages: 1, maxInFlight: 1 },
@@ -251,26 +251,26 @@ test("in an outage each send ends within the client's timeout, however many wait
   expect(ended).toEqual(["a", "b", "c"]);
 });
 
-test("close waits for messages that are sent again without those that a FIFO queue refused", async () => {
+test("close() waits for the resend of a batch from which a FIFO queue rejected one message", async () => {
   const { cluster, client, rules } = await start();
   await client.createQueue("q.fifo");
   let sends = 0;
-  rules.judge = ({ method }) => {
+  rules.verdict = ({ method }) => {
     if (method === "send") sends += 1;
     if (sends === 1) return new KQueueyError("INVALID_ARGUMENT", "ContentBasedDeduplication");
     return sends === 2 ? new KQueueyError("UNAVAILABLE", "no leader") : "answer";
   };
   const queue = client.queue("q.fifo");
-  const refused = queue.send({ body: "a", groupId: "g" }).catch((error: unknown) => error);
+  const rejected = queue.send({ body: "a", groupId: "g" }).catch((error: unknown) => error);
   const sent = queue.send({ body: "b", groupId: "g", deduplicationId: "b" });
-  const closed = refused.then(() => client.close());
+  const closed = rejected.then(() => client.close());
   await cluster.advance(1_000);
   await closed;
-  expect(await refused).toMatchObject({ code: "INVALID_ARGUMENT" });
+  expect(await rejected).toMatchObject({ code: "INVALID_ARGUMENT" });
   expect((await sent).sequence).toBe(1);
 });
 
-test("an abort ends a batch that returns its failures, too: no more of its source is read", async () => {
+test("an abort stops sendBatch from reading its source, even with failures: return", async () => {
   const { queue } = await start();
   const abort = new AbortController();
   let read = 0;
@@ -286,7 +286,7 @@ test("an abort ends a batch that returns its failures, too: no more of its sourc
   expect(read).toBeLessThan(20_000);
 });
 
-test("a send waits no longer than the client's timeout, though another of its batch does", async () => {
+test("a send keeps the client's timeout when another send in its batch has a longer one", async () => {
   const cluster = createTestCluster({ time: "manual" });
   const { endpoints, transport } = cluster;
   const queue = createClient({ endpoints, transport, timeoutMs: 5_000 }).queue("q");
@@ -302,7 +302,7 @@ test("a send waits no longer than the client's timeout, though another of its ba
   expect(ended.length).toBe(2);
 });
 
-test("a send waits no longer than the client's timeout behind others that do", async () => {
+test("a send keeps the client's timeout when it is queued behind sends with longer ones", async () => {
   const cluster = createTestCluster({ time: "manual" });
   const { endpoints, transport } = cluster;
   const queue = createClient({ endpoints, transport, timeoutMs: 5_000 }).queue("q");
@@ -317,12 +317,12 @@ test("a send waits no longer than the client's timeout behind others that do", a
   expect(codes).toEqual(["DEADLINE_EXCEEDED"]);
 });
 
-test("a collection is stored in its order on a FIFO queue, also when a part has to be sent again", async () => {
+test("sendBatch keeps its order on a FIFO queue, even when a chunk is retried", async () => {
   const { cluster, client, rules } = await start({ batch: { maxMessages: 2 } });
   await client.createQueue("q.fifo");
-  let refusals = 1;
-  rules.judge = ({ method }) =>
-    method === "send" && refusals-- > 0 ? new KQueueyError("THROTTLED", "slow down") : "answer";
+  let rejections = 1;
+  rules.verdict = ({ method }) =>
+    method === "send" && rejections-- > 0 ? new KQueueyError("THROTTLED", "slow down") : "answer";
   const bodies = Array.from({ length: 9 }, (_, i) => `${i}`);
   const sent = client
     .queue("q.fifo")
@@ -333,11 +333,11 @@ test("a collection is stored in its order on a FIFO queue, also when a part has 
   expect(stored.map(({ text }) => text)).toEqual(bodies);
 });
 
-test("on a FIFO queue nothing is stored after what could not be", async () => {
+test("on a FIFO queue, sendBatch stores nothing after a chunk that failed", async () => {
   const { cluster, client, rules } = await start({ batch: { maxMessages: 2 } });
   await client.createQueue("q.fifo");
   let sends = 0;
-  rules.judge = ({ method }) =>
+  rules.verdict = ({ method }) =>
     method === "send" && ++sends === 2 ? new KQueueyError("INTERNAL", "a fault") : "answer";
   const messages = Array.from({ length: 9 }, (_, i) => ({ body: `${i}`, groupId: "a" }));
   const failed = client.queue("q.fifo").sendBatch(messages);

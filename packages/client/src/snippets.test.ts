@@ -63,7 +63,7 @@ function compile(snippets: ReadonlyMap<string, string>): string[] {
   });
 }
 
-test("the snippets compile, and one that is wrong is found", { timeout: 60_000 }, () => {
+test("all snippets compile, and an incorrect snippet is detected", { timeout: 60_000 }, () => {
   const snippets = findSnippets();
   expect(snippets.size).toBeGreaterThanOrEqual(6);
   const wrong =

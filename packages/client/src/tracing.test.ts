@@ -24,7 +24,7 @@ function spansCalled(name: string): ReadableSpan[] {
   return exporter.getFinishedSpans().filter((span) => span.name === name);
 }
 
-test("a worker's span goes on with the sender's trace, and what it does belongs to it", async () => {
+test("a handler's span continues the sender's trace and is the parent of the handler's own spans", async () => {
   const kq = await startTestCluster();
   const client = kq.client({ openTelemetry });
   await client.createQueue("orders");
@@ -70,7 +70,7 @@ test("a worker's span goes on with the sender's trace, and what it does belongs 
   await kq.stop();
 });
 
-test("a batch has one span, from a list or as it comes", async () => {
+test("sendBatch has one span, for an array and for an async iterable", async () => {
   const kq = await startTestCluster();
   const client = kq.client({ openTelemetry });
   await client.createQueue("orders");
@@ -90,7 +90,7 @@ test("a batch has one span, from a list or as it comes", async () => {
   await kq.stop();
 });
 
-test("a message with ten attributes of its own keeps them, and what is wrong is told as ever", async () => {
+test("a message with ten attributes gets no trace headers, and an invalid message still fails normally", async () => {
   const kq = await startTestCluster();
   const client = kq.client({ openTelemetry });
   await client.createQueue("orders");

@@ -47,22 +47,22 @@ async function start() {
 
 const placedAt = new Date("2026-12-20T12:00:00Z");
 
-test("without a schema, data is JSON in and out", async () => {
+test("without a schema, data is serialised and parsed as JSON", async () => {
   const client = await start();
   const orders = client.queue("orders");
   await orders.sendBatch([{ data: { id: 1 } }, { data: null }, { data: 0 }, "no JSON"]);
-  const [object, nothing, zero, text] = await orders.receive({ maxMessages: 10 });
+  const [object, empty, zero, text] = await orders.receive({ maxMessages: 10 });
   expect(object?.data).toEqual({ id: 1 });
-  expect([nothing?.data, zero?.data]).toEqual([null, 0]);
+  expect([empty?.data, zero?.data]).toEqual([null, 0]);
   expect(() => text?.data).toThrow("is not JSON");
   const circle: { self?: unknown } = {};
   circle.self = circle;
-  await expect(orders.send({ data: circle })).rejects.toThrow("data can't be JSON");
+  await expect(orders.send({ data: circle })).rejects.toThrow("data cannot be serialised as JSON");
   await expect(orders.send({ data: () => 1 })).rejects.toThrow("data is a function; it must be");
 });
 
-describe.each([false, true])("with a schema (one that answers later: %s)", (isAsync) => {
-  test("what fits arrives as the schema makes it", async () => {
+describe.each([false, true])("a queue with a schema (async validation: %s)", (isAsync) => {
+  test("valid data is received as the schema's output", async () => {
     const client = await start();
     const orders = client.queue("orders", { schema: orderSchema(isAsync) });
     await orders.send({ data: { id: 7, placedAt }, attributes: { kind: "new" } });
@@ -74,7 +74,7 @@ describe.each([false, true])("with a schema (one that answers later: %s)", (isAs
     expectTypeOf<string>().not.toExtend<Parameters<typeof orders.send>[0]>();
   });
 
-  test("what does not fit is not sent, and says where it is wrong", async () => {
+  test("invalid data is not sent, and the error gives the path of each issue", async () => {
     const client = await start();
     // Drop the schema's types, as a JavaScript caller would.
     const orders: Queue = client.queue("orders", { schema: orderSchema(isAsync) });
@@ -82,41 +82,43 @@ describe.each([false, true])("with a schema (one that answers later: %s)", (isAs
     expect(error).toBeInstanceOf(InvalidDataError);
     expect(error).toMatchObject({
       code: "INVALID_MESSAGE",
-      message: "the data does not fit the schema of orders: id: expected a number (and 1 more)",
+      message: "the data does not match the schema of orders: id: expected a number (and 1 more)",
       issues: [{ path: "id" }, { path: "placedAt" }],
     });
-    await expect(orders.send("raw")).rejects.toThrow("orders has a schema: write { data: … }");
+    await expect(orders.send("raw")).rejects.toThrow("orders has a schema: send { data: … }");
     const good = { data: { id: 1, placedAt } };
     const batch = await orders.sendBatch([good, { data: {} }, good], { failures: "return" });
     expect(batch).toMatchObject({ sent: 2, failures: [{ index: 1 }] });
   });
 
-  test("a message of somebody else that does not fit fails where its data is read", async () => {
+  test("an invalid message from another sender fails when the handler reads its data", async () => {
     const client = await start();
     await client.queue("orders").sendBatch(['{"id":"x"}', "no JSON"]);
     const orders = client.queue("orders", { schema: orderSchema(isAsync) });
-    const told: unknown[] = [];
+    const errors: unknown[] = [];
     const worker = orders.work((message) => void message.data.id, {
       onError: (error) => {
-        told.push(error);
-        if (told.length === 2) void worker.stop();
+        errors.push(error);
+        if (errors.length === 2) void worker.stop();
       },
     });
     await worker.finished;
-    expect(told[0]).toBeInstanceOf(InvalidDataError);
-    expect(String(told[0])).toContain("does not fit the schema of orders: id: expected a number");
-    expect(String(told[1])).toContain("is not JSON");
+    expect(errors[0]).toBeInstanceOf(InvalidDataError);
+    expect(String(errors[0])).toContain(
+      "does not match the schema of orders: id: expected a number",
+    );
+    expect(String(errors[1])).toContain("is not JSON");
   });
 });
 
-test("without a schema, a program may say what its data is", async () => {
+test("without a schema, a type argument sets the type of data", async () => {
   const client = await start();
   const orders = client.queue<Order>("orders");
   expectTypeOf(orders.work).parameter(0).parameter(0).toEqualTypeOf<Message<Order>>();
   expectTypeOf(client.queue("orders")).toEqualTypeOf<Queue>();
 });
 
-test("a message waits until the time it is for", async () => {
+test("a message with the at option is delivered no earlier than that time", async () => {
   const cluster = createTestCluster({ time: "manual" });
   const client = createClient(cluster);
   onTestFinished(() => client.close());

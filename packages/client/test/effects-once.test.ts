@@ -11,9 +11,9 @@ import * as library from "../src/index.ts";
 import { startTestCluster } from "../src/testing/index.ts";
 import { runSnippet } from "./run-snippet.ts";
 
-const DEBIANS = "/usr/lib/postgresql";
-const versions = existsSync(DEBIANS) ? readdirSync(DEBIANS) : [];
-const programs = versions.map((version) => join(DEBIANS, version, "bin")).at(-1);
+const POSTGRES_ROOT = "/usr/lib/postgresql";
+const versions = existsSync(POSTGRES_ROOT) ? readdirSync(POSTGRES_ROOT) : [];
+const programs = versions.map((version) => join(POSTGRES_ROOT, version, "bin")).at(-1);
 
 interface Pool {
   query(text: string, values?: readonly unknown[]): Promise<{ readonly rows: unknown[] }>;
@@ -52,18 +52,20 @@ async function startPostgres(folder: string): Promise<void> {
   onTestFinished(() => void vi.unstubAllEnvs());
 }
 
-test("an effect happens once, and the newest wins", async ({ skip }) => {
-  if (programs === undefined) skip("there is no PostgreSQL here");
+test("the guide's handlers insert a row only once and reject a write with a stale fencing token", async ({
+  skip,
+}) => {
+  if (programs === undefined) skip("PostgreSQL is not installed");
   await startPostgres(mkdtempSync(join(tmpdir(), "kqueuey-pg-")));
   const pools: Pool[] = [];
   const { Pool: DriverPool } = loadDriver();
-  class KnownPool extends DriverPool {
+  class TrackedPool extends DriverPool {
     constructor() {
       super();
       pools.push(this);
     }
   }
-  const database = new KnownPool();
+  const database = new TrackedPool();
   const kq = await startTestCluster();
   const client = kq.client();
   onTestFinished(async () => {
@@ -78,7 +80,7 @@ test("an effect happens once, and the newest wins", async ({ skip }) => {
   const [held] = await client.queue("payments").receive({ visibilityTimeoutMs: 1_000 });
   for (const [, code = ""] of blocks) {
     await runSnippet(code, {
-      pg: { Pool: KnownPool },
+      pg: { Pool: TrackedPool },
       "@kqueuey/client": { ...library, createClient: () => kq.client() },
     });
   }
@@ -105,5 +107,5 @@ test("an effect happens once, and the newest wins", async ({ skip }) => {
   await client.queue("stock").send({ data: { item: "tea", level: 6 } });
   await done("stock");
   expect((await database.query("SELECT level FROM stock")).rows).toEqual([{ level: 4 }]);
-  expect(log).toHaveBeenCalledWith("a later worker has written already");
+  expect(log).toHaveBeenCalledWith("a newer delivery has already written this item");
 });

@@ -21,7 +21,7 @@ async function printedBy(page: string, lines: number): Promise<string[]> {
   return printed;
 }
 
-test("groups keep their order, and a message with the same key is one", async () => {
+test("the FIFO guide keeps each group in order and deduplicates by key", async () => {
   const printed = await printedBy("fifo.md", 3);
   expect(printed.filter((line) => line.startsWith("account-7"))).toEqual([
     "account-7 open",
@@ -30,7 +30,7 @@ test("groups keep their order, and a message with the same key is one", async ()
   expect(printed).toHaveLength(3);
 });
 
-test("the worker of those who come from elsewhere", async () => {
+test("the migration guide's worker processes its message", async () => {
   const listeners = process.listeners("SIGTERM");
   expect(await printedBy("coming-from.md", 1)).toEqual(["order [object Object]"]);
   for (const listener of process.listeners("SIGTERM")) {
@@ -38,6 +38,6 @@ test("the worker of those who come from elsewhere", async () => {
   }
 });
 
-test("a report of a day is one, however often it is sent", async () => {
+test("the idempotency guide stores a repeated send only once", async () => {
   expect(await printedBy("effects-once.md", 1)).toEqual(["true"]);
 });

@@ -6,11 +6,11 @@ import { runSnippet, snippetsOf } from "./run-snippet.ts";
 
 const page = new URL("../../../docs/guides/workers.md", import.meta.url);
 
-test("the guide's programs do what it says", async () => {
+test("the workers guide ships a valid order and dead-letters an empty one", async () => {
   const kq = await startTestCluster();
   const modules = { "@kqueuey/client": { ...client, createClient: () => kq.client() } };
-  const said: unknown[][] = [];
-  const log = vi.spyOn(console, "log").mockImplementation((...args) => void said.push(args));
+  const printed: unknown[][] = [];
+  const log = vi.spyOn(console, "log").mockImplementation((...args) => void printed.push(args));
   const signals = process.listeners("SIGTERM");
   const [worker = "", functions = "", reading = ""] = snippetsOf(page);
   await runSnippet(worker, modules);
@@ -18,13 +18,13 @@ test("the guide's programs do what it says", async () => {
   const orders = kq.client().queue("orders");
   await orders.sendBatch(["order 1", " "]);
   await kq.until(async () => (await kq.client().describeQueue("orders-dead")).available === 1);
-  await kq.until(() => said.length === 1);
+  await kq.until(() => printed.length === 1);
   stop?.("SIGTERM");
   await runSnippet(functions, modules);
   await runSnippet(reading, modules);
   log.mockRestore();
   if (stop !== undefined) process.off("SIGTERM", stop);
-  expect(said).toEqual([
+  expect(printed).toEqual([
     ["shipped", "order 1"],
     [" ", "orders", "an order without a body"],
   ]);

@@ -10,7 +10,7 @@ function start() {
   return client;
 }
 
-test("a queue is made, then changed where it differs, then left alone", async () => {
+test("ensureQueue creates a queue, changes attributes that differ, and otherwise does nothing", async () => {
   const client = start();
   await client.createQueue("dead");
   const deadLetter = { queue: "dead", maximumReceives: 3 };
@@ -29,7 +29,7 @@ test("a queue is made, then changed where it differs, then left alone", async ()
   });
 });
 
-test("many processes may start at once, and one of them makes the queue", async () => {
+test("among concurrent ensureQueue calls, exactly one creates the queue", async () => {
   const client = start();
   const attributes = { delayMs: 5 };
   const starts = Array.from({ length: 20 }, () => client.ensureQueue("q", { attributes }));
@@ -38,10 +38,10 @@ test("many processes may start at once, and one of them makes the queue", async 
   expect(ensured.every(({ changed }) => changed.length === 0)).toBe(true);
 });
 
-test("createQueue alone changes nothing, and names what does", async () => {
+test("createQueue rejects different attributes and recommends ensureQueue", async () => {
   const client = start();
   await client.createQueue("q");
-  const refusal = client.createQueue("q", { attributes: { delayMs: 5 } });
-  await expect(refusal).rejects.toThrow("ensureQueue changes");
-  await expect(refusal).rejects.toMatchObject({ code: "QUEUE_EXISTS" });
+  const rejection = client.createQueue("q", { attributes: { delayMs: 5 } });
+  await expect(rejection).rejects.toThrow("ensureQueue updates");
+  await expect(rejection).rejects.toMatchObject({ code: "QUEUE_EXISTS" });
 });

@@ -14,7 +14,7 @@ import type {
 } from "../index.ts";
 
 describe("the public types", () => {
-  test("a message to send is a text, bytes or an object with a body", () => {
+  test("a new message is a string, bytes or an object with a body", () => {
     expectTypeOf<string>().toExtend<NewMessage>();
     expectTypeOf<Uint8Array>().toExtend<NewMessage>();
     expectTypeOf<Buffer>().toExtend<NewMessage>();
@@ -23,7 +23,7 @@ describe("the public types", () => {
     expectTypeOf<number>().not.toExtend<NewMessage>();
   });
 
-  test("calls answer what they say", () => {
+  test("queue and message methods have their documented return types", () => {
     expectTypeOf<Queue["send"]>().returns.resolves.toEqualTypeOf<Sent>();
     expectTypeOf<Queue["receive"]>().returns.resolves.toEqualTypeOf<Message[]>();
     expectTypeOf<Queue["work"]>().returns.toEqualTypeOf<Worker>();
@@ -38,7 +38,7 @@ describe("the public types", () => {
     expectTypeOf<(message: Message) => Promise<void>>().toExtend<Handler>();
   });
 
-  test("endpoints are needed, everything else has a default", () => {
+  test("endpoints is the only required client option", () => {
     expectTypeOf<{ endpoints: string[] }>().toExtend<ClientOptions>();
     expectTypeOf<Record<never, never>>().not.toExtend<ClientOptions>();
   });
@@ -48,7 +48,7 @@ describe("the public types", () => {
     expectTypeOf<{ deadLetter: undefined }>().not.toExtend<QueueAttributeChanges>();
   });
 
-  test("clients and workers are disposable, and errors have codes of the table", () => {
+  test("clients and workers are async-disposable, and error codes have the ErrorCode type", () => {
     expectTypeOf<Client>().toExtend<AsyncDisposable>();
     expectTypeOf<Worker>().toExtend<AsyncDisposable>();
     expectTypeOf<KQueueyError["code"]>().toEqualTypeOf<ErrorCode>();

@@ -16,19 +16,19 @@ const CONFIG: BatcherConfig = {
 function batcher(changes: Partial<BatcherConfig> = {}) {
   const batches: { readonly entries: readonly string[]; readonly done: () => void }[] = [];
   const time = new ManualTime();
-  const made = new Batcher<string>(time, { ...CONFIG, ...changes }, (entries, done) => {
+  const subject = new Batcher<string>(time, { ...CONFIG, ...changes }, (entries, done) => {
     batches.push({ entries, done });
   });
   return {
     batches,
     time,
-    made,
+    made: subject,
     sent: () => batches.map(({ entries }) => entries.join("")),
-    add: (entry: string) => made.add(entry, 1),
+    add: (entry: string) => subject.add(entry, 1),
   };
 }
 
-test("callers whose batch has ended share the next one with those that waited", async () => {
+test("the callers of a completed batch share the next batch with entries that were waiting", async () => {
   const { batches, add } = batcher();
   add("a1");
   add("b1");
@@ -50,7 +50,7 @@ test("callers whose batch has ended share the next one with those that waited", 
   ]);
 });
 
-test("who comes alone waits for nobody, and many who come together share batches", async () => {
+test("sparse entries are sent immediately, and entries that arrive together share a batch", async () => {
   const { time, sent, add } = batcher();
   for (const entry of ["a", "b", "c"]) {
     add(entry);
@@ -66,9 +66,10 @@ test("who comes alone waits for nobody, and many who come together share batches
   expect(sent()).toEqual(["a", "b", "c", "de"]);
 });
 
-test("patient entries wait for others for a while, unless somebody is in a hurry", async () => {
-  const { batches, time, made, sent } = batcher({ deferMs: 10 });
-  const add = (entry: string, isPatient = true): void => void made.add(entry, 1, isPatient);
+test("deferrable entries wait for others, unless an urgent entry arrives or the batcher is flushed", async () => {
+  const { batches, time, made: subject, sent } = batcher({ deferMs: 10 });
+  const add = (entry: string, isDeferrable = true): void =>
+    void subject.add(entry, 1, isDeferrable);
   add("a");
   await turn();
   batches[0]?.done();
@@ -86,7 +87,7 @@ test("patient entries wait for others for a while, unless somebody is in a hurry
   await turn();
   expect(sent()).toEqual(["a", "bc", "de"]);
   add("f");
-  made.flush();
+  subject.flush();
   expect(sent()).toEqual(["a", "bc", "de", "f"]);
   for (const entry of "0123456789") add(entry);
   batches[2]?.done();

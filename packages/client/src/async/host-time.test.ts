@@ -34,8 +34,8 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-describe("the clock", () => {
-  test("counts each suspension once, at the first reading after it", () => {
+describe("HostTime.nowMs", () => {
+  test("the clock counts each suspension once, at the first reading after it", () => {
     const machine = new Machine();
     machine.suspend(HOUR_MS);
     expect([machine.time.nowMs(), machine.time.nowMs()]).toEqual([3_605_000, 3_605_000]);
@@ -44,7 +44,7 @@ describe("the clock", () => {
     expect(machine.time.nowMs()).toBe(3_607_010);
   });
 
-  test.each([HOUR_MS, -HOUR_MS])("does not follow a wall clock that is set by %i ms", (ms) => {
+  test.each([HOUR_MS, -HOUR_MS])("the clock ignores a wall clock that is set by %i ms", (ms) => {
     const machine = new Machine();
     machine.wallMs += ms;
     expect(machine.time.nowMs()).toBe(5_000);
@@ -52,21 +52,21 @@ describe("the clock", () => {
     expect(machine.time.nowMs()).toBe(6_000);
   });
 
-  test("is the monotonic one where nobody tells the uptime", () => {
+  test("the clock equals the monotonic clock when the uptime is unavailable", () => {
     const machine = new Machine();
     machine.uptimeMs = Number.NaN;
     machine.suspend(HOUR_MS);
     expect(machine.time.nowMs()).toBe(5_000);
   });
 
-  test("counts a pause once that comes while the clocks are compared", () => {
+  test("a pause during the comparison of the clocks is counted once", () => {
     const machine = new Machine();
     machine.wallMs += HOUR_MS;
     machine.meanwhile.mockImplementationOnce(() => machine.run(4_000));
     expect(machine.time.nowMs()).toBe(9_000);
   });
 
-  test("asks for the uptime only when the other two came apart", () => {
+  test("the uptime is read only when the wall clock and the monotonic clock have drifted apart", () => {
     const machine = new Machine();
     machine.meanwhile.mockClear();
     machine.run(HOUR_MS);
@@ -75,7 +75,7 @@ describe("the clock", () => {
   });
 });
 
-describe("a timer", () => {
+describe("HostTime.schedule", () => {
   function schedule(delayMs: number) {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     const machine = new Machine();
@@ -92,32 +92,32 @@ describe("a timer", () => {
     return { machine, ended, cancel, after };
   }
 
-  test.each([1, 1_000, 2_500])("of %i ms ends then, once", (ms) => {
+  test.each([1, 1_000, 2_500])("a timer of %i ms fires once, on time", (ms) => {
     const { after } = schedule(ms);
     expect([after(ms - 1), after(1), after(3_000)]).toEqual([0, 1, 1]);
   });
 
-  test("ends within a second of a suspension that outlasted it", () => {
+  test("a timer fires within a second after a suspension that outlasted it", () => {
     const { machine, after } = schedule(60_000);
     expect(after(1_500)).toBe(0);
     machine.suspend(HOUR_MS);
     expect(after(1_000)).toBe(1);
   });
 
-  test("counts a shorter suspension", () => {
+  test("a timer counts a suspension that is shorter than its delay", () => {
     const { machine, after } = schedule(60_000);
     machine.suspend(57_000);
     expect([after(2_999), after(1)]).toEqual([0, 1]);
   });
 
-  test("can be cancelled after its first second", () => {
+  test("a timer can be cancelled after its first second", () => {
     const { cancel, after } = schedule(2_500);
     after(1_500);
     cancel();
     expect(after(3_000)).toBe(0);
   });
 
-  test("ends with false timers that leave the clock alone", () => {
+  test("a timer fires under fake timers that do not move the clock", () => {
     const { ended } = schedule(60_000);
     vi.advanceTimersByTime(60_000);
     expect(ended).toHaveBeenCalledOnce();

@@ -2,69 +2,69 @@
 import { expect, test } from "vitest";
 import { Semaphore } from "./semaphore.ts";
 
-test("turns are handed out up to the limit, then in order as they come back", () => {
-  const limiter = new Semaphore(2);
+test("permits are granted up to the limit, and then in order as they are released", () => {
+  const semaphore = new Semaphore(2);
   const ran: number[] = [];
-  for (let i = 0; i < 5; i++) limiter.acquire(() => ran.push(i));
+  for (let i = 0; i < 5; i++) semaphore.acquire(() => ran.push(i));
   expect(ran).toEqual([0, 1]);
-  limiter.release();
+  semaphore.release();
   expect(ran).toEqual([0, 1, 2]);
-  limiter.release();
-  limiter.release();
+  semaphore.release();
+  semaphore.release();
   expect(ran).toEqual([0, 1, 2, 3, 4]);
-  limiter.release();
-  limiter.release();
-  expect(limiter.taken).toBe(0);
+  semaphore.release();
+  semaphore.release();
+  expect(semaphore.taken).toBe(0);
 });
 
-test("one that waits no more is passed over", () => {
-  const limiter = new Semaphore(1);
+test("a cancelled waiter is skipped", () => {
+  const semaphore = new Semaphore(1);
   const ran: string[] = [];
-  limiter.acquire(() => ran.push("first"));
-  const cancel = limiter.acquire(() => ran.push("cancelled"));
-  limiter.acquire(() => ran.push("last"));
+  semaphore.acquire(() => ran.push("first"));
+  const cancel = semaphore.acquire(() => ran.push("cancelled"));
+  semaphore.acquire(() => ran.push("last"));
   cancel();
-  limiter.release();
+  semaphore.release();
   expect(ran).toEqual(["first", "last"]);
   cancel();
-  limiter.release();
-  expect(limiter.taken).toBe(0);
+  semaphore.release();
+  expect(semaphore.taken).toBe(0);
 });
 
-test("many waiters are served in order, and past the bound refused", () => {
-  const limiter = new Semaphore(1);
+test("waiters are served in order, and rejected beyond the queue limit", () => {
+  const semaphore = new Semaphore(1);
   const served: number[] = [];
-  limiter.acquire(() => {});
-  for (let i = 0; i < 65_536; i++) limiter.acquire(() => served.push(i));
-  expect(() => limiter.acquire(() => {})).toThrow("calls wait in this client already");
-  for (let i = 0; i < 65_536; i++) limiter.release();
+  semaphore.acquire(() => {});
+  for (let i = 0; i < 65_536; i++) semaphore.acquire(() => served.push(i));
+  expect(() => semaphore.acquire(() => {})).toThrow("calls are already waiting in this client");
+  for (let i = 0; i < 65_536; i++) semaphore.release();
   expect(served.length).toBe(65_536);
-  expect(served.every((value, place) => value === place)).toBe(true);
+  expect(served.every((value, index) => value === index)).toBe(true);
 });
 
-test("turns may come back at once, however many wait for them", () => {
-  const limiter = new Semaphore(1);
+test("many waiters that release synchronously do not overflow the stack", () => {
+  const semaphore = new Semaphore(1);
   let served = 0;
-  limiter.acquire(() => {});
+  semaphore.acquire(() => {});
   for (let i = 0; i < 65_536; i++) {
-    limiter.acquire(() => {
+    semaphore.acquire(() => {
       served += 1;
-      limiter.release();
+      semaphore.release();
     });
   }
-  limiter.release();
+  semaphore.release();
   expect(served).toBe(65_536);
-  expect(limiter.taken).toBe(0);
+  expect(semaphore.taken).toBe(0);
 });
 
-test("those who wait no more keep nobody from waiting, however long no turn comes back", () => {
-  const limiter = new Semaphore(1);
+test("cancelled waiters do not count towards the queue limit", () => {
+  const semaphore = new Semaphore(1);
   const served: string[] = [];
-  limiter.acquire(() => served.push("first"));
-  limiter.acquire(() => served.push("second"));
-  for (let i = 0; i < 70_000; i++) limiter.acquire(() => served.push("gone"))();
-  limiter.acquire(() => served.push("third"));
-  limiter.release();
-  limiter.release();
+  semaphore.acquire(() => served.push("first"));
+  semaphore.acquire(() => served.push("second"));
+  for (let i = 0; i < 70_000; i++) semaphore.acquire(() => served.push("gone"))();
+  semaphore.acquire(() => served.push("third"));
+  semaphore.release();
+  semaphore.release();
   expect(served).toEqual(["first", "second", "third"]);
 });

@@ -23,8 +23,8 @@ function packed(seed: number): HotPackedMessages {
   };
 }
 
-describe("a packed answer", () => {
-  test("has its messages in order, each with its own columns", () => {
+describe("packed responses", () => {
+  test("unpacked messages are in order and read their own column values", () => {
     const messages = unpackMessages(packed(3));
     expect(messages.map(({ body }) => Buffer.from(body).toString())).toEqual([
       "one",
@@ -44,13 +44,13 @@ describe("a packed answer", () => {
     });
   });
 
-  test("gives its receipts back as it got them when all are named in order", () => {
-    const answer = packed(3);
-    const runs = receiptRunsOf(unpackMessages(answer));
-    expect(runs).toEqual([answer.receipts]);
+  test("the receipts of all messages in order form the original run", () => {
+    const response = packed(3);
+    const runs = receiptRunsOf(unpackMessages(response));
+    expect(runs).toEqual([response.receipts]);
   });
 
-  test("gives some of them, in any order, and those of several answers one after another", () => {
+  test("receipts in any order and from several responses form one run per sequence", () => {
     const [first, second, third] = unpackMessages(packed(3));
     const [other] = unpackMessages(packed(9));
     if (!first || !second || !third || !other) throw new Error("messages are missing");
@@ -62,7 +62,7 @@ describe("a packed answer", () => {
     ]);
   });
 
-  test("is of no use for handles that came as text", () => {
+  test("no runs are built if a receipt is a string handle", () => {
     expect(receiptRunsOf(["handle", ...unpackMessages(packed(3))])).toBeUndefined();
   });
 });

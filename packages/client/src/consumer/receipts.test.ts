@@ -15,11 +15,11 @@ async function start(count: number) {
   const messages = await jobs.receive({ maxMessages: count, visibilityTimeoutMs: 3_600_000 });
   const ended: string[] = [];
   const note = (name: string, call: Promise<unknown>): void => {
-    const tell = (outcome: unknown): void => {
+    const record = (outcome: unknown): void => {
       const text = KQueueyError.is(outcome) ? outcome.code : String(outcome);
       ended.push(`${name} ${text} ${transport.timers.nowMs() - sinceMs}`);
     };
-    call.then(tell, tell);
+    call.then(record, record);
   };
   const sinceMs = transport.timers.nowMs();
   return { cluster, client, jobs, messages, ended, note };
@@ -29,21 +29,21 @@ test.each<[string, (message: Message, timeoutMs: number) => Promise<boolean>]>([
   ["ack", (message, timeoutMs) => message.ack({ timeoutMs })],
   ["release", (message, timeoutMs) => message.release({ timeoutMs })],
   ["extend", (message, timeoutMs) => message.extend(60_000, { timeoutMs })],
-])("%s waits as long as its caller says, beside others that do not", async (_, act) => {
+])("%s keeps its own timeout next to calls with other timeouts", async (_, act) => {
   const { cluster, messages, ended, note } = await start(3);
   cluster.elect(undefined);
-  const [patient, hurried, usual] = messages;
-  if (patient !== undefined) note("patient", act(patient, 120_000));
-  if (hurried !== undefined) note("hurried", act(hurried, 5_000));
-  if (usual !== undefined) note("usual", usual.ack());
+  const [long, short, standard] = messages;
+  if (long !== undefined) note("long", act(long, 120_000));
+  if (short !== undefined) note("short", act(short, 5_000));
+  if (standard !== undefined) note("default", standard.ack());
   await cluster.advance(60_000);
-  expect(ended).toEqual(["hurried DEADLINE_EXCEEDED 5000", "usual UNAVAILABLE 30000"]);
+  expect(ended).toEqual(["short DEADLINE_EXCEEDED 5000", "default UNAVAILABLE 30000"]);
   cluster.elect(1);
   await cluster.advance(5_000);
-  expect(ended.at(-1)).toMatch(/^patient true /);
+  expect(ended.at(-1)).toMatch(/^long true /);
 });
 
-test("whoever comes while nothing goes on waits no longer than others", async () => {
+test("acknowledgements that are queued during an outage fail within the default timeout", async () => {
   const { cluster, jobs, messages, ended, note } = await start(20);
   cluster.elect(undefined);
   const acks = messages.slice(0, 10);
@@ -56,7 +56,7 @@ test("whoever comes while nothing goes on waits no longer than others", async ()
   expect(ended).toHaveLength(11);
 });
 
-test("a client closes within a minute, though somebody would wait for an ack for ever", async () => {
+test("close() finishes within a minute even if an ack has no timeout", async () => {
   const { cluster, client, messages, ended, note } = await start(1);
   cluster.elect(undefined);
   for (const message of messages) {

@@ -23,7 +23,7 @@ async function start(name = "q") {
 const texts = (messages: readonly { readonly text: string }[]): string[] =>
   messages.map(({ text }) => text);
 
-test("callers who wait share calls; each gets what it asked for at most, in their order", async () => {
+test("concurrent receives share one call, and each gets at most what it requested, in order", async () => {
   const { cluster, queue, count } = await start();
   await queue.sendBatch(["1", "2", "3", "4", "5", "6"]);
   const polls = [1, 3, 1].map((maxMessages) => queue.receive({ maxMessages, waitMs: 1_000 }));
@@ -33,7 +33,7 @@ test("callers who wait share calls; each gets what it asked for at most, in thei
   expect(count()).toBe(1);
 });
 
-test("whoever got nothing waits on for as long as it wanted", async () => {
+test("a receive that got nothing from a shared call keeps waiting for its own waitMs", async () => {
   const { cluster, queue, count } = await start();
   const polls = [1_000, 500, 1_000].map((waitMs) => queue.receive({ waitMs }));
   await cluster.settle();
@@ -48,7 +48,7 @@ test("whoever got nothing waits on for as long as it wanted", async () => {
   expect(count()).toBeLessThanOrEqual(4);
 });
 
-test("callers beyond what may be under way are not forgotten", async () => {
+test("receives beyond the limit of shared calls are served later", async () => {
   const { cluster, queue, count } = await start();
   const polls: Promise<unknown>[] = [];
   for (let i = 0; i < 10; i++) {
@@ -64,7 +64,7 @@ test("callers beyond what may be under way are not forgotten", async () => {
   expect(await Promise.all(idle)).toEqual([[], []]);
 });
 
-test("who finds enough calls under way waits no longer than it wanted", async () => {
+test("a receive that is queued behind other calls still ends at its own waitMs", async () => {
   const { cluster, queue } = await start();
   const long: Promise<unknown>[] = [];
   for (let i = 0; i < 4; i++) {
@@ -82,7 +82,7 @@ test("who finds enough calls under way waits no longer than it wanted", async ()
   await Promise.all(long);
 });
 
-test("a caller that leaves takes nothing: its share goes to others, else back to the queue", async () => {
+test("the share of a cancelled receive goes to other callers or back to the queue", async () => {
   const { cluster, queue } = await start();
   const abort = new AbortController();
   const code = queue
@@ -99,7 +99,7 @@ test("a caller that leaves takes nothing: its share goes to others, else back to
   expect(texts(await queue.receive({ waitMs: 0 }))).toEqual(["b"]);
 });
 
-test("when all callers of a call leave, the node's poll ends too", async () => {
+test("when all callers of a shared call cancel, the poll on the node is cancelled too", async () => {
   const { cluster, client, queue } = await start();
   const abort = new AbortController();
   const polls = [1, 2].map(() =>
@@ -116,7 +116,7 @@ test("when all callers of a call leave, the node's poll ends too", async () => {
   expect(await client.describeQueue("q")).toMatchObject({ available: 1, inFlight: 0 });
 });
 
-test("receives of a FIFO queue are not shared: two callers would get of one group", async () => {
+test("receives on a FIFO queue are not shared", async () => {
   const { cluster, queue, count } = await start("q.fifo");
   const polls = [queue.receive({ waitMs: 100 }), queue.receive({ waitMs: 100 })];
   await cluster.settle();

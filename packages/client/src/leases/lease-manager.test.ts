@@ -9,7 +9,7 @@ import { createTestCluster } from "../testing/index.ts";
 import { LeaseManager } from "./lease-manager.ts";
 
 test.each([{ others: [] }, { others: ["renewed"] }])(
-  "a handler that extends its lease by more than renewals do keeps its message: $others",
+  "a handler that extends its lease beyond the renewal length keeps its message (others: $others)",
   async ({ others }) => {
     const cluster = createTestCluster({ time: "manual" });
     const { endpoints, transport } = cluster;
@@ -48,7 +48,7 @@ test.each([{ others: [] }, { others: ["renewed"] }])(
   },
 );
 
-test("a lease that is cut counts as no longer than it was", () => {
+test("shortening a batch never lengthens a lease that expires sooner", () => {
   const lease = (deadlineMs: number): Leased => ({
     id: "",
     queue: "jobs",
@@ -63,23 +63,23 @@ test("a lease that is cut counts as no longer than it was", () => {
     settled: false,
   });
   const leases = [lease(32_000), lease(60_000)];
-  const terms = {
+  const policy = {
     used: 1 / 3,
     marginMs: 1_000,
     ended: () => {},
     extended: () => {},
     done: () => {},
   };
-  const batch = new LeaseBatch(leases, 30_000, terms);
+  const batch = new LeaseBatch(leases, 30_000, policy);
   batch.shorten(10_000, 30_000);
   expect(leases.map(({ deadlineMs }) => deadlineMs)).toEqual([32_000, 40_000]);
   expect(batch).toMatchObject({ untilMs: 32_000, renewAtMs: 30_000 });
 });
 
 test.each<[string, (message: Message, queue: Queue) => Promise<unknown>]>([
-  ["its message", (message) => message.extend(2_000)],
-  ["its queue", (message, queue) => queue.extend([message], 2_000)],
-])("a handler that makes its lease shorter by %s keeps its message, too", async (_, shorten) => {
+  ["message.extend", (message) => message.extend(2_000)],
+  ["queue.extend", (message, queue) => queue.extend([message], 2_000)],
+])("a handler that shortens its lease with %s keeps its message", async (_, shorten) => {
   const cluster = createTestCluster({ time: "manual" });
   const { endpoints, transport } = cluster;
   const client = createClient({ endpoints, transport });
@@ -103,7 +103,7 @@ test.each<[string, (message: Message, queue: Queue) => Promise<unknown>]>([
 });
 
 test.each(["work", "messages"] as const)(
-  "%s gets the messages of a queue whose own leases are too short for anything",
+  "%s processes the messages of a queue whose visibility timeout is 0",
   async (how) => {
     const cluster = createTestCluster({ time: "manual" });
     const { endpoints, transport } = cluster;
@@ -129,20 +129,20 @@ test.each(["work", "messages"] as const)(
   },
 );
 
-test("a lease that its handler made shorter while it was renewed is renewed again in time", async () => {
+test("a lease that its handler shortened during a renewal is renewed again in time", async () => {
   const cluster = createTestCluster({ time: "manual" });
   const { timers } = cluster.transport;
   const client = createClient({ endpoints: cluster.endpoints, transport: cluster.transport });
   await client.createQueue("jobs");
   await client.queue("jobs").send("x");
   const [message] = await client.queue("jobs").receive();
-  if (!(message instanceof DeliveredMessage)) throw new Error("there is no message");
+  if (!(message instanceof DeliveredMessage)) throw new Error("no message was received");
   const renewals: ReceiptEntry[] = [];
   const receipts = { add: (_: string, entry: ReceiptEntry) => void renewals.push(entry) };
   const lost: Leased[] = [];
-  const parts = { timers, receipts, guard: undefined };
-  const keeper = new LeaseManager(parts, (each) => void lost.push(each));
-  keeper.track([message], 30_000);
+  const deps = { timers, receipts, guard: undefined };
+  const manager = new LeaseManager(deps, (each) => void lost.push(each));
+  manager.track([message], 30_000);
   await cluster.advance(15_000);
   expect(renewals).toHaveLength(1);
   // The node applied this extension after the renewal, but the renewal's response arrives later.
@@ -153,5 +153,5 @@ test("a lease that its handler made shorter while it was renewed is renewed agai
   await cluster.advance(100);
   expect(renewals).toHaveLength(2);
   expect(lost).toEqual([]);
-  keeper.close();
+  manager.close();
 });

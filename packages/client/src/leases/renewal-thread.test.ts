@@ -7,7 +7,7 @@ import type { Timers } from "../api/transport.ts";
 import { LeaseBatch, type Leased } from "../consumer/lease-batch.ts";
 import { RenewalThread } from "./renewal-thread.ts";
 
-function hold(guard: RenewalThread, nowMs: number): Leased {
+function trackLease(thread: RenewalThread, nowMs: number): Leased {
   const lease: Leased = {
     id: "",
     queue: "jobs",
@@ -22,38 +22,38 @@ function hold(guard: RenewalThread, nowMs: number): Leased {
     handlerIndex: 0,
     settled: false,
   };
-  const terms = { used: 1 / 2, marginMs: 0, ended: () => {}, extended: () => {}, done: () => {} };
-  const batch = new LeaseBatch([lease], 30_000, terms);
-  guard.track(batch, [lease], { leaseMs: 30_000, blockedMaxMs: 60_000 });
+  const policy = { used: 1 / 2, marginMs: 0, ended: () => {}, extended: () => {}, done: () => {} };
+  const batch = new LeaseBatch([lease], 30_000, policy);
+  thread.track(batch, [lease], { leaseMs: 30_000, blockedMaxMs: 60_000 });
   return lease;
 }
 
-test("a guard whose thread has failed says that it keeps no leases", async () => {
+test("a renewal thread that has crashed is no longer reported as connected", async () => {
   const server = createServer((_request, response) => response.end("{}"));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
   let url = `ws://127.0.0.1:${port}${STREAM_PATH}`;
   let nowMs = 10_000;
   const timers: Timers = { nowMs: () => nowMs, schedule: () => () => {} };
-  const guard = new RenewalThread(timers, () => [url], undefined);
+  const thread = new RenewalThread(timers, () => [url], undefined);
   const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => {
     warned.mockRestore();
-    guard.close();
+    thread.close();
     server.closeAllConnections();
     server.close();
   });
-  hold(guard, nowMs);
-  await vi.waitFor(() => expect(guard.isConnected).toBe(true), 10_000);
+  trackLease(thread, nowMs);
+  await vi.waitFor(() => expect(thread.isConnected).toBe(true), 10_000);
   // An invalid URL crashes the thread.
   url = `nonsense${STREAM_PATH}`;
   nowMs += 5_000;
-  hold(guard, nowMs);
+  trackLease(thread, nowMs);
   await vi.waitFor(() => expect(warned).toHaveBeenCalled(), 10_000);
-  expect(guard.isConnected).toBe(false);
+  expect(thread.isConnected).toBe(false);
 });
 
-test("a lease that was renewed before a suspension is not longer by it", async () => {
+test("a lease that was renewed before a suspension is not lengthened by the suspension", async () => {
   let suspendedMs = 0;
   const server = createServer((request, response) => {
     if (request.url?.endsWith("/Extend") === true) suspendedMs = 3_600_000;
@@ -62,31 +62,31 @@ test("a lease that was renewed before a suspension is not longer by it", async (
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
   const timers: Timers = { nowMs: () => performance.now() + suspendedMs, schedule: () => () => {} };
-  const guard = new RenewalThread(
+  const thread = new RenewalThread(
     timers,
     () => [`ws://127.0.0.1:${port}${STREAM_PATH}`],
     undefined,
   );
   onTestFinished(() => {
-    guard.close();
+    thread.close();
     server.closeAllConnections();
     server.close();
   });
-  const lease = hold(guard, timers.nowMs());
+  const lease = trackLease(thread, timers.nowMs());
   const firstMs = lease.deadlineMs;
   await vi.waitFor(() => {
-    guard.collect();
+    thread.collect();
     expect(lease.deadlineMs).toBeGreaterThan(firstMs);
   }, 10_000);
   expect(lease.deadlineMs).toBeLessThan(timers.nowMs());
 });
 
-test("however many clients hold leases, one listener waits for the process to end", () => {
+test("all clients that hold leases share one exit listener", () => {
   const timers: Timers = { nowMs: () => 0, schedule: () => () => {} };
   const before = process.listenerCount("exit");
-  const guards = [1, 2, 3].map(() => new RenewalThread(timers, () => [], undefined));
-  for (const guard of guards) hold(guard, 0);
+  const threads = [1, 2, 3].map(() => new RenewalThread(timers, () => [], undefined));
+  for (const thread of threads) trackLease(thread, 0);
   expect(process.listenerCount("exit")).toBe(before + 1);
-  for (const guard of guards) guard.close();
+  for (const thread of threads) thread.close();
   expect(process.listenerCount("exit")).toBe(before);
 });

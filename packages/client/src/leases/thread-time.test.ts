@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { ThreadTime } from "./thread-time.ts";
 
-test("a time that was reckoned before a suspension is not later by it", () => {
+test("a time that was computed before a suspension is not shifted by it", () => {
   let sharedMs = 50_000;
   let suspendedMs = 0;
   const time = new ThreadTime({ nowMs: () => sharedMs - 49_000 + suspendedMs }, () => sharedMs);
@@ -14,7 +14,7 @@ test("a time that was reckoned before a suspension is not later by it", () => {
     time.toShared(0);
   }
   sharedMs += 100;
-  const reckoned = [50_000, 50_150, 50_250];
-  expect(reckoned.map((ms) => time.toClient(60_000, ms))).toEqual([11_000, 14_000, 19_000]);
+  const computedAt = [50_000, 50_150, 50_250];
+  expect(computedAt.map((ms) => time.toClient(60_000, ms))).toEqual([11_000, 14_000, 19_000]);
   expect(time.toShared(19_000)).toBe(60_000);
 });

@@ -17,31 +17,27 @@ async function read(input: string | Uint8Array, size = 3): Promise<string[]> {
 
 const utf8 = (text: string): string => Buffer.from(text).toString("latin1");
 
-describe("lines", () => {
+describe("linesOf", () => {
   test.each([
-    ["with LF", "a\nbcdefg\n\nh\n", ["a", "bcdefg", "", "h"]],
-    ["with CR LF, also without the last one", "a\r\nbcdefg\r\nh", ["a", "bcdefg", "h"]],
-    ["of an old Mac", "abc\rdefgh\ri\r", ["abc", "defgh", "i"]],
-    ["with a progress bar in one of them", "10%\r20%\r\nend\n", ["10%\r20%", "end"]],
-    [
-      "with separators of other alphabets in a text",
-      "a\u2028b\u0085c\n",
-      [utf8("a\u2028b\u0085c")],
-    ],
-    ["after a byte-order mark", "\ufeffabc\nd\n", ["abc", "d"]],
-    ["none at all", "", []],
-    ["one that is shorter than a mark", "a\n", ["a"]],
-    ["one without an end", "a", ["a"]],
-  ])("%s", async (_, input, lines) => {
+    ["LF endings", "a\nbcdefg\n\nh\n", ["a", "bcdefg", "", "h"]],
+    ["CR LF endings and no final ending", "a\r\nbcdefg\r\nh", ["a", "bcdefg", "h"]],
+    ["CR endings", "abc\rdefgh\ri\r", ["abc", "defgh", "i"]],
+    ["a lone CR inside a line", "10%\r20%\r\nend\n", ["10%\r20%", "end"]],
+    ["Unicode line separators inside a line", "a\u2028b\u0085c\n", [utf8("a\u2028b\u0085c")]],
+    ["a byte-order mark", "\ufeffabc\nd\n", ["abc", "d"]],
+    ["no bytes", "", []],
+    ["fewer bytes than a byte-order mark", "a\n", ["a"]],
+    ["no line ending", "a", ["a"]],
+  ])("input with %s is split correctly at any chunk size", async (_, input, lines) => {
     for (const size of [1, 2, 3, 7, 1_000]) expect(await read(input, size)).toEqual(lines);
   });
 
-  test("in a legacy code page keep their bytes", async () => {
+  test("lines in a legacy code page keep their bytes", async () => {
     const bytes = new Uint8Array([0xe9, 0x74, 0xe9, 0x0a, 0xff, 0x0a]);
     expect(await read(bytes)).toEqual(["\xe9t\xe9", "\xff"]);
   });
 
-  test("in UTF-16 are told by their mark, and refused without one", async () => {
+  test("UTF-16 is converted if it has a byte-order mark, and rejected otherwise", async () => {
     const text = Buffer.from("\ufeffété\r\n€\n", "utf16le");
     const expected = [utf8("été"), utf8("€")];
     expect(await read(text)).toEqual(expected);
@@ -52,7 +48,7 @@ describe("lines", () => {
     await expect(read(new Uint8Array([0xff, 0xfe, 0, 0, 97, 0, 0, 0]))).rejects.toThrow("UTF-32");
   });
 
-  test("that have no end are not read for ever", async () => {
+  test("an endless line is rejected at the length limit", async () => {
     const piece = Buffer.alloc(LINE_BYTES_MAX / 8, "x");
     async function* endless(): AsyncGenerator<Uint8Array> {
       yield Buffer.from("a\n");
@@ -64,7 +60,7 @@ describe("lines", () => {
   });
 });
 
-test("a long first line is cut off whole when its carriage return comes without the line feed", async () => {
+test("a long first line is split correctly when its CR and LF arrive in different chunks", async () => {
   async function* pieces(): AsyncGenerator<Uint8Array> {
     yield Buffer.from(`${"a".repeat(1_100_000)}\r`);
     yield Buffer.from("\nb\r\nc\r\n");

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { streamUrl, streamUrls } from "./endpoint.ts";
 
-describe("endpoints", () => {
+describe("streamUrl", () => {
   test.each([
     ["http://127.0.0.1:9324", "ws://127.0.0.1:9324/kqueuey.v1.Stream"],
     ["http://127.0.0.1:9324/", "ws://127.0.0.1:9324/kqueuey.v1.Stream"],
@@ -15,15 +15,18 @@ describe("endpoints", () => {
     ["ws://queue.example:1", "ws://queue.example:1/kqueuey.v1.Stream"],
     ["[::1]:9324", "ws://[::1]:9324/kqueuey.v1.Stream"],
     [" http://a:1 ", "ws://a:1/kqueuey.v1.Stream"],
-  ])("%s is %s", (endpoint, url) => {
+  ])("the endpoint %s becomes %s", (endpoint, url) => {
     expect(streamUrl(endpoint)).toBe(url);
   });
 
-  test.each(["", "ftp://a", "http://", "http://a:99999", "a b"])("%j is none", (endpoint) => {
-    expect(streamUrl(endpoint)).toBeUndefined();
-  });
+  test.each(["", "ftp://a", "http://", "http://a:99999", "a b"])(
+    "%j is rejected as an endpoint",
+    (endpoint) => {
+      expect(streamUrl(endpoint)).toBeUndefined();
+    },
+  );
 
-  test("equal endpoints are one", () => {
+  test("equivalent endpoints are deduplicated", () => {
     expect(streamUrls(["http://a:1", "a:1", "ws://A:1/"])).toEqual(["ws://a:1/kqueuey.v1.Stream"]);
   });
 });

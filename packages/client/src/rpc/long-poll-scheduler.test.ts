@@ -20,7 +20,7 @@ const outcome = (polled: ReturnType<Queue["receive"]>): Promise<string> =>
     (error: unknown) => (KQueueyError.is(error) ? error.code : String(error)),
   );
 
-test("hundreds of idle workers of one client fail at nothing, and each gets its messages soon", async () => {
+test("hundreds of idle workers on one client report no errors and each gets its messages soon", async () => {
   const { cluster, queues } = await start();
   const errors: unknown[] = [];
   const got = new Set<string>();
@@ -40,7 +40,7 @@ test("hundreds of idle workers of one client fail at nothing, and each gets its 
   await Promise.all(workers.map((worker) => worker.stop()));
 });
 
-test("a receive that shares its turns with others waits as long as it was told to", async () => {
+test("a receive whose permit is rotated still waits for its full waitMs", async () => {
   const { cluster, queues } = await start(".fifo");
   const ended: string[] = [];
   for (const queue of queues) {
@@ -52,7 +52,7 @@ test("a receive that shares its turns with others waits as long as it was told t
   expect(ended).toEqual(queues.map(() => "nothing"));
 });
 
-test("a receive that waits for its turn ends when the caller's timeoutMs is over", async () => {
+test("a receive that is waiting for a permit fails when its timeoutMs elapses", async () => {
   const { cluster, queues } = await start(".fifo");
   const outcomes = queues.map((queue, at) =>
     outcome(queue.receive(at < 529 ? { waitMs: 5_000 } : { waitMs: 5_000, timeoutMs: 500 })),

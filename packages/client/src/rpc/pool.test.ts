@@ -6,7 +6,7 @@ import { createTestCluster, startTestCluster } from "../testing/index.ts";
 import { streamUrl } from "./endpoint.ts";
 import { Pool } from "./pool.ts";
 
-test("one node under two names is one connection, and the second name serves when the first is gone", async () => {
+test("a node with two names has one connection, also after it restarts", async () => {
   const cluster = createTestCluster({ time: "manual" });
   const { transport } = cluster;
   const [endpoint = ""] = cluster.endpoints;
@@ -30,7 +30,7 @@ test("one node under two names is one connection, and the second name serves whe
   expect(cluster.nodes[0]?.connections).toBe(0);
 });
 
-test("a hint to a node that cannot be reached does not stop the work", async () => {
+test("a leader hint to an unreachable node does not block calls", async () => {
   const cluster = createTestCluster({ time: "manual", nodes: 2 });
   const { endpoints, transport } = cluster;
   cluster.elect(2);
@@ -44,7 +44,7 @@ test("a hint to a node that cannot be reached does not stop the work", async () 
   expect(await client.describeQueue("q")).toMatchObject({ available: 5 });
 });
 
-test("a client learns new nodes however many it has seen come and go", async () => {
+test("the pool discovers new nodes however many unreachable ones it has seen", async () => {
   const cluster = createTestCluster({ time: "manual" });
   const { endpoints, transport } = cluster;
   const urls = endpoints.map((endpoint) => streamUrl(endpoint) ?? "");
@@ -61,7 +61,7 @@ test("a client learns new nodes however many it has seen come and go", async () 
   pool.close();
 });
 
-test("what a cluster's nodes know is not forgotten while none of them can be reached", async () => {
+test("the feature level is remembered while no node is reachable", async () => {
   const kq = await startTestCluster();
   const { endpoints, transport } = kq;
   const urls = endpoints.map((endpoint) => streamUrl(endpoint) ?? "");

@@ -44,7 +44,7 @@ afterEach(async () => {
   await new Promise((resolve) => server.close(resolve));
 });
 
-test("messages of every size travel both ways", async () => {
+test("messages of every frame size are sent and received intact", async () => {
   await client.createQueue("q");
   const queue = client.queue("q");
   const bodies = [1, 125, 126, 65_535, 65_536, 1_048_576].map((size) =>
@@ -59,7 +59,7 @@ test("messages of every size travel both ways", async () => {
   );
 });
 
-test("frames of one turn leave in one write", async () => {
+test("frames of one event-loop iteration are sent in one write", async () => {
   await client.createQueue("q");
   const { port } = server.address() as AddressInfo;
   const writes = vi.spyOn(Socket.prototype, "_writev");
@@ -72,7 +72,7 @@ test("frames of one turn leave in one write", async () => {
   expect(ofClient.length).toBe(1);
 });
 
-test("a connection that breaks is made again and the call finished", async () => {
+test("a broken connection is reopened and its call completes", async () => {
   await client.createQueue("q");
   const queue = client.queue("q");
   const receiving = queue.receive({ waitMs: 20_000 });
@@ -82,7 +82,7 @@ test("a connection that breaks is made again and the call finished", async () =>
   expect((await receiving)[0]?.text).toBe("after the break");
 });
 
-test("a worker works", async () => {
+test("a worker processes 2,000 messages over a real socket", async () => {
   await client.createQueue("q");
   const queue = client.queue("q");
   await queue.sendBatch(Array.from({ length: 2_000 }, (_, i) => `${i}`));
@@ -100,14 +100,14 @@ test("a worker works", async () => {
   expect(seen.size).toBe(2_000);
 });
 
-test("a worker knows that its leases ended while its machine was suspended", async () => {
+test("a worker notices that its leases expired while the machine was suspended", async () => {
   await client.createQueue("q");
   const queue = client.queue("q");
   await queue.sendBatch(["runs", "waits"]);
-  const begun: string[] = [];
+  const started: string[] = [];
   const worker = queue.work(
     (message, { signal }) => {
-      begun.push(`${message.text} ${message.receiveCount}`);
+      started.push(`${message.text} ${message.receiveCount}`);
       return new Promise((resolve) => signal.addEventListener("abort", () => resolve()));
     },
     {
@@ -118,26 +118,26 @@ test("a worker knows that its leases ended while its machine was suspended", asy
       onError: () => {},
     },
   );
-  await expect.poll(() => begun).toEqual(["runs 1"]);
+  await expect.poll(() => started).toEqual(["runs 1"]);
   await expect.poll(async () => (await client.describeQueue("q")).inFlight).toBe(2);
   const [now, uptime] = [Date.now, os.uptime];
   onTestFinished(() => void vi.restoreAllMocks());
   vi.spyOn(Date, "now").mockImplementation(() => now() + 3_600_000);
   vi.spyOn(os, "uptime").mockImplementation(() => uptime() + 3_600);
   await expect.poll(() => worker.stats().lost, { timeout: 20_000 }).toBe(2);
-  expect(begun).not.toContain("waits 1");
+  expect(started).not.toContain("waits 1");
 });
 
-test("a port where nobody listens is named with the reason", async () => {
-  const nobody = createClient({ endpoints: ["http://127.0.0.1:1"] });
-  await expect(nobody.clusterStatus({ timeoutMs: 200 })).rejects.toMatchObject({
+test("the error for a closed port names the address and the reason", async () => {
+  const unreachable = createClient({ endpoints: ["http://127.0.0.1:1"] });
+  await expect(unreachable.clusterStatus({ timeoutMs: 200 })).rejects.toMatchObject({
     code: "UNAVAILABLE",
     message: expect.stringMatching(/127\.0\.0\.1:1.*ECONNREFUSED/),
   });
-  await nobody.close();
+  await unreachable.close();
 });
 
-test("what is to end never does not end at once", () => {
+test("a timer with an infinite delay does not fire immediately", () => {
   vi.useFakeTimers();
   try {
     const ended = vi.fn();

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { HangDetector } from "./hang-detector.ts";
 import { ManualTime } from "./manual-time.ts";
 
-test("a test that hangs is told once that time stands still; one that goes on is not", async () => {
+test("an idle cluster causes one warning, and an active cluster none", async () => {
   const host = new ManualTime();
   const warnings: string[] = [];
   let state = 0;

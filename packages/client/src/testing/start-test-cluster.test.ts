@@ -11,7 +11,7 @@ import { expect, test, vi } from "vitest";
 import { createClient } from "../client.ts";
 import { startTestCluster } from "./index.ts";
 
-test("a worker, a lease that ends, a leader that dies: as on a server", async () => {
+test("a worker keeps processing across a lease expiry and a leader crash", async () => {
   const kq = await startTestCluster({ nodes: 3 });
   const client = kq.client();
   await client.createQueue("orders");
@@ -36,7 +36,7 @@ test("a worker, a lease that ends, a leader that dies: as on a server", async ()
   await kq.stop();
 });
 
-test("a cluster of one that dies is back with what it had", async () => {
+test("a single-node cluster keeps its messages across a crash", async () => {
   const kq = await startTestCluster();
   const client = kq.client();
   await client.createQueue("q");
@@ -47,29 +47,29 @@ test("a cluster of one that dies is back with what it had", async () => {
   await kq.stop();
 });
 
-test("a poll waits until time or a message ends it, and time moves no further than it was told", async () => {
+test("a long poll ends by a message or by advancing time, and time moves only as far as requested", async () => {
   const kq = await startTestCluster({ now: new Date("2026-01-01T00:00:00Z") });
   const client = kq.client();
   await client.createQueue("q");
-  const answers: string[] = [];
+  const results: string[] = [];
   const poll = async (waitMs: number): Promise<void> => {
     const messages = await client.queue("q").receive({ waitMs });
-    answers.push(`${kq.now().toISOString()} ${messages.map(({ text }) => text)}`);
+    results.push(`${kq.now().toISOString()} ${messages.map(({ text }) => text)}`);
   };
   const first = poll(20_000);
   await kq.advance("19s");
-  expect(answers).toEqual([]);
+  expect(results).toEqual([]);
   await kq.advance("1s");
   await first;
   const second = poll(20_000);
   await kq.advance(5_000);
   await client.queue("q").send("a");
   await second;
-  expect(answers).toEqual(["2026-01-01T00:00:20.000Z ", "2026-01-01T00:00:25.000Z a"]);
+  expect(results).toEqual(["2026-01-01T00:00:20.000Z ", "2026-01-01T00:00:25.000Z a"]);
   await kq.stop();
 });
 
-test("polls at any node leave time where it is", async () => {
+test("long polls on any node do not advance the clock", async () => {
   const kq = await startTestCluster({ nodes: 3 });
   const sqs = new SQSClient(kq.sqs);
   const { QueueUrl } = await sqs.send(new CreateQueueCommand({ QueueName: "q" }));
@@ -83,7 +83,7 @@ test("polls at any node leave time where it is", async () => {
   await kq.stop();
 });
 
-test("a handler that never ends does not keep the cluster from stopping", async () => {
+test("stop() finishes even if a handler never returns", async () => {
   const kq = await startTestCluster();
   const client = kq.client();
   await client.createQueue("q");
@@ -98,7 +98,7 @@ test("a handler that never ends does not keep the cluster from stopping", async 
   await expect(client.listQueues()).rejects.toMatchObject({ code: "CANCELLED" });
 });
 
-test("whoever still uses a cluster that was stopped is told so", async () => {
+test("calls to a stopped cluster fail with an error that says so", async () => {
   const kq = await startTestCluster();
   const client = createClient({ endpoints: kq.endpoints, transport: kq.transport });
   await client.createQueue("q");
@@ -114,7 +114,7 @@ test("whoever still uses a cluster that was stopped is told so", async () => {
   await client.close();
 });
 
-test("false timers beside it change nothing", async () => {
+test("the cluster works while fake timers are installed", async () => {
   vi.useFakeTimers();
   try {
     const kq = await startTestCluster({ nodes: 3 });
@@ -134,18 +134,20 @@ test("false timers beside it change nothing", async () => {
   }
 });
 
-test("what it cannot do is refused by name", async () => {
+test("invalid options are rejected with an error that names them", async () => {
   const never = { seed: 1, deadLeaders: -1 };
   await expect(startTestCluster({ nodes: 2 })).rejects.toThrow("nodes is 2; it must be 1, 3 or 5");
   await expect(startTestCluster({ faults: never })).rejects.toThrow("faults.deadLeaders is -1");
   await expect(startTestCluster({ now: new Date("?") })).rejects.toThrow("now is Invalid Date");
   const kq = await startTestCluster();
-  await expect(kq.advance(-1)).rejects.toThrow("the time to advance is -1; write ms");
+  await expect(kq.advance(-1)).rejects.toThrow(
+    "the time to advance is -1; it must be a number of milliseconds",
+  );
   await expect(kq.until(() => false, "5m")).rejects.toMatchObject({ code: "DEADLINE_EXCEEDED" });
   await kq.stop();
 });
 
-test("the AWS SDK needs no network", async () => {
+test("the AWS SDK works against the cluster without a network", async () => {
   const kq = await startTestCluster({ nodes: 3 });
   const sqs = new SQSClient(kq.sqs);
   const { QueueUrl } = await sqs.send(new CreateQueueCommand({ QueueName: "orders" }));
@@ -185,7 +187,7 @@ async function workUnderFaults(seed: number): Promise<readonly string[]> {
   return kq.history;
 }
 
-test("under faults nothing is lost, and a seed is one course of events", async () => {
+test("no message is lost under faults, and the same seed reproduces the same faults", async () => {
   const first = await workUnderFaults(1);
   for (const what of ["an answer is lost", "ms late", "leads and dies", "starts again"]) {
     expect(first.filter((line) => line.includes(what)).length, what).toBeGreaterThan(0);

@@ -19,7 +19,7 @@ beforeAll(async () => {
   fifo = client.queue("q.fifo");
   await queue.send("x");
   const [received] = await queue.receive();
-  if (received === undefined) throw new Error("it was sent");
+  if (received === undefined) throw new Error("the message that was sent was not received");
   message = received;
   return () => client.close();
 });
@@ -29,10 +29,10 @@ beforeAll(async () => {
 const js = (value: unknown): any => value;
 
 const CASES: readonly (readonly [call: string, make: () => unknown, says: string])[] = [
-  ["createClient({})", () => createClient(js({})), "endpoints must be a list of addresses"],
-  ["createClient()", () => createClient(js(undefined)), "endpoints must be a list of addresses"],
+  ["createClient({})", () => createClient(js({})), "endpoints must be an array of addresses"],
+  ["createClient()", () => createClient(js(undefined)), "endpoints must be an array of addresses"],
   [
-    "createClient with a text",
+    "createClient with a string for endpoints",
     () => createClient(js({ endpoints: "http://x" })),
     'such as ["http://127.0.0.1:9324"]',
   ],
@@ -46,30 +46,30 @@ const CASES: readonly (readonly [call: string, make: () => unknown, says: string
     () => createClient(js({ endpoints: ["x"], onWaiting: 1 })),
     "onWaiting is 1; it must be a function",
   ],
-  ["queue()", () => client.queue(js(undefined)), "the queue's name is undefined"],
-  ["send()", () => queue.send(js(undefined)), "a message is undefined; it must be a text"],
+  ["queue()", () => client.queue(js(undefined)), "the queue name is undefined"],
+  ["send()", () => queue.send(js(undefined)), "a message is undefined; it must be a string"],
   ["send(promise)", () => queue.send(js(Promise.resolve("x"))), "a promise (await it)"],
-  [
-    "send(object)",
-    () => queue.send(js({ id: 1 })),
-    "a message has data (whatever JSON has) or a body",
-  ],
+  ["send(object)", () => queue.send(js({ id: 1 })), "a message needs data (JSON) or a body"],
   [
     "send, delay",
     () => queue.send({ body: "x", delayMs: -1 }),
     "delayMs is -1; it must be a whole",
   ],
-  ["send, received", () => queue.send(js(message)), "write { body: message.body, attributes:"],
+  [
+    "send, a received message",
+    () => queue.send(js(message)),
+    "write { body: message.body, attributes:",
+  ],
   ["send, group", () => queue.send({ body: "x", groupId: "a b" }), 'groupId is "a b"; it must be'],
   [
     "send, attribute",
     () => queue.send(js({ body: "x", attributes: { n: 7 } })),
-    'attributes.n is 7; it must be a text, bytes, or such as { type: "Number", value: "7" }',
+    'attributes.n is 7; it must be a string, a Uint8Array or an object such as { type: "Number", value: "7" }',
   ],
   [
     "send, option in the wrong place",
     () => queue.send("x", js({ delayMs: 5 })),
-    "delayMs does nothing here: write it into the message",
+    "delayMs has no effect here: write it in the message",
   ],
   ["send, signal", () => queue.send("x", js({ signal: 5 })), "signal is 5; it must be an AbortS"],
   ["send, no group", () => fifo.send("x"), "q.fifo needs a groupId"],
@@ -79,8 +79,12 @@ const CASES: readonly (readonly [call: string, make: () => unknown, says: string
     () => fifo.send({ body: "x", groupId: "a", delayMs: 5 }),
     "set the queue's",
   ],
-  ["sendBatch()", () => queue.sendBatch(js(undefined)), "is undefined; it must be a list of mess"],
-  ["sendBatch(text)", () => queue.sendBatch("one"), "send takes a single one"],
+  [
+    "sendBatch()",
+    () => queue.sendBatch(js(undefined)),
+    "is undefined; it must be an array or iterable of messages",
+  ],
+  ["sendBatch(text)", () => queue.sendBatch("one"), "use send for a single message"],
   ["receive(null)", () => queue.receive(js(null)), "the last argument of receive is null"],
   [
     "receive, lease",
@@ -88,10 +92,18 @@ const CASES: readonly (readonly [call: string, make: () => unknown, says: string
     "visibilityTimeoutMs is 2592000000; it must be a number from 0 to 43200000",
   ],
   ["receive, wait", () => queue.receive({ waitMs: 30_000 }), "waitMs is 30000; it must be"],
-  ["receive, attempt", () => queue.receive({ attemptId: "é" }), 'attemptId is "é"; it must be'],
-  ["receive, many", () => queue.receive({ maxMessages: 5_000 }), "maxMessages is 5000; it must"],
-  ["tombstone(message)", () => queue.tombstone(js(message)), "it must be a list of messages"],
-  ["tombstone, hole", () => queue.tombstone([js(undefined)]), "entry 0 of the list is undefined"],
+  ["receive, attempt id", () => queue.receive({ attemptId: "é" }), 'attemptId is "é"; it must be'],
+  [
+    "receive, maxMessages",
+    () => queue.receive({ maxMessages: 5_000 }),
+    "maxMessages is 5000; it must",
+  ],
+  ["tombstone(message)", () => queue.tombstone(js(message)), "it must be an array of messages"],
+  [
+    "tombstone, undefined element",
+    () => queue.tombstone([js(undefined)]),
+    "element 0 of the array is undefined",
+  ],
   ["extend()", () => queue.extend([message], js(undefined)), "visibilityTimeoutMs is undefined"],
   ["release", () => queue.release([message], { delayMs: -5 }), "delayMs is -5; it must be a num"],
   ["message.extend", () => message.extend(js("1m")), 'visibilityTimeoutMs is "1m"; it must be'],
@@ -104,29 +116,29 @@ const CASES: readonly (readonly [call: string, make: () => unknown, says: string
   ],
   ["messages", () => queue.messages(js(5)), "the last argument of messages is 5"],
   [
-    "createQueue, attribute outside",
+    "createQueue, attribute outside attributes",
     () => client.createQueue("n", js({ delayMs: 5 })),
-    'delayMs does nothing here: write createQueue("n", { attributes: { … } })',
+    'delayMs has no effect here: write createQueue("n", { attributes: { … } })',
   ],
   [
     "ensureQueue, unknown attribute",
     () => client.ensureQueue("n", js({ attributes: { visibilityTimeout: 30 } })),
-    "a queue has no attribute visibilityTimeout; it has visibilityTimeoutMs, delayMs",
+    "unknown queue attribute visibilityTimeout; valid attributes are visibilityTimeoutMs, delayMs",
   ],
   [
-    "ensureQueue, dead letters",
+    "ensureQueue, deadLetter as a string",
     () => client.ensureQueue("n", js({ attributes: { deadLetter: "dead" } })),
     'deadLetter is "dead"; it must be an object, such as { queue: "orders-dead"',
   ],
   [
-    "ensureQueue, half of it",
+    "ensureQueue, incomplete deadLetter",
     () => client.ensureQueue("n", js({ attributes: { deadLetter: { queue: "dead" } } })),
     "deadLetter.maximumReceives is undefined; it must be a whole number from 1 to 1000",
   ],
   [
-    "createQueue, FIFO by its attribute alone",
+    "createQueue, fifo attribute without a .fifo name",
     () => client.createQueue("n", js({ attributes: { fifo: {} } })),
-    "name it n.fifo, or leave fifo out",
+    "name it n.fifo, or omit fifo",
   ],
   ["createQueue, tags", () => client.createQueue("n", js({ tags: { a: 1 } })), "tags.a is 1; it"],
   [
@@ -134,37 +146,40 @@ const CASES: readonly (readonly [call: string, make: () => unknown, says: string
     () => client.setQueueAttributes("q", { retentionMs: 5 }),
     "retentionMs is 5; it must be a whole number from 60000",
   ],
-  ["listQueues", () => client.listQueues(js({ prefix: 5 })), "prefix is 5; it must be a text"],
+  ["listQueues", () => client.listQueues(js({ prefix: 5 })), "prefix is 5; it must be a string"],
   ["cancelMoveTask", () => client.cancelMoveTask("q", js(undefined)), "taskId is undefined"],
   [
     "listQueueFigures",
     () => client.listQueueFigures(js({ queues: "q" })),
-    'queues is "q"; it must be a list of names, such as ["orders"]',
+    'queues is "q"; it must be an array of queue names, such as ["orders"]',
   ],
   ["clusterStatus", () => client.clusterStatus({ timeoutMs: 0 }), "timeoutMs is 0; it must be a"],
 ];
 
-test("options that exist are told by no warning", async () => {
+test("valid options cause no warning", async () => {
   const emitted = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   const all = { search: "", queues: ["q"], sort: "name", descending: true, offset: 0, limit: 1 };
-  await client.listQueueFigures(js(all)).catch(() => undefined);
+  await client.listQueueFigures(js(all));
   const warnings = emitted.mock.calls;
   emitted.mockRestore();
   expect(warnings).toEqual([]);
 });
 
-describe("wrong arguments", () => {
-  test.each(CASES)("%s", async (_call, make, says) => {
-    const error: unknown = await Promise.resolve()
-      .then(make)
-      .then(() => "nothing was wrong")
-      .catch((thrown: unknown) => thrown);
-    expect(String(error)).toContain(says);
-    expect(KQueueyError.is(error)).toBe(true);
-  });
+describe("argument validation", () => {
+  test.each(CASES)(
+    "%s fails with an error that explains the mistake",
+    async (_call, make, expected) => {
+      const error: unknown = await Promise.resolve()
+        .then(make)
+        .then(() => "no error was thrown")
+        .catch((thrown: unknown) => thrown);
+      expect(String(error)).toContain(expected);
+      expect(KQueueyError.is(error)).toBe(true);
+    },
+  );
 });
 
-test("options that do not exist are told once each, with what was meant", async () => {
+test("each unknown option causes one warning, with a suggestion if a known option is similar", async () => {
   const warnings: unknown[] = [];
   const emitted = vi.spyOn(process, "emitWarning").mockImplementation((text) => {
     warnings.push(text);
@@ -182,9 +197,11 @@ test("options that do not exist are told once each, with what was meant", async 
   emitted.mockRestore();
   expect(warnings).toEqual([
     "a message has no option delay: did you mean delayMs?",
-    expect.stringContaining("a message has no option priority: it has data, body, delayMs, at,"),
+    expect.stringContaining(
+      "a message has no option priority: valid options are data, body, delayMs, at,",
+    ),
     "receive has no option max: did you mean maxMessages?",
     "work has no option concurency: did you mean concurrency?",
-    "retry has no option initial: it has first, factor, max, jitter",
+    "retry has no option initial: valid options are first, factor, max, jitter",
   ]);
 });

@@ -52,7 +52,7 @@ function older(transport: Transport): Transport {
   };
 }
 
-test("a DeadLetter ends the tries at once, keeps its reason, and finds the way back", async () => {
+test("a DeadLetter skips the retries, keeps its reason and can be redriven", async () => {
   const { kq, client, jobs, dead } = await start();
   const { messageId } = await jobs.send({ body: "x", attributes: { colour: "red" } });
   const errors: unknown[] = [];
@@ -86,7 +86,7 @@ test("a DeadLetter ends the tries at once, keeps its reason, and finds the way b
   await kq.stop();
 });
 
-test("where the dead-letter queue was deleted, a DeadLetter is tried again with pauses", async () => {
+test("if the dead-letter queue was deleted, a DeadLetter is retried with backoff", async () => {
   const { kq, client, jobs } = await start();
   const errors: string[] = [];
   const handler = (): never => {
@@ -106,7 +106,7 @@ test("where the dead-letter queue was deleted, a DeadLetter is tried again with 
   await kq.stop();
 });
 
-test("in an older cluster a copy is the dead letter, with reason, source and attempts", async () => {
+test("on an older cluster, the dead letter is a copy with reason, source and attempt attributes", async () => {
   const { kq, client, jobs, dead } = await start({ isOld: true });
   await jobs.send({ body: "x", attributes: { colour: "red", bytes: new Uint8Array([1, 2]) } });
   const errors: unknown[] = [];
@@ -137,7 +137,7 @@ test("in an older cluster a copy is the dead letter, with reason, source and att
   await kq.stop();
 });
 
-test("a message whose copy was stored and which came again all the same is one dead letter", async () => {
+test("a message that is redelivered after its copy was stored yields only one dead letter", async () => {
   const { kq, client, jobs, dead } = await start({ isOld: true });
   await jobs.send("x");
   const receipts: string[] = [];
@@ -146,7 +146,7 @@ test("a message whose copy was stored and which came again all the same is one d
       receipts.push(message.receiptHandle);
       // Simulate a worker that died after storing the copy, so that the message is redelivered.
       if (message.receiveCount === 1) await jobs.release([message.receiptHandle]);
-      throw new DeadLetter(`try ${message.receiveCount}`);
+      throw new DeadLetter(`attempt ${message.receiveCount}`);
     },
     { onError: () => undefined },
   );
@@ -161,17 +161,17 @@ test("a message whose copy was stored and which came again all the same is one d
   await kq.stop();
 });
 
-test("without a dead-letter queue it is a failure like others, and the way out is told", async () => {
+test("without a dead-letter queue, a DeadLetter is retried and onError explains why", async () => {
   const kq = await startTestCluster();
   const client = kq.client();
   await client.createQueue("jobs");
   await client.queue("jobs").send("x");
   const errors: string[] = [];
-  let tries = 0;
+  let attempts = 0;
   const worker = client.queue("jobs").work(
     () => {
-      tries += 1;
-      if (tries === 1) throw new DeadLetter("no good");
+      attempts += 1;
+      if (attempts === 1) throw new DeadLetter("no good");
     },
     { onError: (error) => errors.push(String(error)) },
   );
@@ -196,7 +196,7 @@ const ORDER: StandardSchema<{ id: number }> = {
   },
 };
 
-test("data that does not fit is a dead letter at once if the worker says so, and is tried again if not", async () => {
+test("invalid data is dead-lettered at once with invalidData dead-letter, and retried by default", async () => {
   const { kq, client, jobs, dead } = await start({ maximumReceives: 2 });
   const errors: string[] = [];
   const ids: number[] = [];
@@ -211,7 +211,7 @@ test("data that does not fit is a dead letter at once if the worker says so, and
   await kq.until(() => worker.stats().completed + worker.stats().failed === 2);
   await worker.stop();
   const [letter] = await dead.receive();
-  const reason = /^message \S+ does not fit the schema of jobs: id: expected a number$/;
+  const reason = /^message \S+ does not match the schema of jobs: id: expected a number$/;
   expect(letter?.lastError).toMatch(reason);
   expect(letter?.deadLetterSource).toBe("jobs");
   expect([ids, errors.length]).toEqual([[7], 1]);
@@ -224,7 +224,7 @@ test("data that does not fit is a dead letter at once if the worker says so, and
   await kq.stop();
 });
 
-test("without a schema, data that is no JSON is a dead letter when its handler reads it", async () => {
+test("without a schema, a body that is not JSON is dead-lettered when the handler reads data", async () => {
   const { kq, client, jobs } = await start();
   await jobs.sendBatch(["no JSON", "read as text"]);
   const worker = jobs.work((message) => void (message.text === "read as text" || message.data), {
@@ -238,7 +238,7 @@ test("without a schema, data that is no JSON is a dead letter when its handler r
   await kq.stop();
 });
 
-test("after a look at the queue that failed the next dead letter looks again", async () => {
+test("after a failed policy lookup, the next dead letter looks up the policy again", async () => {
   const { kq, client, jobs } = await start();
   await jobs.send("x");
   const [message] = await jobs.receive();

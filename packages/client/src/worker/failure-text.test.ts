@@ -11,23 +11,23 @@ test.each([
     `TypeError: fetch failed: ${REFUSED.message}`,
   ],
   [new Error("two\n  lines\u0007"), "Error: two lines"],
-  ["a text", "a text"],
+  ["a string", "a string"],
   [undefined, "undefined"],
   [new Error("postgres://shop:pa55@db/orders is down"), "Error: postgres://…@db/orders is down"],
   [new Error("401 for Bearer eyJhbGciOi.J9-_x"), "Error: 401 for Bearer …"],
   [new Error('{"password": "hunter2", "n": 1}'), 'Error: {"password": "…", "n": 1}'],
   [new Error("GET /x?page=2&api_key=abc&sort=up"), "Error: GET /x?page=2&api_key=…&sort=up"],
-])("%s", (error, text) => {
+])("the error %s is stored as one redacted line", (error, text) => {
   expect(failureText(error)).toBe(text);
 });
 
-test("what is long is cut between characters", () => {
+test("a long error is truncated at a character boundary", () => {
   const text = failureText(new Error("ü€😀".repeat(500)));
   expect(Buffer.byteLength(text)).toBeLessThanOrEqual(FAILURE_BYTES_MAX);
   expect(text).toMatch(/^Error: (ü€😀)+ü?€?…$/u);
 });
 
-test("the next worker reads why the one before it failed, unless it is not to", async () => {
+test("the next attempt sees the previous error as lastError, unless errorText returns undefined", async () => {
   const kq = await startTestCluster();
   const client = kq.client();
   await client.ensureQueue("dead");
@@ -40,7 +40,7 @@ test("the next worker reads why the one before it failed, unless it is not to", 
     const worker = jobs.work(
       (message) => {
         read.push(message.lastError);
-        throw new Error(`try ${message.receiveCount}`);
+        throw new Error(`attempt ${message.receiveCount}`);
       },
       { onError: () => undefined, ...(errorText !== undefined && { errorText }) },
     );
@@ -51,7 +51,7 @@ test("the next worker reads why the one before it failed, unless it is not to", 
     await letter?.ack();
   };
   await fail();
-  expect(read.splice(0)).toEqual([undefined, "Error: try 1", "Error: try 2"]);
+  expect(read.splice(0)).toEqual([undefined, "Error: attempt 1", "Error: attempt 2"]);
   await fail(() => undefined);
   expect(read).toEqual([undefined, undefined, undefined]);
   await kq.stop();

@@ -25,7 +25,7 @@ async function start(kq: LocalCluster, options: WorkOptions) {
   return { client, jobs, worker, pass, ends };
 }
 
-test("quick handlers get more at a time; once they are slow, others may have what waits", async () => {
+test("fast handlers raise the prefetch count, and the surplus is released when they become slow", async () => {
   const kq = await startTestCluster();
   const { client, jobs, worker, pass, ends } = await start(kq, { concurrency: 10 });
   const mostWaiting = await pass(100);
@@ -45,7 +45,7 @@ test("quick handlers get more at a time; once they are slow, others may have wha
   await kq.stop();
 });
 
-test("a number that was told holds, however quick or slow the handlers are", async () => {
+test("a configured prefetch count stays fixed, however fast or slow the handlers are", async () => {
   const kq = await startTestCluster();
   const { worker, pass, ends } = await start(kq, { concurrency: 10, prefetch: 30 });
   expect(await pass(100)).toBe(30);

@@ -7,12 +7,12 @@ import { createTestCluster, type TestRequest, type Verdict } from "../testing/in
 
 async function start() {
   const requests: TestRequest[] = [];
-  const rules = { judge: (_request: TestRequest): Verdict => "answer" };
+  const rules = { verdict: (_request: TestRequest): Verdict => "answer" };
   const cluster = createTestCluster({
     time: "manual",
     intercept: (request) => {
       requests.push(request);
-      return rules.judge(request);
+      return rules.verdict(request);
     },
   });
   const { endpoints, transport } = cluster;
@@ -37,8 +37,8 @@ function gate() {
   return { started, handler };
 }
 
-describe("work", () => {
-  test("every message is handled once and tombstoned, in batches", async () => {
+describe("Queue.work", () => {
+  test("a worker handles every message once and tombstones them in batches", async () => {
     const { cluster, client, queue, count } = await start();
     await queue.sendBatch(Array.from({ length: 500 }, (_, i) => `${i}`));
     const seen = new Set<string>();
@@ -50,7 +50,7 @@ describe("work", () => {
     expect(worker.stats()).toEqual({ running: 0, waiting: 0, completed: 500, failed: 0, lost: 0 });
   });
 
-  test("no more handlers run than concurrency allows, and no more is fetched ahead than prefetch", async () => {
+  test("a worker respects its concurrency and prefetch limits", async () => {
     const { cluster, client, queue } = await start();
     await queue.sendBatch(Array.from({ length: 20 }, (_, i) => `${i}`));
     const { started, handler } = gate();
@@ -69,7 +69,7 @@ describe("work", () => {
     await worker.stop();
   });
 
-  test("leases are renewed while handlers run, as long as that takes, and those of waiting messages too", async () => {
+  test("the leases of running and prefetched messages are renewed for as long as needed", async () => {
     const { cluster, client, queue, count } = await start();
     await queue.sendBatch(["a", "b"]);
     const { started, handler } = gate();
@@ -95,7 +95,7 @@ describe("work", () => {
     expect(await client.describeQueue("q")).toMatchObject({ available: 0, inFlight: 0 });
   });
 
-  test("a handler is told before its lease is lost, never after", async () => {
+  test("a handler is aborted before its lease expires when renewals fail", async () => {
     const { cluster, queue, rules } = await start();
     await queue.send("x");
     const { started, handler } = gate();
@@ -103,7 +103,7 @@ describe("work", () => {
     const onError = (error: unknown): void => void errors.push(error);
     const worker = queue.work(handler, { visibilityTimeoutMs: 10_000, onError });
     await cluster.advance(0);
-    rules.judge = ({ method }) => (method === "extend" ? "ignore" : "answer");
+    rules.verdict = ({ method }) => (method === "extend" ? "ignore" : "answer");
     const running = started[0];
     if (running === undefined) throw new Error("the handler did not start");
     const { signal } = running.context;
@@ -124,7 +124,7 @@ describe("work", () => {
     expect(worker.stats().failed).toBe(0);
   });
 
-  test("a handler that computes learns of a lost lease when it asks", async () => {
+  test("a handler that blocks the event loop learns of a lost lease by reading its signal", async () => {
     const { cluster, queue } = await start();
     await queue.send("x");
     const seen: boolean[] = [];
@@ -142,7 +142,7 @@ describe("work", () => {
     await worker.stop();
   });
 
-  test("a lease that someone ended is noticed at the next renewal", async () => {
+  test("a lease that was ended elsewhere is noticed at the next renewal", async () => {
     const { cluster, client, queue } = await start();
     await queue.send("x");
     const { started, handler } = gate();
@@ -155,14 +155,14 @@ describe("work", () => {
     await worker.stop();
   });
 
-  test("a renewal that failed is tried again before the lease is given up", async () => {
+  test("a failed renewal is retried before the lease is considered lost", async () => {
     const { cluster, queue, rules } = await start();
     await queue.send("x");
     const { started, handler } = gate();
     const worker = queue.work(handler, { visibilityTimeoutMs: 10_000 });
     await cluster.advance(0);
     let failures = 3;
-    rules.judge = ({ method }) =>
+    rules.verdict = ({ method }) =>
       method === "extend" && failures-- > 0 ? new KQueueyError("INTERNAL", "a fault") : "answer";
     await cluster.advance(60_000);
     expect(started[0]?.context.signal.aborted).toBe(false);
@@ -170,7 +170,7 @@ describe("work", () => {
     await worker.stop();
   });
 
-  test("a message whose handler throws comes back later, each time after a longer pause", async () => {
+  test("a message whose handler throws is retried with exponential backoff", async () => {
     const { cluster, queue } = await start();
     await queue.send("x");
     const deliveries: number[] = [];
@@ -195,7 +195,7 @@ describe("work", () => {
     await worker.stop();
   });
 
-  test("delays of retries can be said as data", async () => {
+  test("the retry option sets the backoff, and invalid values are rejected", async () => {
     const { cluster, queue } = await start();
     await queue.send("x");
     const deliveries: number[] = [];
@@ -222,12 +222,12 @@ describe("work", () => {
     const wrong: [object, string][] = [
       [{ retry: { jitter: 2 } }, "retry.jitter"],
       [{ retry: 5 }, "retry is 5"],
-      [{ retry: {}, retryDelayMs: () => 0 }, "give one"],
+      [{ retry: {}, retryDelayMs: () => 0 }, "set only one"],
     ];
     for (const [options, text] of wrong) expect(() => queue.work(() => {}, options)).toThrow(text);
   });
 
-  test("while messages on their last try come, none is fetched ahead", async () => {
+  test("nothing is prefetched while a message is on its last attempt", async () => {
     const { cluster, client, queue } = await start();
     await client.createQueue("dead");
     const deadLetter = { queue: "dead", maximumReceives: 2 };
@@ -258,7 +258,7 @@ describe("work", () => {
     await worker.stop();
   });
 
-  test("a handler that settles its message itself is left to it", async () => {
+  test("a worker does not settle a message that its handler has acknowledged or released", async () => {
     const { cluster, client, queue, count } = await start();
     await queue.sendBatch(["ack", "release"]);
     const worker = queue.work(async (message) => {
@@ -275,7 +275,7 @@ describe("work", () => {
     await worker.stop();
   });
 
-  test("a handler that runs too long is told, and its message comes back", async () => {
+  test("a handler that exceeds handlerTimeoutMs is aborted, and its message is redelivered", async () => {
     const { cluster, client, queue } = await start();
     await queue.send("x");
     const { started, handler } = gate();
@@ -293,7 +293,7 @@ describe("work", () => {
     expect(await client.describeQueue("q")).toMatchObject({ available: 0, inFlight: 0 });
   });
 
-  test("a handler that ignores its time-out has failed, and is not run beside itself", async () => {
+  test("a handler that ignores its timeout has failed, and its message does not run twice at once", async () => {
     const { cluster, client, queue } = await start();
     await queue.send("x");
     const { started, handler } = gate();
@@ -316,7 +316,7 @@ describe("work", () => {
     expect(await client.describeQueue("q")).toMatchObject({ available: 0, inFlight: 0 });
   });
 
-  test("work that was done after its lease was over is told and counted", async () => {
+  test("a handler that finishes after its lease has ended is reported and counted as lost", async () => {
     const { cluster, client, queue } = await start();
     await queue.send("x");
     const { started, handler } = gate();
@@ -337,7 +337,7 @@ describe("work", () => {
     await worker.stop();
   });
 
-  test("a queue that does not exist yet is found soon after it does", async () => {
+  test("a worker on a missing queue starts soon after the queue is created", async () => {
     const { cluster, client, queue } = await start();
     await client.deleteQueue("q");
     const errors: unknown[] = [];
@@ -354,7 +354,7 @@ describe("work", () => {
     await worker.stop();
   });
 
-  test("polls that fail are reported and made again after a pause", async () => {
+  test("failed polls are reported and retried with backoff", async () => {
     const { cluster, client, queue } = await start();
     await client.deleteQueue("q");
     const errors: unknown[] = [];
@@ -373,8 +373,8 @@ describe("work", () => {
   });
 });
 
-describe("stopping", () => {
-  test("what no handler began is given back at once, and running handlers are waited for", async () => {
+describe("Worker.stop", () => {
+  test("stopping releases prefetched messages at once and waits for running handlers", async () => {
     const { cluster, client, queue } = await start();
     await queue.sendBatch(["a", "b", "c"]);
     const { started, handler } = gate();
@@ -396,7 +396,7 @@ describe("stopping", () => {
     expect(started.length).toBe(1);
   });
 
-  test("an idle worker stops at once, and its poll leases nothing more", async () => {
+  test("an idle worker stops at once, and its cancelled poll leases nothing", async () => {
     const { cluster, client, queue } = await start();
     const worker = queue.work(() => {});
     await cluster.advance(100);
@@ -405,7 +405,7 @@ describe("stopping", () => {
     expect(await client.describeQueue("q")).toMatchObject({ available: 1, inFlight: 0 });
   });
 
-  test("handlers are aborted when patience ends, and those that ignore it are left behind", async () => {
+  test("handlers are aborted shortly before stopTimeoutMs, and abandoned if they ignore it", async () => {
     const { cluster, client, queue } = await start();
     await queue.sendBatch(["a", "b"]);
     const { started, handler } = gate();
@@ -433,7 +433,7 @@ describe("stopping", () => {
     expect(await client.describeQueue("q")).toMatchObject({ available: 2, inFlight: 0 });
   });
 
-  test("stop ends in its time, and silently, also when no node answers", async () => {
+  test("stop finishes within stopTimeoutMs, without further errors, when no node responds", async () => {
     const { cluster, queue, rules } = await start();
     await queue.sendBatch(["a", "b", "c"]);
     const { started, handler } = gate();
@@ -442,7 +442,7 @@ describe("stopping", () => {
     const options = { concurrency: 2, prefetch: 1, stopTimeoutMs: 10_000, onError };
     const worker = queue.work(handler, options);
     await cluster.advance(0);
-    rules.judge = () => "ignore";
+    rules.verdict = () => "ignore";
     let finished = false;
     void worker.stop().then(() => {
       finished = true;
@@ -457,7 +457,7 @@ describe("stopping", () => {
     expect(errors.map(String)).toEqual(["Error: failed"]);
   });
 
-  test("a worker whose signal is aborted already begins nothing", async () => {
+  test("a worker whose signal is already aborted never polls", async () => {
     const { cluster, queue, count } = await start();
     await queue.work(() => {}, { signal: AbortSignal.abort() }).finished;
     await cluster.advance(1_000);
@@ -490,8 +490,8 @@ describe("stopping", () => {
   });
 });
 
-describe("messages", () => {
-  test("come one at a time; the one in the loop's body is renewed, what was fetched ahead is given back", async () => {
+describe("Queue.messages", () => {
+  test("messages() yields one message at a time and releases prefetched ones when the loop exits", async () => {
     const { cluster, client, queue } = await start();
     await queue.sendBatch(["a", "b", "c", "d"]);
     const seen: string[] = [];
@@ -508,7 +508,7 @@ describe("messages", () => {
     expect(await client.describeQueue("q")).toMatchObject({ available: 2, inFlight: 1 });
   });
 
-  test("a long body keeps its message and those fetched ahead", async () => {
+  test("a slow loop body keeps the leases of the current and the prefetched messages", async () => {
     const { cluster, client, queue } = await start();
     await queue.sendBatch(["a", "b"]);
     const iterator = queue.messages({ visibilityTimeoutMs: 5_000 });
@@ -521,7 +521,7 @@ describe("messages", () => {
     await iterator.return();
   });
 
-  test("the signal ends the loop without an error", async () => {
+  test("the signal ends a messages() loop without an error", async () => {
     const { cluster, queue } = await start();
     const abort = new AbortController();
     const iterator = queue.messages({ signal: abort.signal });
@@ -533,7 +533,7 @@ describe("messages", () => {
     expect((await none.next()).done).toBe(true);
   });
 
-  test("an error of a poll ends the loop with it", async () => {
+  test("a failed poll ends a messages() loop with its error", async () => {
     const { client } = await start();
     await expect(client.queue("nowhere").messages().next()).rejects.toMatchObject({
       code: "QUEUE_NOT_FOUND",
