@@ -11,6 +11,7 @@ import type { Guard, RequestCredentials } from "../http/guard.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
 import { type CatchUpGate, notCaughtUpError } from "./catch-up-gate.ts";
 import type { Authorizer } from "./guarded-broker.ts";
+import { ALL_RIGHTS, type Rights } from "./key-rights.ts";
 import {
   hasSecret,
   type KeyLookupSource,
@@ -27,8 +28,9 @@ import {
   GRANTABLE,
   type Permission,
 } from "./required-permissions.ts";
-import { type Action, ALL_RIGHTS, type Rights } from "./rights.ts";
+import type { Action } from "./rights.ts";
 import type { Authenticate } from "./sigv4/authenticator.ts";
+import { SignatureError } from "./sigv4/signature-error.ts";
 
 /** The dependencies of `AccessControl`. */
 export interface AccessControlDeps {
@@ -98,7 +100,7 @@ export class AccessControl implements Authorizer {
     this.#authenticate ??= this.#makeAuthenticator();
     const authenticate = await this.#authenticate;
     const id = await authenticate(request).catch((error: unknown) => {
-      const answer = error instanceof Error && "kind" in error ? String(error.kind) : "INTERNAL";
+      const answer = error instanceof SignatureError ? error.kind : "INTERNAL";
       const what = request.header("x-amz-target") ?? "SQS";
       this.audit.recordRejection({ who: ANONYMOUS, from: request.from, what, answer });
       throw error;
@@ -215,7 +217,8 @@ export class AccessControl implements Authorizer {
   ): void {
     const answer = error === undefined ? "done" : KQueueyError.from(error).code;
     const event = { who, from, what, on, answer };
-    if (answer === "ACCESS_DENIED" || answer === "UNAUTHENTICATED") this.audit.recordRejection(event);
+    if (answer === "ACCESS_DENIED" || answer === "UNAUTHENTICATED")
+      this.audit.recordRejection(event);
     else this.audit.recordAction(event);
   }
 

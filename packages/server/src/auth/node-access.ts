@@ -14,6 +14,7 @@ import { exposureWarning } from "./exposure-warning.ts";
 import { ClusterKeys } from "./keys/cluster-keys.ts";
 import { KeyAdmin, SECURED_SETTING } from "./keys/key-admin.ts";
 import { KeyFile } from "./keys/key-file.ts";
+import { SealingKey } from "./keys/sealing-key.ts";
 import { QueuePolicies } from "./policy/queue-policies.ts";
 import { cacheUntilChanged, createChangeCounter } from "./setting-changes.ts";
 
@@ -47,7 +48,7 @@ export class NodeAccess {
     this.#clusterKeys = new ClusterKeys({
       settings,
       changes,
-      sealingKeys: readSealingKeys(config.sealingKeyFile),
+      sealingKeys: loadSealingKeys(config.sealingKeyFile),
       onUndecryptable: (key) =>
         conditions.meet("keys.sealed", { key, advice: UNDECRYPTABLE_ADVICE }),
     });
@@ -84,7 +85,7 @@ export class NodeAccess {
   reload(): void {
     this.#fileKeys.reload();
     try {
-      this.#clusterKeys.setSealingKeys(readSealingKeys(this.#config.sealingKeyFile));
+      this.#clusterKeys.setSealingKeys(loadSealingKeys(this.#config.sealingKeyFile));
     } catch (error) {
       const why = error instanceof Error ? error.message : String(error);
       this.#logger.error("keys.refused", {
@@ -93,6 +94,10 @@ export class NodeAccess {
       });
     }
   }
+}
+
+function loadSealingKeys(path: string | undefined): readonly SealingKey[] {
+  return readSealingKeys(path).map((text) => new SealingKey(text));
 }
 
 const UNDECRYPTABLE_ADVICE =

@@ -23,3 +23,11 @@ export function parseJson(body: Uint8Array): unknown {
     return undefined;
   }
 }
+
+/** A parsed JSON object whose members have not been validated. */
+export type JsonRecord = Readonly<Record<string, unknown>>;
+
+/** Whether `value` is an object other than an array. */
+export function isJsonRecord(value: unknown): value is JsonRecord {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}

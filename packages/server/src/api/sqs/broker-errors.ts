@@ -1,5 +1,6 @@
-/** Maps broker errors to SQS errors. */
+/** Maps broker errors and signature errors to SQS errors. */
 import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
+import { SignatureError } from "../../auth/sigv4/signature-error.ts";
 import { SqsError, type SqsErrorName } from "./errors.ts";
 
 /** The SQS error for each KQueuey error code. */
@@ -49,6 +50,7 @@ const TEXTS: Readonly<Partial<Record<ErrorCode, string>>> = {
 /** Converts any thrown value into the error that an SQS client receives. Unexpected errors become InternalFailure. */
 export function sqsErrorOf(error: unknown): SqsError {
   if (error instanceof SqsError) return error;
+  if (error instanceof SignatureError) return new SqsError(error.kind, error.message);
   const { code, message } = KQueueyError.from(error);
   const kind = KINDS[code];
   // The details of an internal error go to the log output, not to clients.

@@ -2,6 +2,7 @@
  * The SQS errors as the published service model defines them: the shape name of the JSON protocol, the HTTP status, and
  * the code of the older Query protocol, which clients still compare against.
  */
+import { echo } from "../../http/echo.ts";
 
 interface SqsErrorSpec {
   /** The part of `__type` before "#". */
@@ -130,14 +131,6 @@ export class SqsError extends Error {
   get senderFault(): boolean {
     return this.status < 500 && this.kind !== "RequestThrottled";
   }
-}
-
-/** The maximum length of client input that an error message repeats. */
-const ECHO_CHARACTERS_MAX = 1_024;
-
-/** Truncates client input for use in an error message. */
-export function echo(text: string): string {
-  return text.length <= ECHO_CHARACTERS_MAX ? text : `${text.slice(0, ECHO_CHARACTERS_MAX)}…`;
 }
 
 /** Creates an error of the form "Value 11 for parameter MaxNumberOfMessages is invalid. Reason: …". */

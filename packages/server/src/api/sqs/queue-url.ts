@@ -2,6 +2,7 @@
  * Parses and formats queue names, URLs and ARNs. On input, the host and the account are ignored, so a URL from another
  * node, from behind a proxy or from a client's configuration still refers to the queue of that name.
  */
+import { resourceOfSqsArn } from "../../auth/policy/policy-document.ts";
 import type { SqsIdentity } from "./call.ts";
 import { queueDoesNotExist } from "./errors.ts";
 import { type Members, requiredString } from "./validation/input.ts";
@@ -55,6 +56,6 @@ export function queueArn(identity: SqsIdentity, name: string): string {
 
 /** The queue name in an SQS ARN of any region and account, or undefined if `arn` is not such an ARN. */
 export function queueNameOfArn(arn: string): string | undefined {
-  const name = /^arn:[a-z-]+:sqs:[a-z0-9-]*:[0-9]*:([^:]+)$/.exec(arn)?.[1];
+  const name = resourceOfSqsArn(arn);
   return name !== undefined && (isQueueName(name) || isFifoQueueName(name)) ? name : undefined;
 }

@@ -5,10 +5,10 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../../broker/cluster-settings.ts";
-import { Rights } from "../rights.ts";
-import { SealingKey } from "../sealing.ts";
+import { Rights } from "../key-rights.ts";
 import { KEY_PREFIX, type KeyRecord, readKeyRecord } from "./key-record.ts";
 import { type KeyLookupSource, type LoadedKey, loadSecret } from "./loaded-key.ts";
+import { SealingKey } from "./sealing-key.ts";
 
 /** The setting that holds the sealing key which the cluster generates if the operator provides none. */
 const GENERATED_SEALING_KEY = "access/sealing";

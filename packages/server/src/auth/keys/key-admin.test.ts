@@ -2,10 +2,10 @@
 import { expect, test } from "vitest";
 import { type ClusterSettings, memorySettings } from "../../broker/cluster-settings.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
-import { SealingKey } from "../sealing.ts";
 import { ClusterKeys } from "./cluster-keys.ts";
 import { KeyAdmin } from "./key-admin.ts";
 import { hasSecret, loadKey, validSecrets } from "./loaded-key.ts";
+import { SealingKey } from "./sealing-key.ts";
 
 const OPERATOR_KEY = new SealingKey("the operator's current sealing key, for tests");
 const NEXT_KEY = new SealingKey("the operator's next sealing key, from today");

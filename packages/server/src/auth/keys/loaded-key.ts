@@ -3,8 +3,8 @@
  * check of its secret.
  */
 import { hash, timingSafeEqual } from "node:crypto";
+import { ALL_RIGHTS, Rights } from "../key-rights.ts";
 import type { KeyLimits } from "../limits/rate-limiter.ts";
-import { ALL_RIGHTS, Rights } from "../rights.ts";
 
 /** A secret of an access key, with its SHA-256 digest. */
 export interface LoadedSecret {

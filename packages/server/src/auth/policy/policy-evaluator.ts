@@ -4,10 +4,9 @@
  * is part of a Deny.
  */
 import { BlockList, isIP, isIPv6 } from "node:net";
-import { queueNameOfArn } from "../../api/sqs/queue-url.ts";
-import { isMembers, type Members } from "../../api/sqs/validation/input.ts";
-import { parsePolicy } from "../../api/sqs/validation/queue-policy.ts";
 import { parseRanges } from "../../config/parse.ts";
+import { isJsonRecord, type JsonRecord } from "../../http/json.ts";
+import { parsePolicy, resourceOfSqsArn } from "./policy-document.ts";
 import { isStatement } from "./policy-validation.ts";
 
 /** The caller that a policy is evaluated for. */
@@ -82,8 +81,8 @@ function not(match: Match): Match {
 }
 
 function readStatement(statement: unknown, resource: PolicyResource): Statement {
-  const isAllow = isMembers(statement) && statement["Effect"] === "Allow";
-  if (!isMembers(statement) || !isStatement(statement)) return { isAllow, tests: [UNKNOWN] };
+  const isAllow = isJsonRecord(statement) && statement["Effect"] === "Allow";
+  if (!isJsonRecord(statement) || !isStatement(statement)) return { isAllow, tests: [UNKNOWN] };
   const { Condition: condition } = statement;
   return {
     isAllow,
@@ -100,7 +99,7 @@ function stringsOf(value: unknown): readonly string[] {
   return (Array.isArray(value) ? value : [value]).filter((text) => typeof text === "string");
 }
 
-function readActions(statement: Members): Matcher {
+function readActions(statement: JsonRecord): Matcher {
   const isNegated = "NotAction" in statement;
   const patterns = stringsOf(statement[isNegated ? "NotAction" : "Action"]).map((text) =>
     // A batch action is equivalent to its single-message action.
@@ -109,12 +108,14 @@ function readActions(statement: Members): Matcher {
   return (_asker, action) => patterns.some((isLike) => isLike(action)) !== isNegated;
 }
 
-function readResources(statement: Members, { account, region, queue }: PolicyResource): Matcher {
+function readResources(statement: JsonRecord, { account, region, queue }: PolicyResource): Matcher {
   const isNegated = "NotResource" in statement;
   const resources = stringsOf(statement[isNegated ? "NotResource" : "Resource"] ?? "*");
   const arn = `arn:aws:sqs:${region}:${account}:${queue}`;
   // As elsewhere, an ARN with another region or account still refers to the queue of that name.
-  const isThisQueue = resources.some((text) => globOf(text)(arn) || queueNameOfArn(text) === queue);
+  const isThisQueue = resources.some(
+    (text) => globOf(text)(arn) || resourceOfSqsArn(text) === queue,
+  );
   return () => isThisQueue !== isNegated;
 }
 
@@ -159,12 +160,12 @@ interface PrincipalScope {
   readonly account: string;
 }
 
-function readPrincipals(statement: Members, scope: PrincipalScope): Matcher {
+function readPrincipals(statement: JsonRecord, scope: PrincipalScope): Matcher {
   const isNegated = "NotPrincipal" in statement;
   // An Allow with NotPrincipal does not say which principals it is meant for, so it allows nothing.
   if (isNegated && scope.isAllow) return UNKNOWN;
   const principal = statement[isNegated ? "NotPrincipal" : "Principal"];
-  const texts = isMembers(principal) ? stringsOf(principal["AWS"] ?? []) : stringsOf(principal);
+  const texts = isJsonRecord(principal) ? stringsOf(principal["AWS"] ?? []) : stringsOf(principal);
   // As in AWS, a Deny for the account applies to all its keys, whereas an Allow or an exemption must name the key.
   const matchesAccount = !scope.isAllow && !isNegated;
   return ({ principal: id }) => {
@@ -193,9 +194,9 @@ function matchesPrincipal(
 }
 
 function readConditions(condition: unknown): readonly Matcher[] {
-  if (!isMembers(condition)) return [UNKNOWN];
+  if (!isJsonRecord(condition)) return [UNKNOWN];
   return Object.entries(condition).flatMap(([operator, keys]): readonly Matcher[] =>
-    isMembers(keys)
+    isJsonRecord(keys)
       ? Object.entries(keys).map(([key, value]) => readCondition(operator, key, valuesOf(value)))
       : [UNKNOWN],
   );

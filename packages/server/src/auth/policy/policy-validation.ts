@@ -1,6 +1,6 @@
 /** Validates the structure of a queue's access policy as Amazon SQS does, and normalizes policies for comparison. */
-import { isMembers, type Members } from "../../api/sqs/validation/input.ts";
-import type { Policy } from "../../api/sqs/validation/queue-policy.ts";
+import { isJsonRecord, type JsonRecord } from "../../http/json.ts";
+import type { Policy } from "./policy-document.ts";
 
 const VERSIONS: readonly unknown[] = [undefined, "2008-10-17", "2012-10-17"];
 const PRINCIPALS: readonly string[] = ["AWS", "CanonicalUser", "Federated", "Service"];
@@ -23,12 +23,12 @@ export function isAccessPolicy({ document, statements }: Policy): boolean {
     hasOnly(document, DOCUMENT) &&
     VERSIONS.includes(document["Version"]) &&
     statements.length > 0 &&
-    statements.every((statement) => isMembers(statement) && isStatement(statement))
+    statements.every((statement) => isJsonRecord(statement) && isStatement(statement))
   );
 }
 
 /** Whether a statement has a valid effect, principal and SQS action, and no unknown or malformed element. */
-export function isStatement(statement: Members): boolean {
+export function isStatement(statement: JsonRecord): boolean {
   const { Effect: effect, Sid: sid, Condition: condition } = statement;
   const principal = oneOf(statement, "Principal", "NotPrincipal");
   const action = oneOf(statement, "Action", "NotAction");
@@ -40,12 +40,13 @@ export function isStatement(statement: Members): boolean {
     isStrings(action, (text) => text === "*" || /^sqs:[a-z0-9*?]+$/i.test(text)) &&
     !("Resource" in statement && "NotResource" in statement) &&
     isStrings(statement["Resource"] ?? statement["NotResource"] ?? "*", (text) => text !== "") &&
-    (condition === undefined || (isMembers(condition) && Object.values(condition).every(isMembers)))
+    (condition === undefined ||
+      (isJsonRecord(condition) && Object.values(condition).every(isJsonRecord)))
   );
 }
 
 /** The value of whichever of the two members is present. Undefined if both or neither are. */
-function oneOf(statement: Members, name: string, opposite: string): unknown {
+function oneOf(statement: JsonRecord, name: string, opposite: string): unknown {
   return name in statement && opposite in statement
     ? undefined
     : (statement[name] ?? statement[opposite]);
@@ -53,7 +54,7 @@ function oneOf(statement: Members, name: string, opposite: string): unknown {
 
 function isPrincipal(principal: unknown): boolean {
   if (principal === "*") return true;
-  if (!isMembers(principal) || Object.keys(principal).length === 0) return false;
+  if (!isJsonRecord(principal) || Object.keys(principal).length === 0) return false;
   const isNamed = (value: unknown): boolean => isStrings(value, (text) => text !== "");
   return hasOnly(principal, PRINCIPALS) && Object.values(principal).every(isNamed);
 }
@@ -63,7 +64,7 @@ function isStrings(value: unknown, isValid: (text: string) => boolean): boolean 
   return texts.length > 0 && texts.every((text) => typeof text === "string" && isValid(text));
 }
 
-function hasOnly(members: Members, names: readonly string[]): boolean {
+function hasOnly(members: JsonRecord, names: readonly string[]): boolean {
   return Object.keys(members).every((name) => names.includes(name));
 }
 
@@ -71,7 +72,7 @@ function hasOnly(members: Members, names: readonly string[]): boolean {
 export function normalizePolicy(text: string): string {
   try {
     return JSON.stringify(JSON.parse(text), (key, value: unknown) => {
-      if (!isMembers(value)) return key === "Sid" ? undefined : value;
+      if (!isJsonRecord(value)) return key === "Sid" ? undefined : value;
       return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
     });
   } catch {

@@ -10,10 +10,11 @@ import {
   KEY_TYPE_IDENTIFIER,
   SignatureV4Base,
 } from "@smithy/signature-v4";
-import { echo, SqsError } from "../../api/sqs/errors.ts";
-import { decodeQuery } from "../../api/sqs/protocol/query-parameters.ts";
+import { echo } from "../../http/echo.ts";
 import type { PlainRequest } from "../../http/exchange.ts";
+import { decodeQuery } from "../../http/query-string.ts";
 import { formatAmzDate, parseAmzDate, readSignature, type Signature } from "./signature.ts";
+import { malformedQuery, SignatureError } from "./signature-error.ts";
 
 /**
  * Returns the id of the access key that signed the request, or undefined if no signature is required. Throws
@@ -48,11 +49,11 @@ export function createAuthenticator(options: AuthenticatorDeps): Authenticate {
     const signature = readSignature(request);
     if (signature === undefined) {
       const message = `Access to the resource ${echo(request.origin + request.path)} is denied.`;
-      throw new SqsError("AccessDenied", message);
+      throw new SignatureError("AccessDenied", message);
     }
     const secrets = options.secretsOf(signature.accessKeyId);
     if (secrets.length === 0) {
-      throw new SqsError(
+      throw new SignatureError(
         "InvalidClientTokenId",
         "The security token included in the request is invalid.",
       );
@@ -90,11 +91,11 @@ function signingKeyOf(secret: string, scopeDate: string, region: string): Buffer
   return key;
 }
 
-function signatureRejected(message: string): SqsError {
-  return new SqsError("SignatureDoesNotMatch", message);
+function signatureRejected(message: string): SignatureError {
+  return new SignatureError("SignatureDoesNotMatch", message);
 }
 
-function mismatch(): SqsError {
+function mismatch(): SignatureError {
   return signatureRejected(
     "The request signature we calculated does not match the signature you provided. Check your AWS Secret Access Key and signing method. Consult the service documentation for details.",
   );
@@ -219,7 +220,7 @@ function signedHeadersOf(
 
 function queryOf(query: string): Record<string, string | string[]> {
   const values = new Map<string, string[]>();
-  for (const [name, value] of decodeQuery(query)) {
+  for (const [name, value] of decodeQuery(query, malformedQuery)) {
     const known = values.get(name);
     if (known === undefined) values.set(name, [value]);
     else known.push(value);

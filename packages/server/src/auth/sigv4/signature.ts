@@ -3,9 +3,10 @@
  * string. authenticator.ts verifies it.
  */
 
-import { echo, SqsError } from "../../api/sqs/errors.ts";
-import { decodeQuery } from "../../api/sqs/protocol/query-parameters.ts";
+import { echo } from "../../http/echo.ts";
 import type { RequestHead } from "../../http/exchange.ts";
+import { decodeQuery } from "../../http/query-string.ts";
+import { malformedQuery, SignatureError } from "./signature-error.ts";
 
 const ALGORITHM = "AWS4-HMAC-SHA256";
 
@@ -33,12 +34,12 @@ export function readSignature(head: RequestHead): Signature | undefined {
   const authorization = head.header("authorization");
   if (authorization !== undefined) return readHeader(head, authorization);
   if (!head.query.includes("X-Amz-")) return undefined;
-  const query = new Map(decodeQuery(head.query));
+  const query = new Map(decodeQuery(head.query, malformedQuery));
   return query.has("X-Amz-Algorithm") ? readQuery(query) : undefined;
 }
 
-function incomplete(message: string): SqsError {
-  return new SqsError("IncompleteSignature", message);
+function incomplete(message: string): SignatureError {
+  return new SignatureError("IncompleteSignature", message);
 }
 
 function readHeader(head: RequestHead, authorization: string): Signature {

@@ -1,21 +1,12 @@
 /** The SQS AddPermission action. */
 
+import { parsePolicy, STATEMENTS_MAX } from "../../../auth/policy/policy-document.ts";
 import { NO_OUTPUT, type SqsAction } from "../call.ts";
 import { invalidParameter, missingParameter } from "../errors.ts";
 import { queueArn, queueNameOf } from "../queue-url.ts";
 import { type Members, requiredString, stringList } from "../validation/input.ts";
-import {
-  ACTIONS_MAX,
-  checkCount,
-  checkPolicyCounts,
-  editPolicy,
-  emptyPolicy,
-  hasLabel,
-  mayBeRetry,
-  parsePolicy,
-  policyText,
-  STATEMENTS_MAX,
-} from "../validation/queue-policy.ts";
+import { ACTIONS_MAX, checkCount, checkPolicyCounts } from "../validation/queue-policy.ts";
+import { editPolicy, emptyPolicy, hasLabel, mayBeRetry, policyText } from "./policy-edits.ts";
 
 /** The actions that a queue's owner may grant to other accounts. */
 const GRANTABLE: ReadonlySet<string> = new Set([

@@ -4,8 +4,9 @@
  */
 import { must } from "@kqueuey/base";
 import type { ReceiptResult } from "../../../broker/broker.ts";
+import { echo } from "../../../http/echo.ts";
 import type { SqsCall, SqsResult } from "../call.ts";
-import { echo, missingParameter, SqsError } from "../errors.ts";
+import { missingParameter, SqsError } from "../errors.ts";
 import type { SqsLimits } from "../limits.ts";
 import { type Members, optionalString, optionalStructures } from "../validation/input.ts";
 

@@ -4,11 +4,12 @@
  */
 import { decodeUtf8 } from "@kqueuey/base";
 import type { MoveTask, QueueDescription } from "../../../broker/broker.ts";
+import { isJsonRecord } from "../../../http/json.ts";
 import type { SqsCall, SqsIdentity } from "../call.ts";
 import { SqsError } from "../errors.ts";
 import { decodeBase64 } from "../protocol/base64.ts";
 import { isFifoQueueName, queueArn, queueNameOfArn } from "../queue-url.ts";
-import { isMembers, type Members, optionalInteger, requiredString } from "../validation/input.ts";
+import { type Members, optionalInteger, requiredString } from "../validation/input.ts";
 import { findQueue } from "../validation/queue-attributes.ts";
 import { sourcesOf } from "./list-dead-letter-source-queues.ts";
 
@@ -134,7 +135,7 @@ function parseHandle(text: string): TaskHandle | undefined {
   } catch {
     return undefined;
   }
-  if (!isMembers(value)) return undefined;
+  if (!isJsonRecord(value)) return undefined;
   const { taskId, sourceArn } = value;
   if (typeof taskId !== "string" || typeof sourceArn !== "string") return undefined;
   const isUuid = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(taskId);

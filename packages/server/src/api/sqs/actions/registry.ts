@@ -1,7 +1,8 @@
 /** The registry of SQS actions, by name. */
 
+import { echo } from "../../../http/echo.ts";
 import type { SqsAction } from "../call.ts";
-import { echo, SqsError } from "../errors.ts";
+import { SqsError } from "../errors.ts";
 import { addPermission } from "./add-permission.ts";
 import { cancelMessageMoveTask } from "./cancel-message-move-task.ts";
 import { changeMessageVisibility } from "./change-message-visibility.ts";

@@ -1,16 +1,11 @@
 /** The SQS RemovePermission action. */
 
+import { parsePolicy } from "../../../auth/policy/policy-document.ts";
 import { NO_OUTPUT, type SqsAction } from "../call.ts";
 import { invalidParameter } from "../errors.ts";
 import { queueNameOf } from "../queue-url.ts";
-import {
-  editPolicy,
-  hasLabel,
-  mayBeRetry,
-  parsePolicy,
-  policyText,
-} from "../validation/queue-policy.ts";
 import { readLabel } from "./add-permission.ts";
+import { editPolicy, hasLabel, mayBeRetry, policyText } from "./policy-edits.ts";
 
 /** Removes the policy statement with the given label. Removing the last statement removes the policy. */
 export const removePermission: SqsAction = async (call, input) => {

@@ -4,8 +4,9 @@
  */
 import { decodeUtf8 } from "@kqueuey/base";
 import type { PlainRequest, PlainResponse, RequestHead } from "../../../http/exchange.ts";
+import { isJsonRecord } from "../../../http/json.ts";
 import { SqsError } from "../errors.ts";
-import { isMembers, type Members } from "../validation/input.ts";
+import type { Members } from "../validation/input.ts";
 import { hasTooManyValues } from "./json-size.ts";
 import type { Protocol, ResponseTarget } from "./protocol.ts";
 
@@ -58,7 +59,7 @@ function readMembers(body: Uint8Array): Members {
   } catch {
     throw new SqsError("MalformedInput", "The body is not valid JSON.");
   }
-  if (isMembers(value)) return value;
+  if (isJsonRecord(value)) return value;
   throw new SqsError("MalformedInput", "The body must be a JSON object.");
 }
 

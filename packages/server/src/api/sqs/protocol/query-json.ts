@@ -4,7 +4,8 @@
  * null.
  */
 
-import { isMembers, type Members } from "../validation/input.ts";
+import { isJsonRecord } from "../../../http/json.ts";
+import type { Members } from "../validation/input.ts";
 import { flattenedMap } from "./query-members.ts";
 
 /** The members of each action's result that are always present. */
@@ -47,7 +48,7 @@ function withLists(members: Members): Members {
 
 function listOf(name: string, value: unknown): unknown {
   const key = flattenedMap(name);
-  if (key === undefined || !isMembers(value)) return value;
+  if (key === undefined || !isJsonRecord(value)) return value;
   return Object.entries(value).map(([entryKey, entryValue]) => ({
     [key]: entryKey,
     Value: entryValue,

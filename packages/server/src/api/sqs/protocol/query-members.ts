@@ -3,8 +3,10 @@
  * the same members, but the Query protocol flattens lists and maps under other names, which the tables here define:
  * "AttributeName.1=All", `<Attribute><Name>…</Name><Value>…</Value></Attribute>`.
  */
+
+import { isJsonRecord } from "../../../http/json.ts";
 import { SqsError } from "../errors.ts";
-import { isMembers, type Members } from "../validation/input.ts";
+import type { Members } from "../validation/input.ts";
 import type { ParameterNode } from "./query-parameters.ts";
 import { element, escapeText } from "./xml.ts";
 
@@ -173,7 +175,7 @@ function writeFlattened(
   let xml = "";
   if (Array.isArray(value)) {
     for (const item of value) xml += writeItem(flattened.name, item, table);
-  } else if (flattened.kind === "map" && isMembers(value)) {
+  } else if (flattened.kind === "map" && isJsonRecord(value)) {
     for (const [key, item] of Object.entries(value)) {
       const content = element(flattened.key, escapeText(key)) + writeItem("Value", item, table);
       xml += element(flattened.name, content);
@@ -183,5 +185,8 @@ function writeFlattened(
 }
 
 function writeItem(name: string, value: unknown, table: ReadonlyMap<string, Flattened>): string {
-  return element(name, isMembers(value) ? writeStructure(value, table) : escapeText(String(value)));
+  return element(
+    name,
+    isJsonRecord(value) ? writeStructure(value, table) : escapeText(String(value)),
+  );
 }

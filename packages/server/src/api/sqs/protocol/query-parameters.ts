@@ -5,10 +5,9 @@
  */
 import { decodeUtf8 } from "@kqueuey/base";
 import type { PlainRequest } from "../../../http/exchange.ts";
+import { decodeQuery } from "../../../http/query-string.ts";
 import { SqsError } from "../errors.ts";
 
-/** The largest legitimate request, a batch of 1,000 messages with ten attributes each, has about 35,000 parameters. */
-const PARAMETERS_MAX = 65_536;
 /** "SendMessageBatchRequestEntry.1.MessageAttribute.1.Value.StringListValue.1" has seven segments. */
 const SEGMENTS_MAX = 10;
 
@@ -35,30 +34,12 @@ export function parameter(root: ParameterNode, name: string): string | undefined
   return root.children.get(name)?.value;
 }
 
-/** Decodes a query string into name-value pairs, in order. */
-export function decodeQuery(query: string): [string, string][] {
-  if (query === "") return [];
-  const pairs: [string, string][] = [];
-  let from = 0;
-  while (from < query.length) {
-    const end = query.indexOf("&", from);
-    const pair = query.slice(from, end < 0 ? query.length : end);
-    from = end < 0 ? query.length : end + 1;
-    if (pair === "") continue;
-    if (pairs.length === PARAMETERS_MAX) throw malformed("The request has too many parameters.");
-    const equals = pair.indexOf("=");
-    const name = equals < 0 ? pair : pair.slice(0, equals);
-    pairs.push([decode(name), equals < 0 ? "" : decode(pair.slice(equals + 1))]);
-  }
-  return pairs;
-}
-
 function isForm(request: PlainRequest): boolean {
   return request.body.length > 0 && request.method !== "GET";
 }
 
 function addAll(root: ParameterNode, query: string): void {
-  for (const [name, value] of decodeQuery(query)) add(root, name, value);
+  for (const [name, value] of decodeQuery(query, malformed)) add(root, name, value);
 }
 
 function add(root: ParameterNode, name: string, value: string): void {
@@ -78,16 +59,6 @@ function add(root: ParameterNode, name: string, value: string): void {
 
 function makeNode(): ParameterNode {
   return { value: undefined, children: new Map() };
-}
-
-function decode(text: string): string {
-  const spaced = text.includes("+") ? text.replaceAll("+", " ") : text;
-  if (!spaced.includes("%")) return spaced;
-  try {
-    return decodeURIComponent(spaced);
-  } catch {
-    throw malformed("A parameter is not percent-encoded UTF-8.");
-  }
 }
 
 function malformed(message: string): SqsError {

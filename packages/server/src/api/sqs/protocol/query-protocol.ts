@@ -1,8 +1,10 @@
 /**
  * The older Query protocol of SQS (2012-11-05): requests are form or query-string parameters, and responses are XML.
  */
+
+import { echo } from "../../../http/echo.ts";
 import type { PlainRequest, PlainResponse, RequestHead } from "../../../http/exchange.ts";
-import { echo, SqsError } from "../errors.ts";
+import { SqsError } from "../errors.ts";
 import type { Members } from "../validation/input.ts";
 import type { Protocol, ProtocolRequest, ResponseTarget } from "./protocol.ts";
 import { asJsonResult } from "./query-json.ts";

@@ -3,15 +3,11 @@
  * lists, strings and numbers. `null` counts as absent, numbers may be given as strings, and unknown members are
  * ignored.
  */
+import { isJsonRecord, type JsonRecord } from "../../../http/json.ts";
 import { missingParameter, SqsError } from "../errors.ts";
 
 /** The members of a request, or of a structure within it. */
-export type Members = Readonly<Record<string, unknown>>;
-
-/** Whether `value` is an object other than an array. */
-export function isMembers(value: unknown): value is Members {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
+export type Members = JsonRecord;
 
 /**
  * `name` always comes from our code and is never a property of `Object.prototype`, so no own-property check is needed.
@@ -51,7 +47,7 @@ export function optionalInteger(input: Members, name: string): number | undefine
 export function optionalStructures(input: Members, name: string): readonly Members[] | undefined {
   const value = member(input, name);
   if (value === undefined) return undefined;
-  if (Array.isArray(value) && value.every(isMembers)) return value;
+  if (Array.isArray(value) && value.every(isJsonRecord)) return value;
   throw wrongType(name, "a list of structures");
 }
 
@@ -71,7 +67,7 @@ export function stringMap(input: Members, name: string): ReadonlyMap<string, str
   const texts = new Map<string, string>();
   const value = member(input, name);
   if (value === undefined) return texts;
-  if (!isMembers(value)) throw wrongType(name, "a map of strings");
+  if (!isJsonRecord(value)) throw wrongType(name, "a map of strings");
   for (const [key, item] of Object.entries(value)) {
     if (typeof item === "string") texts.set(key, item);
     else if (typeof item === "number" || typeof item === "boolean") texts.set(key, String(item));
@@ -87,10 +83,10 @@ export function structureMap(
 ): readonly (readonly [string, Members])[] {
   const value = member(input, name);
   if (value === undefined) return [];
-  if (!isMembers(value)) throw wrongType(name, "a map of structures");
+  if (!isJsonRecord(value)) throw wrongType(name, "a map of structures");
   const entries: [string, Members][] = [];
   for (const [key, item] of Object.entries(value)) {
-    if (!isMembers(item)) throw wrongType(name, "a map of structures");
+    if (!isJsonRecord(item)) throw wrongType(name, "a map of structures");
     entries.push([key, item]);
   }
   return entries;

@@ -1,7 +1,8 @@
 /** Reads message attributes from a request, validating them by the SQS rules, and formats them for a response. */
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
 import type { MessageAttribute } from "../../../broker/broker.ts";
-import { echo, SqsError } from "../errors.ts";
+import { echo } from "../../../http/echo.ts";
+import { SqsError } from "../errors.ts";
 import { decodeBase64, encodeBase64 } from "../protocol/base64.ts";
 import { isBinary } from "../protocol/message-digest.ts";
 import { ALLOWED_CHARACTERS, hasAllowedCharacters } from "./characters.ts";

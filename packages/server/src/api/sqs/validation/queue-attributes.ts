@@ -1,5 +1,6 @@
 /** Converts between SQS queue attributes (a map of strings) and the broker's attributes, and validates them. */
 import { KQueueyError } from "@kqueuey/contract";
+import { parsePolicy } from "../../../auth/policy/policy-document.ts";
 import { isAccessPolicy, normalizePolicy } from "../../../auth/policy/policy-validation.ts";
 import type {
   QueueAttributeChanges,
@@ -18,7 +19,7 @@ import {
   fifoTexts,
   readFifoAttribute,
 } from "./fifo-attributes.ts";
-import { checkPolicyCounts, parsePolicy } from "./queue-policy.ts";
+import { checkPolicyCounts } from "./queue-policy.ts";
 import {
   allowsSource,
   checkRedriveAllowPolicy,

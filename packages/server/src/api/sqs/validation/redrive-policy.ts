@@ -3,10 +3,11 @@
  * on a dead-letter queue).
  */
 import type { QueueAttributes } from "../../../broker/broker.ts";
+import { isJsonRecord } from "../../../http/json.ts";
 import type { SqsIdentity } from "../call.ts";
 import { invalidParameter, SqsError } from "../errors.ts";
 import { queueArn, queueNameOfArn } from "../queue-url.ts";
-import { isMembers, type Members } from "./input.ts";
+import type { Members } from "./input.ts";
 
 type DeadLetter = NonNullable<QueueAttributes["deadLetter"]>;
 
@@ -20,7 +21,7 @@ function parseObject(text: string): Members | undefined {
   if (text.length > CHARACTERS_MAX) return undefined;
   try {
     const value: unknown = JSON.parse(text);
-    return isMembers(value) ? value : undefined;
+    return isJsonRecord(value) ? value : undefined;
   } catch {
     return undefined;
   }

@@ -1,7 +1,8 @@
 /** Tests the encryption of access key secrets and the parsing of the sealing key file. */
 import { describe, expect, test } from "vitest";
-import { readSealingKeys } from "../config/sealing-keys.ts";
-import { parseSealingKeys, SealingKey } from "./sealing.ts";
+import { readSealingKeys } from "../../config/sealing-keys.ts";
+import { parseSealingKeys } from "../sealing.ts";
+import { SealingKey } from "./sealing-key.ts";
 
 const TEXT = "a-sealing-key-of-thirty-two-chars";
 
@@ -27,11 +28,10 @@ describe("sealing keys", () => {
   });
 
   test("the sealing key file has one sufficiently long key per line, and errors never reveal a key", () => {
-    expect(
-      parseSealingKeys(`# new\n${TEXT}\n\n${TEXT}-old\r\n`, "f").map(
-        ({ fingerprint }) => fingerprint,
-      ),
-    ).toEqual([key.fingerprint, new SealingKey(`${TEXT}-old`).fingerprint]);
+    expect(parseSealingKeys(`# new\n${TEXT}\n\n${TEXT}-old\r\n`, "f")).toEqual([
+      TEXT,
+      `${TEXT}-old`,
+    ]);
     expect(() => parseSealingKeys("\n", "f")).toThrow("f contains no sealing key");
     expect(() => parseSealingKeys(`${TEXT}\nshort`, "f")).toThrow(
       /number 2 is too short: a key must have at least 32/,
