@@ -1,45 +1,19 @@
-/** Base64 (RFC 4648, section 4) of binary message attributes and page tokens. */
+/** Base64 (RFC 4648, section 4) for binary message attributes, page tokens and task handles. */
 
-const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-const VALUES = new Int8Array(128).fill(-1);
-for (let value = 0; value < ALPHABET.length; value++) VALUES[ALPHABET.charCodeAt(value)] = value;
+/** `Buffer` skips invalid characters and also accepts the URL-safe alphabet, so the input is validated first. */
+const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
-function digit(value: number): string {
-  return ALPHABET.charAt(value & 63);
-}
-
-/** With padding. */
+/** Encodes with padding. */
 export function encodeBase64(bytes: Uint8Array): string {
-  let text = "";
-  for (let at = 0; at < bytes.length; at += 3) {
-    const left = bytes.length - at;
-    const word = ((bytes[at] ?? 0) << 16) | ((bytes[at + 1] ?? 0) << 8) | (bytes[at + 2] ?? 0);
-    text += digit(word >> 18) + digit(word >> 12);
-    text += left > 1 ? digit(word >> 6) : "=";
-    text += left > 2 ? digit(word) : "=";
-  }
-  return text;
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("base64");
 }
 
-/** Undefined when `text` is not base64; missing padding is forgiven. */
+/** Returns undefined if `text` is not base64. Up to two padding characters are allowed, but none is required. */
 export function decodeBase64(text: string): Uint8Array | undefined {
-  let length = text.length;
-  while (length > 0 && length > text.length - 2 && text[length - 1] === "=") length -= 1;
-  if (length % 4 === 1) return undefined;
-  const bytes = new Uint8Array(Math.floor((length * 3) / 4));
-  let word = 0;
-  let bits = 0;
-  let at = 0;
-  for (let i = 0; i < length; i++) {
-    const value = VALUES[text.charCodeAt(i)] ?? -1;
-    if (value < 0) return undefined;
-    word = ((word << 6) | value) & 0xff_ffff;
-    bits += 6;
-    if (bits >= 8) {
-      bits -= 8;
-      bytes[at] = (word >> bits) & 0xff;
-      at += 1;
-    }
-  }
-  return bytes;
+  if (!BASE64.test(text)) return undefined;
+  const paddingAt = text.indexOf("=");
+  const digits = paddingAt < 0 ? text : text.slice(0, paddingAt);
+  // A single digit in the last group has too few bits for a byte.
+  if (digits.length % 4 === 1) return undefined;
+  return new Uint8Array(Buffer.from(digits, "base64"));
 }
