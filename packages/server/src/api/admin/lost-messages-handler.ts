@@ -6,7 +6,7 @@
 import { logIndex } from "@kqueuey/base";
 import type { Replica } from "@kqueuey/replica";
 import type { PlainHandler, PlainRequest, PlainResponse } from "../../http/exchange.ts";
-import { isJson, json, parseJson } from "../../http/json.ts";
+import { isJson, isJsonRecord, json, parseJson } from "../../http/json.ts";
 
 /** The maximum number of messages that one response lists or one request discards. */
 const MESSAGES_MAX = 1_000;
@@ -62,22 +62,18 @@ async function discard(
 
 function readRefs(body: Uint8Array): LostRefs | undefined {
   const parsed = parseJson(body);
-  const messages = isRecord(parsed) ? parsed["messages"] : undefined;
+  const messages = isJsonRecord(parsed) ? parsed["messages"] : undefined;
   if (!Array.isArray(messages) || messages.length < 1 || messages.length > MESSAGES_MAX) {
     return undefined;
   }
   const refs: { entry: ReturnType<typeof logIndex>; offset: number }[] = [];
   for (const each of messages) {
-    const entry = isRecord(each) ? each["entry"] : undefined;
-    const offset = isRecord(each) ? each["offset"] : undefined;
+    const entry = isJsonRecord(each) ? each["entry"] : undefined;
+    const offset = isJsonRecord(each) ? each["offset"] : undefined;
     if (!isCount(entry) || !isCount(offset) || offset > OFFSET_MAX) return undefined;
     refs.push({ entry: logIndex(entry), offset });
   }
   return refs;
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null;
 }
 
 function isCount(value: unknown): value is number {

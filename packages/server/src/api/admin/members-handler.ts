@@ -5,7 +5,8 @@
  */
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import * as z from "zod";
-import type { PlainHandler, PlainRequest, PlainResponse } from "../../http/exchange.ts";
+import type { PlainHandler, PlainRequest } from "../../http/exchange.ts";
+import { isJson, json, parseJson } from "../../http/json.ts";
 import type { Members } from "../../members/members.ts";
 
 const MINUTE_MS = 60_000;
@@ -109,23 +110,10 @@ function handlerOf(
  * prevents cross-site request forgery.
  */
 function read<T>(schema: z.ZodType<T>, request: PlainRequest, description: string): T {
-  if (!/^application\/json\b/i.test(request.header("content-type") ?? "")) {
+  if (!isJson(request)) {
     throw new KQueueyError("INVALID_ARGUMENT", `${description} must be application/json`);
   }
-  const result = schema.safeParse(parse(request.body));
+  const result = schema.safeParse(parseJson(request.body));
   if (result.success) return result.data;
   throw new KQueueyError("INVALID_ARGUMENT", `${description}: ${z.prettifyError(result.error)}`);
-}
-
-function parse(body: Uint8Array): unknown {
-  try {
-    return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(body));
-  } catch {
-    return undefined;
-  }
-}
-
-function json(status: number, value: unknown): PlainResponse {
-  const headers = { "content-type": "application/json", "cache-control": "no-store" };
-  return { status, headers, body: `${JSON.stringify(value)}\n` };
 }
