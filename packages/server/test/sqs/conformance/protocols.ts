@@ -105,8 +105,8 @@ export const PROTOCOLS: readonly Behaviour[] = [
       assert.equal(received.ReceiveMessageResponse.ReceiveMessageResult.messages[0].Body, "a");
       const empty = Object(await get("Action=ReceiveMessage&QueueUrl=q"));
       assert.equal(empty.ReceiveMessageResponse.ReceiveMessageResult.messages, null);
-      const asked = "Action=GetQueueAttributes&QueueUrl=q&AttributeName=DelaySeconds";
-      const shown = Object(await get(asked));
+      const attributesQuery = "Action=GetQueueAttributes&QueueUrl=q&AttributeName=DelaySeconds";
+      const shown = Object(await get(attributesQuery));
       assert.deepEqual(shown.GetQueueAttributesResponse.GetQueueAttributesResult, {
         Attributes: [{ Name: "DelaySeconds", Value: "0" }],
       });
