@@ -1,4 +1,4 @@
-/** Checkpoints on the disk in memory: a state of plain units, and entries with bodies that it refers to. */
+/** A test fixture for checkpoints on an in-memory disk, with a state of plain units and entries with bodies. */
 import { crc32 } from "node:zlib";
 import { assert, type GroupId, groupId, logIndex, must, term } from "@kqueuey/base";
 import { encodeBlockTable } from "../src/bodies/body-block.ts";
@@ -27,11 +27,11 @@ import { openedFixture, type WalFixture } from "./wal-fixture.ts";
 export const GROUP: GroupId = groupId(0);
 export const FOLDER = "groups/00000/gen-00000001";
 
-/** A state machine that is nothing but units. */
+/** A state machine that consists only of units. */
 export class Units implements CheckpointSource {
   readonly all: Map<number, Uint8Array> = new Map();
   readonly modes: string[] = [];
-  /** How its checkpoints ended. */
+  /** The `ok` argument of each `endCheckpoint` call. */
   readonly ended: boolean[] = [];
   readonly #changed = new Set<number>();
   #copied: number[] = [];
@@ -78,18 +78,18 @@ export class Units implements CheckpointSource {
   }
 }
 
-/** What a checkpoint says, in a form to compare. */
+/** A checkpoint's contents, in a form that tests can compare. */
 export interface Contents {
   readonly index: number | undefined;
   readonly units: Record<string, string>;
-  /** Entries with bodies: their index, segment, position, length and number of bodies. */
+  /** For each entry with bodies: its index, segment, position, length and body count. */
   readonly entries: readonly (readonly number[])[];
 }
 
 export class CheckpointFixture {
   readonly log: WalFixture;
   readonly units: Units = new Units();
-  /** Data of the entries that `write` made. */
+  /** The data of the entries that `write` created. */
   readonly data: Map<number, Uint8Array> = new Map();
   readonly failures: StoreFailure[] = [];
   readonly published: CheckpointMeta[] = [];
@@ -97,11 +97,11 @@ export class CheckpointFixture {
   map: EntryMap = new EntryMap(0);
   source: SegmentSource;
   checkpointer: Checkpointer;
-  /** The log is durable up to here. */
+  /** The index up to which the log is durable. */
   durable: number = Number.MAX_SAFE_INTEGER;
-  /** Nobody reads what the last checkpoint left out. */
+  /** False while a read may still need entries that the last checkpoint omitted. */
   maySettle = true;
-  /** The last entry that there is. */
+  /** The index of the last entry. */
   index = 0;
 
   constructor(config: Partial<WalConfig> = {}) {
@@ -117,7 +117,7 @@ export class CheckpointFixture {
     return this.log.disk;
   }
 
-  /** Files of the generation's folder with their lengths. */
+  /** The files in the generation's directory, with their lengths. */
   files(): Record<string, number> {
     const files: Record<string, number> = {};
     this.disk.list(FOLDER, (listed) => {
@@ -127,7 +127,7 @@ export class CheckpointFixture {
     return files;
   }
 
-  /** An entry of the log's first segment in which `count` bodies were born. */
+  /** Adds an entry with `count` bodies to the map, located in the first WAL segment, without writing any data. */
   bear(index: number, count = 1): void {
     this.map.setLocation(index, {
       segment: 1,
@@ -140,7 +140,7 @@ export class CheckpointFixture {
     this.index = Math.max(this.index, index);
   }
 
-  /** Writes an entry with bodies into the log. That begins anew each time: only the data matters here. */
+  /** Writes an entry with bodies to the WAL. The log is reset each time, because only the data matters here. */
   write(length: number, value: number = this.index + 1): number {
     const before = { index: logIndex(this.index), term: term(1) };
     const index = this.index + 1;
@@ -160,7 +160,7 @@ export class CheckpointFixture {
     return index;
   }
 
-  /** Moves entries out of the log, into a body segment of their own. */
+  /** Moves entries out of the log into a new body segment. */
   moveOut(number: number, indexes: readonly number[]): void {
     const chunks = [encodeFileHeader({ kind: "bodies", group: GROUP, number }, crc32)];
     let position = 16;
@@ -199,7 +199,7 @@ export class CheckpointFixture {
     return begun;
   }
 
-  /** Gives the checkpointer turns until it has nothing to do, or waits for somebody else. */
+  /** Pumps the checkpointer until it has finished or is blocked. */
   work(bytesMax = 10_000): void {
     for (let turn = 0; turn < 300 && this.checkpointer.running; turn++) {
       let pumped = 0;
@@ -214,7 +214,7 @@ export class CheckpointFixture {
     return must(begun.result, "the checkpoint ended");
   }
 
-  /** Reads what is on the disk, as the next start does. */
+  /** Loads the generation from disk, as a restart does. */
   load(receiving = false): StoreResult<LoadedGeneration> {
     let loaded: StoreResult<LoadedGeneration> | undefined;
     const ports = { disk: this.disk, crc32, wal: this.log.wal, group: GROUP };
@@ -232,7 +232,7 @@ export class CheckpointFixture {
     return result.value;
   }
 
-  /** Goes on from the disk as the next process does. */
+  /** Simulates a restart by continuing from the state on disk. */
   restart(): void {
     const { generation, map, source } = this.loaded();
     this.generation = generation;
@@ -241,7 +241,7 @@ export class CheckpointFixture {
     this.checkpointer = this.#checkpointer();
   }
 
-  /** What is on the disk. */
+  /** The contents of the checkpoint on disk. */
   contents(): Contents {
     const { generation, map } = this.loaded();
     const units: Record<string, string> = {};
@@ -256,7 +256,7 @@ export class CheckpointFixture {
     return { index: generation.meta?.index, units, entries: entriesOf(map) };
   }
 
-  /** What a checkpoint that began now would say. */
+  /** The contents that a checkpoint would have if it started now. */
   expected(): Contents {
     const units = [...this.units.all].map(([key, bytes]) => [key, describeBytes(bytes)] as const);
     return { index: this.index, units: Object.fromEntries(units), entries: entriesOf(this.map) };
@@ -279,7 +279,7 @@ export class CheckpointFixture {
   }
 }
 
-/** The units of a state that was read. */
+/** Reads the units of a loaded generation. */
 export function unitsOf(
   disk: MemoryDisk,
   { generation }: LoadedGeneration,

@@ -1,4 +1,4 @@
-/** Checkpoints: what is read back, in which order it became durable, and what a refusing disk comes to. */
+/** Tests writing and loading checkpoints: their contents, the order of fsyncs, page file merging and disk failures. */
 import { assert, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { bodySegmentRef } from "../src/bodies/segment-ledger.ts";
@@ -9,7 +9,7 @@ import { CheckpointFixture, FOLDER } from "./checkpoint-fixture.ts";
 
 const PAGE = "pages-00000001";
 
-/** Three units and two entries, durable; then a change of each kind, which leaves one unit as it was. */
+/** Checkpoints three units and two entries, then adds, changes and removes some. One unit stays unchanged. */
 function changed(): CheckpointFixture {
   const fixture = new CheckpointFixture();
   fixture.units.set(7, 10);
@@ -26,7 +26,7 @@ function changed(): CheckpointFixture {
   return fixture;
 }
 
-/** Gives the checkpointer a turn after each request that the disk carried out. */
+/** Pumps the checkpointer after each single disk request. */
 function workStepwise({ checkpointer, disk }: CheckpointFixture, steps = 300): void {
   for (let step = 0; step < steps && checkpointer.running; step++) {
     while (checkpointer.pump(1_000));
@@ -143,7 +143,7 @@ describe("a checkpoint", () => {
     fixture.begin();
     expect(fixture.checkpointer.pump(1_000)).toBe(false);
     fixture.disk.run();
-    // What is gone, whether the log is durable, and the entry map, which is empty.
+    // Three steps need no I/O: marking gone entries, checking durability and the empty entry map.
     const turns = [1, 2, 3].map(() => fixture.checkpointer.pump(1_000));
     expect(turns).toEqual([true, true, true]);
   });
@@ -304,7 +304,7 @@ describe("page files", () => {
     }
   });
 
-  /** The newest of the files that a checkpoint copies from, if they are mostly dead and so much is alive in them. */
+  /** Returns the newest page file that a checkpoint merges, given sparse files with these live byte counts. */
   function newestCopied(living: readonly number[]): string | undefined {
     const fixture = new CheckpointFixture();
     const machineUnits = new UnitTable();
@@ -381,7 +381,7 @@ describe("page files", () => {
 });
 
 describe("a disk that refuses one request of a checkpoint", () => {
-  /** Refuses one request after another until a checkpoint goes through; `check` judges each. */
+  /** Fails each request of a checkpoint in turn, and calls `check` after each failure. */
   function refuseEach(
     error: DiskError,
     check: (fixture: CheckpointFixture, request: string) => void,

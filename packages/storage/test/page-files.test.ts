@@ -1,4 +1,4 @@
-/** Page files on their own: how long one gets, when it is synced, and in which order its units are read. */
+/** Tests page files in isolation: their size limit, when they are fsynced, and the order in which units are read. */
 import { crc32 } from "node:zlib";
 import { assert, type Crc32, groupId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -18,7 +18,7 @@ const FILE_HEADER = 16;
 const RECORD_HEADER = 17;
 const ZEROES = new Uint8Array(64 * MIB);
 
-/** A folder with page files, and what was asked of the disk for them. */
+/** A directory of page files that records its disk requests. */
 class Pages {
   readonly disk = new MemoryDisk();
   readonly generation = new Generation({ group: groupId(3), number: 1 });
@@ -54,7 +54,7 @@ class Pages {
     }
   }
 
-  /** Writes a file with units of 100 bytes on the disk. */
+  /** Writes one page file whose unit records are 100 bytes each. */
   fill(table: UnitTable, keys: readonly number[]): void {
     for (const key of keys) {
       const bytes = new Uint8Array(100 - RECORD_HEADER).fill(key);
@@ -64,7 +64,7 @@ class Pages {
   }
 }
 
-/** Pages on a disk that forgets what is written, so that much of it costs nothing. */
+/** Creates page files on a disk that discards writes, so that large files use no memory. */
 function forgetful(): Pages {
   const pages = new Pages(() => 7);
   const { disk, requests } = pages;
@@ -103,7 +103,7 @@ describe("a page file", () => {
 });
 
 describe("units in page files", () => {
-  /** Keys of the units that come at a time. */
+  /** Returns the keys of the units in each batch. */
   function readBy(pages: Pages, table: UnitTable, bytesMax: number): number[][] {
     const { disk } = pages;
     const { folder, group } = pages.generation;

@@ -1,4 +1,4 @@
-/** Snapshots between two nodes on disks in memory. */
+/** Test fixtures for transferring snapshots between two nodes with in-memory disks. */
 import { createHash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { assert, must, Prng } from "@kqueuey/base";
@@ -30,7 +30,7 @@ export function portsOf(log: WalFixture): GroupPorts {
   };
 }
 
-/** What a request comes to once the disk has done everything. */
+/** Runs a request to completion and returns its result. */
 export function answerOf<T>(
   disk: MemoryDisk,
   request: (done: StoreDone<T>) => void,
@@ -44,20 +44,20 @@ export function answerOf<T>(
   return must(answer, "an answer");
 }
 
-/** A node that offers snapshots. What is damaged there is mended by a test, or stays so. */
+/** A node that provides snapshots. Corrupt entries stay corrupt unless the test sets `repair`. */
 export class Sender {
   readonly state: CheckpointFixture;
   readonly ports: GroupPorts;
   readonly senders: SnapshotSenders;
   readonly failures: StoreFailure[] = [];
-  /** Entries that were to be mended. */
+  /** The entries whose repair was requested. */
   readonly damaged: number[] = [];
   isPartlyDamaged = false;
   mend: (index: number) => void = () => undefined;
-  /** What is to be mended waits here until a test lets it go on. */
+  /** If set, repairs are queued here until the test runs them. */
   held: (() => void)[] | undefined;
 
-  /** It has units, entries in the log and entries that were moved out; with `large` they fill several pieces. */
+  /** Creates units, entries in the WAL and entries in a body segment. `large` adds bytes to span several chunks. */
   constructor(large = 0) {
     const state = new CheckpointFixture({ segmentBytes: 4 * 1024 * 1024, aheadSegments: 1 });
     state.units.set(1, 3_000);
@@ -77,7 +77,7 @@ export class Sender {
     return this.state.disk;
   }
 
-  /** Asks without letting the disk work. */
+  /** Requests a snapshot without running the disk. */
   ask(done: StoreDone<SnapshotSender>, least = 0): void {
     const { generation, map, source } = this.state;
     const mender = {
@@ -111,7 +111,7 @@ export class Sender {
     return answerOf(this.disk, (done) => snapshot.readChunk(number, done));
   }
 
-  /** What a receiver must have: all but the entry after the checkpoint. */
+  /** The state that a receiver must end up with: everything except the entry after the checkpoint. */
   expected(): ReceivedState {
     const { index, units } = this.state.contents();
     const data = [...this.state.data]
@@ -128,7 +128,7 @@ export interface ReceivedState {
   readonly data: Record<string, string>;
 }
 
-/** A node that takes snapshots. */
+/** A node that receives snapshots. */
 export class Receiver {
   readonly log: WalFixture;
   readonly installed: LoadedGeneration[] = [];
@@ -136,11 +136,11 @@ export class Receiver {
   readonly installations: Installations;
   isQuiet = true;
   holdsLast = false;
-  /** The last entry of its own checkpoint. */
+  /** The index of its own latest checkpoint. */
   covered = 0;
   generation = 1;
   reserveAsked = 0;
-  /** Whether that makes room. */
+  /** Called when the reserve is released. Returns whether that frees space. */
   giveUpReserve: () => boolean = () => false;
 
   constructor(log: WalFixture = openedFixture()) {
@@ -167,7 +167,7 @@ export class Receiver {
     return this.log.disk;
   }
 
-  /** The process ends, and another one goes on. */
+  /** Simulates a restart and returns the new receiver. */
   restarted(): Receiver {
     this.log.reopened();
     return new Receiver(this.log);
@@ -195,7 +195,7 @@ export class Receiver {
     return answerOf(this.disk, (done) => installer.install(done));
   }
 
-  /** Names in the group's folder. */
+  /** The names in the group's directory. */
   names(): readonly string[] {
     let names: readonly string[] = [];
     this.disk.list("groups/00000", (listed) => {
@@ -226,7 +226,7 @@ export class Receiver {
   }
 }
 
-/** All pieces of a snapshot. */
+/** Reads all chunks of a snapshot. */
 export function piecesOf(sender: Sender, snapshot: SnapshotSender): Uint8Array[] {
   return Array.from({ length: snapshot.chunkCount }, (_, number) => {
     const read = sender.read(snapshot, number);
@@ -235,7 +235,7 @@ export function piecesOf(sender: Sender, snapshot: SnapshotSender): Uint8Array[]
   });
 }
 
-/** Gives the receiver every piece, in a random order. */
+/** Sends every chunk to the receiver, in random order. */
 export function send(
   receiver: Receiver,
   installer: SnapshotInstaller,

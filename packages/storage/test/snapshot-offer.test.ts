@@ -1,4 +1,4 @@
-/** Snapshots as their sender keeps them: for whom, how long, and what of it is damaged. */
+/** Tests `SnapshotProvider`: sharing and expiry of a prepared snapshot, and corruption on the sender. */
 import { crc32 } from "node:zlib";
 import { assert, must } from "@kqueuey/base";
 import { describe, expect, test, vi } from "vitest";
@@ -11,7 +11,7 @@ import { GROUP } from "./checkpoint-fixture.ts";
 import { type ReceivedState, Receiver, Sender, sumOf } from "./snapshot-fixture.ts";
 import { segmentOf } from "./wal-fixture.ts";
 
-/** The file that the entry's data is in, and where it begins there. */
+/** Returns the bytes of the file that holds the entry's data, and the data's offset. */
 function dataOf({ state }: Sender, index: number): { bytes: Uint8Array; at: number } {
   const { segment, position } = must(state.map.locate(index), "its place");
   if (!isBodySegment(segment)) return { bytes: segmentOf(state.log, segment), at: position };
@@ -24,7 +24,7 @@ function flip(sender: Sender, index: number): void {
   bytes[at + 3] = (bytes[at + 3] ?? 0) ^ 1;
 }
 
-/** What arrives at an empty node. */
+/** Installs the snapshot on an empty node and returns its state. */
 function received(sender: Sender, snapshot: SnapshotSender): ReceivedState {
   const receiver = new Receiver();
   const installer = receiver.begun(snapshot.manifest);
@@ -37,7 +37,7 @@ function received(sender: Sender, snapshot: SnapshotSender): ReceivedState {
   return receiver.state();
 }
 
-/** What each request comes to: "ok" or a failure's code. */
+/** Requests a snapshot `times` times. The returned array receives "ok" or a failure code for each. */
 function askedTimes(sender: Sender, times: number): string[] {
   const answers: string[] = [];
   for (let at = 0; at < times; at++)
@@ -285,7 +285,7 @@ describe("a snapshot that is offered", () => {
   });
 
   test("holds nothing and reads no further when it is stopped on the way", () => {
-    // Its files are read first, then its units.
+    // The steps cover both the digests of the files and the verification of the units.
     for (let steps = 0; steps < 14; steps++) {
       const sender = new Sender();
       const { state, senders, disk } = sender;

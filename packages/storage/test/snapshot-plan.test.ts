@@ -1,4 +1,4 @@
-/** The files of a snapshot, which are nowhere as a whole: any part of them is made when it is read. */
+/** Tests the virtual files of a snapshot, whose ranges are generated on demand, and its root and unit extraction. */
 import { crc32 } from "node:zlib";
 import { assert, groupId, logIndex, must, Prng, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -18,11 +18,11 @@ const MIB = 1024 * 1024;
 const HEADER = new Uint8Array(16).fill(0xee);
 const NONE: DamagedEntries = { partial: new Set(), blank: new Set() };
 
-/** A plan of two files. The first is full to its last byte, the second has 300 small entries. */
+/** A plan of two files. The first is exactly full, and the second has 300 small entries. */
 class Planned {
   readonly state = new CheckpointFixture();
   readonly plan: BodyPlan;
-  /** What the second file is. */
+  /** The expected contents of the second file. */
   readonly contents: Buffer;
   readonly blocks: Uint8Array[] = [];
 
@@ -61,7 +61,7 @@ class Planned {
     return read.value;
   }
 
-  /** Reads the second file from its beginning to its end, in pieces. */
+  /** Reads and verifies the second file sequentially, in chunks. */
   check(pieceBytes: number): void {
     const file = must(this.plan.files[1], "the second file");
     const state = { crc: 0, blockCrc: 0 };

@@ -1,4 +1,4 @@
-/** Who takes a snapshot: one after another, asked twice, stopped, and with a log that has no room. */
+/** Tests `SnapshotReceiver`: successive snapshots, resumed transfers, queued chunks, failures and stopping. */
 import { createHash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { assert, must } from "@kqueuey/base";
@@ -14,7 +14,7 @@ function digestOf(piece: Uint8Array): string {
 }
 
 describe("a snapshot that follows another", () => {
-  /** A receiver with all of a snapshot, and another snapshot that came after it. */
+  /** Creates a receiver that has all chunks of one snapshot, and a later snapshot from the same sender. */
   function followed(): {
     readonly sender: Sender;
     readonly receiver: Receiver;
@@ -142,7 +142,7 @@ test.each([
       const remove = disk.remove.bind(disk);
       let removeRest = (): void => undefined;
       disk.remove = (path, done) => {
-        // Its files go one by one, in any order, and large ones take their time.
+        // Files are deleted one by one in any order, and large ones take time.
         if (isHalfGone) remove(`${path}/snapshot`, () => undefined);
         removeRest = (): void => remove(path, done);
       };

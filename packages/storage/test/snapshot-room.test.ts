@@ -1,4 +1,4 @@
-/** Who takes a snapshot on a disk without room, and what it leaves alone when two things come at once. */
+/** Tests receiving a snapshot on a full disk, and races between a transfer and other operations. */
 import { must } from "@kqueuey/base";
 import { describe, expect, test, vi } from "vitest";
 import type { DiskError } from "../src/io/disk.ts";
@@ -73,7 +73,7 @@ describe("the reserve", () => {
 });
 
 describe("while a state is replaced, the old one", () => {
-  /** Whether it is kept before the marker is sent, while that waits, while it is written, after it, and at the end. */
+  /** Returns `switching` at each stage: before the install, marker unsent, queued, being written, durable, and done. */
   function kept(isFull: boolean): readonly boolean[] {
     const { receiver, installer } = complete();
     const { log, installations, disk } = receiver;

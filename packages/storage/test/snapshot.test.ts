@@ -1,4 +1,4 @@
-/** A whole state on its way from one node to another: what arrives, and what a refusing disk comes to. */
+/** Tests complete snapshot transfers between two nodes, including disk failures on the receiver. */
 import { crc32 } from "node:zlib";
 import { assert, logIndex, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -197,7 +197,7 @@ describe("a receiver whose disk refuses one request", () => {
   const snapshot = sender.created();
   const pieces = piecesOf(sender, snapshot);
 
-  /** Receives everything; each request may be tried so often. What it came to. */
+  /** Runs a whole transfer, with up to `attempts` per request on a full disk. Returns "installed" or a failure code. */
   function receive(receiver: Receiver, tries: number): string {
     const attempt = <T>(request: () => StoreResult<T>): StoreResult<T> => {
       let result = request();
@@ -212,7 +212,7 @@ describe("a receiver whose disk refuses one request", () => {
       if (!taken.ok) return taken.failure.code;
     }
     const installed = attempt(() => {
-      // A file for which there was no room in the end is taken again.
+      // A file whose fsync found no space must be received again.
       for (let at = 0; begun.value.missingCount > 0; at++)
         receiver.accept(begun.value, at, must(pieces[at], "a piece"));
       return receiver.install(begun.value);
@@ -220,14 +220,14 @@ describe("a receiver whose disk refuses one request", () => {
     return installed.ok ? "installed" : installed.failure.code;
   }
 
-  /** Refuses one request after another until none is left; `check` judges each. */
+  /** Fails each request of a transfer in turn, and calls `check` for each. */
   function refuseEach(error: DiskError, check: (receiver: Receiver, what: string) => void): void {
     for (let refused = 0, what = "first"; what !== ""; refused++) {
       const receiver = new Receiver();
       let asked = 0;
       what = "";
       receiver.disk.fault = (request, path) => {
-        // What is only read to go on with it, or given up, may fail.
+        // Skip requests whose failure is tolerated: closes, listings and deleting the old generation.
         const isQuiet = request === "close" || request === "list" || path.endsWith("gen-00000001");
         if (isQuiet || !path.startsWith("groups") || asked++ !== refused) return undefined;
         what = `${request} ${path}`;

@@ -1,4 +1,4 @@
-/** A group's store in the states that its tests begin with. */
+/** Builds a group's store in the states that its tests start from. */
 import { crc32 } from "node:zlib";
 import { logIndex } from "@kqueuey/base";
 import type { GroupStoreLimits } from "../src/group/group-deps.ts";
@@ -18,7 +18,7 @@ export function bytesOf(node: ToyNode, from: number, upTo: number): number {
   return node.entries(from, upTo).reduce((sum, { data }) => sum + data.length, 0);
 }
 
-/** Many bodies of which most die: they lie in log segments that are sparse then. */
+/** Adds 60 bodies and kills most of them, leaving sparse WAL segments. Returns the live ones. */
 export function sparse(node: ToyNode): readonly BodyRef[] {
   const refs = Array.from({ length: 30 }, (_, at) => {
     return node.add([body(at, 4 * KIB), body(at + 1, 2 * KIB)]);

@@ -1,4 +1,4 @@
-/** Bytes of a log that are not those that were written, where no crash explains it. Nothing is cut then. */
+/** Tests that recovery tells WAL corruption, which no crash can explain, from torn writes. */
 import { crc32 } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { BLOCK_BYTES, HEADER_BYTES } from "../src/wal/format.ts";
@@ -12,7 +12,7 @@ import {
   type WalFixture,
 } from "./wal-fixture.ts";
 
-/** Writes the header at `at` anew, with other words in it and the checksum that belongs to them. */
+/** Modifies the header at `at` and recomputes its checksum. */
 function forge(bytes: Uint8Array, at: number, change: (header: DataView) => void): void {
   const header = bytes.subarray(at, at + HEADER_BYTES);
   const view = new DataView(header.buffer, header.byteOffset, HEADER_BYTES);
@@ -20,7 +20,7 @@ function forge(bytes: Uint8Array, at: number, change: (header: DataView) => void
   view.setUint32(60, crc32(header.subarray(0, 60)), true);
 }
 
-/** A log of one segment with four groups of one block, and where they begin. */
+/** Creates a WAL with four one-block write groups in one segment, and returns their positions. */
 function fourGroups(): { fixture: WalFixture; bytes: Uint8Array; groups: number[] } {
   const fixture = openedFixture();
   for (let index = 1; index <= 3; index++) fixture.append({ entries: entries(index, 1) });

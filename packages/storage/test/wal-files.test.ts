@@ -1,4 +1,4 @@
-/** Segment files as their readers see them: how many are open, and what a refusing disk comes to. */
+/** Tests the cache of segment file handles and in-place rewrites, including disk failures. */
 import { describe, expect, test } from "vitest";
 import { MemoryDisk } from "../src/testing/memory-disk.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
@@ -9,7 +9,7 @@ import type { SegmentId } from "../src/wal/types.ts";
 
 const IO = { code: "io", message: "sick" } as const;
 
-/** Five segments, each full of its own number. */
+/** Five segment files, each filled with its own id. */
 class Fixture {
   readonly disk = new MemoryDisk();
   readonly files: SegmentFiles;
@@ -29,7 +29,7 @@ class Fixture {
     this.files = new SegmentFiles(this.disk, walConfig({ openFilesMax }));
   }
 
-  /** The segments' numbers as their files are open. */
+  /** The ids of the segments whose files are open. */
   get openIds(): number[] {
     return this.open().map((path) => Number(path.slice(4, 14)));
   }

@@ -1,4 +1,4 @@
-/** A log on the disk in memory, and the few steps that its tests are made of. */
+/** A test fixture for a WAL on an in-memory disk. */
 import { crc32 } from "node:zlib";
 import {
   assert,
@@ -28,7 +28,7 @@ import type {
 export const GROUP: GroupId = groupId(3);
 export const SEGMENT_BYTES = 64 * 1024;
 
-/** Entries from `first` on, `count` of them, with `bytes` bytes of data each. */
+/** Creates `count` entries in term `at`, starting at index `first`, with `bytes` bytes of data each. */
 export function entries(first: number, count: number, bytes = 100, at = 1): readonly Entry[] {
   return Array.from({ length: count }, (_, i) => ({
     index: logIndex(first + i),
@@ -76,13 +76,13 @@ export class WalFixture {
     return result;
   }
 
-  /** The process ends; what it wrote stays. */
+  /** Simulates a process crash, which loses no written data, and reopens the WAL. */
   reopened(config: Partial<WalConfig> = {}): Extract<OpenWalResult, { kind: "open" }> {
     this.disk.crash();
     return this.opened(config);
   }
 
-  /** Appends without letting the disk work; the result comes later. */
+  /** Starts an append without running the disk. The result is filled in later. */
   begin(
     request: WalAppend,
     group: GroupId = GROUP,
@@ -147,12 +147,12 @@ export function openedFixture(config: Partial<WalConfig> = {}): WalFixture {
   return fixture;
 }
 
-/** The bytes of a segment's file, which are those on the disk. */
+/** Returns a live view of a segment file's bytes. */
 export function segmentOf(fixture: WalFixture, id: number): Uint8Array {
   return fixture.disk.contents(`wal/${String(id).padStart(10, "0")}.seg`);
 }
 
-/** Where the write groups of a segment begin. */
+/** Returns the positions of a segment's write groups. */
 export function groupsOf(bytes: Uint8Array): number[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset);
   const starts: number[] = [];

@@ -1,6 +1,6 @@
 /**
- * The format on disk is final: these bytes were written by the first version and must be read by every
- * later one. A change that makes another version adds a file and keeps this one.
+ * Tests the WAL's on-disk format, which is frozen. The first release wrote the fixture, and every later version must
+ * read it. A new format version adds a fixture and keeps this one.
  */
 import fs from "node:fs";
 import path from "node:path";
@@ -35,7 +35,7 @@ import { entries, GROUP, WalFixture } from "./wal-fixture.ts";
 const FIXTURE = path.join(import.meta.dirname, "../testdata/wal-format-1.txt");
 const LINE_BYTES = 32;
 
-/** Every kind of record, in two segments. */
+/** Writes every kind of record, across two segments. */
 function writeEverything(): WalFixture {
   const fixture = new WalFixture();
   fixture.opened();
@@ -56,7 +56,7 @@ function writeEverything(): WalFixture {
   return fixture;
 }
 
-/** Offsets and hex of the lines that are not all zeroes. */
+/** Formats the bytes as a hex dump, omitting lines that are all zeroes. */
 function dump(bytes: Uint8Array): string {
   let text = "";
   for (let at = 0; at < bytes.length; at += LINE_BYTES) {
@@ -126,7 +126,7 @@ describe("format version 1", () => {
   });
 });
 
-/** Every field as large as it may be: together they fill the segment to its last byte. */
+/** A header with extreme field values, for a write group that exactly fills its segment. */
 const HEADER: GroupHeader = {
   segment: 0xffff_ffff as SegmentId,
   segmentBytes: 65_536,
@@ -236,7 +236,7 @@ describe("a directory", () => {
       return writer.length - before;
     });
     expect(decodeDirectory(writer.take(), records.length)).toEqual({ kind: "records", records });
-    // The log reckons with these before it writes.
+    // The writer uses these constants to decide what fits.
     expect([lengths[4], lengths[6], lengths[7]]).toEqual([
       EXTENT_RECORD_BYTES,
       RECLAIMED_RECORD_BYTES,

@@ -1,3 +1,4 @@
+/** Tests the WAL's in-memory metadata: `GroupLog` and `Placements`. */
 import { logIndex, Prng, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { GroupLog } from "../src/wal/group-log.ts";

@@ -1,4 +1,4 @@
-/** A log beside plain lists of what was asked of it: a restart changes nothing, whatever came before. */
+/** Model-based test of the WAL: after any sequence of operations, a restart recovers the same state. */
 import {
   equalBytes,
   groupId,
@@ -17,13 +17,13 @@ import { WalFixture } from "./wal-fixture.ts";
 const GROUPS = [groupId(0), groupId(2), groupId(65_535)];
 const KINDS = ["noop", "commands", "membership"] as const;
 
-/** What one group's log is. */
+/** The expected state of one Raft group's log. */
 class Model {
   hardState: HardState | undefined;
   marker: SnapshotMarker | undefined;
   base: LogPoint = { index: logIndex(0), term: term(0) };
   entries: Entry[] = [];
-  /** A checkpoint holds everything up to here: never truncated again. */
+  /** A checkpoint covers the log up to this index, so it is never truncated below it. */
   covered: number = 0;
 
   get last(): LogPoint {
@@ -78,7 +78,7 @@ class Life {
     } else this.restart();
   }
 
-  /** Everything that the log says of itself is the same afterwards, and what the models say. */
+  /** Restarts the WAL and checks that its state is unchanged and matches the models. */
   restart(): void {
     const { wal } = this.fixture;
     const compacted = GROUPS.map((group) => wal.compacted(group));

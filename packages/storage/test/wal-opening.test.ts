@@ -1,4 +1,4 @@
-/** What a start does with the log that it finds, and what it comes to when the disk refuses. */
+/** Tests what opening the WAL writes and deletes, how it handles disk failures and large entries, and quarantine. */
 import { crc32 } from "node:zlib";
 import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -18,7 +18,7 @@ import {
 const IO = { code: "io", message: "sick" } as const;
 const MIB = 1024 * 1024;
 
-/** Requests that change something, from now on. */
+/** Records the modifying disk requests from now on. */
 function changesOn(fixture: WalFixture): string[] {
   const changes: string[] = [];
   const quiet: readonly DiskRequest[] = ["open", "close", "read", "list", "freeBytes"];
@@ -29,7 +29,7 @@ function changesOn(fixture: WalFixture): string[] {
   return changes;
 }
 
-/** Sixteen entries in three segments; the last write was torn. */
+/** Creates sixteen entries in three segments, followed by a torn write. */
 function tornWrite(): WalFixture {
   const fixture = openedFixture();
   fixture.fill(1, 17);
@@ -38,7 +38,7 @@ function tornWrite(): WalFixture {
   return fixture;
 }
 
-/** Sixteen entries; the segment after them was begun. */
+/** Creates sixteen entries, followed by a segment with a torn head. */
 function tornHead(): WalFixture {
   const fixture = openedFixture();
   fixture.fill(1, 14);
@@ -49,7 +49,7 @@ function tornHead(): WalFixture {
   return fixture;
 }
 
-/** Sixteen entries; a segment was given back and has its old name still. */
+/** Creates sixteen entries and a reclaimed segment that still has its old name. */
 function halfReclaimed(): WalFixture {
   const fixture = openedFixture();
   fixture.fill(1, 16);
@@ -63,7 +63,7 @@ function halfReclaimed(): WalFixture {
   return fixture;
 }
 
-/** Sixteen entries, and more segments ahead than are wanted. */
+/** Creates sixteen entries and more preallocated segments than the tests configure. */
 function manyAhead(): WalFixture {
   const fixture = openedFixture({ aheadSegments: 5 });
   fixture.fill(1, 16);
@@ -196,7 +196,7 @@ describe("a start", () => {
 });
 
 describe("entries larger than what is read at a time", () => {
-  /** Entries of a MiB and a bit, each in a group of its own, with a small one between. */
+  /** Creates two entries of just over 1 MiB, each followed by a small one, all in separate write groups. */
   function largeEntries(): WalFixture {
     const fixture = openedFixture({ segmentBytes: 4 * MIB, aheadSegments: 1 });
     for (const index of [1, 3]) {
@@ -242,7 +242,7 @@ describe("entries larger than what is read at a time", () => {
     const fixture = openedFixture({ segmentBytes: 4 * MIB, aheadSegments: 1 });
     for (let nowMs = 0; nowMs <= 1_000; nowMs += 50) fixture.tick(nowMs);
     const begin = must(groupsOf(segmentOf(fixture, 1)).at(-1), "the last group") + BLOCK_BYTES;
-    // Before its data a group has 64 bytes, and 30 for each entry.
+    // The data follows a 64-byte header and a 30-byte record per entry.
     fixture.append({ entries: entries(1, 1, 2 * MIB - 94) });
     const { placements } = fixture.append({ entries: entries(2, 1, 2 * MIB - begin - 94) });
     expect(placements.position(0) + placements.length(0)).toBe(4 * MIB);

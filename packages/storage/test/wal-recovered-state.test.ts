@@ -1,4 +1,4 @@
-/** What the records of a log add up to, also where segments between them are gone. */
+/** Tests the replay of WAL records by `RecoveredState`, including when segments in between were reclaimed. */
 import { type GroupId, incarnation, logIndex, term } from "@kqueuey/base";
 import type { HardState } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
@@ -31,7 +31,7 @@ function marker(at: LogPoint, directory: string, repeated: boolean): WalRecord {
   return { kind: "snapshotMarker", group, marker: { ...at, directory }, repeated };
 }
 
-/** A state to which each list of records was applied as a segment of its own; or what made no sense. */
+/** Applies each list of records as its own segment. Returns the state and the first inconsistency, if any. */
 function stateOf(...segments: readonly (readonly WalRecord[])[]): {
   readonly state: RecoveredState;
   readonly wrong: string | undefined;
@@ -65,7 +65,7 @@ function groupOf(
   return { header, position: 0, bytes: 4096, records, dataPosition: 164, lacking };
 }
 
-/** Index and term where the log begins and ends, its runs of terms, and of which entries a place is known. */
+/** Summarises the log: its start and end, its term runs, and the index ranges that have placements. */
 function logOf(state: RecoveredState): unknown {
   const found = state.recovered().get(group);
   if (found === undefined) return undefined;

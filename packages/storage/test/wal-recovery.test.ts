@@ -1,3 +1,4 @@
+/** Tests WAL recovery: recovered state, torn writes, corruption, forged headers and newer formats. */
 import { crc32 } from "node:zlib";
 import { groupId, incarnation, logIndex, nodeId, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -29,14 +30,14 @@ describe("a new log", () => {
   });
 });
 
-/** Changes the first byte of the data of the group that begins at `group`. */
+/** Corrupts the first data byte of the write group at position `group`. */
 function damageData(bytes: Uint8Array, group = 0): void {
   const at =
     group + HEADER_BYTES + new DataView(bytes.buffer, bytes.byteOffset).getUint32(group + 40, true);
   bytes[at] = (bytes[at] ?? 0) ^ 4;
 }
 
-/** A message body that has the header of a write group where a block begins, if it is written alone. */
+/** Returns a body that contains a forged header, which is block-aligned if the body is written alone. */
 function bodyWithHeader(
   header: Readonly<Record<"version" | "segment" | "number", number>>,
 ): Uint8Array {
@@ -180,7 +181,7 @@ describe("recovery", () => {
 
   test("a durable last group of a sealed segment lacks its data and is not cut", () => {
     const fixture = openedFixture();
-    // Seven groups of two blocks behind the head leave one block, which the eighth entry fills.
+    // Seven two-block write groups after the head leave one block, which the eighth entry fills.
     fixture.fill(1, 7);
     fixture.append({ entries: entries(8, 1) });
     fixture.append({ entries: entries(9, 1) });
@@ -212,7 +213,7 @@ describe("recovery", () => {
     const forged = bytes.slice(position, position + HEADER_BYTES);
     const view = new DataView(forged.buffer);
     view.setUint32(16, view.getUint32(16, true) + 9, true);
-    // All but the salt is right.
+    // Everything except the salt is valid.
     view.setUint32(32, view.getUint32(32, true) ^ 1, true);
     view.setUint32(60, crc32(forged.subarray(0, 60)), true);
     const body = new Uint8Array(BLOCK_BYTES * 3);

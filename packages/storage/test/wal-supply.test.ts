@@ -1,4 +1,4 @@
-/** Segments before they are needed: how fast they are made, and what a full or a sick disk comes to. */
+/** Tests `SegmentAllocator`: the pace of preallocation, recycling, full disks, I/O errors and shutdown. */
 import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import type { DiskError } from "../src/io/disk.ts";
@@ -9,7 +9,7 @@ import { segmentPath } from "../src/wal/segments.ts";
 import { type ReadySegment, SegmentSupply } from "../src/wal/supply.ts";
 import type { SegmentId } from "../src/wal/types.ts";
 
-/** Not a whole number of pieces: 256 of 16 KiB and a block. */
+/** A segment size that is not a whole number of slices: 256 slices of 16 KiB plus one block. */
 const BYTES = 4 * 1024 * 1024 + 4096;
 const short: ReadySegment = { id: 1 as SegmentId, bytes: 4096 };
 const MIB_QUARTER = 256 * 1024;
@@ -22,10 +22,10 @@ class Fixture {
   readonly supply: SegmentSupply;
   noSpace = 0;
   owedBytes = 0;
-  /** Files that were open when it said that it had nothing to do. */
+  /** The number of open files each time that the allocator became idle. */
   openAtRest: number[] = [];
 
-  /** `used`: segments that the log will give back. */
+  /** `used` lists existing segment files that the test will recycle. */
   constructor(ready: readonly ReadySegment[] = [], used: readonly ReadySegment[] = []) {
     const { disk } = this;
     disk.makeDirectory("wal", () => undefined);
@@ -71,7 +71,7 @@ class Fixture {
     this.disk.run();
   }
 
-  /** Files of the log's folder with their lengths. */
+  /** The files in the WAL's directory, with their lengths. */
   files(): Record<string, number> {
     const files: Record<string, number> = {};
     this.disk.list("wal", (listed) => {
@@ -81,7 +81,7 @@ class Fixture {
     return files;
   }
 
-  /** Refuses that request from now on. */
+  /** Fails this kind of request from now on. */
   refuse(refused: DiskRequest, code: DiskError["code"] = "io"): void {
     this.disk.fault = (request) =>
       request === refused ? { code, message: `no ${refused}` } : undefined;

@@ -1,4 +1,4 @@
-/** The log's writer at its bounds, and on a disk that refuses any one request. */
+/** Tests the WAL writer's limits, statistics, in-place repair, and behaviour when any one disk request fails. */
 import { crc32 } from "node:zlib";
 import { groupId, incarnation, logIndex, term } from "@kqueuey/base";
 import { describe, expect, test, vi } from "vitest";
@@ -214,7 +214,7 @@ describe("bytes of a segment", () => {
     expect(answers).toMatchObject([{ ok: false, failure: { code: "io" } }, { ok: true }]);
   });
 
-  /** A log whose first segment may go, and where the data of its first entry lies. */
+  /** Creates a WAL whose first entry, in a sealed segment, is corrupt. Returns that entry's location. */
   function damaged(): { fixture: WalFixture; place: { segment: SegmentId; position: number } } {
     const fixture = openedFixture();
     const { placements } = fixture.append({ entries: entries(1, 1, 8_000) });
@@ -326,7 +326,7 @@ interface Life {
   isClosed: boolean | undefined;
 }
 
-/** A log's whole life, as far as it comes: appends over two segments, one of them given back, the end. */
+/** Appends across two segments, reclaims one and closes the WAL, continuing through any failure. */
 function live(fixture: WalFixture): Life {
   const { wal, disk } = fixture;
   const life: Life = { accepted: 0, told: 0, durable: 0, isClosed: undefined };

@@ -1,3 +1,4 @@
+/** Tests the WAL through its public interface: appends, failures, segments, preallocation, full disks and closing. */
 import { groupId, incarnation, logIndex, nodeId, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import type { DiskRequest } from "../src/testing/index.ts";
@@ -245,7 +246,7 @@ describe("segments", () => {
 });
 
 describe("segments ahead", () => {
-  /** Counts what is asked of the disk from now on. */
+  /** Counts the disk requests from now on. */
   function counted(fixture: WalFixture): Map<DiskRequest, number> {
     const counts = new Map<DiskRequest, number>();
     fixture.disk.fault = (request) => {
@@ -307,7 +308,7 @@ describe("segments ahead", () => {
       fixture.tick(0);
     }
     expect(counts.get("allocate")).toBeGreaterThan(0);
-    expect(counts.get("open")).toBe(1); // Of the next segment to write: the draft was open still.
+    expect(counts.get("open")).toBe(1); // The next active segment; the draft was still open.
     expect(fixture.wal.stats().aheadSegments).toBe(2);
   });
 
@@ -334,7 +335,7 @@ describe("a full disk", () => {
     fixture.fill(8, 8);
     fixture.tick(1_000);
     expect(fixture.wal.stats().space).toBe("full");
-    // The last block of the last segment is for the record that would give another back.
+    // The last block of the last segment is kept for a reclaim record.
     fixture.fill(9, 22);
     const waiting = fixture.begin({ entries: entries(23, 1, 8_000) });
     fixture.tick(3_000);

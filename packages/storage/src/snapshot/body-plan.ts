@@ -1,7 +1,7 @@
 /**
- * The bodies of a snapshot as the receiver's body segments will hold them, without writing them here:
- * whole entries of the log become blocks of one range, blocks of body segments are taken as they are.
- * About 44 bytes an entry while the snapshot lives.
+ * Plans a snapshot's bodies in the layout of the receiver's body segments, without writing those files on the sender. A
+ * whole WAL entry becomes a block with one range, and a block of a body segment is sent unchanged. The plan uses about
+ * 44 bytes per entry for the lifetime of the snapshot.
  */
 import { assert, type Crc32, must } from "@kqueuey/base";
 import { blockTableBytes, encodeBlockTable } from "../bodies/body-block.ts";
@@ -11,12 +11,12 @@ import type { SegmentSource } from "../bodies/segment-source.ts";
 import { FILE_HEADER_BYTES } from "../io/file-header.ts";
 import type { StoreDone, StoreFailure } from "../store-types.ts";
 
-/** A new body segment begins when this many bytes are in one. */
+/** A planned body segment is closed once it reaches this size. */
 const FILE_BYTES = 64 * 1024 * 1024;
-/** Bytes of segments further apart than this are read apart. */
+/** Source ranges separated by a larger gap are read separately. */
 const READ_GAP = 16 * 1024;
 
-/** Entries of one body segment of the receiver: rows `from` … `upTo` (exclusive) of the plan. */
+/** One body segment of the receiver, holding rows `fromRow` … `uptoRow` (exclusive) of the plan. */
 export interface PlannedFile {
   readonly number: number;
   readonly fromRow: number;
@@ -24,17 +24,18 @@ export interface PlannedFile {
   length: number;
 }
 
-/** Entries that stay damaged. The receiver asks others for what is alive and damaged in them. */
+/** Entries that could not be repaired. The receiver fetches their corrupt live bodies from other replicas. */
 export interface DamagedEntries {
-  /** Sent as they are: nothing but contents of some records is damaged, and each record's own checksum says which. */
+  /** Entries that are sent unchanged: only record contents are corrupt, and each record's checksum shows which. */
   readonly partial: ReadonlySet<number>;
-  /** Zeroes are sent for them. */
+  /** Entries that are sent as zeroes, because none of their data can be trusted. */
   readonly blank: ReadonlySet<number>;
 }
 
+/** Maps entries to positions in the receiver's body segments, and produces any range of those files. */
 export class BodyPlan {
   readonly files: PlannedFile[] = [];
-  /** Entries that `check` found damaged. */
+  /** Entries that `check` found corrupt. */
   readonly damaged: number[] = [];
   readonly #known: DamagedEntries;
   #count = 0;
@@ -44,7 +45,7 @@ export class BodyPlan {
   #lengths = new Uint32Array(256);
   #crcs = new Uint32Array(256);
   #born = new Uint16Array(256);
-  /** Where the row's block begins in its new file, and the block's checksum once it was read. */
+  /** The position of each row's block in its planned file, and the block's checksum once it has been read. */
   #starts = new Uint32Array(256);
   #blockCrcs = new Uint32Array(256);
 
@@ -56,7 +57,7 @@ export class BodyPlan {
     return this.#count;
   }
 
-  /** Adds the next entry, indexes ascending. */
+  /** Adds the next entry. Indexes must ascend. */
   add(index: number, place: EntryPlace, born: number): void {
     if (this.#count === this.#indexes.length) this.#grow();
     const row = this.#count;
@@ -78,7 +79,7 @@ export class BodyPlan {
     this.#count += 1;
   }
 
-  /** Where the entry's bytes are here; undefined for one that was not added. */
+  /** Returns the entry's location on the sender, or undefined if it is not in the plan. */
   placeOf(index: number): EntryPlace | undefined {
     let low = 0;
     let high = this.#count;
@@ -115,7 +116,7 @@ export class BodyPlan {
     return this.#tableLength(row) + (this.#lengths[row] ?? 0);
   }
 
-  /** The bytes `from` … `upTo` (exclusive) of a planned file; `header` is the file's own. */
+  /** Reads bytes `from` … `upTo` (exclusive) of a planned file whose file header is `header`. */
   read(
     io: {
       readonly source: Pick<SegmentSource, "read">;
@@ -149,8 +150,8 @@ export class BodyPlan {
   }
 
   /**
-   * Checks what `read` gave while a file is read from its beginning to its end: `state` carries the
-   * checksum of the entry that a piece cuts in two.
+   * Verifies the output of `read` while a file is read sequentially. `state` carries the running checksums of an entry
+   * that spans two chunks.
    */
   check(
     crc32: Crc32,
@@ -219,7 +220,7 @@ function copied<T extends Float64Array | Uint32Array | Uint16Array>(from: T, to:
   return to;
 }
 
-/** Bytes of a segment and where in a file they go. */
+/** A source range of a segment, and its position in the planned file. */
 interface Stretch {
   readonly segment: SegmentRef;
   readonly position: number;
@@ -227,14 +228,14 @@ interface Stretch {
   readonly at: number;
 }
 
-/** Copies the part of `bytes`, which begin `at` bytes into the piece (maybe before it), that fits. */
+/** Copies the part of `bytes` that overlaps the chunk. `at` is relative to the chunk and may be negative. */
 function putInto(piece: Uint8Array, bytes: Uint8Array, at: number): void {
   const from = Math.max(0, -at);
   const upTo = Math.min(bytes.length, piece.length - at);
   if (from < upTo) piece.set(bytes.subarray(from, upTo), at + from);
 }
 
-/** Reads the stretches one run after another: those that lie together in a segment at once. */
+/** Reads the ranges in order, merging those that are close together in one segment. */
 function readStretches(
   source: Pick<SegmentSource, "read">,
   wanted: readonly Stretch[],
@@ -277,7 +278,7 @@ function readStretches(
   next();
 }
 
-/** The planned file with that number. */
+/** Returns the planned file with the given number. */
 export function plannedFile(plan: BodyPlan, number: number): PlannedFile {
   return must(plan.files[number - 1], "a planned body segment");
 }

@@ -1,7 +1,7 @@
 /**
- * A snapshot on its way in: its root in a new generation's folder, beside the files it describes, which
- * fill up piece by piece. Nothing says which pieces are here but the pieces themselves: whoever goes on
- * after a restart reads and compares.
+ * A snapshot that is being received. Its root is stored in a new generation's directory, beside the files that it
+ * describes, and those files are filled chunk by chunk. There is no record of which chunks have arrived: after a
+ * restart they are read back and compared with their digests.
  */
 import { assert, equalBytes } from "@kqueuey/base";
 import { generationFolder, groupFolder } from "../checkpoint/generation.ts";
@@ -17,7 +17,7 @@ import {
   snapshotFileName,
 } from "./root.ts";
 
-/** Pieces that may wait to be written. */
+/** Maximum number of chunks that may be queued for writing. */
 const WAITING_MAX = 64;
 
 interface Write {
@@ -31,11 +31,12 @@ interface OpenFile {
   readonly handle: FileHandle;
 }
 
+/** Writes the chunks of one snapshot to disk and tracks which are missing. */
 export class IncomingSnapshot {
   readonly root: SnapshotRoot;
   readonly id: Uint8Array;
   readonly pieces: PieceList;
-  /** The generation that it will be. */
+  /** The number of the generation that the snapshot will become. */
   readonly generation: number;
   readonly folder: string;
   readonly #ports: GroupPorts;
@@ -70,7 +71,7 @@ export class IncomingSnapshot {
     return this.#missing;
   }
 
-  /** Whether it is known which pieces are here: not before `create` or `verify`. */
+  /** Whether the set of received chunks is known, which requires `create` or `verify`. */
   get isCounted(): boolean {
     return this.#isCounted;
   }
@@ -84,7 +85,7 @@ export class IncomingSnapshot {
     return at < 0 ? undefined : at;
   }
 
-  /** Makes the folder and its files. */
+  /** Creates the directory, its empty files and the root file. */
   create(done: StepDone): void {
     this.#isCounted = true;
     const { disk, group } = this.#ports;
@@ -110,7 +111,7 @@ export class IncomingSnapshot {
     );
   }
 
-  /** Counts the pieces that are on the disk as they should be: after a restart. */
+  /** After a restart, finds the chunks that are already on disk with the right digest. */
   verify(done: () => void): void {
     const next = (number: number): void => {
       if (number === this.pieces.count || this.#aborted || this.#stopped) {
@@ -128,14 +129,14 @@ export class IncomingSnapshot {
     next(0);
   }
 
-  /** Takes the pieces that an older snapshot's folder has already. */
+  /** Copies the chunks that an older partial snapshot has already received. */
   adoptFrom(older: IncomingSnapshot, done: () => void): void {
     const known = new Map<string, number>();
     for (let number = 0; number < older.pieces.count; number++) {
       known.set(keyOf(older.pieces.digest(number)), number);
     }
     const adopt = (from: number): void => {
-      // Pieces without a match are passed over in a loop, not in a recursion as deep as the snapshot.
+      // Skip unmatched chunks in a loop, since recursion would be as deep as the snapshot is long.
       let number = from;
       let match: number | undefined;
       for (; number < this.pieces.count; number++) {
@@ -171,7 +172,7 @@ export class IncomingSnapshot {
     }
   }
 
-  /** With every piece here: makes all of it durable. Without room for that, pieces may be missing again. */
+  /** Fsyncs the complete snapshot. If that fails for lack of space, some chunks may be missing again. */
   finish(done: StepDone): void {
     assert(this.#missing === 0, "every piece is here");
     const { disk } = this.#ports;
@@ -191,13 +192,13 @@ export class IncomingSnapshot {
     );
   }
 
-  /** Closes its file, after what is under way on it. What was received stays. */
+  /** Closes the open file after the request in flight, and keeps what was received. */
   stop(): void {
     this.#stopped = true;
     if (!this.#writing && !this.#syncing) this.#close(() => undefined);
   }
 
-  /** Removes what was received, once nothing is being written. */
+  /** Deletes what was received, after the write in flight. */
   abort(): void {
     if (this.#aborted) return;
     this.#aborted = true;
@@ -256,7 +257,7 @@ export class IncomingSnapshot {
     });
   }
 
-  /** Opens the file for writing; the one before is synced first, so that little is left for the end. */
+  /** Opens the file for writing. The previous file is fsynced first, so that little is left for `finish`. */
   #open(file: SnapshotFile, done: StoreDone<FileHandle>): void {
     const open = this.#file;
     if (open?.file === file) {
@@ -276,7 +277,7 @@ export class IncomingSnapshot {
     const proceed = (): void =>
       this.#close(() =>
         disk.open(path, { mode: "write" }, (opened) => {
-          // An earlier process may have ended while it removed the folder.
+          // An earlier process may have crashed while it was deleting the directory.
           const isGone = !opened.ok && opened.error.code === "not-found";
           if (isGone) disk.open(path, { mode: "create" }, take);
           else take(opened);
@@ -291,8 +292,9 @@ export class IncomingSnapshot {
   }
 
   /**
-   * A host that finds no room only now has dropped bytes that it said were written, and a second sync would succeed
-   * without them. So the file begins anew, also for a process that comes after this one.
+   * Fsyncs a file. If the fsync fails for lack of space, the kernel has dropped writes that it had acknowledged, and a
+   * second fsync would succeed without them. The file is therefore truncated, so that a later process also starts it
+   * again.
    */
   #sync({ file, handle }: OpenFile, done: StepDone): void {
     const { disk } = this.#ports;
@@ -326,7 +328,7 @@ export class IncomingSnapshot {
 
 const ABORTED: StoreFailure = { code: "closed", message: "the snapshot was given up" };
 
-/** Names a snapshot by its root. */
+/** Computes a snapshot's id, which is the digest of its root. */
 export function snapshotId(ports: GroupPorts, rootBytes: Uint8Array): Uint8Array {
   return new Uint8Array(ports.digest(rootBytes).subarray(0, DIGEST_BYTES));
 }

@@ -1,10 +1,10 @@
 /**
- * Receiving snapshots, one at a time, and making one the group's state:
+ * Receives snapshots, one at a time, and installs one as the group's state:
  *
- *     files synced -> read back as a checkpoint -> marker in the log -> named current -> log quiet -> in use
+ *     fsync files -> load as a checkpoint -> append marker to WAL -> write `current` -> wait for idle log -> switch
  *
- * Before the marker is durable a crash leaves the old state and a folder that a later transfer may go on
- * with; after it, the new one, whose folder the marker names.
+ * A crash before the marker is durable leaves the old state, plus a directory from which a later transfer can resume. A
+ * crash after it leaves the new state, whose directory the marker names.
  */
 import { assert, equalBytes, type LogIndex, type Term } from "@kqueuey/base";
 import { generationFolder, groupFolder } from "../checkpoint/generation.ts";
@@ -18,21 +18,22 @@ import { IncomingSnapshot, snapshotId } from "./incoming.ts";
 import { decodeRoot, type SnapshotRoot } from "./root.ts";
 import type { SnapshotInstaller } from "./types.ts";
 
+/** The group's store, as the snapshot receiver needs it. */
 export interface InstallHost {
-  /** The generation in use. */
+  /** The number of the current generation. */
   generationNumber(): number;
-  /** The last entry that the newest checkpoint has. */
+  /** The index of the latest checkpoint. */
   covered(): number;
-  /** Whether the log has this very entry. */
+  /** Whether the log contains the entry with this index and term. */
   holds(point: { readonly index: LogIndex; readonly term: Term }): boolean;
-  /** Whether nothing is on its way into the log. */
+  /** Whether no append is pending. */
   quiet(): boolean;
-  /** The snapshot is this group's state now. */
+  /** Called when the snapshot has become the group's state. */
   installed(loaded: LoadedGeneration): void;
   failed(failure: StoreFailure): void;
 }
 
-/** Waits for the log to be quiet, to take the marker, and to be quiet again. */
+/** The final stage of an install: wait for an idle log, append the marker, and wait for an idle log again. */
 interface Marking {
   readonly incoming: IncomingSnapshot;
   readonly loaded: LoadedGeneration;
@@ -40,20 +41,24 @@ interface Marking {
   stage: "unsent" | "sent" | "marked" | "named";
 }
 
+/** Manages the partial snapshot on disk and the steps of installing it. */
 export class Installations {
   readonly #ports: GroupPorts;
   readonly #host: InstallHost;
-  /** Half received, by this process or an earlier one. */
+  /** The partial snapshot that this process or an earlier one has received. */
   #incoming: IncomingSnapshot | undefined;
-  /** Who waits to know what an earlier process left. Undefined once it is known: what lies there since was given up. */
+  /**
+   * Callbacks waiting for the search for an earlier process's partial snapshot. Undefined after that search, because
+   * any directory found later belongs to an aborted transfer.
+   */
   #looking: (() => void)[] | undefined = [];
   #beginning = false;
-  /** What is being begun, and the older one whose pieces it takes. */
+  /** The snapshot that is being set up, and the older one whose chunks it reuses. */
   #preparing: IncomingSnapshot[] = [];
-  /** Every piece is here, and it is on its way to be the state. */
+  /** The fully received snapshot that is being installed. */
   #installing: IncomingSnapshot | undefined;
   #marking: Marking | undefined;
-  /** Newest generation whose folder was ever seen here. It may still be on its way out, file by file. */
+  /** The highest generation number ever seen on disk. Its directory may still be in the middle of being deleted. */
   #newest = 0;
   #stopped = false;
 
@@ -63,8 +68,8 @@ export class Installations {
   }
 
   /**
-   * The state is being replaced: nothing of the old one may be given up any more. But on a full disk the marker may
-   * wait in the log for the very room that the old state gives back, which is in use until the marker is written.
+   * Whether the state is being replaced, so that nothing of the old state may be reclaimed. A full disk is an exception
+   * until the marker's write starts, because the marker may be waiting for the space that reclaiming frees.
    */
   get switching(): boolean {
     const stage = this.#marking?.stage;
@@ -83,7 +88,7 @@ export class Installations {
     const rootBytes = new Uint8Array(manifest);
     const root = decodeRoot(rootBytes, this.#ports.group, this.#ports.crc32);
     if ("wrong" in root) {
-      // Not this node's damage: what arrived is no snapshot.
+      // The sender's manifest is invalid. That is not corruption on this node.
       const { message } = damage("the snapshot's manifest", root.wrong);
       refuse({ code: "closed", message });
       return;
@@ -103,7 +108,7 @@ export class Installations {
         this.#beginning = false;
         this.#preparing = [];
         if (!result.ok || this.#stopped) {
-          // What was received before stays in hand: a file of it may be open, and only who has it closes that.
+          // Keep tracking the older partial snapshot: it may have an open file that only its owner can close.
           if (older?.aborted === false) this.#incoming = older;
           if (!result.ok) refuse(result.failure);
           return;
@@ -123,7 +128,7 @@ export class Installations {
     else if (marking.stage === "named") this.#switch(marking);
   }
 
-  /** Nothing more is written or reported; what was received stays for the next start. */
+  /** Stops all writes and callbacks. What was received stays on disk for the next start. */
   stop(): void {
     this.#stopped = true;
     this.#incoming?.stop();
@@ -144,12 +149,12 @@ export class Installations {
       this.#fail(marking, { code: "io", message: "the log is dead" });
   }
 
-  /** A node may catch up by its log: what it received until then is of no use any more, and takes room. */
+  /** Deletes a partial snapshot that is no longer needed because the node caught up through the log. */
   #giveUpPassed(): void {
     if (this.#beginning || this.#installing !== undefined) return;
-    // Nobody takes what an earlier process left, so that its last entry in the log is enough to do without it.
+    // No transfer is using a snapshot left by an earlier process, so having its last entry in the log is enough.
     if (this.#looking?.length === 0) this.#look(() => this.#giveUpIf((at) => this.#host.holds(at)));
-    // Not when the log begins after it: an idle node's log goes on beginning where it did.
+    // Compare with the checkpoint and not with the start of the log, which does not advance on an idle node.
     const covered = this.#host.covered();
     this.#giveUpIf((at) => at.index <= covered);
   }
@@ -161,7 +166,7 @@ export class Installations {
     incoming.abort();
   }
 
-  /** A half received snapshot of this process or an earlier one. */
+  /** Hands over the partial snapshot of this process or an earlier one, if there is one. */
   #takeOlder(done: (older: IncomingSnapshot | undefined) => void): void {
     this.#look(() => {
       const incoming = this.#incoming;
@@ -170,7 +175,7 @@ export class Installations {
     });
   }
 
-  /** Finds what an earlier process received, the first time. */
+  /** On the first call, searches the disk for a partial snapshot of an earlier process. */
   #look(done: () => void): void {
     if (this.#looking === undefined) {
       done();
@@ -199,7 +204,7 @@ export class Installations {
         const root = rootBytes === undefined ? undefined : decodeRoot(rootBytes, group, crc32);
         if (this.#stopped) end(undefined);
         else if (rootBytes === undefined || root === undefined || "wrong" in root) {
-          // Nothing says what is in it.
+          // Without a valid root, the directory's contents are unknown.
           disk.remove(folder, () => undefined);
           end(undefined);
         } else end(new IncomingSnapshot(this.#ports, { root, rootBytes }, number));
@@ -207,7 +212,7 @@ export class Installations {
     });
   }
 
-  /** Goes on with the older one if it is the same, else begins anew with the pieces that they share. */
+  /** Resumes the older snapshot if it is the same one. Otherwise starts a new one and reuses the chunks they share. */
   #prepare(
     snapshot: { readonly root: SnapshotRoot; readonly rootBytes: Uint8Array },
     older: IncomingSnapshot | undefined,
@@ -224,7 +229,7 @@ export class Installations {
     incoming.create((failure) => {
       if (failure !== undefined) {
         incoming.abort();
-        // The older one may have taken the last room, and is offered no more.
+        // Free space for the next attempt. The older snapshot may be filling the disk, and it is no longer offered.
         if (failure.code === "no-space" && !this.#stopped) {
           if (older === undefined) this.#ports.reserve.release(() => undefined);
           else older.abort();
@@ -252,7 +257,7 @@ export class Installations {
       nextMissing: (from) => incoming.nextMissing(from),
       accept: (number, bytes, done) =>
         incoming.accept(number, bytes, (result) => {
-          // For the next try: a node that is behind on a full disk gets room by nothing but a snapshot.
+          // Free space for the next attempt: a lagging node with a full disk can recover only through a snapshot.
           const isFull = !result.ok && result.failure.code === "no-space";
           if (isFull && !this.#stopped) this.#ports.reserve.release(() => undefined);
           done(result);
@@ -279,7 +284,7 @@ export class Installations {
       return;
     }
     if (this.#host.holds(incoming.root.meta)) {
-      // Replacing the log would take away entries that this node has acknowledged.
+      // Replacing the log would discard entries that this node has acknowledged.
       refuse({ code: "closed", message: "the log has the snapshot's last entry already" });
       return;
     }
@@ -311,7 +316,7 @@ export class Installations {
     done: StoreDone<CheckpointMeta>,
   ): void {
     if (failure.code === "no-space") {
-      // Everything received stays: it can be asked again.
+      // Everything received is kept, so the caller can retry the install.
       this.#installing = undefined;
       done({ ok: false, failure });
       return;
@@ -320,13 +325,13 @@ export class Installations {
     this.#host.failed(failure);
   }
 
-  /** The log names the new folder: from here on there is no way back. */
+  /** The WAL now names the new directory, so the install can no longer be undone. */
   #marked(marking: Marking): void {
     marking.stage = "marked";
     this.#name(marking, (failure) => {
       if (failure?.code !== "no-space") this.#named(marking, failure);
       else {
-        // The snapshot took the last room, and the state that it replaces has it back once this is written.
+        // The snapshot filled the disk. Once `current` is written, deleting the old state frees space again.
         this.#ports.reserve.release((freed) => {
           if (freed) this.#name(marking, (again) => this.#named(marking, again));
           else this.#named(marking, failure);
@@ -350,8 +355,8 @@ export class Installations {
   }
 
   /**
-   * Not before the log is quiet again: a vote or a term may have followed the marker into it, and who asked
-   * for that waits for the answer, with all that it has to say to its peers.
+   * Switches to the new state. The log must be idle again first: a vote or term may have been appended after the
+   * marker, and Raft holds back its messages to peers until that append completes.
    */
   #switch(marking: Marking): void {
     const { incoming, loaded, done } = marking;
@@ -372,7 +377,7 @@ export class Installations {
   }
 }
 
-/** Why what was received is not the state that its root announced. */
+/** Returns why the received state differs from what its root describes, or undefined if it matches. */
 function contentProblem(root: SnapshotRoot, loaded: LoadedGeneration): string | undefined {
   const meta = loaded.generation.meta;
   if (meta === undefined) return "it has no checkpoint";

@@ -1,6 +1,6 @@
 /**
- * The entry map of a snapshot as a page file of the receiver: made from the body plan whenever a stretch of
- * it is read, so that it costs no memory of its own.
+ * Produces a snapshot's entry map as a page file for the receiver. Each range is generated from the body plan when it
+ * is read, so the file takes no memory.
  */
 import { type Crc32, must } from "@kqueuey/base";
 import { CHUNK_ENTRIES, MapChunk } from "../bodies/map-chunk.ts";
@@ -17,8 +17,9 @@ interface PlannedChunk {
   readonly length: number;
 }
 
+/** The layout of the page file that holds a snapshot's entry map. */
 export class MapPlan {
-  /** Where each chunk's unit is in the page file. */
+  /** The location of each map chunk's unit in the page file. */
   readonly table: UnitTable = new UnitTable();
   readonly #bodies: BodyPlan;
   readonly #crc32: Crc32;
@@ -27,7 +28,7 @@ export class MapPlan {
   #length = FILE_HEADER_BYTES;
   #row = 0;
 
-  /** `file`: the page file's number. The plan of the bodies must be complete and its blocks read. */
+  /** `file` is the page file's number. The body plan must be complete and its blocks must have been checksummed. */
   constructor(bodies: BodyPlan, file: number, crc32: Crc32) {
     this.#bodies = bodies;
     this.#file = file;
@@ -39,7 +40,7 @@ export class MapPlan {
     return this.#length;
   }
 
-  /** Lays out up to `limit` chunks; true when all are. */
+  /** Lays out up to `limit` map chunks. Returns true when all are done. */
   layOut(limit: number): boolean {
     for (let turn = 0; turn < limit && this.#row < this.#bodies.rows; turn++) {
       const fromRow = this.#row;
@@ -57,7 +58,7 @@ export class MapPlan {
     return this.#row === this.#bodies.rows;
   }
 
-  /** The bytes `from` … `upTo` (exclusive) of the page file; `header` is the file's own. */
+  /** Generates bytes `from` … `upTo` (exclusive) of the page file, whose file header is `header`. */
   read(header: Uint8Array, range: { readonly from: number; readonly upTo: number }): Uint8Array {
     const { from, upTo } = range;
     const piece = new Uint8Array(upTo - from);

@@ -1,4 +1,4 @@
-/** Picks some units of the state machine out of a snapshot whose pieces go by in their order. */
+/** Extracts selected state machine units from a snapshot while its chunks stream past in order. */
 import { type Crc32, groupId } from "@kqueuey/base";
 import { decodeManifest } from "../checkpoint/manifest.ts";
 import { checkUnitRecord } from "../checkpoint/page-format.ts";
@@ -11,15 +11,16 @@ interface Wanted extends UnitPlace {
   readonly record: Uint8Array;
 }
 
+/** Reassembles and verifies the wanted units without storing the snapshot. */
 export class PassingUnits {
   readonly #crc32: Crc32;
   readonly #isWanted: (key: number) => boolean;
   readonly #take: (unit: CheckpointUnit) => void;
   #manifest: Uint8Array = new Uint8Array(0);
-  /** By the number of their page file. */
+  /** The incomplete wanted units, by page file number. */
   readonly #wanted = new Map<number, Wanted[]>();
 
-  /** `take` is given each unit whose key is wanted. */
+  /** `take` receives each unit whose key `isWanted` accepts. */
   constructor(
     crc32: Crc32,
     isWanted: (key: number) => boolean,
@@ -30,6 +31,7 @@ export class PassingUnits {
     this.#take = take;
   }
 
+  /** Processes the next chunk. Corrupt units are skipped. */
   pass({ file, position, length }: PiecePlace, bytes: Uint8Array): void {
     if (file.kind === "manifest") {
       if (position === 0) this.#manifest = new Uint8Array(file.length);

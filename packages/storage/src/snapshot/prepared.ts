@@ -1,9 +1,11 @@
 /**
- * A snapshot being prepared, then served: the newest checkpoint's page files as they are, and the bodies
- * below it, laid out as the receiver will store them. Everything that it will send is read and checked,
- * in turns, so that damage is met here and every piece has a digest before the first one leaves. Units are
- * checked after the digests of their pages were taken: what was damaged before is met then, what is damaged later by
- * the digests. Damaged bodies are named to whoever wants the snapshot, to be mended before it is prepared again.
+ * Prepares and then serves one snapshot. It consists of the latest checkpoint's page files, unchanged, and the bodies
+ * up to that checkpoint, in the layout in which the receiver will store them.
+ *
+ * Preparation reads and verifies everything in small steps, so that corruption is found on the sender and every chunk
+ * has a digest before the first is sent. Units are verified after the digests of their page files are computed: the
+ * unit checksums then catch earlier corruption, and the digests catch later corruption. Corrupt entries are reported to
+ * the caller, which repairs them and prepares the snapshot again.
  */
 import { assert, equalBytes, must } from "@kqueuey/base";
 import type { EntryMap, EntryPlace } from "../bodies/entry-map.ts";
@@ -22,31 +24,32 @@ import { MapPlan } from "./map-plan.ts";
 import { DIGEST_BYTES, encodeRoot, PieceList, piecesOf, type SnapshotFile } from "./root.ts";
 import { SNAPSHOT_CHUNK_BYTES_MAX } from "./types.ts";
 
-/** Chunks of the entry map planned in one turn. */
+/** Chunks of the entry map that are planned in one step. */
 const CHUNKS_A_TURN = 16;
 
-/** The state that a snapshot is made of. */
+/** The state that a snapshot is taken from. */
 export interface SnapshotState {
   readonly generation: Generation;
   readonly map: EntryMap;
   readonly source: SegmentSource;
 }
 
-/** How a preparation ended. */
+/** The result of a preparation: ready, a list of corrupt entries to repair, or a failure. */
 export type Prepared = "ready" | { readonly damaged: readonly number[] } | StoreFailure;
 
 type Phase = "plan" | "bodies" | "map" | "manifest" | "files" | "verify" | "ready" | "over";
 
-/** A file being read piece by piece for its digests. */
+/** A file that is being read chunk by chunk to compute its digests. */
 interface Reading {
   readonly file: SnapshotFile;
   readonly digests: Uint8Array;
   position: number;
 }
 
-/** What is told to who asks a snapshot that is no longer kept. */
+/** The failure of a request to a snapshot that has been released. */
 export const LET_GO: StoreFailure = { code: "closed", message: "the snapshot was let go" };
 
+/** A snapshot on the sender, which pins the files that it is made of until `release`. */
 export class PreparedSnapshot {
   readonly meta: CheckpointMeta;
   readonly #ports: GroupPorts;
@@ -58,9 +61,9 @@ export class PreparedSnapshot {
   readonly #map: MapPlan;
   readonly #units: UnitStream;
   readonly #pinned = new Set<SegmentRef>();
-  /** Where entries have bodies that died since the checkpoint was begun. */
+  /** Previous locations of entries, which still hold the bodies that died after the checkpoint started. */
   readonly #former: ReadonlyMap<number, EntryPlace>;
-  /** Where the preparation before this one found entries whole, until this one is planned. */
+  /** The locations at which the previous attempt found entries intact. Used until planning has finished. */
   #earlier: ((index: number) => EntryPlace | undefined) | undefined;
   readonly #done: (prepared: Prepared) => void;
   #bytes = 0;
@@ -78,9 +81,9 @@ export class PreparedSnapshot {
     | undefined;
 
   /**
-   * There must be a checkpoint. The sets are of entries that are damaged and cannot be mended now: see `BodyPlan`.
-   * `earlier` found damage, and what it holds on the disk is held by this one from now on: entries may have been moved
-   * since, without what died.
+   * The generation must have a checkpoint. `partial` and `blank` list unrepairable entries (see `BodyPlan`). `earlier`
+   * is a previous attempt that found corruption. This one takes over its pins, because entries may have been moved
+   * since without their dead bodies.
    */
   constructor(
     ports: GroupPorts,
@@ -114,12 +117,12 @@ export class PreparedSnapshot {
     return this.#phase === "ready";
   }
 
-  /** About as many as will be sent, known once it was planned. */
+  /** The approximate size of the snapshot, known once planning has finished. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Entries may not be let go while it decides which it needs. */
+  /** True while the snapshot is choosing its entries. No entry may be released meanwhile. */
   get planning(): boolean {
     return this.#phase === "plan";
   }
@@ -128,7 +131,7 @@ export class PreparedSnapshot {
     return must(this.#root, "the snapshot is ready");
   }
 
-  /** Goes on with the preparation while the shared pace allows it. */
+  /** Continues the preparation as far as the shared rate limit allows. */
   pump(): void {
     if (this.#pumping) return;
     this.#pumping = true;
@@ -136,13 +139,13 @@ export class PreparedSnapshot {
     while (!this.#busy && pacer.open && this.#phase !== "ready" && this.#phase !== "over") {
       const phase = this.#phase;
       this.#turn();
-      // Nothing is read for these, so that nothing else would end the turn, however large the entry map is.
+      // These phases do no I/O, so yield after each step or a large entry map would block the event loop.
       if (this.#phase === phase && (phase === "plan" || phase === "map")) break;
     }
     this.#pumping = false;
   }
 
-  /** Reads a piece and checks it once more. Bodies that changed meanwhile are no longer what was offered: `closed`. */
+  /** Reads a chunk and verifies its digest. If bodies changed since preparation, the read fails with `closed`. */
   readPiece(number: number, done: StoreDone<Uint8Array>): void {
     assert(this.ready, "pieces are read when the snapshot is ready");
     const { list } = this.root;
@@ -159,7 +162,7 @@ export class PreparedSnapshot {
     });
   }
 
-  /** Lets go of everything on the disk. */
+  /** Unpins all files of the snapshot. */
   release(): void {
     if (this.#phase === "over") return;
     this.#phase = "over";
@@ -245,13 +248,13 @@ export class PreparedSnapshot {
     this.#pinned.add(segment);
   }
 
-  /** Reads the next piece of the files in the queue, for its digest. */
+  /** Reads the next chunk of the queued files and computes its digest. */
   #readNext(): void {
     const reading = this.#nextReading();
     if (reading === undefined) {
       const { damaged } = this.#bodies;
       if (damaged.length > 0) {
-        // What it holds stays for the next preparation.
+        // Keep the pins, which the next attempt takes over.
         this.#busy = true;
         this.#done({ damaged });
       } else this.#phase = this.#phase === "bodies" ? "map" : "verify";
@@ -297,7 +300,7 @@ export class PreparedSnapshot {
     return this.#bodies.files.map(({ number, length }) => ({ kind: "bodies", number, length }));
   }
 
-  /** The receiver's manifest: the same units, the entries where the receiver will have them. */
+  /** Builds the receiver's manifest: the same units, and an entry map with the receiver's locations. */
   #makeManifest(): void {
     const { group, crc32 } = this.#ports;
     const map = { number: this.#mapFile, bytes: this.#map.length };
@@ -333,7 +336,7 @@ export class PreparedSnapshot {
 
   #finish(): void {
     const { group, crc32, digest } = this.#ports;
-    // Index first, bodies after it: the order in which the pieces are numbered.
+    // Chunks are numbered in this order: the manifest and page files first, then the bodies.
     const kinds = ["manifest", "pages", "bodies"];
     const files = [...this.#digests.keys()].sort(
       (a, b) => kinds.indexOf(a.kind) - kinds.indexOf(b.kind) || a.number - b.number,
@@ -378,7 +381,7 @@ export class PreparedSnapshot {
     }
   }
 
-  /** What was let go may be gone: a read that takes several is over with the snapshot. */
+  /** Stops a multi-part read once the snapshot is released, because its segments may have been reclaimed. */
   readonly #readSegment: SegmentSource["read"] = (range, done) => {
     if (this.#phase === "over") done({ ok: false, failure: LET_GO });
     else this.#state.source.read(range, done);

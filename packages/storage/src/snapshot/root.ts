@@ -1,7 +1,8 @@
 /**
- * A snapshot's own manifest, its root: what the state is of, and per file of the receiver's new folder its
- * length and the digests of its pieces. A file header, the meta, the files (kind u8, number u32, length
- * u53), then 16 bytes a piece, then the CRC-32 of everything before.
+ * The root of a snapshot: the manifest that is sent ahead of the chunks. It holds the checkpoint's metadata and, for
+ * each file of the receiver's new directory, its length and the digests of its chunks.
+ *
+ *     file header | metadata | file count u32 | files: kind u8, number u32, length u53 | 16 bytes per chunk | CRC-32
  */
 import { assert, ByteReader, ByteWriter, type Crc32, type GroupId, must } from "@kqueuey/base";
 import { decodeMeta, encodeMeta } from "../checkpoint/manifest.ts";
@@ -14,12 +15,14 @@ import {
 import type { CheckpointMeta, DecodeProblem } from "../store-types.ts";
 import { SNAPSHOT_CHUNK_BYTES_MAX } from "./types.ts";
 
-/** Bytes of a digest that count. */
+/** Length of a chunk digest. */
 export const DIGEST_BYTES = 16;
 
+/** The kinds of file in a snapshot. */
 export type SnapshotFileKind = "manifest" | "pages" | "bodies";
 const KINDS: readonly SnapshotFileKind[] = ["manifest", "pages", "bodies"];
 
+/** One file of the receiver's new generation. */
 export interface SnapshotFile {
   readonly kind: SnapshotFileKind;
   /** 0 for the manifest. */
@@ -27,32 +30,35 @@ export interface SnapshotFile {
   readonly length: number;
 }
 
+/** A decoded snapshot root. */
 export interface SnapshotRoot {
   readonly meta: CheckpointMeta;
   readonly files: readonly SnapshotFile[];
-  /** 16 bytes a piece, file after file. */
+  /** 16 bytes per chunk, in file order. */
   readonly digests: Uint8Array;
 }
 
-/** Where a piece lies. */
+/** The location of a chunk within a snapshot's files. */
 export interface PiecePlace {
   readonly file: SnapshotFile;
   readonly position: number;
   readonly length: number;
 }
 
+/** The number of chunks in a file of this length. */
 export function piecesOf(length: number): number {
   return Math.ceil(length / SNAPSHOT_CHUNK_BYTES_MAX);
 }
 
+/** The name of a snapshot file in its generation's directory. */
 export function snapshotFileName(file: SnapshotFile): string {
   return file.kind === "manifest" ? "manifest" : numberedName(file.kind, file.number);
 }
 
-/** The pieces of a snapshot in their order. */
+/** Maps chunk numbers to file ranges and digests. */
 export class PieceList {
   readonly #root: SnapshotRoot;
-  /** Number of the first piece of each file, and one past the last piece at the end. */
+  /** The number of each file's first chunk, followed by the total chunk count. */
   readonly #firsts: number[] = [0];
 
   constructor(root: SnapshotRoot) {
@@ -86,7 +92,7 @@ export class PieceList {
     return { file, position, length: Math.min(SNAPSHOT_CHUNK_BYTES_MAX, file.length - position) };
   }
 
-  /** Numbers of the file's pieces: the first, and one past the last. */
+  /** The range of the file's chunk numbers: the first, and one past the last. */
   ofFile(file: SnapshotFile): { readonly from: number; readonly upTo: number } {
     const at = this.#root.files.indexOf(file);
     return {
@@ -100,6 +106,7 @@ export class PieceList {
   }
 }
 
+/** Encodes a snapshot root. */
 export function encodeRoot(group: GroupId, root: SnapshotRoot, crc32: Crc32): Uint8Array {
   const writer = new ByteWriter(256 + root.digests.length);
   writer.raw(encodeFileHeader({ kind: "snapshot", group, number: 0 }, crc32));
@@ -115,7 +122,7 @@ export function encodeRoot(group: GroupId, root: SnapshotRoot, crc32: Crc32): Ui
   return writer.take();
 }
 
-/** The root in `bytes`, which may come from anywhere, or what is wrong with it. */
+/** Decodes and validates a root from untrusted bytes, or returns the problem with it. */
 export function decodeRoot(
   bytes: Uint8Array,
   group: GroupId,

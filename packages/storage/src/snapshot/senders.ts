@@ -1,7 +1,7 @@
 /**
- * The snapshots that a group offers: at most one prepared at a time, shared by all who need one, kept
- * while somebody reads it and for a while after, so that a broken transfer goes on with the same pieces. Bodies that
- * are found damaged are mended, and the snapshot is prepared again.
+ * Provides a group's snapshots to followers and backups. At most one snapshot is prepared at a time, and all callers
+ * share it. It is kept while it is being read and for a while after, so that an interrupted transfer can resume with
+ * the same chunks. If preparation finds corrupt bodies, they are repaired and the snapshot is prepared again.
  */
 import { type LogIndex, logIndex, must } from "@kqueuey/base";
 import type { GroupPorts } from "../group/group-deps.ts";
@@ -10,40 +10,44 @@ import type { StoreDone, StoreFailure } from "../store-types.ts";
 import { LET_GO, PreparedSnapshot, type SnapshotState } from "./prepared.ts";
 import type { SnapshotSender } from "./types.ts";
 
-/** Requests that may wait for one preparation. */
+/** Maximum number of requests that may wait for one preparation. */
 const WAITING_MAX = 64;
-/** Damaged entries read and asked for at a time, each at most 8 MiB: a bad stretch of a disk may hold thousands. */
+/** Maximum concurrent entry repairs. Each entry is up to 8 MiB, and a bad disk region may hold thousands. */
 const MENDED_AT_ONCE = 8;
-/** Log kept while a follower takes a snapshot, in proportion to that: with less it would need another one at once. */
+/**
+ * Log retained during a follower's transfer, relative to the snapshot's size. With less, the follower would need
+ * another snapshot right away.
+ */
 const LOG_PART: number = 1 / 2;
 
-/** The state that snapshots are made of, and who mends it. */
+/** The state that snapshots are taken from, with the component that repairs it. */
 export interface SoundState extends SnapshotState {
   readonly mender: Pick<BodyMender, "mend" | "isPartlyDamaged">;
 }
 
-/** Damaged entries that were met while a snapshot was prepared. */
+/** The corrupt entries found by the attempts to prepare a snapshot. */
 interface Damaged {
-  /** Everything was done for them that can be. */
+  /** Entries whose repair has been attempted. */
   readonly mended: ReadonlySet<number>;
-  /** And they are damaged still: in nothing but contents of records, or so that nothing of them can be trusted. */
+  /** Entries that are still corrupt: only in record contents (`partial`), or entirely (`blank`). */
   readonly partial: ReadonlySet<number>;
   readonly blank: ReadonlySet<number>;
 }
 
 const NOTHING_DAMAGED: Damaged = { mended: new Set(), partial: new Set(), blank: new Set() };
 
+/** Prepares, shares and expires the one snapshot that a group offers. */
 export class SnapshotSenders {
   readonly #ports: GroupPorts;
   readonly #failed: (failure: StoreFailure) => void;
   #prepared: PreparedSnapshot | undefined;
-  /** Found damage, and holds what it was made of until the next preparation takes that over. */
+  /** The attempt that found corruption. It keeps its pins until the next attempt takes them over. */
   #earlier: PreparedSnapshot | undefined;
-  /** Stands for the mending that the next preparation waits for. */
+  /** A token that identifies the round of repairs that the next attempt is waiting for. */
   #mending: object | undefined;
   #waiting: StoreDone<SnapshotSender>[] = [];
   #isForFollower = false;
-  /** Senders of what is prepared that were not released. */
+  /** Number of unreleased senders of the prepared snapshot. */
   #holders = 0;
   #readers = 0;
   #usedAtMs = 0;
@@ -54,27 +58,27 @@ export class SnapshotSenders {
     this.#failed = failed;
   }
 
-  /** A snapshot is deciding which entries it needs: none may be let go. */
+  /** True while a snapshot is choosing its entries. No entry may be released meanwhile. */
   get planning(): boolean {
     return this.#prepared?.planning === true;
   }
 
-  /** Whoever installs the snapshot that is offered needs the log from here on. */
+  /** The first log index that a follower needs after installing the current snapshot. */
   get neededFrom(): number {
     return this.#prepared === undefined ? Number.MAX_SAFE_INTEGER : this.#prepared.meta.index + 1;
   }
 
-  /** So much of it may be written until then: a large snapshot takes long. 0 for who does not go on by the log. */
+  /** Bytes of log to retain during the transfer, which takes longer for a large snapshot. 0 for a backup. */
   get logBytes(): number {
     return this.#isForFollower ? (this.#prepared?.bytes ?? 0) * LOG_PART : 0;
   }
 
-  /** What is offered is for a follower, who goes on by the log. */
+  /** Marks the current snapshot as being for a follower, which will need the log after it. */
   keepLog(): void {
     this.#isForFollower = true;
   }
 
-  /** Offers a snapshot that ends at `least` or later: where the log begins, or where somebody wants it. */
+  /** Provides a snapshot that ends at or after `least`, which is the start of the log or the caller's minimum. */
   create(state: SoundState, least: number, done: StoreDone<SnapshotSender>): void {
     const meta = state.generation.meta;
     if (meta === undefined || this.#waiting.length === WAITING_MAX) {
@@ -98,7 +102,7 @@ export class SnapshotSenders {
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    // What follows it in the log goes on a full disk, and to keep what comes after that would only fill it again.
+    // A full disk reclaims the log after the snapshot, and retaining later entries would only fill the disk again.
     if (this.#ports.wal.isFull) this.#isForFollower = false;
     const prepared = this.#prepared;
     if (prepared === undefined) return;
@@ -108,23 +112,23 @@ export class SnapshotSenders {
       return;
     }
     const isIdle = nowMs - this.#usedAtMs > this.#ports.limits.snapshotIdleMs;
-    // The segments that it holds may be all that a full disk can get back.
+    // Its pinned segments may be the only space that a full disk can reclaim.
     const isInTheWay = this.#ports.wal.isFull && this.#holders === 0;
     if ((isIdle || isInTheWay) && this.#readers === 0) this.#drop();
   }
 
-  /** What is offered to a follower is of the newest checkpoint, and most of its bodies have died since. */
+  /** Whether a follower's snapshot is of the latest checkpoint and most of its bodies have died since. */
   wantsCheckpoint(state: SnapshotState): boolean {
     const isNewest = this.#prepared?.meta.index === state.generation.meta?.index;
     return this.#isForFollower && isNewest && this.#isMostlyDead(state);
   }
 
-  /** Lets go of what is offered. */
+  /** Releases the current snapshot. */
   stop(): void {
     this.#drop();
   }
 
-  /** Then a later checkpoint takes its place: who had no room for it may have some for that. */
+  /** A mostly dead snapshot is replaced by a later one, which may fit on a follower that had no space for this one. */
   #isMostlyDead({ map }: SnapshotState): boolean {
     if (this.#prepared?.ready !== true) return false;
     return map.ledger.allLiveBytes * 2 < this.#prepared.root.list.bodyBytes;
@@ -158,7 +162,7 @@ export class SnapshotSenders {
     let isBeginning = false;
     for (const index of damaged) state.map.former.forget(index);
     const goOn = (): void => {
-      // What ends before it returns is gone on with by the loop, not by a call as deep as the damage is long.
+      // Synchronous completions return to the loop below, so that the stack does not grow with the number of entries.
       if (isBeginning || this.#mending !== mending) return;
       isBeginning = true;
       for (; open < MENDED_AT_ONCE && at < damaged.length; at++) {
@@ -197,7 +201,7 @@ export class SnapshotSenders {
     for (const done of waiting) done({ ok: true, value: this.#sender(prepared) });
   }
 
-  /** Ends the snapshot offered: its readers are told with their next request. */
+  /** Releases the current snapshot. Its readers get `closed` on their next request. */
   #drop(): void {
     const waiting = this.#waiting;
     this.#waiting = [];

@@ -1,3 +1,4 @@
+/** Runs the `Disk` contract suite against `MemoryDisk`. */
 import { describe, test } from "vitest";
 import { DISK_CONTRACT } from "./disk-contract.ts";
 import { MemoryDisk } from "./memory-disk.ts";

@@ -1,6 +1,6 @@
 /**
- * What every `Disk` must do, as cases that any test runner can run: one suite for Node's disk, the
- * simulator's and the one in memory, so that none drifts from the others. A case throws on failure.
+ * The contract test suite of the `Disk` port, independent of any test runner. Node's disk, the simulator's and
+ * `MemoryDisk` all run it, so that their behaviour cannot drift apart. A case throws on failure.
  */
 import { assert, equalBytes, must } from "@kqueuey/base";
 import type {
@@ -12,19 +12,20 @@ import type {
   OpenOptions,
 } from "../io/disk.ts";
 
-/** A disk with an empty data directory, and a way to let its requests be carried out. */
+/** A disk with an empty data directory, and a way to drive its requests. */
 export interface DiskFixture {
   readonly disk: Disk;
-  /** Lets the host carry out some of what was asked. */
+  /** Lets the disk make progress on pending requests. */
   turn(): Promise<void>;
 }
 
+/** One case of the contract. */
 export interface DiskContractCase {
   readonly title: string;
   run(fixture: DiskFixture): Promise<void>;
 }
 
-/** The requests one after another, as promises. */
+/** Wraps the disk's callbacks in promises. */
 class Calls {
   readonly disk: Disk;
   readonly #fixture: DiskFixture;
@@ -34,7 +35,7 @@ class Calls {
     this.#fixture = fixture;
   }
 
-  /** Makes one request and turns until it was answered; checks that it is answered later and once. */
+  /** Issues a request and waits for its result. Checks that it completes asynchronously and exactly once. */
   async result<T>(request: (done: DiskDone<T>) => void): Promise<DiskResult<T>> {
     const answers: DiskResult<T>[] = [];
     request((result) => answers.push(result));
@@ -100,7 +101,7 @@ class Calls {
 
 const TURNS_MAX = 100_000;
 
-/** Letters only: enough to tell contents apart, and no host needed to encode them. */
+/** Encodes ASCII text without `TextEncoder`, which this package cannot assume. */
 function bytesOf(text: string): Uint8Array {
   return Uint8Array.from(text, (letter) => letter.charCodeAt(0));
 }

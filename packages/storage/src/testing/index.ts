@@ -1,4 +1,4 @@
-/** Helpers for tests of what stands on the Disk port, free of any test runner. */
+/** Test support for code that uses the `Disk` port. It does not depend on any test runner. */
 export type { DiskContractCase, DiskFixture } from "./disk-contract.ts";
 export { DISK_CONTRACT } from "./disk-contract.ts";
 export type { DiskRequest, FaultPlan } from "./memory-disk.ts";

@@ -1,6 +1,6 @@
 /**
- * A disk in memory for unit tests: first in, first out, no latency and no faults but those that a test
- * asks for. Completions come from `run` or `step`. (Crashes and torn writes are the simulator's disk's.)
+ * An in-memory `Disk` for unit tests. Requests run in FIFO order when the test calls `run` or `step`, with no latency
+ * and only the faults that the test injects. Power loss and torn writes are modelled by the simulator's disk instead.
  */
 import { assert } from "@kqueuey/base";
 import {
@@ -17,7 +17,7 @@ import {
 
 interface MemoryFile {
   length: number;
-  /** The beginning of the file, and room for more of it; all behind it is zero and takes no memory. */
+  /** The start of the file plus spare capacity. Bytes beyond the buffer are zero and take no memory. */
   room: Uint8Array;
 }
 
@@ -27,12 +27,13 @@ interface Open {
   readonly writable: boolean;
 }
 
-/** The requests of a disk, for planning faults. */
+/** The name of a disk operation, for fault injection. */
 export type DiskRequest = keyof Disk;
 
-/** Decides over a request: an error to fail it with, undefined to let it be. */
+/** Returns the error to fail a request with, or undefined to let it run. */
 export type FaultPlan = (request: DiskRequest, path: string) => DiskError | undefined;
 
+/** An in-memory disk that a test drives explicitly. */
 export class MemoryDisk implements Disk {
   readonly #files = new Map<string, MemoryFile>();
   readonly #directories = new Set<string>([""]);
@@ -40,17 +41,17 @@ export class MemoryDisk implements Disk {
   readonly #queue: (() => void)[] = [];
   #handles = 0;
 
-  /** Consulted when a request is carried out. */
+  /** Called when each request is about to run. */
   fault: FaultPlan | undefined;
-  /** Space for new bytes; allocations and growing writes beyond it fail with `no-space`. */
+  /** Free space. An allocation or a growing write that exceeds it fails with `no-space`. */
   spaceBytes: number = Number.MAX_SAFE_INTEGER;
 
-  /** Requests that wait. */
+  /** Number of queued requests. */
   get pending(): number {
     return this.#queue.length;
   }
 
-  /** Carries out the oldest request and calls its completion; false when there is none. */
+  /** Runs the oldest request and calls its callback. Returns false if the queue is empty. */
   step(): boolean {
     const task = this.#queue.shift();
     if (task === undefined) return false;
@@ -58,18 +59,18 @@ export class MemoryDisk implements Disk {
     return true;
   }
 
-  /** Carries out everything, also what completions ask for. */
+  /** Runs requests until the queue is empty, including those that callbacks issue. */
   run(): void {
     while (this.step());
   }
 
-  /** Forgets every request that waits and every open file, as the end of the process does. */
+  /** Simulates a process crash by dropping all queued requests and open handles. */
   crash(): void {
     this.#queue.length = 0;
     this.#open.clear();
   }
 
-  /** The bytes of a file, shared with it: tests look and damage. */
+  /** Returns a live view of a file's bytes, for a test to inspect or corrupt. */
   contents(path: string): Uint8Array {
     const file = this.#files.get(path);
     assert(file !== undefined, `no file ${path}`);
@@ -281,7 +282,7 @@ export class MemoryDisk implements Disk {
   }
 }
 
-/** Room for `bytes` at least. Files grow by many small pieces: each byte is copied about once. */
+/** Grows the buffer to at least `bytes`. Doubling keeps many small appends at about one copy per byte. */
 function makeRoom(file: MemoryFile, bytes: number): void {
   if (bytes <= file.room.length) return;
   const room = new Uint8Array(Math.max(bytes, 2 * file.room.length));

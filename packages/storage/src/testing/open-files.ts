@@ -1,7 +1,8 @@
+/** Tracks open files on a `MemoryDisk`, so that tests can detect leaked handles. */
 import type { FileHandle } from "../io/disk.ts";
 import type { MemoryDisk } from "./memory-disk.ts";
 
-/** Paths of the files that are opened from now on and not closed yet, in the order in which that was asked for. */
+/** Returns a function that lists the paths opened from now on and not yet closed, in the order of opening. */
 export function openFilesOf(disk: MemoryDisk): () => readonly string[] {
   const files = new Map<FileHandle, string>();
   const open = disk.open.bind(disk);

@@ -1,6 +1,6 @@
 /**
- * Message bodies on the disk in memory, each entry where a test wants it: for the parts that find, mend and move them,
- * without a whole store around. A segment of the log is a file with what was put there and nothing else.
+ * A test fixture that stores entries with message bodies at chosen positions on an in-memory disk. It lets tests
+ * exercise reading, repair and compaction without a whole store. A WAL segment here is a plain file of those entries.
  */
 import {
   type Crc32,
@@ -22,25 +22,26 @@ import type { SegmentPlace, SegmentRange, Wal, WalResult } from "../wal/types.ts
 import { MemoryDisk } from "./memory-disk.ts";
 import { encodeToyEntry, TOY_FRAMING, ToyMachine } from "./toy-machine.ts";
 
-/** What the parts around bodies use of the log. */
+/** The part of the WAL that the body components use. */
 type ShelfLog = Pick<Wal, "has" | "read" | "pin" | "unpin" | "mend">;
 
 const COMMANDS = 1;
 
+/** An entry map, a segment source and a toy state machine over a fake WAL. */
 export class Shelf {
   readonly group: GroupId = groupId(3);
-  /** The folder of the body segments. */
+  /** The directory of the body segments. */
   readonly folder = "bodies";
   readonly disk: MemoryDisk = new MemoryDisk();
   readonly map: EntryMap = new EntryMap(0);
   readonly machine: ToyMachine = new ToyMachine();
   readonly source: SegmentSource;
   readonly log: ShelfLog;
-  /** What was read of the log. */
+  /** The ranges that were read from the WAL. */
   readonly reads: SegmentRange[] = [];
-  /** What other replicas were asked for. */
+  /** The repair requests that were sent to peers. */
   readonly asked: RepairRequest[] = [];
-  /** Every entry's data as it was put here. */
+  /** The original data of every entry. */
   readonly data: Map<number, Uint8Array> = new Map();
   readonly crc32: Crc32;
   last = 0;
@@ -68,7 +69,7 @@ export class Shelf {
     this.source = new SegmentSource({ disk, crc32, wal, group, folder });
   }
 
-  /** Puts the log's next entry there, with bodies that are all alive; gives where each of them is. */
+  /** Writes the next entry at the given position, with all bodies live, and returns their references. */
   add(
     segment: number,
     position: number,
@@ -94,7 +95,7 @@ export class Shelf {
     return must(TOY_FRAMING.records(data), "records").map((offset) => ({ entry: index, offset }));
   }
 
-  /** Puts bytes into a segment of the log. */
+  /** Writes raw bytes into a WAL segment. */
   write(segment: number, position: number, bytes: Uint8Array): void {
     this.disk.write(this.#open(segment), position, [bytes], () => undefined);
     this.disk.run();
@@ -107,13 +108,13 @@ export class Shelf {
     this.map.died(entry, 1);
   }
 
-  /** The record as it was sent. */
+  /** Returns the original, uncorrupted record. */
   record({ entry, offset }: BodyRef): Uint8Array {
     const data = must(this.data.get(entry), "an entry that was put here");
     return data.slice(offset, offset + TOY_FRAMING.recordLength(data, offset));
   }
 
-  /** Flips a bit in the last byte of the record, wherever its entry lies in the log. */
+  /** Flips a bit in the record's last byte in the WAL. */
   damage(ref: BodyRef): void {
     const { segment, position } = must(this.map.locate(ref.entry), "its entry");
     const bytes = this.disk.contents(`wal/${segment}`);
@@ -121,7 +122,7 @@ export class Shelf {
     bytes[at] = (bytes[at] ?? 0) ^ 4;
   }
 
-  /** Which of the bodies can be read as they were sent, from wherever the map says that they are. */
+  /** Returns, for each body, whether it can be read intact from the location in the map. */
   areRight(refs: readonly BodyRef[]): boolean[] {
     const ports = { framing: TOY_FRAMING, crc32: this.crc32 };
     return refs.map((ref) => {
@@ -137,7 +138,7 @@ export class Shelf {
     });
   }
 
-  /** Other replicas, with those of the wanted things that `has` accepts. They answer later. */
+  /** Returns fake peers that have the data that `has` accepts. They respond asynchronously. */
   copies(has: (wanted: RepairTarget) => boolean): RepairPeers {
     return {
       serveFrom: () => undefined,
@@ -151,7 +152,7 @@ export class Shelf {
     };
   }
 
-  /** The log's index after which all is still in it. */
+  /** Moves the start of the log to after `index`. */
   advance(index: LogIndex): void {
     this.map.advanceLog(index);
   }
@@ -171,7 +172,7 @@ export class Shelf {
   }
 }
 
-/** A body that differs from its neighbours. */
+/** Creates a body whose contents depend on `number`. */
 export function body(number: number, bytes = 100): Uint8Array {
   return new Uint8Array(bytes).fill(1 + (number % 250));
 }

@@ -1,9 +1,8 @@
 /**
- * The smallest state machine that the store can serve: entries bring bodies and kill bodies. For tests of
- * the store without the queue.
+ * A minimal state machine for testing the store without the queue. Each entry adds bodies and kills earlier ones.
  *
- * An entry's data: the number of kills (u32), per kill an entry (u53) and an offset (u32), then body
- * records one after another: length u32, CRC-32 of the rest u32, the rest.
+ * An entry's data is the kill count (u32), an entry index (u53) and offset (u32) for each kill, and then the body
+ * records. A record is its length (u32), the CRC-32 of its contents (u32) and the contents.
  */
 import { ByteReader, ByteWriter, type Crc32, type LogIndex, logIndex } from "@kqueuey/base";
 import type {
@@ -18,11 +17,12 @@ import type {
 const PREFIX_BYTES = 8;
 /** Bytes of a kill: an entry and an offset. */
 const KILL_BYTES = 12;
-/** Entries whose living bodies make one unit. */
+/** Number of entries whose live bodies form one unit. */
 const UNIT_ENTRIES = 16;
 /** The unit that holds the applied index. */
 const INDEX_KEY = 0;
 
+/** The record framing of toy entries. */
 export const TOY_FRAMING: BodyFraming = {
   prefixBytes: PREFIX_BYTES,
   recordLength: (bytes, at) => {
@@ -49,12 +49,13 @@ export const TOY_FRAMING: BodyFraming = {
   },
 };
 
-/** What a toy entry does. */
+/** The bodies that a toy entry kills and adds. */
 export interface ToyEntry {
   readonly kills: readonly BodyRef[];
   readonly bodies: readonly Uint8Array[];
 }
 
+/** Encodes the data of a toy entry. */
 export function encodeToyEntry(entry: ToyEntry, crc32: Crc32): Uint8Array {
   const writer = new ByteWriter();
   writer.u32(entry.kills.length);
@@ -75,8 +76,9 @@ export function toyBody(record: Uint8Array): Uint8Array {
   return record.subarray(PREFIX_BYTES);
 }
 
+/** A state machine whose whole state is the set of live bodies and the applied index. */
 export class ToyMachine implements CheckpointSource, LiveBodies {
-  /** Offsets of living bodies, per entry. */
+  /** Offsets of the live bodies, per entry. */
   readonly live: Map<number, Set<number>> = new Map();
   appliedIndex = 0;
   readonly #changed = new Set<number>();
@@ -85,7 +87,7 @@ export class ToyMachine implements CheckpointSource, LiveBodies {
   #removed: number[] = [];
   #copiedKeys: number[] = [];
 
-  /** Applies an entry; says what was born and what died. */
+  /** Applies an entry and reports the added and killed bodies to `store`. */
   apply(
     index: LogIndex,
     data: Uint8Array,
@@ -123,7 +125,7 @@ export class ToyMachine implements CheckpointSource, LiveBodies {
     }
   }
 
-  /** Every living body, entries ascending. */
+  /** Lists every live body in entry order. */
   refs(): BodyRef[] {
     const refs: BodyRef[] = [];
     for (const [entry, offsets] of [...this.live].sort(([a], [b]) => a - b)) {
@@ -183,7 +185,7 @@ export class ToyMachine implements CheckpointSource, LiveBodies {
     this.#copiedKeys = [];
   }
 
-  /** Takes back a unit that a checkpoint held. */
+  /** Restores one unit from a checkpoint. */
   loadUnit(unit: CheckpointUnit): void {
     const reader = new ByteReader(unit.bytes);
     if (unit.key === INDEX_KEY) {

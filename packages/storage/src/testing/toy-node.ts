@@ -1,6 +1,6 @@
 /**
- * A node's store on the disk in memory, with a toy state machine that applies what is durable at once. Everything that
- * is asked of it is done when the call returns.
+ * A test fixture that runs a node's storage on an in-memory disk with the toy state machine. Entries are applied as
+ * soon as they are durable, and every method runs the disk until its work is complete.
  */
 import {
   assert,
@@ -30,6 +30,7 @@ import { encodeToyEntry, TOY_FRAMING, ToyMachine } from "./toy-machine.ts";
 const SEGMENT_BYTES = 64 * 1024;
 const TICK_MS = 50;
 
+/** A single node with one group, driven synchronously by a test. */
 export class ToyNode {
   readonly group: GroupId = groupId(0);
   readonly disk: MemoryDisk = new MemoryDisk();
@@ -37,7 +38,7 @@ export class ToyNode {
   machine: ToyMachine = new ToyMachine();
   storage: NodeStorage | undefined;
   nowMs = 0;
-  /** Of the entries that are appended from now on. */
+  /** The term of entries that are appended from now on. */
   term = 1;
   readonly #crc32: Crc32;
   readonly #config: Partial<NodeStorageConfig>;
@@ -52,7 +53,7 @@ export class ToyNode {
     return must(this.storage, "the node runs").group(this.group);
   }
 
-  /** Opens the directory; what ran on it before is gone. `steps`: the process ends after so many requests. */
+  /** Simulates a crash and reopens the directory. The disk runs at most `steps` requests. */
   open(steps: number = Number.MAX_SAFE_INTEGER): OpenNodeResult | undefined {
     this.disk.crash();
     this.storage = undefined;
@@ -85,7 +86,7 @@ export class ToyNode {
     return result;
   }
 
-  /** Opens the directory and brings the machine to the end of the log. */
+  /** Opens the directory and replays the log into a new state machine. */
   start(): void {
     const opened = this.open();
     assert(opened?.ok === true, "the store opens");
@@ -110,7 +111,7 @@ export class ToyNode {
     }
   }
 
-  /** Appends an entry that brings bodies and kills others; gives where the new ones are. */
+  /** Appends an entry that adds and kills bodies, and returns the references of the new ones. */
   add(bodies: readonly Uint8Array[], kills: readonly BodyRef[] = []): readonly BodyRef[] {
     const data = encodeToyEntry({ kills, bodies }, this.#crc32);
     const entry = this.append("commands", data);
@@ -137,7 +138,7 @@ export class ToyNode {
     return read.value;
   }
 
-  /** Takes a checkpoint to its end. */
+  /** Takes a checkpoint and waits for it to finish. */
   checkpoint(): void {
     const index = logIndex(this.machine.appliedIndex);
     const last = must(this.entries(index, index)[0], "the applied entry");
@@ -149,7 +150,7 @@ export class ToyNode {
     assert(results[0]?.ok === true, "a checkpoint ends well");
   }
 
-  /** Time passes. */
+  /** Advances time by `ms`, ticking the storage. */
   run(ms: number): void {
     const end = this.nowMs + ms;
     while (this.nowMs < end) {
@@ -167,7 +168,7 @@ export class ToyNode {
     return must(answers[0], "an answer");
   }
 
-  /** Files and folders in the folder, by name. */
+  /** Lists the names in a directory. */
   names(folder: string): string[] {
     let names: string[] = [];
     this.disk.list(folder, (listed) => {

@@ -1,4 +1,4 @@
-/** The log's configuration: defaults, and the relations between bounds. */
+/** Default values and validation of the WAL's configuration. */
 import { assert } from "@kqueuey/base";
 import { BLOCK_BYTES } from "./format.ts";
 import type { WalConfig } from "./types.ts";
@@ -18,7 +18,7 @@ const DEFAULTS: WalConfig = {
   openFilesMax: 64,
 };
 
-/** `config` with defaults; stops at impossible values, which the configuration's reader keeps out. */
+/** Fills in the defaults. Throws on invalid values, which the server's configuration parser should have rejected. */
 export function walConfig(config: Partial<WalConfig>): WalConfig {
   const full = { ...DEFAULTS, ...config };
   const { segmentBytes } = full;
@@ -30,7 +30,7 @@ export function walConfig(config: Partial<WalConfig>): WalConfig {
   return full;
 }
 
-/** The most data that one entry may have. */
+/** The maximum size of one entry's data. */
 export function entryBytesMax(config: WalConfig): number {
   return config.segmentBytes / 2;
 }

@@ -1,4 +1,4 @@
-/** Segment files opened for reading: a bounded number, the least recently used closed first. */
+/** File access to WAL segments outside the append path: cached read handles, and in-place rewrites for repair. */
 import { assert, must } from "@kqueuey/base";
 import type { Disk, DiskDone, DiskError, DiskResult, FileHandle } from "../io/disk.ts";
 import { segmentPath } from "./segments.ts";
@@ -11,10 +11,11 @@ interface Open {
   readonly waiting: DiskDone<FileHandle>[];
 }
 
+/** An LRU cache of read-only segment file handles. */
 export class SegmentFiles {
   readonly #disk: Disk;
   readonly #config: WalConfig;
-  /** In order of last use. */
+  /** Least recently used first. */
   readonly #open = new Map<SegmentId, Open>();
 
   constructor(disk: Disk, config: WalConfig) {
@@ -22,7 +23,7 @@ export class SegmentFiles {
     this.#config = config;
   }
 
-  /** Reads from the segment's file; fewer bytes at its end. */
+  /** Reads a range of a segment's file. Returns fewer bytes at the end of the file. */
   read(
     range: { readonly segment: SegmentId; readonly position: number; readonly length: number },
     done: DiskDone<Uint8Array>,
@@ -40,7 +41,7 @@ export class SegmentFiles {
     });
   }
 
-  /** Closes the segment's file, which nobody uses. */
+  /** Closes the segment's file, which must not be in use. */
   forget(segment: SegmentId): void {
     const open = this.#open.get(segment);
     if (open === undefined) return;
@@ -48,7 +49,7 @@ export class SegmentFiles {
     this.#close(segment, open);
   }
 
-  /** Closes every file, which nobody uses. */
+  /** Closes every file. None may be in use. */
   close(): void {
     for (const segment of [...this.#open.keys()]) this.forget(segment);
   }
@@ -85,7 +86,7 @@ export class SegmentFiles {
     this.#closeIdle();
   }
 
-  /** Over the bound only while that many are in use at once. */
+  /** Closes idle files down to the limit. The limit is exceeded only while more files are in use at once. */
   #closeIdle(): void {
     for (const [segment, open] of this.#open) {
       if (this.#open.size <= this.#config.openFilesMax) return;
@@ -96,12 +97,12 @@ export class SegmentFiles {
   #close(segment: SegmentId, open: Open): void {
     this.#open.delete(segment);
     const handle = must(open.handle, "an unused file is open");
-    // Nothing was written through it: a failing close loses nothing.
+    // The handle was read-only, so a failed close loses nothing.
     this.#disk.close(handle, () => undefined);
   }
 }
 
-/** Writes bytes into a file that has them already, or had; durable when it is done. */
+/** Overwrites bytes of an existing file and fsyncs it. */
 export function rewrite(
   disk: Disk,
   what: { readonly path: string; readonly position: number; readonly bytes: Uint8Array },

@@ -1,23 +1,24 @@
 /**
- * The write group on disk. Final: a later format has another version, and the salt in the same place.
+ * The on-disk format of a write group, the unit in which the WAL is written. This layout is frozen: a new format must
+ * use another version number and keep the salt at the same offset.
  *
  *     4 KiB boundary | header 64 | directory: the records | data of its entries, in order | zeroes to 4 KiB
  *
- * The header's checksum covers the header, the header holds the directory's checksum, and the directory
- * holds one checksum for each entry's data: every byte is summed once, and one entry can be
- * checked by itself. Data lies outside the directory, so it is written by reference.
+ * The header has its own checksum and holds the directory's checksum, and the directory holds a checksum for each
+ * entry's data. Every byte is checksummed once, and each entry can be verified on its own. The data is outside the
+ * directory so that it can be written by reference.
  *
- * A segment's epoch is its id. Its salt is drawn when it is first written and stands in every header of
- * it, so that no message body can pass for a group. Little-endian throughout.
+ * A segment's id is also its epoch. Its salt is drawn at random when it is first written and is repeated in every
+ * header, so that a message body cannot be mistaken for a write group. All integers are little-endian.
  */
 import { assert, type Crc32, type NewerFormat } from "@kqueuey/base";
 import type { SegmentId } from "./types.ts";
 
-/** Write groups begin on multiples of this. */
+/** Write groups are aligned to this size. */
 export const BLOCK_BYTES = 4096;
 /** Length of a group's header. */
 export const HEADER_BYTES = 64;
-/** The newest format that this program reads, and the one that it writes. */
+/** The format version that this program writes, and the newest that it reads. */
 export const WAL_FORMAT_VERSION = 1;
 
 const MAGIC = 0x4757514b;
@@ -30,13 +31,14 @@ export interface SegmentSalt {
   readonly b: number;
 }
 
+/** The decoded header of a write group. */
 export interface GroupHeader {
   readonly segment: SegmentId;
   /** Length of the segment file. */
   readonly segmentBytes: number;
-  /** First group of its segment: it holds the state of all groups. */
+  /** True for the first write group of a segment, which repeats the state of all Raft groups. */
   readonly head: boolean;
-  /** Consecutive over all segments, from 1. */
+  /** Write groups are numbered consecutively across segments, starting at 1. */
   readonly number: number;
   /** Every group up to this number was durable before this one was written. */
   readonly durableUpTo: number;
@@ -47,7 +49,7 @@ export interface GroupHeader {
   readonly directoryCrc: number;
 }
 
-/** What stands where a header could be. `newer`: a valid header of a format that we do not know. */
+/** The result of decoding a header. `newer` is a valid header of an unknown, newer format. */
 export type HeaderRead =
   | { readonly kind: "valid"; readonly header: GroupHeader }
   | { readonly kind: "newer"; readonly version: number; readonly salt: SegmentSalt }
@@ -73,7 +75,7 @@ export function encodeHeader(header: GroupHeader, into: Uint8Array, crc32: Crc32
   view.setUint32(CRC_AT, crc32(into.subarray(0, CRC_AT)), true);
 }
 
-/** Reads a header from the first 64 bytes of `from`, which may be anything. */
+/** Decodes the first 64 bytes of `from`, which may hold arbitrary data. */
 export function decodeHeader(from: Uint8Array, crc32: Crc32): HeaderRead {
   if (from.length < HEADER_BYTES) return NO_HEADER;
   const view = new DataView(from.buffer, from.byteOffset, HEADER_BYTES);
@@ -97,28 +99,29 @@ export function decodeHeader(from: Uint8Array, crc32: Crc32): HeaderRead {
   return plausible(header) ? { kind: "valid", header } : NO_HEADER;
 }
 
-/** A log of a later format. */
+/** Describes a WAL that has a newer format version. */
 export function newerLog(found: number): NewerFormat {
   return { what: "the log", found, supported: WAL_FORMAT_VERSION };
 }
 
-/** Bytes of the segment that a group takes, padding included. */
+/** The size of a write group on disk, including padding. */
 export function groupBytes(directoryBytes: number, dataBytes: number): number {
   return roundUp(HEADER_BYTES + directoryBytes + dataBytes);
 }
 
-/** The next multiple of a block. */
+/** Rounds up to a multiple of the block size. */
 export function roundUp(bytes: number): number {
   return Math.ceil(bytes / BLOCK_BYTES) * BLOCK_BYTES;
 }
 
+/** Whether two salts are equal. */
 export function sameSalt(a: SegmentSalt, b: SegmentSalt): boolean {
   return a.a === b.a && a.b === b.b;
 }
 
 const NO_HEADER: HeaderRead = { kind: "none" };
 
-/** A header with a good checksum was written by us; this only keeps arithmetic on it safe. */
+/** Range checks that keep later arithmetic safe. The checksum has already shown that the header is genuine. */
 function plausible(header: GroupHeader): boolean {
   if (header.segment === 0 || header.number === 0 || header.durableUpTo >= header.number)
     return false;

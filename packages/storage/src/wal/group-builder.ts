@@ -1,6 +1,6 @@
 /**
- * Puts one write group together: records go into the directory, data is only pointed at. The buffer is
- * reused, which is safe because one group is in flight at a time.
+ * Assembles one write group. Records are encoded into the directory, and entry data is only referenced. The buffer is
+ * reused, which is safe because only one write group is in flight at a time.
  */
 import { assert, ByteWriter, type Crc32, type GroupId } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
@@ -9,11 +9,11 @@ import type { Placements } from "./placements.ts";
 import { ENTRY_RECORD_BYTES, encodeEntry } from "./records.ts";
 import type { SegmentId } from "./types.ts";
 
-/** More than this many pieces would make the host split the write. */
+/** Maximum entries per write group. With more buffers the operating system would split the write. */
 const CHUNKS_MAX = 512;
 const PADDING = new Uint8Array(BLOCK_BYTES);
 
-/** Where a group goes, and what its header says. */
+/** The position of a write group and the other fields of its header. */
 export interface GroupPlace {
   readonly segment: SegmentId;
   readonly segmentBytes: number;
@@ -29,6 +29,7 @@ interface PlacedEntry {
   readonly placements: Placements;
 }
 
+/** A reusable builder of write groups. */
 export class GroupBuilder {
   readonly #crc32: Crc32;
   readonly #buffer = new ByteWriter(64 * 1024);
@@ -49,7 +50,7 @@ export class GroupBuilder {
     return this.#dataBytes;
   }
 
-  /** Begins an empty group that takes at most `bytesMax` bytes of the segment. */
+  /** Starts an empty write group of at most `bytesMax` bytes. */
   begin(bytesMax: number): void {
     this.#buffer.truncate(0);
     for (let at = 0; at < HEADER_BYTES; at += 4) this.#buffer.u32(0);
@@ -59,7 +60,7 @@ export class GroupBuilder {
     this.#bytesMax = bytesMax;
   }
 
-  /** From now on the group takes at most `bytesMax` bytes of the segment. */
+  /** Changes the size limit of the current write group. */
   bound(bytesMax: number): void {
     this.#bytesMax = bytesMax;
   }
@@ -69,7 +70,7 @@ export class GroupBuilder {
     return this.#buffer.length + recordBytes + this.#dataBytes <= this.#bytesMax;
   }
 
-  /** Whether the entry still fits; the first one may pass `softMax`. */
+  /** Whether the entry fits. The first entry of a write group may exceed `softMax`. */
   hasRoomFor(entry: Entry, softMax: number): boolean {
     const more = ENTRY_RECORD_BYTES + entry.data.length;
     if (!this.hasRoom(more)) return false;
@@ -78,13 +79,13 @@ export class GroupBuilder {
     return this.#buffer.length + this.#dataBytes + more <= softMax;
   }
 
-  /** Adds one record by its encoder. */
+  /** Adds the one record that `encode` writes. */
   record(encode: (into: ByteWriter) => void): void {
     encode(this.#buffer);
     this.#records += 1;
   }
 
-  /** Adds an entry; `placements` learns its place in `finish`. */
+  /** Adds an entry. `finish` appends its location to `placements`. */
   entry(group: GroupId, entry: Entry, placements: Placements): void {
     const crc = this.#crc32(entry.data);
     encodeEntry(this.#buffer, {
@@ -100,7 +101,7 @@ export class GroupBuilder {
     this.#entries.push({ entry, crc, placements });
   }
 
-  /** The pieces to write at the place, valid until the next `begin`. */
+  /** Finalises the header and returns the buffers to write, which are valid until the next `begin`. */
   finish(place: GroupPlace): { readonly chunks: readonly Uint8Array[]; readonly bytes: number } {
     const front = this.#buffer.view();
     const directory = front.subarray(HEADER_BYTES);

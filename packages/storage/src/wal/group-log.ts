@@ -1,13 +1,15 @@
 /**
- * What the log knows of one Raft group: hard state, the extent of its log, the terms in it. The writer
- * keeps one for each group to write heads; recovery rebuilds them from the records in order.
+ * The WAL's metadata about one Raft group: its hard state, the extent of its log and the terms of its entries. The
+ * writer uses it to write segment heads, and recovery rebuilds it by replaying the records in order.
  */
 import { assert, logIndex, must, term } from "@kqueuey/base";
 import type { HardState } from "@kqueuey/raft";
 import type { LogPoint, SnapshotMarker, TermRun } from "./types.ts";
 
+/** The point before the first entry of an empty log. */
 export const LOG_START: LogPoint = { index: logIndex(0), term: term(0) };
 
+/** The extent and term runs of one Raft log, without the entries' data. */
 export class GroupLog {
   hardState: HardState | undefined;
   #marker: SnapshotMarker | undefined;
@@ -20,7 +22,7 @@ export class GroupLog {
     return this.#marker;
   }
 
-  /** The log begins after it. */
+  /** The log starts after this point. */
   get compacted(): LogPoint {
     return this.#compacted;
   }
@@ -33,18 +35,18 @@ export class GroupLog {
     return this.#runs;
   }
 
-  /** The entry after the last one was appended. */
+  /** Records that the next entry was appended. */
   append(point: LogPoint): void {
     assert(point.index === this.#last.index + 1, "log entries are consecutive");
     assert(point.term >= this.#last.term, "terms in a log never fall");
     if (this.#runs.at(-1)?.term !== point.term) {
       this.#runs.push({ from: point.index, term: point.term });
     }
-    // Not the entry itself: its data would stay in memory with it.
+    // Copy the fields: keeping `point`, which may be the entry itself, would keep its data in memory.
     this.#last = { index: point.index, term: point.term };
   }
 
-  /** Entries from `from` on are void; `from` is above what is compacted. */
+  /** Removes the entries from `from` on, which must be above the compacted point. */
   truncate(from: number): void {
     if (from > this.#last.index) return;
     assert(from > this.#compacted.index, "a truncation stays above what is compacted");
@@ -53,26 +55,26 @@ export class GroupLog {
     this.#last = { index, term: this.#runs.at(-1)?.term ?? this.#compacted.term };
   }
 
-  /** The log becomes empty and begins after `point`. */
+  /** Empties the log and restarts it after `point`. */
   reset(point: LogPoint): void {
     this.#compacted = { index: point.index, term: point.term };
     this.#last = this.#compacted;
     this.#runs = [];
   }
 
-  /** A snapshot took the log's place. */
+  /** Replaces the log with an installed snapshot. */
   install(marker: SnapshotMarker): void {
     this.#marker = marker;
     this.reset({ index: marker.index, term: marker.term });
   }
 
-  /** The log begins after `index`, which is in it, or was compacted before. */
+  /** Moves the start of the log to after `index`, which must be in the log or already compacted. */
   compact(index: number): void {
     if (index <= this.#compacted.index) return;
     this.compactTo({ index: logIndex(index), term: this.termAt(index) });
   }
 
-  /** The log begins after `point`, which is in it or beyond its end. No-op if it begins later already. */
+  /** Moves the start of the log to after `point`, which may be beyond its end. The start never moves backwards. */
   compactTo(point: LogPoint): void {
     if (point.index < this.#compacted.index) return;
     if (point.index >= this.#last.index) {

@@ -1,7 +1,7 @@
 /**
- * Opens the log: reads and decides (recovery.ts), then makes durable what it read, and only then gives
- * it to its users. What a killed process wrote may be in the host's cache alone, so the last group is
- * written again; what stands behind it is cut; names are synced. A damaged log is left as it is.
+ * Opens the WAL. It runs recovery (recovery.ts), makes the recovered data durable, and only then returns the WAL to the
+ * caller. The last write of a killed process may exist only in the page cache, so the last write group is written
+ * again, a torn tail is cut off, and the directory is fsynced. A corrupt WAL is left unmodified.
  */
 import type { DirectoryEntry, Disk, DiskDone, DiskError, FileHandle } from "../io/disk.ts";
 import { walConfig } from "./config.ts";
@@ -15,13 +15,13 @@ import { WalWriter } from "./wal.ts";
 
 type Whole = Extract<RecoveryResult, { kind: "whole" }>;
 type OpenDone = (result: OpenWalResult) => void;
-/** One request; the next step waits for its success. */
+/** One disk request. The next step runs only if it succeeds. */
 type Step = (done: DiskDone<unknown>) => void;
 
 const COPY_BYTES = 1024 * 1024;
 const ZERO_BLOCK = new Uint8Array(BLOCK_BYTES);
 
-/** Opens the log in its folder, or makes it. */
+/** Opens the WAL in its directory, creating it if necessary. */
 export function openWal(ports: WalDeps, config: Partial<WalConfig>, done: OpenDone): void {
   const full = walConfig(config);
   const { disk } = ports;
@@ -47,7 +47,7 @@ export function openWal(ports: WalDeps, config: Partial<WalConfig>, done: OpenDo
   });
 }
 
-/** Moves a damaged log's folder aside (`<directory>.damaged-1`, …), so that a new one can begin. */
+/** Renames a corrupt WAL's directory to `<directory>.damaged-N`, so that a new WAL can be created. */
 export const quarantineWal: QuarantineWal = (ports, config, done) => {
   const { directory } = walConfig(config);
   const { disk } = ports;
@@ -97,7 +97,7 @@ function finishOpening(
   }
 }
 
-/** Rewrites the tail, cuts what is behind it, clears the folder, then starts the writer. */
+/** Rewrites the last write group, cuts off a torn tail, deletes excess files and then starts the writer. */
 function makeDurable(
   ports: WalDeps,
   input: { readonly config: WalConfig; readonly whole: Whole },
@@ -124,7 +124,7 @@ function makeDurable(
   if (tornHead !== undefined) {
     steps.push((next) => clearFirstBlock(disk, segmentPath(directory, tornHead.id), next));
   }
-  // From the newest down, so that the names that stay have no gap.
+  // Delete the newest first, so that a crash leaves no gap in the segment ids.
   for (const { id } of excess.toReversed()) {
     steps.push((next) => disk.remove(segmentPath(directory, id), next));
   }
@@ -173,7 +173,7 @@ function startWriter(
   });
 }
 
-/** Ready files up to the first that has another length than new ones. */
+/** Splits the preallocated segments into those to keep and the rest: any over the limit or from a wrong size on. */
 function usableReady(
   whole: Whole,
   config: WalConfig,
@@ -195,7 +195,7 @@ function openForWriting(
   disk.open(path, { mode: "write", dsync, urgent: true }, done);
 }
 
-/** Writes the last group again where it stands, and zeroes over what follows. */
+/** Rewrites the last write group in place, zeroes the block after it, and fsyncs. */
 function rewriteTail(
   disk: Disk,
   input: { readonly end: LogEnd; readonly file: FileHandle },

@@ -1,6 +1,6 @@
 /**
- * One append on its way to the disk: what of it is in a write group already. It may take several groups
- * when it has many entries; the records before the entries always go together.
+ * A queued append, and how much of it has been added to write groups. An append with many entries may span several
+ * write groups. Its preface (the records before its entries) is always written in one.
  */
 import { assert, type ByteWriter, encodeUtf8, type GroupId, type LogIndex } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
@@ -18,14 +18,15 @@ import type { SegmentTable } from "./segments.ts";
 import type { WalAppend, WalAppended, WalDone } from "./types.ts";
 
 const NONE: readonly Entry[] = [];
-/** Room for a hard state, a marker without its path, an extent and a truncation. */
+/** Space for a hard state, a snapshot marker without its path, an extent and a truncation record. */
 const PREFACE_BYTES = 160;
 
+/** One append, from its admission until it is durable. */
 export class Pending {
   readonly group: GroupId;
   readonly done: WalDone<WalAppended>;
   readonly placements: Placements;
-  /** Bytes of the log that it takes, about. */
+  /** The approximate number of WAL bytes that the append needs. */
   readonly bytes: number;
   readonly #request: WalAppend;
   readonly #entries: readonly Entry[];
@@ -43,7 +44,7 @@ export class Pending {
     this.bytes = bytes;
   }
 
-  /** An upper bound of the directory bytes before the entries. */
+  /** An upper bound on the directory bytes of the preface. */
   get prefaceBytes(): number {
     const marker = this.#request.snapshotMarker;
     return PREFACE_BYTES + (marker === undefined ? 0 : encodeUtf8(marker.directory).length);
@@ -57,19 +58,19 @@ export class Pending {
     return this.#prefaced;
   }
 
-  /** The entry that goes next; undefined when all are in groups. */
+  /** The next entry to write, or undefined when all are in write groups. */
   get nextEntry(): Entry | undefined {
     return this.#entries[this.#next];
   }
 
-  /** The next entry is in a group. */
+  /** Records that the next entry was added to a write group. */
   advance(): void {
     this.#next += 1;
   }
 
   /**
-   * Where the group's log ends after this append, given where it ends before. Stops at a request that
-   * breaks the log.
+   * Validates the append against the current last index and returns the new last index. Throws if the append would
+   * break the log.
    */
   check(lastIndex: number, entryBytesMax: number): number {
     const { snapshotMarker, resetTo, truncateFrom } = this.#request;
@@ -94,7 +95,7 @@ export class Pending {
     return first.index + this.#entries.length - 1;
   }
 
-  /** Encodes what precedes the entries and applies it to what is known; the encoder is called per record. */
+  /** Applies the preface to the in-memory metadata and encodes it, calling `record` once per record. */
   preface(
     known: { readonly log: GroupLog; readonly segments: SegmentTable },
     record: (encode: (into: ByteWriter) => void) => void,
@@ -125,7 +126,7 @@ export class Pending {
     }
   }
 
-  /** Where the old log is cut, if it is: as asked for, or because the entries overlap it. */
+  /** The index from which the log is truncated, if any: either requested, or implied by overlapping entries. */
   #truncation(log: GroupLog): LogIndex | undefined {
     const first = this.#entries[0]?.index;
     const asked = this.#request.truncateFrom;

@@ -1,31 +1,31 @@
-/** Where the data of a run of log entries lies: 16 bytes an entry, no objects. */
+/** Placements record where the data of consecutive log entries is in the WAL, packed into 16 bytes per entry. */
 import type { Brand } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import type { EntryKind } from "@kqueuey/raft";
 
-/** A segment of the log: 1 … 2^32 - 1, only growing, never given to other bytes. It is also its epoch. */
+/** The id of a WAL segment, 1 … 2^32 - 1. Ids only increase and are never reused, so the id is also the epoch. */
 export type SegmentId = Brand<number, "SegmentId">;
 
-/** Data of one entry is at most 2^28 - 1 bytes: the rest of that word holds its kind. */
+/** An entry's data is at most 2^28 - 1 bytes, because the other four bits of the length word hold its kind. */
 export const ENTRY_BYTES_LIMIT = 0x0fff_ffff;
 
 const STRIDE = 4;
-/** The kinds by their number on disk. A number is never given to another kind. */
+/** The entry kinds by their on-disk code. A code must never be reassigned. */
 const KINDS: readonly EntryKind[] = ["noop", "commands", "membership"];
 
-/** The kind's number on disk, 0 … 15. */
+/** Returns the on-disk code of an entry kind, 0 … 15. */
 export function entryKindCode(kind: EntryKind): number {
   const code = KINDS.indexOf(kind);
   assert(code >= 0, "unknown entry kind");
   return code;
 }
 
-/** The kind with that number; undefined if a later version made it. */
+/** Returns the kind with this code, or undefined if a newer version defined it. */
 export function entryKindOf(code: number): EntryKind | undefined {
   return KINDS[code];
 }
 
-/** One entry's place. */
+/** The location, kind and checksum of one entry's data. */
 export interface Placement {
   readonly segment: SegmentId;
   readonly position: number;
@@ -34,12 +34,12 @@ export interface Placement {
   readonly crc: number;
 }
 
-/** A growing list of places, for entries with consecutive indexes. Read by ordinal: 0 is the run's first entry. */
+/** A growable list of placements for consecutive entries, accessed by ordinal. Ordinal 0 is the first entry. */
 export class Placements {
   #words: Uint32Array;
   #count = 0;
 
-  /** Room for `capacity` entries at first. */
+  /** `capacity` is the initial number of slots. */
   constructor(capacity = 4) {
     this.#words = new Uint32Array(Math.max(1, capacity) * STRIDE);
   }
@@ -53,7 +53,7 @@ export class Placements {
     return this.#words.byteLength;
   }
 
-  /** Adds the next entry's place: position and length of its data in bytes, CRC-32 of its data. */
+  /** Appends the next entry's placement. */
   push(place: Placement): void {
     assert(place.length <= ENTRY_BYTES_LIMIT, "entry data too long");
     const at = this.#count * STRIDE;
@@ -65,13 +65,13 @@ export class Placements {
     this.#count += 1;
   }
 
-  /** Forgets everything from `count` on. */
+  /** Keeps only the first `count` placements. */
   truncate(count: number): void {
     assert(count >= 0 && count <= this.#count, "truncate past the end of the placements");
     this.#count = count;
   }
 
-  /** The places `from` up to `to` (exclusive) as a list of their own, no larger than needed. */
+  /** Copies placements `from` … `to` (exclusive) into a new list without spare capacity. */
   slice(from: number, to: number): Placements {
     assert(from >= 0 && from <= to && to <= this.#count, "slice of placements");
     const result = new Placements(to - from);

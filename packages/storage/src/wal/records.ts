@@ -1,7 +1,7 @@
 /**
- * The records of a write group's directory. Final: a kind keeps its number and layout for ever; new
- * kinds get new numbers. Kinds from 128 on may be skipped by programs that do not know them; any other
- * unknown kind refuses the start, since what it says may matter.
+ * The records in a write group's directory. The format is frozen: a record kind keeps its number and layout, and new
+ * kinds get new numbers. A reader may skip unknown kinds from 128 up. Any other unknown kind prevents startup, because
+ * ignoring it may be unsafe.
  *
  *     kind u8 | detail u8 | group u16 | length u16 | body
  */
@@ -34,15 +34,16 @@ const SKIPPABLE_FROM = 128;
 
 /** Bytes before a record's body. */
 const PREFIX_BYTES = 6;
-/** Directory bytes of one entry. */
+/** Size of an entry record. */
 export const ENTRY_RECORD_BYTES: number = PREFIX_BYTES + 24;
-/** Directory bytes of one extent. */
+/** Size of a log extent record. */
 export const EXTENT_RECORD_BYTES: number = PREFIX_BYTES + 32;
-/** Directory bytes of one given-back segment. */
+/** Size of a segment-reclaimed record. */
 export const RECLAIMED_RECORD_BYTES: number = PREFIX_BYTES + 4;
-/** A path in a marker is no longer than this, in bytes. */
+/** Maximum length of the path in a snapshot marker, in bytes. */
 export const MARKER_PATH_BYTES_MAX = 1024;
 
+/** A Raft group's new hard state. */
 export interface HardStateRecord {
   readonly kind: "hardState";
   readonly group: GroupId;
@@ -61,23 +62,23 @@ export interface EntryRecord {
   readonly dataCrc: number;
 }
 
-/** Entries from `from` on are void. */
+/** Removes the entries from `from` on. */
 export interface TruncateRecord {
   readonly kind: "truncate";
   readonly group: GroupId;
   readonly from: LogIndex;
 }
 
-/** A snapshot's folder took the place of the log up to its point; the log is empty. */
+/** An installed snapshot replaced the log, which is now empty and starts after the marker's point. */
 export interface SnapshotMarkerRecord {
   readonly kind: "snapshotMarker";
   readonly group: GroupId;
   readonly marker: SnapshotMarker;
-  /** It stands in a head and says what was recorded before: nothing if that was read. */
+  /** True in a segment head, which repeats an earlier marker. It has no effect if that marker was already read. */
   readonly repeated: boolean;
 }
 
-/** The group's log is what lies between these points: whatever else older segments say of it is not. */
+/** Declares the extent of a Raft group's log. It overrides whatever older segments say. */
 export interface LogExtentRecord {
   readonly kind: "logExtent";
   readonly group: GroupId;
@@ -85,19 +86,20 @@ export interface LogExtentRecord {
   readonly last: LogPoint;
 }
 
-/** In a head: a segment that is still needed, and the number of its last group. */
+/** Written in a segment head: an older segment that is still needed, and the number of its last write group. */
 export interface SegmentSealedRecord {
   readonly kind: "segmentSealed";
   readonly segment: SegmentId;
   readonly lastGroup: number;
 }
 
-/** The segment's file may be gone or hold something else. */
+/** A segment was reclaimed, so its file may be deleted or reused. */
 export interface SegmentReclaimedRecord {
   readonly kind: "segmentReclaimed";
   readonly segment: SegmentId;
 }
 
+/** Any record of a write group's directory. */
 export type WalRecord =
   | HardStateRecord
   | EntryRecord
@@ -107,12 +109,13 @@ export type WalRecord =
   | SegmentSealedRecord
   | SegmentReclaimedRecord;
 
-/** The records of one directory; `newer` names a kind of a later program; `malformed` is damage. */
+/** The result of decoding a directory. `newer` is a record kind of a newer version; `malformed` is corruption. */
 export type DirectoryRead =
   | { readonly kind: "records"; readonly records: readonly WalRecord[] }
   | { readonly kind: "newer"; readonly recordKind: number }
   | { readonly kind: "malformed" };
 
+/** Appends a hard state record. */
 export function encodeHardState(into: ByteWriter, group: GroupId, state: HardState): void {
   const at = begin(into, HARD_STATE, { group, detail: 0 });
   into.u53(state.term);
@@ -122,6 +125,7 @@ export function encodeHardState(into: ByteWriter, group: GroupId, state: HardSta
   end(into, at);
 }
 
+/** Appends an entry record, without the entry's data. */
 export function encodeEntry(into: ByteWriter, entry: Omit<EntryRecord, "kind">): void {
   const detail = entryKindCode(entry.entryKind);
   const at = begin(into, ENTRY, { group: entry.group, detail });
@@ -132,12 +136,14 @@ export function encodeEntry(into: ByteWriter, entry: Omit<EntryRecord, "kind">):
   end(into, at);
 }
 
+/** Appends a truncation record. */
 export function encodeTruncate(into: ByteWriter, group: GroupId, from: LogIndex): void {
   const at = begin(into, TRUNCATE, { group, detail: 0 });
   into.u53(from);
   end(into, at);
 }
 
+/** Appends a snapshot marker record. */
 export function encodeMarker(into: ByteWriter, record: Omit<SnapshotMarkerRecord, "kind">): void {
   const { group, marker, repeated } = record;
   const at = begin(into, SNAPSHOT_MARKER, { group, detail: repeated ? 1 : 0 });
@@ -147,6 +153,7 @@ export function encodeMarker(into: ByteWriter, record: Omit<SnapshotMarkerRecord
   end(into, at);
 }
 
+/** Appends a log extent record. */
 export function encodeExtent(into: ByteWriter, extent: Omit<LogExtentRecord, "kind">): void {
   const at = begin(into, LOG_EXTENT, { group: extent.group, detail: 0 });
   into.u53(extent.compacted.index);
@@ -156,6 +163,7 @@ export function encodeExtent(into: ByteWriter, extent: Omit<LogExtentRecord, "ki
   end(into, at);
 }
 
+/** Appends a segment-sealed record. */
 export function encodeSealed(into: ByteWriter, segment: SegmentId, lastGroup: number): void {
   const at = begin(into, SEGMENT_SEALED, { group: NO_GROUP, detail: 0 });
   into.u32(segment);
@@ -163,13 +171,14 @@ export function encodeSealed(into: ByteWriter, segment: SegmentId, lastGroup: nu
   end(into, at);
 }
 
+/** Appends a segment-reclaimed record. */
 export function encodeReclaimed(into: ByteWriter, segment: SegmentId): void {
   const at = begin(into, SEGMENT_RECLAIMED, { group: NO_GROUP, detail: 0 });
   into.u32(segment);
   end(into, at);
 }
 
-/** Reads a directory whose checksum was right. */
+/** Decodes a directory whose checksum has been verified. */
 export function decodeDirectory(bytes: Uint8Array, count: number): DirectoryRead {
   const reader = new ByteReader(bytes);
   const records: WalRecord[] = [];
@@ -193,7 +202,7 @@ export function decodeDirectory(bytes: Uint8Array, count: number): DirectoryRead
   return reader.ok && reader.remaining === 0 ? { kind: "records", records } : MALFORMED;
 }
 
-/** A kind of record that a later program writes. */
+/** Describes a record kind that only a newer version understands. */
 export function newerRecord(found: number): NewerFormat {
   return { what: "a record of the log", found, supported: SEGMENT_RECLAIMED };
 }

@@ -1,7 +1,7 @@
 /**
- * What the records of the log add up to, applied in order: the same tables that the writer keeps, and
- * where every entry's data lies. Segments in between may be gone; the heads of later ones say what of
- * a group's log was left, and at the end nothing may be missing that was not given up on purpose.
+ * The state that results from replaying the WAL's records in order: the same tables that the writer maintains, plus the
+ * location of every entry's data. Segments in between may have been reclaimed, and the heads of later segments say what
+ * remained of each log. At the end, the only missing entries must be those that were deliberately compacted.
  */
 import { type GroupId, type LogIndex, logIndex, term } from "@kqueuey/base";
 import { GroupLog, LOG_START } from "./group-log.ts";
@@ -11,10 +11,10 @@ import type { ScannedGroup } from "./scan.ts";
 import { Segment, SegmentTable } from "./segments.ts";
 import type { LogPoint, PlacementRun, RecoveredGroup, SegmentId, SnapshotMarker } from "./types.ts";
 
-/** Places of one group's entries, in runs of consecutive indexes. */
+/** The placements of one Raft group's entries, in runs of consecutive indexes. */
 class EntryPlaces {
   #runs: { readonly from: number; readonly placements: Placements }[] = [];
-  /** Entries whose data is not what was written, ascending: all that follow are held against the last one alone. */
+  /** Entries whose data is corrupt. They ascend, so a truncation only has to look at the end of the list. */
   #lacking: number[] = [];
 
   add(index: number, place: Placement, isWhole: boolean): void {
@@ -30,7 +30,7 @@ class EntryPlaces {
     this.#runs.push({ from: index, placements });
   }
 
-  /** Forgets entries from `from` on. */
+  /** Removes the entries from `from` on. */
   truncate(from: number): void {
     while ((this.#lacking.at(-1) ?? 0) >= from) this.#lacking.pop();
     for (;;) {
@@ -58,15 +58,16 @@ class EntryPlaces {
 interface GroupState {
   readonly log: GroupLog;
   readonly places: EntryPlaces;
-  /** Up to here the log was given up on purpose. */
+  /** The log was deliberately compacted up to this point. */
   givenUp: LogPoint;
 }
 
+/** Accumulates the WAL's records during recovery. */
 export class RecoveredState {
   readonly segments: SegmentTable = new SegmentTable();
   readonly #groups = new Map<GroupId, GroupState>();
 
-  /** The next segment's groups follow. */
+  /** Registers the segment whose write groups are applied next. */
   addSegment(id: SegmentId, bytes: number): Segment {
     const segment = new Segment(id, bytes);
     segment.state = "sealed";
@@ -74,7 +75,10 @@ export class RecoveredState {
     return segment;
   }
 
-  /** Applies a group of `segment`. A text if its records make no sense: damage of a kind no checksum sees. */
+  /**
+   * Applies a write group. Returns a message if its records are inconsistent, which is corruption that no checksum
+   * detects.
+   */
   apply(segment: Segment, group: ScannedGroup): string | undefined {
     let position = group.dataPosition;
     let ordinal = 0;
@@ -94,7 +98,7 @@ export class RecoveredState {
     return undefined;
   }
 
-  /** After the last group: a group whose log misses entries, if there is one. */
+  /** After the last write group, returns a message if any Raft group's log has missing entries. */
   findHole(): string | undefined {
     for (const [group, { log, givenUp }] of this.#groups) {
       if (log.compacted.index > givenUp.index) {
@@ -178,14 +182,14 @@ export class RecoveredState {
         return undefined;
       case "segmentSealed":
       case "segmentReclaimed":
-        // Which segments are read was decided from these before anything was applied.
+        // Recovery already used these records to decide which segments to read.
         return undefined;
     }
   }
 
   /**
-   * Says where the log begins and ends now. What was read so far may end earlier, when segments in
-   * between are gone, or later, when the truncation stood in one of those.
+   * Sets where the log starts and ends. The log replayed so far may end earlier, if segments in between were reclaimed,
+   * or later, if one of those held a truncation.
    */
   #applyExtent(record: LogExtentRecord): void {
     const { group, compacted, last } = record;
@@ -201,13 +205,13 @@ export class RecoveredState {
     const { log, places, givenUp } = this.#group(group);
     if (from > log.compacted.index) log.truncate(from);
     else if (from - 1 === givenUp.index) log.reset(givenUp);
-    // The segment with the entry before the cut is gone: a later extent will say its term.
+    // The entry before the truncation was in a reclaimed segment. A later extent record supplies its term.
     else log.reset({ index: logIndex(from - 1), term: term(0) });
     places.truncate(from);
     this.segments.truncate(group, from);
   }
 
-  /** Nothing read so far is part of the log, which goes on after `point`. Bodies up to there may live. */
+  /** Restarts the log after `point`. Earlier placements are kept, because their bodies may still be live. */
   #reset(group: GroupId, point: LogPoint): void {
     const { log, places } = this.#group(group);
     log.reset(point);

@@ -1,14 +1,15 @@
 /**
- * Reads the log of a node that starts, and decides what its end is.
+ * WAL recovery: reads the WAL at startup and determines where it ends. This module never writes.
  *
- * The newest segment with a whole header is the last one; its head names the segments that are needed
- * and the last group of each, so a missing, shortened or changed one is noticed. In the last segment a
- * place where no whole group stands is the end of the log, unless a later group proves that the one
- * there was durable: one write is in flight at a time, so a group is only ever followed by another
- * after it was reported. The end is then clean or torn; everything else is damage, and nothing is cut. Where only
- * data of entries is damaged, the log itself is whole: it says which entries lack their data, and others may have it.
+ * The last segment is the newest one with a valid header. Its head lists the older segments that are needed and the
+ * last write group of each, so a missing, truncated or altered segment is detected.
  *
- * Nothing is written here.
+ * In the last segment, the first position without a valid write group is the end of the WAL, unless a later write group
+ * exists. Only one write is in flight at a time, so a later group proves that the invalid one had been reported
+ * durable. Without one, the end is either clean or a torn write. Anything else is corruption, and nothing is truncated.
+ *
+ * If only the data of entries is corrupt, the WAL's structure is intact. Recovery lists those entries, so that they can
+ * be repaired from peers.
  */
 import { assert, must, type NewerFormat } from "@kqueuey/base";
 import type { DirectoryEntry, DiskError, FileHandle } from "../io/disk.ts";
@@ -31,31 +32,32 @@ import {
 import { type Segment, segmentOfName, segmentPath } from "./segments.ts";
 import type { SegmentId, WalConfig, WalCorruption, WalDeps } from "./types.ts";
 
-/** A segment file by its name and length. */
+/** A segment file as the directory listing shows it. */
 export interface ListedSegment {
   readonly id: SegmentId;
   readonly bytes: number;
 }
 
-/** Where the log goes on. */
+/** The end of the WAL, where writing resumes. */
 export interface LogEnd {
   readonly segment: ListedSegment;
-  /** Where the next group goes. */
+  /** The position of the next write group. */
   readonly position: number;
-  /** The last whole group: it may not be durable yet. */
+  /** The last valid write group, which may not be durable yet. */
   readonly lastGroup: Pick<ScannedGroup, "header" | "position" | "bytes">;
   readonly torn: boolean;
 }
 
+/** The outcome of recovery: an intact WAL, corruption, a newer format or an I/O error. */
 export type RecoveryResult =
   | {
       readonly kind: "whole";
       readonly state: RecoveredState;
       /** Undefined if nothing was ever written. */
       readonly end: LogEnd | undefined;
-      /** A segment whose head was cut: its first block is not to be read again. */
+      /** A segment whose head was torn. Its first block must be cleared so that it is not read again. */
       readonly tornHead: ListedSegment | undefined;
-      /** Segments that hold nothing, ascending, right behind the end. */
+      /** Preallocated empty segments that directly follow the end, ascending. */
       readonly ready: readonly ListedSegment[];
       /** Segments that are not needed any more. */
       readonly leftOver: readonly ListedSegment[];
@@ -64,7 +66,7 @@ export type RecoveryResult =
   | { readonly kind: "newer"; readonly newer: NewerFormat }
   | { readonly kind: "failed"; readonly error: DiskError; readonly what: string };
 
-/** Reads and checks everything in the log's folder, given its listing. */
+/** Reads and verifies the WAL, given the listing of its directory. */
 export function recoverLog(
   ports: WalDeps,
   input: { readonly config: WalConfig; readonly listing: readonly DirectoryEntry[] },
@@ -73,10 +75,10 @@ export function recoverLog(
   new Recovery(ports, input, done).start();
 }
 
-/** What the last segment says before anything is applied. */
+/** What the first pass learns from the last segment, before any record is applied. */
 interface LastSegment {
   readonly listed: ListedSegment;
-  /** Needed segments by id, ascending as a head names them, with their last group. */
+  /** The needed segments, in ascending order of id, each with the number of its last write group. */
   readonly sealed: Map<SegmentId, number>;
   lastGroup: ScannedGroup | undefined;
   end: Extract<ScanResult, { kind: "end" }> | undefined;
@@ -91,9 +93,9 @@ class Recovery {
   readonly #state = new RecoveredState();
   #tornHead: ListedSegment | undefined;
   #tornSalt: SegmentSalt | undefined;
-  /** Files that nothing was written to since they were recycled: what they hold are old groups and message bodies. */
+  /** Recycled files that have not been written since. They still hold old write groups and message bodies. */
   readonly #recycled = new Set<SegmentId>();
-  /** Of the last group applied, over all segments. */
+  /** The number of the last write group applied, across all segments. */
   #appliedGroup = 0;
 
   constructor(
@@ -121,7 +123,7 @@ class Recovery {
     this.#findLast(this.#listed.length - 1);
   }
 
-  /** From the newest file down: the first that begins with a header of its own. */
+  /** Searches from the newest file down for the first whose header matches its own segment id. */
   #findLast(at: number): void {
     const listed = this.#listed[at];
     if (listed === undefined) {
@@ -149,7 +151,7 @@ class Recovery {
     });
   }
 
-  /** The head of the segment that the file was before: a new one is written over it before anything else. */
+  /** Whether this is the head from before the file was recycled. A new head is the first thing to overwrite it. */
   #isOldHead({ head, segment }: GroupHeader, listed: ListedSegment): boolean {
     return head && segment < listed.id && !this.#listed.some(({ id }) => id === segment);
   }
@@ -199,7 +201,7 @@ class Recovery {
         const what = `${end.why}, but a later group stands at ${later.position}`;
         this.#damaged(segment.id, end.position, what);
       } else if (last.lastGroup === undefined) {
-        // Its head was being written when the node stopped: the log ends in the segment before.
+        // The head was torn by the crash, so the WAL ends in the previous segment.
         this.#tornHead = last.listed;
         this.#tornSalt = end.salt;
         this.#findLast(at - 1);
@@ -207,7 +209,7 @@ class Recovery {
     });
   }
 
-  /** The file behind the end must hold no group of its own, or the one before it was not the last. */
+  /** Checks the files after the end: their ids have no gap, and the next one holds no write group of its own. */
   #checkBehind(last: LastSegment | undefined): void {
     const behind = this.#listed.filter((listed) => listed.id > (last?.listed.id ?? 0));
     for (const [i, listed] of behind.entries()) {
@@ -222,7 +224,7 @@ class Recovery {
       return;
     }
     this.#withFile(next, (file, close) => {
-      // Its head may be the last write, torn: a later number would prove more.
+      // Its head may be the torn last write, so only a higher group number proves corruption.
       const above = (last?.lastGroup?.header.number ?? 0) + 1;
       const salt = next.id === this.#tornHead?.id ? this.#tornSalt : undefined;
       const target = { segment: { ...next, file }, from: 0, above, salt };
@@ -288,7 +290,7 @@ class Recovery {
     });
   }
 
-  /** Applies a segment's groups up to the first that is not whole; those up to number `durable` were durable. */
+  /** Applies a segment's write groups up to the first invalid one. Groups up to number `durable` are known durable. */
   #applySegment(
     listed: ListedSegment,
     durable: number,

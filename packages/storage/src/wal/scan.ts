@@ -1,6 +1,6 @@
 /**
- * Reads a segment's write groups in order and checks every byte of them, in windows of bounded size,
- * however large a group is.
+ * Scans a segment's write groups in order and verifies every byte. It reads through a bounded window, however large a
+ * write group is.
  */
 import { assert, type Crc32, must, type NewerFormat } from "@kqueuey/base";
 import type { Disk, DiskError, FileHandle } from "../io/disk.ts";
@@ -17,36 +17,37 @@ import {
 import { decodeDirectory, newerRecord, type WalRecord } from "./records.ts";
 import type { SegmentId } from "./types.ts";
 
-/** Read at a time. */
+/** Size of the read window. */
 const WINDOW_BYTES = 1024 * 1024;
 
-/** A segment file as the log's folder lists it, opened. */
+/** An open segment file and its length. */
 export interface SegmentFile {
   readonly id: SegmentId;
   readonly bytes: number;
   readonly file: FileHandle;
 }
 
-/** A group whose header and records are whole. */
+/** A write group whose header and directory are valid. */
 export interface ScannedGroup {
   readonly header: GroupHeader;
   readonly position: number;
-  /** Bytes of the segment that it takes. */
+  /** Its size on disk, including padding. */
   readonly bytes: number;
   readonly records: readonly WalRecord[];
-  /** Where the data of its first entry lies. */
+  /** The position of its first entry's data. */
   readonly dataPosition: number;
-  /** Which of its entries, counted from 0, have other data than was written: damage, since the group was durable. */
+  /** Ordinals of the entries whose data fails its checksum. In a durable write group this is corruption. */
   readonly lacking: ReadonlySet<number>;
 }
 
 /**
- * - `end`: at `position` is no whole group of this segment. `torn`: one began there. `shortened`: the
- *   file is not as long as when it was written, which no crash does. `unproven`: the group there lacks nothing but data
- *   of entries. It is torn, unless somebody knows that it was durable.
- *   `salt`: the segment's, if it has a header of its own.
- * - `newer`: a later program wrote there.
- * - `failed`: the disk did not give the bytes.
+ * The result of a scan:
+ * - `end`: there is no valid write group of this segment at `position`. `torn` means that one started there.
+ *   `shortened` means that the file's length has changed, which no crash can cause. `unproven` is a write group there
+ *   in which only entry data is bad; it counts as torn unless it is known to have been durable. `salt` is the segment's
+ *   salt, if it has a header of its own.
+ * - `newer`: a newer version wrote the data.
+ * - `failed`: a read failed.
  */
 export type ScanResult =
   | {
@@ -61,14 +62,15 @@ export type ScanResult =
   | { readonly kind: "newer"; readonly newer: NewerFormat }
   | { readonly kind: "failed"; readonly error: DiskError };
 
+/** The I/O that a scan needs. */
 export interface ScanPorts {
   readonly disk: Disk;
   readonly crc32: Crc32;
 }
 
 /**
- * Visits the segment's groups from its beginning until one is not whole. One that lacks data of entries alone is
- * visited too if another follows it, since a group is only written after the one before it was durable.
+ * Visits the segment's write groups in order until one is invalid. A group with bad entry data is also visited if
+ * another follows it, because a group is written only after its predecessor is durable.
  */
 export function scanSegment(
   ports: ScanPorts,
@@ -79,8 +81,8 @@ export function scanSegment(
 }
 
 /**
- * Looks from `from` on for the header of any group of the segment with a number above `above` (and with
- * the salt, if that is known): proof that everything before it was durable. Gives its position, or undefined.
+ * Searches from `from` for a header of this segment with a number above `above` and, if it is known, the right salt.
+ * Such a header proves that everything before it was durable. Returns its position, or undefined.
  */
 export function findLaterGroup(
   ports: ScanPorts,
@@ -128,7 +130,7 @@ type Phase =
       /** Lengths and checksums of the data that follows, in order. */
       readonly sums: readonly { readonly bytes: number; readonly crc: number }[];
       next: number;
-      /** Of the data at `next`: bytes passed and their checksum. */
+      /** Progress within entry `next`: the bytes processed so far and their running checksum. */
       passed: number;
       crc: number;
     };
@@ -142,11 +144,11 @@ class GroupScan {
   #window: Uint8Array = new Uint8Array(0);
   #windowAt = 0;
   #phase: Phase = { kind: "header" };
-  /** The last group read, when data of its entries was bad: nothing proves yet that it was durable. */
+  /** The last write group read, if it has bad entry data and nothing has yet proved that it was durable. */
   #unproven: ScannedGroup | undefined;
-  /** Of the group that is being read. */
+  /** The position of the write group being read. */
   #position = 0;
-  /** What the current step needs next. */
+  /** The byte range that the next step needs. */
   #needAt = 0;
   #needBytes = HEADER_BYTES;
 
@@ -161,7 +163,7 @@ class GroupScan {
     this.#done = done;
   }
 
-  /** Steps while the window has what is needed, then reads on. */
+  /** Runs steps while the window holds the bytes that they need, then reads the next window. */
   run(): void {
     for (;;) {
       const bytes = this.#view();
@@ -228,7 +230,7 @@ class GroupScan {
     const read = decodeHeader(bytes, this.#ports.crc32);
     switch (read.kind) {
       case "newer":
-        // Behind the end of a recycled segment stand old message bodies, which may say anything.
+        // Past the end of a recycled segment there are old message bodies, which may contain any bytes.
         if (this.#salt !== undefined && !sameSalt(read.salt, this.#salt)) {
           return this.#end("a group with another salt");
         }
@@ -253,7 +255,7 @@ class GroupScan {
     return undefined;
   }
 
-  /** Group `number` was begun: the one right before it was durable by then. */
+  /** Write group `number` was started, which proves that its direct predecessor was durable. */
   #proveLast(number: number): void {
     const unproven = this.#unproven;
     if (unproven === undefined || unproven.header.number + 1 !== number) return;
@@ -289,7 +291,7 @@ class GroupScan {
     return undefined;
   }
 
-  /** `bytes` goes on where the checksum stopped; then as much as the window has is asked for. */
+  /** Adds `bytes` to the running checksum, then requests as much of the remaining data as the window holds. */
   #stepData(bytes: Uint8Array, phase: Extract<Phase, { kind: "data" }>): ScanResult | undefined {
     if (bytes.length > 0) {
       phase.crc = this.#ports.crc32(bytes, phase.crc);

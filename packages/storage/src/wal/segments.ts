@@ -1,21 +1,21 @@
 /**
- * The segments in use: what each holds of each group's log, and who reads it. The writer and recovery
- * keep the same table, so what may be reclaimed is the same before and after a restart.
+ * The table of WAL segments in use: what each holds of each Raft log, and how many readers pin it. The writer and
+ * recovery maintain the same table, so the set of reclaimable segments is the same before and after a restart.
  */
 import { assert, type GroupId, type LogIndex, logIndex, must } from "@kqueuey/base";
 import type { SegmentId, SegmentInfo } from "./types.ts";
 
-/** One segment. Written to by the table's owner alone. */
+/** The state of one segment. Only the table's owner modifies it. */
 export class Segment {
   readonly id: SegmentId;
   /** Length of the file. */
   readonly bytes: number;
   state: SegmentInfo["state"] = "active";
-  /** The newest write group in it; 0 before the first. */
+  /** The number of the segment's last write group, or 0 if it has none. */
   lastGroup = 0;
   dataBytes = 0;
   pins = 0;
-  /** Per group the highest index in it that is still part of the group's log. */
+  /** For each Raft group, the highest index in this segment that is still part of the group's log. */
   readonly lastIndexes: Map<GroupId, LogIndex> = new Map();
 
   constructor(id: SegmentId, bytes: number) {
@@ -35,6 +35,7 @@ export class Segment {
   }
 }
 
+/** The segments in use, by id. */
 export class SegmentTable {
   /** Ascending by id, since ids only grow. */
   readonly #segments = new Map<SegmentId, Segment>();
@@ -70,29 +71,29 @@ export class SegmentTable {
     assert(this.#segments.delete(id), "the segment is not in use");
   }
 
-  /** Entries of `group` from `from` on are no longer part of its log. */
+  /** Records that the entries of `group` from `from` on were truncated. */
   truncate(group: GroupId, from: number): void {
     for (const { lastIndexes } of this.#segments.values()) {
       const last = lastIndexes.get(group);
       if (last === undefined || last < from) continue;
-      // A lower entry may be in another segment; a bound that is too low only delays reclaiming.
+      // Entry `from - 1` may be in another segment. This bound is then too high, which only delays reclaiming.
       if (from > 1) lastIndexes.set(group, logIndex(from - 1));
       else lastIndexes.delete(group);
     }
   }
 
-  /** Nothing written so far is part of the group's log any more. */
+  /** Records that no entry written so far is part of the group's log any more. */
   reset(group: GroupId): void {
     for (const { lastIndexes } of this.#segments.values()) lastIndexes.delete(group);
   }
 }
 
-/** The file of a segment. */
+/** Returns the path of a segment's file. */
 export function segmentPath(directory: string, id: SegmentId): string {
   return `${directory}/${String(id).padStart(10, "0")}${SEGMENT_SUFFIX}`;
 }
 
-/** The segment that a file name in the log's folder stands for. */
+/** Parses a segment id from a file name, or returns undefined if the name is not a segment's. */
 export function segmentOfName(name: string): SegmentId | undefined {
   if (!/^\d{10}\.seg$/.test(name)) return undefined;
   const id = Number(name.slice(0, 10));

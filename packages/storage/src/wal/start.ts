@@ -1,4 +1,4 @@
-/** What whoever opens the log hands to its writer. */
+/** The state that opening the WAL hands over to the writer. */
 import type { GroupId } from "@kqueuey/base";
 import type { FileHandle } from "../io/disk.ts";
 import type { SegmentSalt } from "./format.ts";
@@ -11,19 +11,19 @@ export interface ActiveSegment {
   readonly segment: Segment;
   readonly file: FileHandle;
   readonly salt: SegmentSalt;
-  /** Where the next group goes. */
+  /** The position of the next write group. */
   position: number;
 }
 
-/** Where a writer takes over: what recovery found, or nothing. */
+/** The writer's initial state: the result of recovery, or empty for a new WAL. */
 export interface WalStart {
   readonly logs: Map<GroupId, GroupLog>;
   readonly segments: SegmentTable;
   readonly active: ActiveSegment | undefined;
   readonly ready: readonly ReadySegment[];
-  /** Files that nothing in the log refers to. */
+  /** Segment files that the WAL no longer references. */
   readonly returned: readonly ReadySegment[];
-  /** The highest id that any segment file has; 0: none. */
+  /** The highest id of any segment file, or 0 if there is none. */
   readonly lastId: number;
   readonly nextGroup: number;
 }

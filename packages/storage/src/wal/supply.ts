@@ -1,53 +1,56 @@
 /**
- * Makes segments before they are needed, and takes reclaimed ones back. One task at a time: names are
- * made durable in the order of their ids, so that a missing one means damage.
+ * Preallocates WAL segments and recycles reclaimed ones. It runs one task at a time, so that file names become durable
+ * in id order and a missing id means corruption.
  *
- * A new file is filled and synced under another name first; a reclaimed one is renamed, and its old
- * groups are void because their epoch is not its name. On a full disk it waits and asks now and then.
+ * A new segment is zero-filled and fsynced as a draft file, then renamed. A reclaimed segment is only renamed; its old
+ * write groups become invalid because their epoch no longer matches the name. On a full disk allocation is retried
+ * periodically.
  *
- * While a segment is ready there is no hurry, and a new one is filled in step with what is written into the active one:
- * filled at once it would keep the disk and a core busy for as long as it takes, and everybody else waiting. While
- * nothing is written nobody waits, and it is filled on: a burst after a quiet time finds all segments ready.
+ * While another segment is ready, the draft is filled in proportion to the writes to the active segment. Filling it at
+ * once would occupy the disk and a core and delay all other work. While the WAL is idle, filling continues at full
+ * speed, so that a burst after a quiet period finds all segments ready.
  *
- * Whatever was filled of it stays when a reclaimed segment comes first: thrown away and begun anew for each
- * segment that is written, it would cost the disk a quarter of what the log does.
+ * A partly filled draft is kept when a recycled segment is used first. Discarding it for every segment would add a
+ * quarter to the WAL's disk writes.
  */
 import { assert } from "@kqueuey/base";
 import type { Disk, DiskError, DiskResult, FileHandle } from "../io/disk.ts";
 import { nextSegment, segmentPath } from "./segments.ts";
 import type { SegmentId, WalConfig, WalDeps } from "./types.ts";
 
-/** While there is time, so much is filled for each byte written: all of it when the active one is two thirds full. */
+/** Draft bytes filled per byte written, so that the draft is complete when the active segment is two thirds full. */
 const FILL_PER_WRITTEN = 1.5;
-/** A segment is filled in pieces of this part of it, or of whole multiples. */
+/** A draft is filled in multiples of a slice, which is this fraction of a segment. */
 const PIECES = 256;
-/** Pieces filled by one request, at most: after each request it is seen what is wanted by now. */
+/** Maximum slices per request. Priorities are re-evaluated after each request. */
 const PIECES_MAX = 16;
 const FILL_UNIT_BYTES = 4096;
 
-/** A segment file on its way. */
+/** A segment file that is being zero-filled. */
 interface Draft {
   readonly path: string;
   readonly file: FileHandle;
   filled: number;
 }
 
-/** A segment that can be written from its beginning. */
+/** A preallocated segment that is ready to be written. */
 export interface ReadySegment {
   readonly id: SegmentId;
   /** Length of its file. */
   readonly bytes: number;
 }
 
+/** Callbacks from the allocator to the WAL writer. */
 export interface SupplyEvents {
-  /** One more segment is ready, or one was taken back. */
+  /** A task has finished, so another segment may be ready. */
   readonly changed: () => void;
-  /** The disk refused for another reason than space. */
+  /** A disk request failed for a reason other than lack of space. */
   readonly failed: (error: DiskError, what: string) => void;
-  /** The first time that a file could not be made since the last success. */
+  /** Allocation failed for lack of space. Called once until the disk has recovered. */
   readonly noSpace: () => void;
 }
 
+/** Keeps `aheadSegments` segments ready for the writer. */
 export class SegmentSupply {
   readonly #disk: Disk;
   readonly #config: WalConfig;
@@ -58,16 +61,16 @@ export class SegmentSupply {
   #lastId: number;
   #working = false;
   #stopped = false;
-  /** A new file that rests until more has been written, or a segment is wanted. */
+  /** A draft that is paused until more has been written or a segment is needed. */
   #draft: Draft | undefined;
-  /** Of the active segment. */
+  /** Bytes written to the active segment. */
   #writtenBytes = 0;
   #isQuiet = false;
   #full = false;
   #nowMs = 0;
   #retryAtMs = 0;
 
-  /** `ready` ascends to `lastId`, the highest id that any file has (0: none). */
+  /** `ready` ascends up to `lastId`, which is the highest id of any file, or 0 if there is none. */
   constructor(
     ports: Pick<WalDeps, "disk" | "owedBytes"> & { readonly events: SupplyEvents },
     config: WalConfig,
@@ -91,7 +94,7 @@ export class SegmentSupply {
     return bytes;
   }
 
-  /** The disk had no room for the segments that should be ready. */
+  /** True if the disk had no space for the segments that should be ready. */
   get full(): boolean {
     return this.#full;
   }
@@ -100,7 +103,7 @@ export class SegmentSupply {
     return this.#working || (this.#stopped && this.#draft !== undefined);
   }
 
-  /** The next segment to write, if one is ready. */
+  /** Takes the next segment to write, if one is ready. */
   take(): ReadySegment | undefined {
     const segment = this.#ready.shift();
     this.#writtenBytes = 0;
@@ -108,13 +111,13 @@ export class SegmentSupply {
     return segment;
   }
 
-  /** A reclaimed segment whose file nobody reads and no record needs. */
+  /** Accepts a reclaimed segment, which no reader and no record may still need. */
   giveBack(segment: ReadySegment): void {
     this.#returned.push(segment);
     this.work();
   }
 
-  /** `writtenBytes`: how far the active segment is written; `isQuiet`: nothing was written for a while. */
+  /** `writtenBytes` is the write position in the active segment. `isQuiet` is true if the WAL has been idle. */
   tick(nowMs: number, log: { readonly writtenBytes: number; readonly isQuiet: boolean }): void {
     this.#nowMs = nowMs;
     this.#writtenBytes = log.writtenBytes;
@@ -122,13 +125,13 @@ export class SegmentSupply {
     this.work();
   }
 
-  /** No further task is begun. A new file is filled to its end when no segment is ready, else given up. */
+  /** Starts no further task. The draft is completed if no segment is ready, and deleted otherwise. */
   stop(): void {
     this.#stopped = true;
     this.work();
   }
 
-  /** After `stop`, when nothing is under way: what the log accepted needs one more. False if there is no room for it. */
+  /** After `stop` and while idle, provides one more segment for accepted appends. Returns false on a full disk. */
   makeAnother(): boolean {
     const returned = this.#returned.shift();
     if (returned !== undefined) this.#begin(() => this.#takeBack(returned));
@@ -137,7 +140,7 @@ export class SegmentSupply {
     return true;
   }
 
-  /** Begins the next task, if there is one and none is under way. */
+  /** Starts the next task, if there is one and none is running. */
   work(): void {
     if (this.#working) return;
     if (this.#stopped) {
@@ -197,8 +200,8 @@ export class SegmentSupply {
   }
 
   /**
-   * Nothing is ready, or somebody waits for the end: of this log, or of a full disk. A file after the active one
-   * does more than save time: by it recovery knows that the active one, should it be missing, was there.
+   * Whether to fill at full speed: no segment is ready, the WAL is closing, or the disk was full. A file after the
+   * active segment does more than save time: it lets recovery detect that the active segment is missing.
    */
   get #isHurried(): boolean {
     return this.#stopped || this.#full || this.#ready.length === 0;
@@ -227,7 +230,7 @@ export class SegmentSupply {
     });
   }
 
-  /** How much is to be filled now of a segment that is filled up to `filled`. */
+  /** Returns how many bytes to fill now, given that `filled` bytes are done. */
   #dueBytes(filled: number): number {
     const { segmentBytes } = this.#config;
     const left = segmentBytes - filled;
@@ -239,7 +242,9 @@ export class SegmentSupply {
     return Math.min(due === left ? left : due - (due % piece), piece * PIECES_MAX);
   }
 
-  /** A reclaimed segment comes first: it needs a name only. Nor does a log that is closing want more than one. */
+  /**
+   * Pauses the draft if a reclaimed segment is waiting, which only needs a rename, or if a closing WAL has one ready.
+   */
   #goOn(draft: Draft): void {
     const isWanted = this.#stopped ? this.#ready.length === 0 : this.#returned.length === 0;
     if (isWanted) {
@@ -276,7 +281,9 @@ export class SegmentSupply {
     });
   }
 
-  /** Not in the room of a reserve that was given up: checkpoints need that, and only they give segments back. */
+  /**
+   * Keeps the draft unless it uses the released reserve's space. Checkpoints need that, and only they free segments.
+   */
   #keepDraft(path: string): void {
     const keep = (): void => this.#name(path, this.#config.segmentBytes, () => this.#giveUpDraft());
     const left = this.#leftBytes;
@@ -285,13 +292,13 @@ export class SegmentSupply {
       this.#disk.freeBytes((free) => (free.ok && free.value < left ? this.#giveUpDraft() : keep()));
   }
 
-  /** What a new segment has to leave free. A log's first one comes before all else. */
+  /** The free space that a new segment must leave. The first segment of a WAL is exempt. */
   get #leftBytes(): number {
     if (this.#lastId === 0) return 0;
     return Math.min(this.#owedBytes?.() ?? 0, this.#config.segmentBytes);
   }
 
-  /** Gives the file at `path` the next id, durably. */
+  /** Durably renames the file at `path` to the next segment id. */
   #name(path: string, bytes: number, noSpace: () => void): void {
     const id = nextSegment(this.#lastId);
     const to = segmentPath(this.#config.directory, id);
@@ -311,7 +318,9 @@ export class SegmentSupply {
     });
   }
 
-  /** A file is tried again only when there is room for it and as much again: others need some, too. */
+  /**
+   * Retries allocation only if there is space for the segment and, unless none is ready, as much again for other files.
+   */
   #askForSpace(): void {
     this.#disk.freeBytes((free) => {
       const { segmentBytes } = this.#config;
@@ -326,7 +335,7 @@ export class SegmentSupply {
     else this.#fail(error, this.#draftPath());
   }
 
-  /** What was written of the draft takes room that others need. */
+  /** Deletes the draft on a full disk, because other files need its space. */
   #giveUpDraft(): void {
     const first = !this.#full;
     this.#full = true;
@@ -342,7 +351,7 @@ export class SegmentSupply {
     this.#end();
   }
 
-  /** False if the step failed, which ends the supply and the log. */
+  /** Returns whether the request succeeded. A failure is fatal for the allocator and the WAL. */
   #carriedOut(result: DiskResult<unknown>, what: string): boolean {
     if (!result.ok) this.#fail(result.error, what);
     return result.ok;
@@ -361,5 +370,5 @@ export class SegmentSupply {
   }
 }
 
-/** A segment file that is being filled: worth nothing after a restart. */
+/** The name of the segment file being filled. It is deleted at startup. */
 export const DRAFT_NAME = "draft";

@@ -1,13 +1,13 @@
 /**
- * The log's writer: appends queue up, one write group at a time takes as many as fit to the disk.
+ * The WAL writer, which does group commit: appends are queued, and each write group takes as many as fit.
  *
- *     append -> queue -> group in flight -> durable -> completions, in order
+ *     append -> queue -> write group in flight -> durable -> callbacks, in order
  *
- * A group never crosses segments. When the next record does not fit, the next ready segment is opened
- * and its first group, the head, repeats what is known of every Raft group and which segments are
- * needed, so that any older segment can go. Nothing is written while no segment is ready.
+ * A write group never spans segments. When the next record does not fit, the writer opens the next ready segment, or
+ * waits for one. A segment's first write group, its head, repeats the state of every Raft group and lists the needed
+ * segments, so that any older segment can be reclaimed.
  *
- * After a failed write or sync nobody knows what the disk holds: the log tells every waiter and is dead.
+ * After a failed write or fsync the contents of the disk are unknown, so the WAL fails every pending append and stops.
  */
 import {
   assert,
@@ -62,7 +62,7 @@ type State =
   | { readonly kind: "failed"; readonly failure: WalFailure }
   | { readonly kind: "closed" };
 
-/** The write group that the disk has. */
+/** The write group that is being written. */
 interface InFlight {
   readonly completed: readonly Pending[];
   readonly reclaimed: readonly Segment[];
@@ -71,11 +71,12 @@ interface InFlight {
   readonly records: number;
 }
 
-/** Appends that may wait, however small they are. */
+/** Maximum number of queued appends, however small they are. */
 const QUEUE_MAX = 65_536;
-/** What `headroomBytes` leaves out: enough for some dozens of elections and starts, and a quarter of a segment at most. */
+/** Excluded from `headroomBytes`: enough for dozens of elections and restarts, but at most a quarter of a segment. */
 const KEPT_BYTES = 256 * BLOCK_BYTES;
 
+/** The implementation of `Wal`. */
 export class WalWriter implements Wal {
   readonly #ports: WalDeps;
   readonly #config: WalConfig;
@@ -85,20 +86,20 @@ export class WalWriter implements Wal {
   readonly #files: SegmentFiles;
   readonly #builder: GroupBuilder;
   readonly #queue = new Ring<Pending>(QUEUE_MAX);
-  /** Where each group's log ends once everything accepted is written. */
+  /** Each Raft group's last index once all accepted appends are written. */
   readonly #acceptedLast = new Map<GroupId, number>();
   readonly #covered = new Map<GroupId, LogIndex>();
-  /** Given back, read by nobody, not recorded yet. */
+  /** Reclaimed segments that have no readers and whose reclaim record is not written yet. */
   #reclaims: Segment[] = [];
   #state: State = { kind: "open" };
-  /** What the writer waits for; nothing new is written meanwhile. */
+  /** A new write group starts only in the `idle` phase. */
   #phase: "idle" | "switching" | "writing" | "delivering" = "idle";
   #inFlight: InFlight | undefined;
   #active: ActiveSegment | undefined;
   #nextGroup: number;
-  /** The last group is not below any durable-up-to yet. */
+  /** True if no later write group confirms that the last one is durable. */
   #unconfirmed = false;
-  /** A group is written even if nothing waits, so that every group before it counts as durable. */
+  /** If set, a write group is written even with an empty queue, to confirm the earlier ones. */
   #confirmDue: (() => void) | undefined;
   #begun: WalDone<undefined> | undefined;
   #reads = 0;
@@ -132,8 +133,8 @@ export class WalWriter implements Wal {
   }
 
   /**
-   * Confirms what recovery read, or makes the first segment. Completes when the log can be used; it
-   * can also be when there is no room to confirm, since recovery made everything durable.
+   * Confirms the recovered data or creates the first segment, and completes when the WAL is usable. A recovered WAL is
+   * usable even without space for the confirmation, because opening has made its data durable.
    */
   begin(done: WalDone<undefined>): void {
     this.#begun = done;
@@ -180,7 +181,7 @@ export class WalWriter implements Wal {
   }
 
   repair(place: SegmentPlace, bytes: Uint8Array, done: WalDone<undefined>): void {
-    // Whoever asked for the bytes may have waited for long.
+    // Fetching the bytes may have taken long enough for either to happen.
     if (this.#state.kind === "closed" || !this.has(place.segment)) {
       done({ ok: true, value: undefined });
       return;
@@ -254,10 +255,10 @@ export class WalWriter implements Wal {
     const { segmentBytes } = this.#config;
     const active = this.#active;
     const left = active === undefined ? 0 : active.segment.bytes - active.position;
-    // Where a record does not fit, the rest of a segment stays empty: only one is counted on.
+    // A record that does not fit wastes the rest of a segment, so count only one segment.
     const hasNext = this.#supply.ready > 0 || this.#phase === "switching";
     const kept = Math.min(KEPT_BYTES, segmentBytes / 4);
-    // Each may be a group of its own, which is filled up to whole blocks.
+    // Each queued append may become its own write group, padded to a whole block.
     const waiting = this.#queuedBytes + (this.#queue.size + 1) * BLOCK_BYTES;
     return (hasNext ? segmentBytes : left) - waiting - kept;
   }
@@ -299,13 +300,13 @@ export class WalWriter implements Wal {
   #noSpace(): void {
     if (this.#begun === undefined || this.#phase !== "idle") return;
     this.#confirmDue = undefined;
-    // Later, when there is room.
+    // Confirm later, when there is space.
     this.#unconfirmed = true;
     if (this.#active !== undefined) this.#finishBeginning({ ok: true, value: undefined });
     else this.#finishBeginning({ ok: false, failure: NO_SPACE });
   }
 
-  /** Writes the next group if there is something to write and nothing is under way. */
+  /** Writes the next write group if there is work and no write is in flight. */
   #pump(): void {
     if (this.#phase !== "idle") return;
     if (this.#state.kind === "failed" || this.#state.kind === "closed") return;
@@ -323,11 +324,11 @@ export class WalWriter implements Wal {
     this.#builder.begin(left);
     if (active.position === 0) this.#buildHead();
     const reclaimed = this.#buildReclaims();
-    // With no segment ahead the last block waits for the record that gives another back: without it none ever comes.
+    // With no segment ready, keep the last block for a reclaim record, or no segment could ever be freed.
     if (this.#supply.ready === 0) this.#builder.bound(left - BLOCK_BYTES);
     const filled = this.#buildAppends(active);
     const progress = reclaimed.length > 0 || filled.progress;
-    // Nor may a group that only confirms the one before it take that block.
+    // A confirmation must not use that block either.
     const waits = this.#queue.size + this.#reclaims.length > 0 || !this.#builder.hasRoom(0);
     if (!progress && waits) {
       assert(active.position > 0, "a record fits an empty segment");
@@ -370,11 +371,11 @@ export class WalWriter implements Wal {
     if (sealed === undefined) return;
     assert(sealed.segment.lastGroup > 0, "a segment is left only when it holds something");
     sealed.segment.state = "sealed";
-    // Everything in it is durable: a failing close loses nothing.
+    // The segment is durable, so a failed close loses nothing.
     this.#ports.disk.close(sealed.file, () => undefined);
   }
 
-  /** What every segment begins with: all that is needed to forget the older ones. */
+  /** Adds the records of a segment head, which make the older segments' metadata redundant. */
   #buildHead(): void {
     const record = this.#record;
     for (const segment of this.#segments.values()) {
@@ -411,7 +412,7 @@ export class WalWriter implements Wal {
     return built;
   }
 
-  /** Moves from the queue into the group what fits. */
+  /** Moves as many queued appends as fit into the write group. */
   #buildAppends(active: ActiveSegment): {
     readonly completed: readonly Pending[];
     readonly progress: boolean;
@@ -509,7 +510,7 @@ export class WalWriter implements Wal {
     this.#pump();
   }
 
-  /** The record that gives the segment up is durable. */
+  /** Frees a segment once its reclaim record is durable. */
   #free(segment: Segment): void {
     this.#files.forget(segment.id);
     this.#segments.remove(segment.id);
@@ -548,7 +549,7 @@ export class WalWriter implements Wal {
     closing?.({ ok: false, failure });
   }
 
-  /** The log is closing and no segment will come: what waits can't be written. */
+  /** Fails the queued appends, because the WAL is closing and no segment can be allocated. */
   #giveUpQueue(): void {
     this.#reclaims = [];
     this.#confirmDue = undefined;
