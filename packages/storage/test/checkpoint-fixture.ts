@@ -170,7 +170,7 @@ export class CheckpointFixture {
       const table = encodeBlockTable(index, [{ offset: 0, length: data.length }], crc32);
       const length = table.length + data.length;
       const crc = crc32(data, crc32(table));
-      const from = must(this.map.locate(index), "its place").segment;
+      const from = must(this.map.locate(index), "the entry's location").segment;
       const segment = bodySegmentRef(number);
       this.map.move(index, from, { segment, position, length, kind: 0, crc, bodies: 2 });
       chunks.push(table, data);
@@ -201,9 +201,10 @@ export class CheckpointFixture {
 
   /** Pumps the checkpointer until it has finished or is blocked. */
   work(bytesMax = 10_000): void {
-    for (let turn = 0; turn < 300 && this.checkpointer.running; turn++) {
+    for (let step = 0; step < 300 && this.checkpointer.running; step++) {
       let pumped = 0;
-      while (this.checkpointer.pump(bytesMax)) assert(pumped++ < 1_000, "a turn ends");
+      while (this.checkpointer.pump(bytesMax))
+        assert(pumped++ < 1_000, "pump eventually returns false");
       this.disk.run();
     }
   }
@@ -223,7 +224,7 @@ export class CheckpointFixture {
       loaded = result;
     });
     this.disk.run();
-    return must(loaded, "an answer");
+    return must(loaded, "a result");
   }
 
   loaded(): LoadedGeneration {

@@ -34,8 +34,8 @@ function workStepwise({ checkpointer, disk }: CheckpointFixture, steps = 300): v
   }
 }
 
-describe("a checkpoint", () => {
-  test("of any state, after any other, is read back as it was when it began", () => {
+describe("Checkpointer", () => {
+  test("each of a random series of checkpoints loads as the state at its start", () => {
     for (let seed = 1; seed <= 8; seed++) {
       const random = new Prng(seed);
       const fixture = new CheckpointFixture();
@@ -55,14 +55,14 @@ describe("a checkpoint", () => {
     }
   });
 
-  test("has more chunks of the entry map than one turn writes", () => {
+  test("a checkpoint writes all entry map chunks even if they need several steps", () => {
     const fixture = new CheckpointFixture();
     for (let chunk = 0; chunk < 40; chunk++) fixture.bear(chunk * 1_024 + 1);
     fixture.checkpoint();
     expect(fixture.contents().entries).toHaveLength(40);
   });
 
-  test("copies everything once, then what changed", () => {
+  test("the first checkpoint is full and later ones are incremental", () => {
     const fixture = changed();
     fixture.checkpoint();
     fixture.restart();
@@ -72,7 +72,7 @@ describe("a checkpoint", () => {
     expect(fixture.published.map(({ index }) => index)).toEqual([3_001, 3_003, 3_004]);
   });
 
-  test("does not count before the log is durable as far as it goes", () => {
+  test("a checkpoint is not published until the log is durable up to its index", () => {
     const fixture = changed();
     const manifest = `${FOLDER}/manifest`;
     const before = fixture.disk.contents(manifest).slice();
@@ -89,7 +89,7 @@ describe("a checkpoint", () => {
     expect(fixture.checkpointer.nextSequence).toBe(3);
   });
 
-  test("is synced before it is named, and its name before it is told", () => {
+  test("a checkpoint fsyncs its files before the rename and the directory before completing", () => {
     const fixture = new CheckpointFixture();
     fixture.units.set(1, 10);
     const requests: string[] = [];
@@ -119,7 +119,7 @@ describe("a checkpoint", () => {
     ]);
   });
 
-  test("lets go of what it left out when nobody reads it any more", () => {
+  test("omitted entries are released only after the reads that may need them", () => {
     const fixture = new CheckpointFixture();
     for (let index = 1; index <= 5_000; index++) fixture.bear(index);
     fixture.checkpoint();
@@ -132,23 +132,23 @@ describe("a checkpoint", () => {
     expect([fixture.checkpointer.running, fixture.map.entries]).toEqual([true, 5_000]);
     expect(fixture.contents().entries.map(([index]) => index)).toEqual([5_000]);
     fixture.maySettle = true;
-    const turns = [1, 2, 3].map(() => fixture.checkpointer.pump(1_000));
-    expect([turns, fixture.map.entries]).toEqual([[true, true, false], 1]);
+    const results = [1, 2, 3].map(() => fixture.checkpointer.pump(1_000));
+    expect([results, fixture.map.entries]).toEqual([[true, true, false], 1]);
     expect(fixture.checkpointer.running).toBe(false);
   });
 
-  test("goes on at once unless it waits for the disk", () => {
+  test("pump returns true unless the checkpoint is waiting for the disk", () => {
     const fixture = new CheckpointFixture();
     fixture.units.set(1, 10);
     fixture.begin();
     expect(fixture.checkpointer.pump(1_000)).toBe(false);
     fixture.disk.run();
     // Three steps need no I/O: marking gone entries, checking durability and the empty entry map.
-    const turns = [1, 2, 3].map(() => fixture.checkpointer.pump(1_000));
-    expect(turns).toEqual([true, true, true]);
+    const results = [1, 2, 3].map(() => fixture.checkpointer.pump(1_000));
+    expect(results).toEqual([true, true, true]);
   });
 
-  test("does nothing while the disk works, and none when there is none to take", () => {
+  test("pump does nothing without a running checkpoint or while a disk request is in flight", () => {
     const fixture = new CheckpointFixture();
     expect(fixture.checkpointer.pump(1_000)).toBe(false);
     fixture.units.set(1, 10);
@@ -158,7 +158,7 @@ describe("a checkpoint", () => {
     expect([fixture.checkpointer.pump(1_000), fixture.disk.pending]).toEqual([false, pending]);
   });
 
-  test("writes no more of the entry map than what changed", () => {
+  test("a checkpoint writes only the entry map chunks that changed", () => {
     const fixture = new CheckpointFixture();
     for (let index = 1; index <= 1_000; index++) fixture.bear(index);
     fixture.checkpoint();
@@ -169,7 +169,7 @@ describe("a checkpoint", () => {
     expect(fixture.contents()).toEqual(fixture.expected());
   });
 
-  test("says nothing more once it is stopped, whatever the disk was doing", () => {
+  test("a stopped checkpointer reports nothing, at whichever step it was stopped", () => {
     for (const error of [undefined, { code: "no-space", message: "full" } as const]) {
       for (let steps = 0, isOver = false; !isOver; steps++) {
         const fixture = changed();
@@ -178,23 +178,23 @@ describe("a checkpoint", () => {
         workStepwise(fixture, steps);
         isOver = !fixture.checkpointer.running;
         fixture.checkpointer.stop();
-        const said = (): unknown => [
+        const reported = (): unknown => [
           begun.result,
           [...fixture.units.ended],
           fixture.published.length,
           fixture.failures.length,
         ];
-        const before = said();
+        const before = reported();
         expect(fixture.units.ended, `after ${steps} requests`).toHaveLength(2);
         fixture.disk.fault = () => ({ code: "io", message: "sick" });
         fixture.disk.run();
-        expect(said(), `after ${steps} requests`).toEqual(before);
+        expect(reported(), `after ${steps} requests`).toEqual(before);
         expect(fixture.checkpointer.pump(1_000)).toBe(false);
       }
     }
   });
 
-  test("has no file open once it is stopped, whatever the disk was doing", () => {
+  test("a stopped checkpointer leaves no file open, at whichever step it was stopped", () => {
     for (let steps = 0, isOver = false; !isOver; steps++) {
       const fixture = changed();
       const open = openFilesOf(fixture.disk);
@@ -208,7 +208,7 @@ describe("a checkpoint", () => {
     }
   });
 
-  test("says how many bytes it wrote", () => {
+  test("takeSpent returns the bytes that were written", () => {
     const fixture = new CheckpointFixture();
     fixture.units.set(1, 30_000);
     fixture.units.set(2, 30_000);
@@ -218,7 +218,7 @@ describe("a checkpoint", () => {
     expect(fixture.checkpointer.takeSpent()).toBe(0);
   });
 
-  test("that is stopped is over for its state, unless it was durable by then", () => {
+  test("stopping ends the source's checkpoint as failed unless it was already durable", () => {
     for (const [isDurable, ended] of [
       [false, [true, false]],
       [true, [true, true]],
@@ -237,7 +237,7 @@ describe("a checkpoint", () => {
     }
   });
 
-  test("of the entry map alone keeps the state and what it refers to", () => {
+  test("a maintenance run records moves and keeps the checkpoint's state and entries", () => {
     const fixture = changed();
     const before = fixture.contents();
     fixture.units.ended.length = 0;
@@ -257,8 +257,8 @@ describe("a checkpoint", () => {
   });
 });
 
-describe("a checkpoint of the entry map alone", () => {
-  test("lets go, after one that found no room, of what bodies were moved out of meanwhile", () => {
+describe("maintenance runs, which write only the entry map", () => {
+  test("a maintenance run after a failed one reaches the sequence that moves wait for", () => {
     const fixture = changed();
     const { checkpointer, disk, generation } = fixture;
     checkpointer.beginMaintenance(() => undefined);
@@ -272,7 +272,7 @@ describe("a checkpoint of the entry map alone", () => {
     expect(generation.sequence).toBe(heldUntil);
   });
 
-  test("keeps what one that found no room had left out", () => {
+  test("a maintenance run keeps the entries that a failed checkpoint would have omitted", () => {
     const fixture = changed();
     fixture.map.advanceLog(3_002);
     fixture.disk.fault = (request) =>
@@ -282,7 +282,7 @@ describe("a checkpoint of the entry map alone", () => {
     fixture.checkpointer.beginMaintenance(() => undefined);
     fixture.work();
     expect(fixture.contents().entries.map(([index]) => index)).toEqual([5, 3_000]);
-    expect(fixture.map.counts(5), "it can be read").toEqual({ born: 1, live: 0 });
+    expect(fixture.map.counts(5), "the entry is still readable").toEqual({ born: 1, live: 0 });
     fixture.checkpoint();
     expect(fixture.contents()).toEqual(fixture.expected());
     expect(fixture.map.locate(5)).toBeUndefined();
@@ -290,7 +290,7 @@ describe("a checkpoint of the entry map alone", () => {
 });
 
 describe("page files", () => {
-  test("go when less than half of them is alive", () => {
+  test("a page file is deleted when less than half of it is live", () => {
     for (const [units, alive, stays] of [
       [4, 2, true],
       [5, 2, false],
@@ -305,17 +305,17 @@ describe("page files", () => {
   });
 
   /** Returns the newest page file that a checkpoint merges, given sparse files with these live byte counts. */
-  function newestCopied(living: readonly number[]): string | undefined {
+  function newestMerged(liveBytes: readonly number[]): string | undefined {
     const fixture = new CheckpointFixture();
     const machineUnits = new UnitTable();
-    for (const [at, length] of living.entries()) {
+    for (const [at, length] of liveBytes.entries()) {
       fixture.units.set(at, 10);
       fixture.checkpoint();
       machineUnits.set(at, { file: at + 1, position: 16, length, crc: 0 });
     }
     const { meta, sequence, mapUnits } = fixture.generation;
     assert(meta !== undefined, "there is a checkpoint");
-    const pageFiles = living.map((length, at) => ({ number: at + 1, bytes: 3 * length }));
+    const pageFiles = liveBytes.map((length, at) => ({ number: at + 1, bytes: 3 * length }));
     const manifest = { meta, sequence, mapUnits, machineUnits, pageFiles, bodySegments: [] };
     fixture.generation.adopt(manifest);
     const read: string[] = [];
@@ -328,13 +328,13 @@ describe("page files", () => {
     return read[0];
   }
 
-  test("are copied up to 64 MiB in one checkpoint, those with the least first", () => {
+  test("one checkpoint merges at most 64 MiB of page files, the smallest first", () => {
     const half = 32 * 1024 * 1024;
-    expect(newestCopied([half, half, half])).toBe("pages-00000002");
-    expect(newestCopied([half, half + 1])).toBe(PAGE);
+    expect(newestMerged([half, half, half])).toBe("pages-00000002");
+    expect(newestMerged([half, half + 1])).toBe(PAGE);
   });
 
-  test("of which less than half is alive are copied and go", () => {
+  test("the live units of a sparse page file are copied before it is deleted", () => {
     const fixture = new CheckpointFixture();
     for (const key of [1, 2, 3, 4]) fixture.units.set(key, 1_000);
     fixture.checkpoint();
@@ -348,7 +348,7 @@ describe("page files", () => {
     expect(fixture.contents()).toEqual(fixture.expected());
   });
 
-  test("are merged when there are more than 32, the smallest first", () => {
+  test("page files are merged when there are more than 32, the smallest first", () => {
     const fixture = new CheckpointFixture();
     for (let key = 1; key <= 36; key++) {
       fixture.units.set(key, key === 20 ? 10 : 1_000 + key);
@@ -362,7 +362,7 @@ describe("page files", () => {
     expect(fixture.contents()).toEqual(fixture.expected());
   });
 
-  test("stay while somebody holds them", () => {
+  test("a pinned page file is not deleted until its last pin is released", () => {
     const fixture = new CheckpointFixture();
     fixture.units.set(1, 100);
     fixture.checkpoint();
@@ -380,9 +380,9 @@ describe("page files", () => {
   });
 });
 
-describe("a disk that refuses one request of a checkpoint", () => {
+describe("a checkpoint with one failing disk request", () => {
   /** Fails each request of a checkpoint in turn, and calls `check` after each failure. */
-  function refuseEach(
+  function failEachRequest(
     error: DiskError,
     check: (fixture: CheckpointFixture, request: string) => void,
   ): void {
@@ -401,9 +401,7 @@ describe("a disk that refuses one request of a checkpoint", () => {
       workStepwise(fixture);
       fixture.disk.fault = undefined;
       if (last === "") {
-        expect(requests, "what is alive in a page file that is mostly dead").toContain(
-          `read ${PAGE}`,
-        );
+        expect(requests, "the checkpoint merged a sparse page file").toContain(`read ${PAGE}`);
         return;
       }
       requests.push(last);
@@ -413,8 +411,8 @@ describe("a disk that refuses one request of a checkpoint", () => {
     }
   }
 
-  test("for want of room leaves nothing behind, and the next one has everything", () => {
-    refuseEach({ code: "no-space", message: "full" }, (fixture, request) => {
+  test("a full disk at any step leaves no files behind, and the next checkpoint is complete", () => {
+    failEachRequest({ code: "no-space", message: "full" }, (fixture, request) => {
       const isFinal = request === "rename manifest.tmp" || fixture.failures.length > 0;
       if (isFinal) {
         expect(fixture.failures, request).toMatchObject([{ code: "io" }]);
@@ -427,9 +425,9 @@ describe("a disk that refuses one request of a checkpoint", () => {
     });
   });
 
-  test("for another reason ends the store, with the old state or the new one", () => {
+  test("an I/O error at any step fails the store and leaves the old or the new checkpoint", () => {
     const before = changed().contents();
-    refuseEach({ code: "io", message: "sick" }, (fixture, request) => {
+    failEachRequest({ code: "io", message: "sick" }, (fixture, request) => {
       expect(fixture.failures, request).toMatchObject([{ code: "io" }]);
       expect(fixture.checkpointer.pump(1_000)).toBe(false);
       const { index, units } = fixture.contents();
@@ -440,26 +438,27 @@ describe("a disk that refuses one request of a checkpoint", () => {
   });
 });
 
-describe("a start", () => {
-  test("removes what no checkpoint names, and nothing else", () => {
+describe("loadGeneration", () => {
+  test("loading deletes unreferenced store files and leaves unknown files alone", () => {
     const fixture = changed();
     const make = (name: string): void => {
       fixture.disk.open(`${FOLDER}/${name}`, { mode: "create" }, () => undefined);
     };
-    const strangers = ["pages-00000007", "bodies-00000009", "manifest.tmp", "snapshot"];
-    for (const name of [...strangers, "notes"]) make(name);
+    const orphans = ["pages-00000007", "bodies-00000009", "manifest.tmp", "snapshot"];
+    for (const name of [...orphans, "notes"]) make(name);
     fixture.disk.run();
     expect(fixture.load(true).ok).toBe(true);
     expect(Object.keys(fixture.files())).toEqual(["manifest", "notes", PAGE, "snapshot"]);
-    for (const name of strangers.slice(0, 2)) make(name);
+    for (const name of orphans.slice(0, 2)) make(name);
     const { generation, source } = fixture.loaded();
     expect(Object.keys(fixture.files())).toEqual(["manifest", "notes", PAGE]);
-    expect([generation.takePageNumber(), source.takeNumber()], "no number comes twice").toEqual([
-      8, 10,
-    ]);
+    expect(
+      [generation.takePageNumber(), source.takeNumber()],
+      "file numbers are not reused",
+    ).toEqual([8, 10]);
   });
 
-  test("without a checkpoint begins with nothing", () => {
+  test("a generation without a manifest loads as empty", () => {
     const fixture = new CheckpointFixture();
     fixture.disk.open(`${FOLDER}/${PAGE}`, { mode: "create" }, () => undefined);
     fixture.disk.run();
@@ -468,7 +467,7 @@ describe("a start", () => {
     expect([generation.takePageNumber(), source.takeNumber(), fixture.files()]).toEqual([2, 1, {}]);
   });
 
-  test("tells of bodies that are gone, and does without a file that has none", () => {
+  test("a missing body segment is corruption only if it has live bodies", () => {
     const fixture = new CheckpointFixture();
     fixture.write(100);
     fixture.moveOut(1, [1]);
@@ -481,14 +480,14 @@ describe("a start", () => {
       if (opened.ok) fixture.disk.truncate(opened.value, 99, () => undefined);
     });
     fixture.disk.run();
-    for (const what of ["cut off", "missing"]) {
-      const message = expect.stringContaining("bodies-00000001 has live bodies and is missing");
+    for (const what of ["truncated", "missing"]) {
+      const message = expect.stringContaining("bodies-00000001 has live bodies but is missing");
       expect(fixture.load(), what).toMatchObject({ failure: { code: "damaged", message } });
       fixture.disk.remove(path, () => undefined);
     }
   });
 
-  test("tells of a file that is missing, too short or not its own", () => {
+  test("a missing, truncated or altered page file is reported as corruption", () => {
     const path = `${FOLDER}/${PAGE}`;
     for (const [spoil, message] of [
       [(fixture: CheckpointFixture) => fixture.disk.remove(path, () => undefined), "is missing"],
@@ -501,7 +500,7 @@ describe("a start", () => {
       ],
       [
         (fixture: CheckpointFixture) => fixture.disk.contents(path).fill(0, 0, 4),
-        "its header is damaged",
+        "its header is corrupt",
       ],
       [(fixture: CheckpointFixture) => fixture.disk.contents(path).fill(0, 5_200), "the unit at"],
     ] as const) {
@@ -510,14 +509,14 @@ describe("a start", () => {
       fixture.disk.run();
       const open = openFilesOf(fixture.disk);
       const loaded = fixture.load();
-      if (loaded.ok) throw new Error(`loaded, and yet it ${message}`);
+      if (loaded.ok) throw new Error(`the load succeeded, but expected: ${message}`);
       expect(loaded.failure.code).toBe("damaged");
       expect(loaded.failure.message).toContain(message);
       expect(open()).toEqual([]);
     }
   });
 
-  test("tells of any request that the disk refuses", () => {
+  test("an I/O error in any request fails the load", () => {
     for (let refused = 0, wasRefused = true; wasRefused; refused++) {
       const fixture = changed();
       let asked = 0;

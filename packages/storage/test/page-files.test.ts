@@ -65,7 +65,7 @@ class Pages {
 }
 
 /** Creates page files on a disk that discards writes, so that large files use no memory. */
-function forgetful(): Pages {
+function discardingPages(): Pages {
   const pages = new Pages(() => 7);
   const { disk, requests } = pages;
   disk.write = (_file, _position, _chunks, done) => {
@@ -75,9 +75,9 @@ function forgetful(): Pages {
   return pages;
 }
 
-describe("a page file", () => {
-  test("takes nothing more once it has 256 MiB", () => {
-    const pages = forgetful();
+describe("PageWriter", () => {
+  test("a page file is closed once it reaches 256 MiB", () => {
+    const pages = discardingPages();
     const quarter = 64 * MIB;
     pages.write([quarter - FILE_HEADER, quarter, quarter, quarter - 1]);
     expect(pages.writer.files()).toEqual([]);
@@ -87,13 +87,13 @@ describe("a page file", () => {
     pages.do((done) => pages.writer.finish(done));
     expect(pages.writer.files()[1]).toEqual({ number: 2, bytes: 100 + FILE_HEADER });
 
-    const exact = forgetful();
+    const exact = discardingPages();
     exact.write([quarter - FILE_HEADER, quarter, quarter, quarter]);
     expect(exact.writer.files()).toEqual([{ number: 1, bytes: 256 * MIB }]);
   });
 
-  test("is synced whenever 4 MiB were written since the last time", () => {
-    const pages = forgetful();
+  test("a page file is fsynced after every 4 MiB", () => {
+    const pages = discardingPages();
     pages.write([2 * MIB - FILE_HEADER, MIB, MIB, 100, 4 * MIB - 101, 100]);
     pages.do((done) => pages.writer.finish(done));
     const order = pages.requests.filter((request) => /^(write|sync) ?\d?$/.test(request));
@@ -102,22 +102,22 @@ describe("a page file", () => {
   });
 });
 
-describe("units in page files", () => {
+describe("reading units from page files", () => {
   /** Returns the keys of the units in each batch. */
   function readBy(pages: Pages, table: UnitTable, bytesMax: number): number[][] {
     const { disk } = pages;
     const { folder, group } = pages.generation;
     const stream = UnitStream.of({ disk, crc32, folder, group }, [{ kind: "machine", table }]);
-    const turns: number[][] = [];
+    const batches: number[][] = [];
     for (;;) {
       const read = answerOf<readonly StreamedUnit[]>(disk, (done) => stream.next(bytesMax, done));
       assert(read.ok, "units are read");
-      if (read.value.length === 0) return turns;
-      turns.push(read.value.map(({ key }) => key));
+      if (read.value.length === 0) return batches;
+      batches.push(read.value.map(({ key }) => key));
     }
   }
 
-  test("are read from the newest file on, as many at a time as there is room for", () => {
+  test("units are read newest file first, in batches of at most bytesMax", () => {
     const pages = new Pages();
     const table = new UnitTable();
     pages.fill(table, [15, 11, 14, 12, 13, 16]);
@@ -134,10 +134,12 @@ describe("units in page files", () => {
       ...["open 2", "read 2", "read 2", "close 2"],
       ...["open 1", "read 1", "read 1", "read 1", "close 1"],
     ]);
-    expect(readBy(pages, table, 1).flat(), "one at least").toEqual([22, 21, 15, 14, 12, 13, 16]);
+    expect(readBy(pages, table, 1).flat(), "a batch has at least one unit").toEqual([
+      22, 21, 15, 14, 12, 13, 16,
+    ]);
   });
 
-  test("are loaded many at a time, until one is refused", () => {
+  test("loadUnits reads in bulk and stops when the callback rejects a unit", () => {
     const pages = new Pages();
     const table = new UnitTable();
     pages.fill(

@@ -37,11 +37,11 @@ export function answerOf<T>(
 ): StoreResult<T> {
   let answer: StoreResult<T> | undefined;
   request((result) => {
-    assert(answer === undefined, "a request is answered once");
+    assert(answer === undefined, "a request completes once");
     answer = result;
   });
   disk.run();
-  return must(answer, "an answer");
+  return must(answer, "a result");
 }
 
 /** A node that provides snapshots. Corrupt entries stay corrupt unless the test sets `repair`. */
@@ -90,8 +90,8 @@ export class Sender {
         if (this.held === undefined) mend();
         else this.held.push(mend);
       },
-      isPartlyDamaged: (_: number, say: (isPartial: boolean) => void): void => {
-        say(this.isPartlyDamaged);
+      isPartlyDamaged: (_: number, done: (isPartial: boolean) => void): void => {
+        done(this.isPartlyDamaged);
       },
     };
     this.senders.create({ generation, map, source, mender }, least, done);
@@ -103,7 +103,7 @@ export class Sender {
 
   created(least = 0): SnapshotSender {
     const made = this.create(least);
-    assert(made.ok, `not made: ${JSON.stringify(made)}`);
+    assert(made.ok, `the snapshot was not created: ${JSON.stringify(made)}`);
     return made.value;
   }
 
@@ -179,7 +179,7 @@ export class Receiver {
 
   begun(manifest: Uint8Array): SnapshotInstaller {
     const begun = this.begin(manifest);
-    assert(begun.ok, `not begun: ${JSON.stringify(begun)}`);
+    assert(begun.ok, `the transfer did not begin: ${JSON.stringify(begun)}`);
     return begun.value;
   }
 
@@ -214,11 +214,11 @@ export class Receiver {
       .chunkNumbers()
       .flatMap((each) => [...map.bodyEntries(each)])) {
       const read = answerOf<Uint8Array>(this.disk, (done) => source.read(place, done));
-      assert(read.ok && crc32(read.value) === place.crc, `the block of entry ${index} is whole`);
+      assert(read.ok && crc32(read.value) === place.crc, `the block of entry ${index} is intact`);
       const table = decodeBlockTable(read.value, crc32);
       assert(
-        table !== "damaged" && "index" in table && table.index === index,
-        `it is of entry ${index}`,
+        table !== "corrupt" && "index" in table && table.index === index,
+        `the block belongs to entry ${index}`,
       );
       data[index] = sumOf(read.value.subarray(table.tableBytes));
     }
@@ -230,7 +230,7 @@ export class Receiver {
 export function piecesOf(sender: Sender, snapshot: SnapshotSender): Uint8Array[] {
   return Array.from({ length: snapshot.chunkCount }, (_, number) => {
     const read = sender.read(snapshot, number);
-    assert(read.ok, "a piece is read");
+    assert(read.ok, "a chunk is read");
     return read.value;
   });
 }
@@ -242,11 +242,11 @@ export function send(
   pieces: readonly Uint8Array[],
 ): void {
   for (const number of new Prng(5).shuffle([...pieces.keys()])) {
-    const taken = receiver.accept(installer, number, must(pieces[number], "a piece"));
-    assert(taken.ok && taken.value.accepted, "a piece is taken");
+    const taken = receiver.accept(installer, number, must(pieces[number], "a chunk"));
+    assert(taken.ok && taken.value.accepted, "a chunk is accepted");
   }
-  assert(installer.missingCount === 0, "nothing is missing");
-  assert(installer.nextMissing(0) === undefined, "no piece is");
+  assert(installer.missingCount === 0, "missingCount is 0");
+  assert(installer.nextMissing(0) === undefined, "nextMissing finds no chunk");
 }
 
 export function sumOf(bytes: Uint8Array): string {

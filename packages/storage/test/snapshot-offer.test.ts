@@ -13,7 +13,7 @@ import { segmentOf } from "./wal-fixture.ts";
 
 /** Returns the bytes of the file that holds the entry's data, and the data's offset. */
 function dataOf({ state }: Sender, index: number): { bytes: Uint8Array; at: number } {
-  const { segment, position } = must(state.map.locate(index), "its place");
+  const { segment, position } = must(state.map.locate(index), "the entry's location");
   if (!isBodySegment(segment)) return { bytes: segmentOf(state.log, segment), at: position };
   const bytes = state.disk.contents(state.source.path(segmentNumber(segment)));
   return { bytes, at: position + 28 };
@@ -30,7 +30,7 @@ function received(sender: Sender, snapshot: SnapshotSender): ReceivedState {
   const installer = receiver.begun(snapshot.manifest);
   for (let number = 0; number < snapshot.chunkCount; number++) {
     const read = sender.read(snapshot, number);
-    assert(read.ok, "a piece is read");
+    assert(read.ok, "a chunk is read");
     receiver.accept(installer, number, read.value);
   }
   assert(receiver.install(installer).ok, "it is installed");
@@ -38,23 +38,23 @@ function received(sender: Sender, snapshot: SnapshotSender): ReceivedState {
 }
 
 /** Requests a snapshot `times` times. The returned array receives "ok" or a failure code for each. */
-function askedTimes(sender: Sender, times: number): string[] {
+function requestTimes(sender: Sender, times: number): string[] {
   const answers: string[] = [];
   for (let at = 0; at < times; at++)
     sender.ask((made) => answers.push(made.ok ? "ok" : made.failure.code));
   return answers;
 }
 
-describe("a snapshot that is offered", () => {
-  test("is prepared once for all who ask, as fast as background work may go", () => {
+describe("SnapshotProvider", () => {
+  test("one snapshot is prepared for all waiting requests, at the background rate", () => {
     const sender = new Sender();
     const { senders, ports, disk } = sender;
     expect([senders.planning, senders.neededFrom]).toEqual([false, Number.MAX_SAFE_INTEGER]);
     ports.pacer.tick(0);
     ports.pacer.spend(2_000_000_000);
-    const answers = askedTimes(sender, 65);
+    const answers = requestTimes(sender, 65);
     disk.run();
-    expect(answers, "64 may wait").toEqual(["closed"]);
+    expect(answers, "only 64 requests may wait").toEqual(["closed"]);
     expect([senders.planning, senders.neededFrom]).toEqual([true, 16]);
     senders.tick(5_000);
     disk.run();
@@ -67,10 +67,10 @@ describe("a snapshot that is offered", () => {
       new Set(["ok"]),
       false,
     ]);
-    expect(askedTimes(sender, 1), "it is there").toEqual(["ok"]);
+    expect(requestTimes(sender, 1), "the snapshot is ready").toEqual(["ok"]);
   });
 
-  test("is laid out a little at a time, however many entries have bodies", () => {
+  test("a snapshot with many map chunks is planned over several ticks", () => {
     const sender = new Sender();
     const { state, senders, disk } = sender;
     for (let chunk = 1; chunk < 40; chunk++) {
@@ -78,34 +78,34 @@ describe("a snapshot that is offered", () => {
       state.write(50);
     }
     assert(state.checkpoint().ok, "a checkpoint");
-    const answers = askedTimes(sender, 1);
-    let turns = 1;
-    for (; senders.planning; turns++) senders.tick(turns);
-    expect(turns).toBe(3);
-    for (; answers.length === 0; turns++) {
+    const answers = requestTimes(sender, 1);
+    let ticks = 1;
+    for (; senders.planning; ticks++) senders.tick(ticks);
+    expect(ticks).toBe(3);
+    for (; answers.length === 0; ticks++) {
       disk.run();
-      senders.tick(turns);
+      senders.tick(ticks);
     }
-    expect([answers, turns]).toEqual([["ok"], 6]);
+    expect([answers, ticks]).toEqual([["ok"], 6]);
   });
 
-  test("ends for those who wait when the store does", () => {
+  test("stop fails the requests that are waiting for a snapshot", () => {
     const sender = new Sender();
-    const answers = askedTimes(sender, 2);
+    const answers = requestTimes(sender, 2);
     sender.senders.stop();
     sender.disk.run();
     expect(sender.create().ok).toBe(true);
-    expect(answers, "once each").toEqual(["closed", "closed"]);
+    expect(answers, "each request completes once").toEqual(["closed", "closed"]);
   });
 
-  test("needs a checkpoint", () => {
+  test("a snapshot request fails if there is no checkpoint", () => {
     const sender = new Sender();
     sender.state.generation = new Generation({ group: GROUP, number: 2 });
     const message = "there is no checkpoint yet";
     expect(sender.create()).toEqual({ ok: false, failure: { code: "closed", message } });
   });
 
-  test("goes when nobody has read from it for a second", () => {
+  test("a snapshot is released after it has been idle for snapshotIdleMs", () => {
     const sender = new Sender();
     const { senders, disk } = sender;
     const snapshot = sender.created();
@@ -119,7 +119,7 @@ describe("a snapshot that is offered", () => {
     });
     senders.tick(9_000);
     disk.run();
-    expect(isRead, "somebody was reading").toBe(true);
+    expect(isRead, "a read in flight keeps the snapshot").toBe(true);
     const other = sender.created();
     senders.tick(10_000);
     snapshot.release();
@@ -131,7 +131,7 @@ describe("a snapshot that is offered", () => {
     expect(sender.read(other, 0)).toMatchObject({ ok: false, failure: { code: "closed" } });
   });
 
-  test("stays a second after it was ready, asked for and first let go of", () => {
+  test("the idle timer restarts when a snapshot becomes ready, is requested or is first released", () => {
     const sender = new Sender();
     const { senders, ports, disk } = sender;
     const isThere = (nowMs: number): boolean => {
@@ -140,7 +140,7 @@ describe("a snapshot that is offered", () => {
     };
     ports.pacer.tick(0);
     ports.pacer.spend(1_000_000_000);
-    askedTimes(sender, 1);
+    requestTimes(sender, 1);
     ports.pacer.tick(1_000);
     senders.tick(9_000);
     disk.run();
@@ -153,7 +153,7 @@ describe("a snapshot that is offered", () => {
     expect([isThere(12_000), isThere(12_001)]).toEqual([true, false]);
   });
 
-  test("is made anew for nobody but who needs a later one", () => {
+  test("a snapshot is replaced only when a caller needs a later one", () => {
     const sender = new Sender();
     const first = sender.created();
     sender.created(first.meta.index);
@@ -163,9 +163,9 @@ describe("a snapshot that is offered", () => {
   });
 
   test.each([
-    ["gives way to a later one when most of it has died", 14, false, true],
-    ["stays for who has it, though most of it has died", 14, true, false],
-    ["stays while most of it lives", 2, false, false],
+    ["a mostly dead snapshot is replaced by a later one", 14, false, true],
+    ["a mostly dead snapshot is kept while a sender holds it", 14, true, false],
+    ["a mostly live snapshot is kept", 2, false, false],
   ])("%s", (_, dead, isHeld, isReplaced) => {
     const sender = new Sender();
     const { state } = sender;
@@ -178,7 +178,7 @@ describe("a snapshot that is offered", () => {
     expect(sender.created().meta.index > first.meta.index).toBe(isReplaced);
   });
 
-  test("asks for a later checkpoint when it is for a follower, the newest, and mostly dead", () => {
+  test("a checkpoint is wanted when a follower's snapshot is the latest and mostly dead", () => {
     const sender = new Sender();
     const { state, senders } = sender;
     const wants = (): boolean => senders.wantsCheckpoint(state);
@@ -191,7 +191,7 @@ describe("a snapshot that is offered", () => {
     expect(wants()).toBe(false);
   });
 
-  test("goes at once on a full disk, if nobody has it or reads from it", () => {
+  test("on a full disk a snapshot is released as soon as it has no holder or reader", () => {
     const sender = new Sender();
     const { senders, ports, disk } = sender;
     const isOffered = (): boolean => {
@@ -210,7 +210,7 @@ describe("a snapshot that is offered", () => {
     expect(isOffered()).toBe(false);
   });
 
-  test("has log of about half its size kept for a follower, until the disk is full or it goes", () => {
+  test("log of half a snapshot's size is retained for a follower, until a stop or a full disk", () => {
     const sender = new Sender(100_000);
     const { senders, ports } = sender;
     const { bytes } = sender.created();
@@ -228,7 +228,7 @@ describe("a snapshot that is offered", () => {
     expect(parts).toEqual([0, expect.closeTo(0.5, 1), 0, 0]);
   });
 
-  test("is not held or let go by who had the one before it", () => {
+  test("releasing a sender of the previous snapshot does not affect the current one", () => {
     const sender = new Sender();
     const { senders, ports, state } = sender;
     const first = sender.created();
@@ -243,7 +243,7 @@ describe("a snapshot that is offered", () => {
     expect(neededFrom).toEqual([second.meta.index + 1, Number.MAX_SAFE_INTEGER]);
   });
 
-  test("counts all that is read for it as background work", () => {
+  test("every byte read during preparation counts against the background rate", () => {
     const units = 3_000 + 17 + 1 + 17;
     const bytes = new Sender().created().bytes + units;
     for (const [more, answers] of [
@@ -252,13 +252,13 @@ describe("a snapshot that is offered", () => {
     ] as const) {
       const sender = new Sender();
       sender.ports.pacer.spend(1_000_000_000 - bytes - more);
-      const given = askedTimes(sender, 1);
+      const given = requestTimes(sender, 1);
       sender.disk.run();
       expect(given).toEqual(answers);
     }
   });
 
-  test("has the bodies of the very entry that it ends at", () => {
+  test("a snapshot includes the bodies of its last entry", () => {
     const sender = new Sender();
     sender.state.index -= 2;
     const last = sender.state.write(33);
@@ -269,7 +269,7 @@ describe("a snapshot that is offered", () => {
     expect(state.data).toHaveProperty(String(last));
   });
 
-  test("has its index first, then pages, then bodies", () => {
+  test("a snapshot's files are ordered: manifest, page files, body segments", () => {
     const sender = new Sender();
     for (const key of [5, 6]) {
       sender.state.units.set(key, 1_000);
@@ -284,13 +284,13 @@ describe("a snapshot that is offered", () => {
     ]);
   });
 
-  test("holds nothing and reads no further when it is stopped on the way", () => {
+  test("a preparation that is stopped at any step releases its pins and stops reading", () => {
     // The steps cover both the digests of the files and the verification of the units.
     for (let steps = 0; steps < 14; steps++) {
       const sender = new Sender();
       const { state, senders, disk } = sender;
       const open = openFilesOf(disk);
-      const answers = askedTimes(sender, 1);
+      const answers = requestTimes(sender, 1);
       for (let step = 0; step < steps; step++) disk.step();
       senders.stop();
       let reads = 0;
@@ -307,7 +307,7 @@ describe("a snapshot that is offered", () => {
     }
   });
 
-  test("holds what it is made of until it goes", () => {
+  test("a snapshot pins its page files and segments until it is released", () => {
     const sender = new Sender();
     const { state, senders, disk } = sender;
     const open = openFilesOf(disk);
@@ -327,31 +327,31 @@ describe("a snapshot that is offered", () => {
   });
 });
 
-describe("bodies that are damaged at the sender", () => {
-  test("are mended before anything is sent", () => {
+describe("corrupt bodies on the sender", () => {
+  test("corrupt bodies are repaired before any chunk is sent", () => {
     const sender = new Sender();
-    const whole = sender.expected();
+    const intact = sender.expected();
     for (const index of [1, 3, 13]) flip(sender, index);
     sender.mend = (index) => flip(sender, index);
     const snapshot = sender.created();
     expect(sender.damaged).toEqual([1, 3, 13]);
-    expect(received(sender, snapshot)).toEqual(whole);
+    expect(received(sender, snapshot)).toEqual(intact);
     expect(sender.failures).toEqual([]);
   });
 
-  test("have their log held while they are mended, and not once the store stops", () => {
+  test("WAL segments stay pinned during a repair and are unpinned by stop", () => {
     const sender = new Sender();
     const pins = (): number | undefined => sender.state.log.wal.segments()[0]?.pins;
     flip(sender, 1);
     sender.held = [];
-    askedTimes(sender, 1);
+    requestTimes(sender, 1);
     sender.disk.run();
     expect(pins()).toBe(1);
     sender.senders.stop();
     expect(pins()).toBe(0);
   });
 
-  test("do not keep a later snapshot from being made", () => {
+  test("a later snapshot can be created after one that needed repairs", () => {
     const sender = new Sender();
     flip(sender, 1);
     sender.mend = (index) => flip(sender, index);
@@ -360,7 +360,7 @@ describe("bodies that are damaged at the sender", () => {
     expect(sender.created(index + 1).meta.index).toBeGreaterThan(index);
   });
 
-  test("are mended once, all of them, before anybody is answered", () => {
+  test("preparation restarts only after all repairs of the current round have finished", () => {
     const sender = new Sender();
     const { disk, senders } = sender;
     const damaged = new Set([1, 3, 13]);
@@ -370,12 +370,12 @@ describe("bodies that are damaged at the sender", () => {
     };
     const held: (() => void)[] = [];
     sender.held = held;
-    const before = askedTimes(sender, 1);
+    const before = requestTimes(sender, 1);
     disk.run();
     senders.stop();
-    const answers = askedTimes(sender, 1);
+    const answers = requestTimes(sender, 1);
     disk.run();
-    answers.push(...askedTimes(sender, 1));
+    answers.push(...requestTimes(sender, 1));
     disk.run();
     expect([before, sender.damaged]).toEqual([["closed"], [1, 3, 13, 1, 3, 13]]);
     const isPreparing = held.map((mend) => {
@@ -387,13 +387,13 @@ describe("bodies that are damaged at the sender", () => {
     expect(answers).toEqual(["ok"]);
   });
 
-  test("are read and asked for a few at a time, however many there are", () => {
+  test("a snapshot repairs at most eight entries concurrently", () => {
     const sender = new Sender();
     for (let index = 1; index <= 13; index++) flip(sender, index);
     sender.mend = (index) => flip(sender, index);
     const held: (() => void)[] = [];
     sender.held = held;
-    const answers = askedTimes(sender, 1);
+    const answers = requestTimes(sender, 1);
     sender.disk.run();
     expect(held.length).toBe(8);
     held[0]?.();
@@ -404,10 +404,10 @@ describe("bodies that are damaged at the sender", () => {
     expect([sender.damaged.length, answers]).toEqual([13, ["ok"]]);
   });
 
-  test("are sent as they are when only contents of records are damaged, else as zeroes", () => {
+  test("an unrepairable entry is sent unchanged if only its bodies are corrupt, else as zeroes", () => {
     for (const isPartlyDamaged of [true, false]) {
       const sender = new Sender();
-      const whole = sender.expected();
+      const intact = sender.expected();
       const { bytes, at } = dataOf(sender, 4);
       flip(sender, 4);
       sender.isPartlyDamaged = isPartlyDamaged;
@@ -415,11 +415,11 @@ describe("bodies that are damaged at the sender", () => {
       expect(sender.damaged).toEqual([4]);
       const length = sender.state.data.get(4)?.length ?? 0;
       const sent = isPartlyDamaged ? bytes.subarray(at, at + length) : new Uint8Array(length);
-      expect(found).toEqual({ ...whole, data: { ...whole.data, 4: sumOf(sent) } });
+      expect(found).toEqual({ ...intact, data: { ...intact.data, 4: sumOf(sent) } });
     }
   });
 
-  test("after it was offered end it, and not the sender", () => {
+  test("a body corrupted after preparation ends the snapshot but does not fail the store", () => {
     const sender = new Sender();
     const snapshot = sender.created();
     flip(sender, 1);
@@ -432,8 +432,8 @@ describe("bodies that are damaged at the sender", () => {
   });
 });
 
-describe("pages of a checkpoint that are damaged", () => {
-  test("are sent to nobody, before it is offered or after", () => {
+describe("corrupt page files on the sender", () => {
+  test("a corrupt page file fails the store, whether found during or after preparation", () => {
     for (const isOffered of [false, true]) {
       const sender = new Sender();
       const snapshot = isOffered ? sender.created() : undefined;
@@ -445,8 +445,8 @@ describe("pages of a checkpoint that are damaged", () => {
   });
 });
 
-describe("a sender whose disk refuses one request", () => {
-  test("tells who asked for the snapshot, and offers one when it is asked again", () => {
+describe("a sender with one failing disk request", () => {
+  test("an I/O error at any step fails the snapshot request, and a retry succeeds", () => {
     for (let refused = 0, wasRefused = true; wasRefused; refused++) {
       const sender = new Sender();
       let asked = 0;

@@ -19,7 +19,7 @@ const HEADER = new Uint8Array(16).fill(0xee);
 const NONE: DamagedEntries = { partial: new Set(), blank: new Set() };
 
 /** A plan of two files. The first is exactly full, and the second has 300 small entries. */
-class Planned {
+class PlanFixture {
   readonly state = new CheckpointFixture();
   readonly plan: BodyPlan;
   /** The expected contents of the second file. */
@@ -29,7 +29,7 @@ class Planned {
   constructor(known = NONE, wrong: readonly number[] = []) {
     this.plan = new BodyPlan(known);
     this.state.write(30_000);
-    const { segment, position: begin } = must(this.state.map.locate(1), "its place");
+    const { segment, position: begin } = must(this.state.map.locate(1), "the entry's location");
     const data = must(this.state.data.get(1), "its data");
     for (let at = 0; at < data.length; at++) data[at] = (at * 31) & 0xff;
     this.state.disk.contents("wal/0000000001.seg").set(data, begin);
@@ -72,9 +72,9 @@ class Planned {
   }
 }
 
-describe("the bodies of a snapshot", () => {
-  test("are in files of 64 MiB, any part of which can be read", () => {
-    const planned = new Planned();
+describe("BodyPlan", () => {
+  test("bodies are planned into files of 64 MiB, and any range of a file can be read", () => {
+    const planned = new PlanFixture();
     const { plan, contents } = planned;
     expect(plan.files).toEqual([
       { number: 1, fromRow: 0, uptoRow: 2, length: 64 * MIB },
@@ -93,14 +93,14 @@ describe("the bodies of a snapshot", () => {
       );
   });
 
-  test("know where each of their entries lies here, and no place of another", () => {
-    const { plan } = new Planned();
+  test("locationOf returns the source location of planned entries only", () => {
+    const { plan } = new PlanFixture();
     const lengths = [0, 3, 4, 13, 22, 2_993, 2_994].map((index) => plan.placeOf(index)?.length);
     expect(lengths).toEqual([undefined, 1, undefined, 2, undefined, 50, undefined]);
   });
 
-  test("have zeroes for a block that was moved out of the log and can't be trusted", () => {
-    const { state } = new Planned();
+  test("an untrusted block of a body segment is read as zeroes", () => {
+    const { state } = new PlanFixture();
     const plan = new BodyPlan({ partial: new Set(), blank: new Set([1]) });
     plan.add(1, { segment: bodySegmentRef(1), position: 16, length: 60, kind: 0, crc: 0 }, 1);
     const file = must(plan.files[0], "a file");
@@ -111,18 +111,18 @@ describe("the bodies of a snapshot", () => {
     expect(read).toEqual({ ok: true, value: new Uint8Array(60) });
   });
 
-  test("are checked without a word on those of the next file", () => {
-    const { plan } = new Planned();
+  test("checking the end of one file does not report entries of the next", () => {
+    const { plan } = new PlanFixture();
     const range = { file: must(plan.files[0], "a file"), from: 64 * MIB - 10 };
     plan.check(crc32, { ...range, piece: new Uint8Array(10) }, { crc: 0, blockCrc: 0 });
     expect(plan.damaged).toEqual([2]);
   });
 
-  test("are checked entry by entry, however they are cut", () => {
+  test("check finds the corrupt entries regardless of the chunk size", () => {
     // The block of entry 13 ends after 75 bytes.
     for (const pieceBytes of [13, 75, 100, 4_000, 100_000]) {
       const known = { partial: new Set([23]), blank: new Set([33]) };
-      const planned = new Planned(known, [13, 23, 33, 2_993]);
+      const planned = new PlanFixture(known, [13, 23, 33, 2_993]);
       planned.check(pieceBytes);
       expect(planned.plan.damaged).toEqual([13, 2_993]);
       const sums = planned.blocks.map((block) => crc32(block));
@@ -130,14 +130,14 @@ describe("the bodies of a snapshot", () => {
     }
   });
 
-  test("are read at once where they lie close together", () => {
+  test("source ranges at most 16 KiB apart are read together", () => {
     for (const [gap, reads] of [
       [0, 1],
       [16 * 1024, 1],
       [16 * 1024 + 1, 2],
     ] as const) {
-      const { state } = new Planned();
-      const place = must(state.map.locate(1), "its place");
+      const { state } = new PlanFixture();
+      const place = must(state.map.locate(1), "the entry's location");
       const plan = new BodyPlan(NONE);
       plan.add(1, { ...place, length: 10 }, 1);
       plan.add(2, { ...place, position: place.position + 10 + gap, length: 10 }, 1);
@@ -154,9 +154,9 @@ describe("the bodies of a snapshot", () => {
   });
 });
 
-describe("the entry map of a snapshot", () => {
-  test("says where the receiver will have each entry", () => {
-    const planned = new Planned();
+describe("MapPlan", () => {
+  test("the planned entry map gives each entry's location on the receiver", () => {
+    const planned = new PlanFixture();
     planned.check(MIB);
     const { plan } = planned;
     const map = new MapPlan(plan, 9, crc32);
@@ -171,7 +171,10 @@ describe("the entry map of a snapshot", () => {
       const { file, position, length, crc } = map.table.placeAt(row);
       const key = map.table.keyAt(row);
       const record = whole.subarray(position, position + length);
-      const bytes = must(checkUnitRecord(record, { kind: "map", key, crc }, crc32), "a whole unit");
+      const bytes = must(
+        checkUnitRecord(record, { kind: "map", key, crc }, crc32),
+        "an intact unit",
+      );
       expect([file, loaded.loadChunk(key, bytes)]).toEqual([9, true]);
     }
     const entries = loaded.chunkNumbers().flatMap((number) => [...loaded.bodyEntries(number)]);
@@ -189,9 +192,9 @@ describe("the entry map of a snapshot", () => {
   });
 });
 
-describe("a part of the entry map", () => {
-  test("is made without the parts around it", () => {
-    const planned = new Planned();
+describe("reading a range of a MapPlan", () => {
+  test("reading one map chunk does not generate its neighbours", () => {
+    const planned = new PlanFixture();
     planned.check(MIB);
     let sums = 0;
     const map = new MapPlan(planned.plan, 9, (bytes, seed) => {
@@ -204,12 +207,12 @@ describe("a part of the entry map", () => {
       const { position, length } = map.table.placeAt(row);
       sums = 0;
       map.read(HEADER, { from: position, upTo: position + length });
-      expect(sums, "of one unit's header and bytes").toBe(2);
+      expect(sums, "checksums of one unit's header and bytes").toBe(2);
     }
   });
 });
 
-describe("a snapshot's own manifest", () => {
+describe("the snapshot root", () => {
   const meta = {
     index: logIndex(5),
     term: term(2),
@@ -223,7 +226,7 @@ describe("a snapshot's own manifest", () => {
   ];
   const digests = new Uint8Array(4 * 16).map((_, at) => at);
 
-  test("says what each piece is", () => {
+  test("a snapshot root round-trips and locates each chunk", () => {
     const bytes = encodeRoot(GROUP, { meta, files, digests }, crc32);
     const root = decodeRoot(bytes, GROUP, crc32);
     expect(root).toEqual({ meta, files, digests });
@@ -238,7 +241,7 @@ describe("a snapshot's own manifest", () => {
     expect([...list.digest(2)]).toEqual([...digests.subarray(32, 48)]);
   });
 
-  test("is refused when it says what cannot be", () => {
+  test("an inconsistent, truncated or corrupt snapshot root is rejected", () => {
     const [manifest, pages] = files;
     assert(manifest !== undefined && pages !== undefined, "files");
     const wrongOf = (changed: readonly SnapshotFile[], pieces: number): unknown => {
@@ -246,22 +249,26 @@ describe("a snapshot's own manifest", () => {
       return decodeRoot(encodeRoot(GROUP, root, crc32), GROUP, crc32);
     };
     expect(wrongOf([manifest], 1)).toHaveProperty("files");
-    expect(wrongOf([manifest], 2)).toEqual({ wrong: "cannot be read" });
-    expect(wrongOf([manifest, pages, pages], 5)).toEqual({ wrong: "its files are wrong" });
-    expect(wrongOf([pages], 2)).toEqual({ wrong: "its files are wrong" });
+    expect(wrongOf([manifest], 2)).toEqual({ wrong: "is malformed" });
+    expect(wrongOf([manifest, pages, pages], 5)).toEqual({
+      wrong: "lists a file twice or lacks a manifest",
+    });
+    expect(wrongOf([pages], 2)).toEqual({ wrong: "lists a file twice or lacks a manifest" });
     const empty = wrongOf([manifest, { ...pages, length: 0 }], 1);
-    expect(empty).toEqual({ wrong: "names an impossible file" });
+    expect(empty).toEqual({ wrong: "lists an empty file or a file of an unknown kind" });
     const bytes = encodeRoot(GROUP, { meta, files, digests }, crc32);
     expect(decodeRoot(bytes, groupId(9), crc32)).toHaveProperty("wrong");
-    expect(decodeRoot(bytes.subarray(0, 19), GROUP, crc32)).toEqual({ wrong: "is cut off" });
-    expect(decodeRoot(bytes.subarray(0, 20), GROUP, crc32)).toEqual({ wrong: "is damaged" });
+    expect(decodeRoot(bytes.subarray(0, 19), GROUP, crc32)).toEqual({ wrong: "is truncated" });
+    expect(decodeRoot(bytes.subarray(0, 20), GROUP, crc32)).toEqual({
+      wrong: "is corrupt (checksum mismatch)",
+    });
     bytes[30] = 99;
-    expect(decodeRoot(bytes, GROUP, crc32)).toEqual({ wrong: "is damaged" });
+    expect(decodeRoot(bytes, GROUP, crc32)).toEqual({ wrong: "is corrupt (checksum mismatch)" });
   });
 });
 
-describe("units of a snapshot that passes by", () => {
-  test("are picked out by their keys, also where a piece ends in them", () => {
+describe("UnitExtractor", () => {
+  test("units are extracted by key, even if they span chunks", () => {
     for (const wanted of [[1], [77], [1, 77]]) {
       const sender = new Sender(1_500_000);
       const snapshot = sender.created();
@@ -269,14 +276,14 @@ describe("units of a snapshot that passes by", () => {
       assert("files" in root, "a root");
       const list = new PieceList(root);
       const units: CheckpointUnit[] = [];
-      const passing = new PassingUnits(
+      const extractor = new PassingUnits(
         crc32,
         (key) => wanted.includes(key),
         (unit) => units.push(unit),
       );
       for (let number = 0; number < list.count; number++) {
         const read = sender.read(snapshot, number);
-        if (read.ok) passing.pass(list.place(number), read.value);
+        if (read.ok) extractor.pass(list.place(number), read.value);
       }
       expect(units.map(({ key }) => key)).toEqual(wanted);
       for (const { key, bytes } of units)
@@ -286,32 +293,32 @@ describe("units of a snapshot that passes by", () => {
     }
   });
 
-  test("are picked out however the files are cut, unless they are damaged", () => {
+  test("units are extracted at any chunk size, and corrupt ones are skipped", () => {
     const sender = new Sender();
     const snapshot = sender.created();
     const root = decodeRoot(snapshot.manifest, GROUP, crc32);
     assert("files" in root, "a root");
     const pieces = piecesOf(sender, snapshot);
-    expect(pieces, "one a file").toHaveLength(root.files.length);
-    const picked = (partBytes: number, spoilt?: number): number[] => {
+    expect(pieces, "one chunk per file").toHaveLength(root.files.length);
+    const extracted = (partBytes: number, corruptFile?: number): number[] => {
       const keys: number[] = [];
-      const passing = new PassingUnits(
+      const extractor = new PassingUnits(
         crc32,
         () => true,
         ({ key }) => keys.push(key),
       );
       for (const [at, file] of root.files.entries()) {
-        const bytes = must(pieces[at], "a piece").slice();
-        if (at === spoilt) bytes[100] = (bytes[100] ?? 0) ^ 1;
+        const bytes = must(pieces[at], "a chunk").slice();
+        if (at === corruptFile) bytes[100] = (bytes[100] ?? 0) ^ 1;
         for (let position = 0; position < bytes.length; position += partBytes) {
           const part = bytes.subarray(position, position + partBytes);
-          passing.pass({ file, position, length: part.length }, part);
+          extractor.pass({ file, position, length: part.length }, part);
         }
       }
       return keys;
     };
     // The first unit ends after 9 times 337 bytes.
-    for (const partBytes of [20, 337, 3_032, 9_999]) expect(picked(partBytes)).toEqual([1, 77]);
-    expect([picked(337, 0), picked(337, 1)]).toEqual([[], [77]]);
+    for (const partBytes of [20, 337, 3_032, 9_999]) expect(extracted(partBytes)).toEqual([1, 77]);
+    expect([extracted(337, 0), extracted(337, 1)]).toEqual([[], [77]]);
   });
 });

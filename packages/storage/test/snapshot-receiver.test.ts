@@ -13,9 +13,9 @@ function digestOf(piece: Uint8Array): string {
   return createHash("md5").update(piece).digest("hex");
 }
 
-describe("a snapshot that follows another", () => {
+describe("a snapshot that supersedes another", () => {
   /** Creates a receiver that has all chunks of one snapshot, and a later snapshot from the same sender. */
-  function followed(): {
+  function superseded(): {
     readonly sender: Sender;
     readonly receiver: Receiver;
     readonly older: SnapshotInstaller;
@@ -33,9 +33,9 @@ describe("a snapshot that follows another", () => {
     return { sender, receiver, older, pieces, next: sender.created(first.meta.index + 1) };
   }
 
-  test("lacks what the older one does not have, and what cannot be read of it", () => {
+  test("a newer snapshot needs only the chunks that the older one lacks or cannot read", () => {
     for (const unreadable of [0, 1]) {
-      const { sender, receiver, pieces, next } = followed();
+      const { sender, receiver, pieces, next } = superseded();
       let failed = 0;
       receiver.disk.fault = (request, path) =>
         request === "read" && path.includes("gen-00000002") && failed++ < unreadable
@@ -48,8 +48,8 @@ describe("a snapshot that follows another", () => {
     }
   });
 
-  test("takes its place: the older one is neither installed nor does it end the new one", () => {
-    const { sender, receiver, older, next } = followed();
+  test("a superseded snapshot cannot be installed, and aborting it leaves the newer one intact", () => {
+    const { sender, receiver, older, next } = superseded();
     const installer = receiver.begun(next.manifest);
     expect(receiver.install(older)).toMatchObject({ ok: false, failure: { code: "closed" } });
     older.abort();
@@ -58,8 +58,8 @@ describe("a snapshot that follows another", () => {
     expect(receiver.state()).toEqual(sender.expected());
   });
 
-  test("leaves alone the state that the older one became", () => {
-    const { sender, receiver, older, next } = followed();
+  test("receiving a newer snapshot does not touch an older one that was installed", () => {
+    const { sender, receiver, older, next } = superseded();
     expect(receiver.install(older).ok).toBe(true);
     const installer = receiver.begun(next.manifest);
     expect(receiver.names()).toEqual(["current", "gen-00000002", "gen-00000003"]);
@@ -69,7 +69,7 @@ describe("a snapshot that follows another", () => {
     expect(receiver.state()).toEqual(sender.expected());
   });
 
-  test("takes the room of the older one when there is no other, and leaves none of its files open later", () => {
+  test("on a full disk the older snapshot is deleted, and none of its files stays open", () => {
     const sender = new Sender();
     const first = sender.created();
     const receiver = new Receiver();
@@ -89,10 +89,10 @@ describe("a snapshot that follows another", () => {
     expect([openFiles(), receiver.names()]).toEqual([[], []]);
   });
 
-  test("takes nothing more out of the older one once its store is stopped, and has no file open", () => {
-    let most = 0;
+  test("stop ends the copying of chunks from the older snapshot and closes all files", () => {
+    let peak = 0;
     for (let steps = 0, isOver = false; !isOver; steps += 5) {
-      const { receiver, next } = followed();
+      const { receiver, next } = superseded();
       const { disk, installations } = receiver;
       const openFiles = openFilesOf(disk);
       installations.begin(next.manifest, () => {
@@ -106,15 +106,15 @@ describe("a snapshot that follows another", () => {
         return undefined;
       };
       disk.run();
-      most = Math.max(most, after);
+      peak = Math.max(peak, after);
       expect([steps, openFiles()]).toEqual([steps, []]);
       if (!isOver) expect(receiver.names()).toContain("gen-00000002");
     }
-    expect(most).toBeLessThan(3);
+    expect(peak).toBeLessThan(3);
   });
 
-  test("is not harmed by one that was given up before and is given up again", () => {
-    const { sender, receiver, older, next } = followed();
+  test("aborting an older snapshot twice does not affect the newer one", () => {
+    const { sender, receiver, older, next } = superseded();
     older.abort();
     receiver.disk.run();
     const installer = receiver.begun(next.manifest);
@@ -129,7 +129,7 @@ test.each([
   ["this", false],
   ["an earlier", true],
 ])(
-  "a snapshot is not taken into a folder of %s process that is still being removed",
+  "a snapshot does not reuse a directory of %s process that is still being deleted",
   (_, isEarlier) => {
     const sender = new Sender();
     const snapshot = sender.created();
@@ -159,8 +159,8 @@ test.each([
   },
 );
 
-describe("what was received of a snapshot", () => {
-  test("makes room once a checkpoint is past it, also when an earlier process received it", () => {
+describe("a partially received snapshot", () => {
+  test("a partial snapshot is deleted once a checkpoint covers it, also after a restart", () => {
     const sender = new Sender();
     const snapshot = sender.created();
     for (const isEarlier of [false, true]) {
@@ -182,7 +182,7 @@ describe("what was received of a snapshot", () => {
     }
   });
 
-  test("makes room after a restart when the log has its last entry", () => {
+  test("after a restart, a partial snapshot is deleted if the log has its last entry", () => {
     const snapshot = new Sender().created();
     const first = new Receiver();
     first.begun(snapshot.manifest);
@@ -193,7 +193,7 @@ describe("what was received of a snapshot", () => {
     expect(receiver.names()).toEqual([]);
   });
 
-  test("is taken again where the disk found no room for it only afterwards", () => {
+  test("a file whose fsync fails for lack of space is received again", () => {
     const sender = new Sender(1_500_000);
     const snapshot = sender.created();
     const pieces = piecesOf(sender, snapshot);
@@ -211,14 +211,14 @@ describe("what was received of a snapshot", () => {
     expect([disk.contents(full).length, installer.missingCount > 0]).toEqual([0, true]);
     const again = receiver.begun(snapshot.manifest);
     for (let at = again.nextMissing(0); at !== undefined; at = again.nextMissing(at))
-      receiver.accept(again, at, must(pieces[at], "a piece"));
+      receiver.accept(again, at, must(pieces[at], "a chunk"));
     expect(receiver.install(again).ok).toBe(true);
     expect(receiver.state()).toEqual(sender.expected());
   });
 });
 
-describe("pieces that arrive", () => {
-  test("are written file by file, each synced before the next", () => {
+describe("incoming chunks", () => {
+  test("chunks are written file by file, and each file is fsynced before the next", () => {
     const sender = new Sender(1_500_000);
     const snapshot = sender.created();
     const root = decodeRoot(snapshot.manifest, GROUP, crc32);
@@ -245,7 +245,7 @@ describe("pieces that arrive", () => {
     expect(requests).toEqual(expected.slice(0, -2));
   });
 
-  test("may wait to be written, 64 of them", () => {
+  test("at most 64 chunks may be queued for writing", () => {
     const sender = new Sender();
     const snapshot = sender.created();
     const [piece = new Uint8Array(0)] = piecesOf(sender, snapshot);
@@ -254,12 +254,12 @@ describe("pieces that arrive", () => {
     let taken = 0;
     const accept = (): void => installer.accept(0, piece, () => taken++);
     for (let at = 0; at < 64; at++) accept();
-    expect(accept).toThrow("no more than 64 pieces");
+    expect(accept).toThrow("no more than 64 chunks");
     receiver.disk.run();
     expect([taken, installer.missingCount]).toEqual([64, snapshot.chunkCount - 1]);
   });
 
-  test("are refused from the moment that somebody gives up, also in the answer to one of them", () => {
+  test("an abort from a chunk's callback fails the chunks that are still queued", () => {
     const sender = new Sender();
     const snapshot = sender.created();
     const receiver = new Receiver();
@@ -275,7 +275,7 @@ describe("pieces that arrive", () => {
   });
 });
 
-describe("a receiver", () => {
+describe("SnapshotReceiver", () => {
   const sender = new Sender();
   const snapshot = sender.created();
   const pieces = piecesOf(sender, snapshot);
@@ -287,7 +287,7 @@ describe("a receiver", () => {
     return { receiver, installer };
   }
 
-  test("that is asked again for what it is taking goes on at once", () => {
+  test("beginning the current snapshot again resumes it without I/O", () => {
     const { receiver } = complete();
     const missing: number[] = [];
     receiver.installations.begin(snapshot.manifest, (begun) => {
@@ -296,7 +296,7 @@ describe("a receiver", () => {
     expect([missing, receiver.disk.pending]).toEqual([[0], 0]);
   });
 
-  test("begins anew when nothing says what an earlier process received", () => {
+  test("a transfer restarts if the earlier process's snapshot root is missing or corrupt", () => {
     const path = "groups/00000/gen-00000002/snapshot";
     for (const spoil of [
       ({ disk }: Receiver) => disk.remove(path, () => undefined),
@@ -311,7 +311,7 @@ describe("a receiver", () => {
     }
   });
 
-  test("takes again the files that the last process had removed when it ended half-way", () => {
+  test("files that an earlier process had already deleted are received again", () => {
     const { receiver } = complete();
     receiver.disk.remove("groups/00000/gen-00000002/manifest", () => undefined);
     receiver.disk.run();
@@ -323,7 +323,7 @@ describe("a receiver", () => {
     expect(again.state()).toEqual(sender.expected());
   });
 
-  test("does not use what the disk has lost since, and takes it again", () => {
+  test("a snapshot corrupted on disk is not installed and can be received again", () => {
     const { receiver, installer } = complete();
     receiver.disk.contents("groups/00000/gen-00000002/manifest").fill(0, 20, 30);
     expect(receiver.install(installer)).toMatchObject({ ok: false, failure: { code: "closed" } });
@@ -333,7 +333,7 @@ describe("a receiver", () => {
     expect(receiver.install(again).ok).toBe(true);
   });
 
-  test("leaves nothing of what it could not begin, and tells of a disk that is sick", () => {
+  test("a failed begin leaves no files, and an I/O error during an install fails the store", () => {
     const receiver = new Receiver();
     receiver.disk.fault = (request) =>
       request === "rename" ? { code: "no-space", message: "full" } : undefined;
@@ -341,14 +341,14 @@ describe("a receiver", () => {
     receiver.disk.fault = undefined;
     expect([receiver.names(), receiver.failures]).toEqual([[], []]);
 
-    const sick = complete();
-    sick.receiver.disk.fault = (request) =>
+    const failing = complete();
+    failing.receiver.disk.fault = (request) =>
       request === "sync" ? { code: "io", message: "sick" } : undefined;
-    expect(sick.receiver.install(sick.installer)).toMatchObject({ failure: { code: "io" } });
-    expect(sick.receiver.failures).toMatchObject([{ code: "io" }]);
+    expect(failing.receiver.install(failing.installer)).toMatchObject({ failure: { code: "io" } });
+    expect(failing.receiver.failures).toMatchObject([{ code: "io" }]);
   });
 
-  test("installs once, with one marker in the log, and not before it is named current", () => {
+  test("an install appends one marker, and completes only after current is written", () => {
     const { receiver, installer } = complete();
     const { log, disk, installations } = receiver;
     const append = log.wal.append.bind(log.wal);
@@ -365,13 +365,13 @@ describe("a receiver", () => {
     };
     for (let time = 0; time < 2; time++) installer.install(({ ok }) => answers.push(ok && isNamed));
     disk.run();
-    expect([answers, markers], "the log is full").toEqual([[false], 1]);
+    expect([answers, markers], "the WAL queue is full").toEqual([[false], 1]);
     do installations.tick();
     while (disk.step());
     expect([answers, markers, receiver.installed.length]).toEqual([[false, true], 2, 1]);
   });
 
-  test("tells of a log that does not take the marker", () => {
+  test("a failure to append the snapshot marker fails the install and the store", () => {
     const failure = { code: "io", message: "sick" } as const;
     for (const isTaken of [false, true]) {
       const { receiver, installer } = complete();
@@ -385,7 +385,7 @@ describe("a receiver", () => {
     }
   });
 
-  test("has no file open once it is stopped, also while the disk finds no room for it", () => {
+  test("stopping during an install on a full disk leaves no file open", () => {
     for (let steps = 0; steps < 12; steps++) {
       const { receiver, installer } = complete();
       const { disk, installations } = receiver;
@@ -400,7 +400,7 @@ describe("a receiver", () => {
     }
   });
 
-  test("says and begins nothing more once it is stopped", () => {
+  test("a stopped receiver completes no request and installs nothing", () => {
     for (let steps = 0, isOver = false; !isOver; steps++) {
       const { receiver, installer } = complete();
       const { disk, installations } = receiver;

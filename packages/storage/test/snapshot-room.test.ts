@@ -8,16 +8,16 @@ import { openFilesOf } from "../src/testing/open-files.ts";
 import { piecesOf, Receiver, Sender, send } from "./snapshot-fixture.ts";
 
 const FULL: DiskError = { code: "no-space", message: "full" };
-const SICK: DiskError = { code: "io", message: "sick" };
+const IO_ERROR: DiskError = { code: "io", message: "sick" };
 
 const sender = new Sender();
 const snapshot = sender.created();
 const pieces = piecesOf(sender, snapshot);
-const piece = must(pieces[0], "a piece");
+const piece = must(pieces[0], "a chunk");
 sender.state.checkpoint();
 const later = sender.created(snapshot.meta.index + 1);
 
-function refuse({ disk }: Receiver, refused: DiskRequest, error: DiskError, name = ""): void {
+function injectFault({ disk }: Receiver, refused: DiskRequest, error: DiskError, name = ""): void {
   disk.fault = (request, path) => (request === refused && path.includes(name) ? error : undefined);
 }
 
@@ -28,30 +28,33 @@ function complete(): { readonly receiver: Receiver; readonly installer: Snapshot
   return { receiver, installer };
 }
 
-describe("the reserve", () => {
+describe("the reserve during a snapshot transfer", () => {
   test.each([
     [FULL, false, 1],
     [FULL, true, 0],
-    [SICK, false, 0],
-  ])("after %o at a beginning, stopped %s, is given up %i times", (error, isStopped, times) => {
-    const receiver = new Receiver();
-    receiver.disk.fault = (request) => {
-      if (request !== "write") return undefined;
-      if (isStopped) receiver.installations.stop();
-      return error;
-    };
-    expect(receiver.begin(snapshot.manifest).ok).toBe(false);
-    expect(receiver.reserveAsked).toBe(times);
-  });
+    [IO_ERROR, false, 0],
+  ])(
+    "after %o in begin (stopped: %s), the reserve is released %i times",
+    (error, isStopped, times) => {
+      const receiver = new Receiver();
+      receiver.disk.fault = (request) => {
+        if (request !== "write") return undefined;
+        if (isStopped) receiver.installations.stop();
+        return error;
+      };
+      expect(receiver.begin(snapshot.manifest).ok).toBe(false);
+      expect(receiver.reserveAsked).toBe(times);
+    },
+  );
 
   test.each([
     [FULL, 1],
-    [SICK, 0],
+    [IO_ERROR, 0],
     [undefined, 0],
-  ])("after %o at a piece is given up %i times", (error, times) => {
+  ])("after %o in a chunk write, the reserve is released %i times", (error, times) => {
     const receiver = new Receiver();
     const installer = receiver.begun(snapshot.manifest);
-    if (error !== undefined) refuse(receiver, "write", error);
+    if (error !== undefined) injectFault(receiver, "write", error);
     expect(receiver.accept(installer, 0, piece).ok).toBe(error === undefined);
     expect(receiver.reserveAsked).toBe(times);
   });
@@ -59,22 +62,25 @@ describe("the reserve", () => {
   test.each([
     [FULL, true, 1, []],
     [FULL, false, 1, [{ code: "io" }]],
-    [SICK, true, 0, [{ code: "io" }]],
-  ])("after %o when the new state is named; it frees room: %s", (error, frees, times, failures) => {
-    const { receiver, installer } = complete();
-    refuse(receiver, "rename", error, "current");
-    receiver.giveUpReserve = (): boolean => {
-      receiver.disk.fault = undefined;
-      return frees;
-    };
-    expect(receiver.install(installer).ok).toBe(failures.length === 0);
-    expect([receiver.reserveAsked, receiver.failures]).toMatchObject([times, failures]);
-  });
+    [IO_ERROR, true, 0, [{ code: "io" }]],
+  ])(
+    "after %o in writing current, the install succeeds only if space is freed (freed: %s)",
+    (error, frees, times, failures) => {
+      const { receiver, installer } = complete();
+      injectFault(receiver, "rename", error, "current");
+      receiver.giveUpReserve = (): boolean => {
+        receiver.disk.fault = undefined;
+        return frees;
+      };
+      expect(receiver.install(installer).ok).toBe(failures.length === 0);
+      expect([receiver.reserveAsked, receiver.failures]).toMatchObject([times, failures]);
+    },
+  );
 });
 
-describe("while a state is replaced, the old one", () => {
+describe("reclaiming during an install", () => {
   /** Returns `switching` at each stage: before the install, marker unsent, queued, being written, durable, and done. */
-  function kept(isFull: boolean): readonly boolean[] {
+  function switchingStates(isFull: boolean): readonly boolean[] {
     const { receiver, installer } = complete();
     const { log, installations, disk } = receiver;
     vi.spyOn(log.wal, "isFull", "get").mockReturnValue(isFull);
@@ -99,21 +105,21 @@ describe("while a state is replaced, the old one", () => {
     return [...seen, installations.switching];
   }
 
-  test("gives nothing up", () => {
-    expect(kept(false)).toEqual([false, true, true, true, true, false]);
+  test("nothing of the old state may be reclaimed during an install", () => {
+    expect(switchingStates(false)).toEqual([false, true, true, true, true, false]);
   });
 
-  test("gives room to the marker on a full disk, until that is being written", () => {
-    expect(kept(true)).toEqual([false, false, false, true, true, false]);
+  test("on a full disk the old state may be reclaimed until the marker is being written", () => {
+    expect(switchingStates(true)).toEqual([false, false, false, true, true, false]);
   });
 });
 
-describe("what was received", () => {
-  test("stays in hand when a later snapshot can't be begun on a sick disk", () => {
+describe("a received snapshot", () => {
+  test("a partial snapshot is kept when an I/O error prevents beginning a later one", () => {
     const receiver = new Receiver();
     const openFiles = openFilesOf(receiver.disk);
     receiver.accept(receiver.begun(snapshot.manifest), 0, piece);
-    refuse(receiver, "write", SICK);
+    injectFault(receiver, "write", IO_ERROR);
     expect(receiver.begin(later.manifest).ok).toBe(false);
     receiver.disk.fault = undefined;
     expect(receiver.begun(snapshot.manifest).missingCount).toBe(snapshot.chunkCount - 1);
@@ -122,16 +128,16 @@ describe("what was received", () => {
     expect(openFiles()).toEqual([]);
   });
 
-  test("is begun anew once it gave its room to a later one in vain", () => {
+  test("a snapshot deleted to make space for a later one must be received again", () => {
     const { receiver } = complete();
-    refuse(receiver, "write", FULL);
+    injectFault(receiver, "write", FULL);
     expect(receiver.begin(later.manifest).ok).toBe(false);
     receiver.disk.fault = undefined;
     expect(receiver.begun(snapshot.manifest).missingCount).toBe(snapshot.chunkCount);
     expect(receiver.reserveAsked).toBe(0);
   });
 
-  test("has no file open when the store stops while a later one is begun", () => {
+  test("stopping while a later snapshot begins leaves no file open", () => {
     const receiver = new Receiver();
     const openFiles = openFilesOf(receiver.disk);
     receiver.accept(receiver.begun(snapshot.manifest), 0, piece);
@@ -141,13 +147,13 @@ describe("what was received", () => {
     expect(openFiles()).toEqual([]);
   });
 
-  test("by an earlier process is gone on with where it lies", () => {
+  test("a snapshot received by an earlier process is resumed in its directory", () => {
     const receiver = complete().receiver.restarted();
     expect(receiver.begun(snapshot.manifest).missingCount).toBe(0);
     expect(receiver.names()).toEqual(["gen-00000002"]);
   });
 
-  test("is looked for once, however many ask meanwhile", () => {
+  test("the disk is searched for a partial snapshot only once", () => {
     const receiver = complete().receiver.restarted();
     const lists = vi.spyOn(receiver.disk, "list");
     receiver.installations.tick();
@@ -155,7 +161,7 @@ describe("what was received", () => {
     expect(lists).toHaveBeenCalledOnce();
   });
 
-  test("is not taken for a transfer after a restart once it is the state", () => {
+  test("an installed snapshot is not mistaken for a partial one after a restart", () => {
     const { receiver, installer } = complete();
     expect(receiver.install(installer).ok).toBe(true);
     const again = receiver.restarted();
@@ -167,7 +173,7 @@ describe("what was received", () => {
     expect(again.names()).toEqual(["current", "gen-00000002"]);
   });
 
-  test("by this process stays though the log has its last entry: its sender is told so", () => {
+  test("an active transfer is kept even if the log has the snapshot's last entry", () => {
     const { receiver } = complete();
     receiver.holdsLast = true;
     receiver.installations.tick();
@@ -175,7 +181,7 @@ describe("what was received", () => {
     expect(receiver.names()).toEqual(["gen-00000002"]);
   });
 
-  test("stays once it is being installed, whatever checkpoint comes meanwhile", () => {
+  test("a snapshot being installed is kept even if a checkpoint covers it meanwhile", () => {
     const { receiver, installer } = complete();
     const answers: boolean[] = [];
     installer.install(({ ok }) => answers.push(ok));
@@ -190,7 +196,7 @@ test.each([
   ["closed", false, 1],
   ["io", true, 0],
 ] as const)(
-  "a marker that fails as %s, stopped %s, is no failure of the store",
+  "a marker append that fails with %s (stopped: %s) does not fail the store",
   (code, isStopped, count) => {
     const { receiver, installer } = complete();
     const appends = vi.spyOn(receiver.log.wal, "append").mockReturnValue("accepted");

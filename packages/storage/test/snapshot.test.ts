@@ -9,8 +9,8 @@ import { openFilesOf } from "../src/testing/open-files.ts";
 import { FOLDER, GROUP } from "./checkpoint-fixture.ts";
 import { piecesOf, portsOf, Receiver, Sender, send } from "./snapshot-fixture.ts";
 
-describe("a snapshot", () => {
-  test("brings units and bodies to another node, whatever their length", () => {
+describe("snapshot transfer", () => {
+  test("a multi-chunk snapshot transfers all units and bodies to another node", () => {
     const sender = new Sender(1_500_000);
     const snapshot = sender.created();
     const pieces = piecesOf(sender, snapshot);
@@ -31,7 +31,7 @@ describe("a snapshot", () => {
     expect(receiver.log.wal.compacted(GROUP)).toEqual({ index, term });
   });
 
-  test("goes on after a restart with the pieces that are there", () => {
+  test("a transfer resumes after a restart with the chunks already received", () => {
     const sender = new Sender(1_500_000);
     const snapshot = sender.created();
     const pieces = piecesOf(sender, snapshot);
@@ -48,7 +48,7 @@ describe("a snapshot", () => {
     expect(again.state()).toEqual(sender.expected());
   });
 
-  test("takes over what an older one has, whose folder goes", () => {
+  test("a newer snapshot reuses an older one's chunks and deletes its directory", () => {
     const sender = new Sender(1_500_000);
     const first = sender.created();
     const receiver = new Receiver();
@@ -65,14 +65,14 @@ describe("a snapshot", () => {
     expect(receiver.state()).toEqual(sender.expected());
   });
 
-  test("is made of nothing but its own pieces", () => {
+  test("a chunk with the wrong digest is rejected, and a duplicate is counted once", () => {
     const sender = new Sender();
     const snapshot = sender.created();
     const [piece = new Uint8Array(0)] = piecesOf(sender, snapshot);
     const receiver = new Receiver();
     const installer = receiver.begun(snapshot.manifest);
-    for (const wrong of [piece.map((byte) => byte ^ 1), piece.subarray(1), new Uint8Array(0)])
-      expect(receiver.accept(installer, 0, wrong)).toEqual({
+    for (const invalid of [piece.map((byte) => byte ^ 1), piece.subarray(1), new Uint8Array(0)])
+      expect(receiver.accept(installer, 0, invalid)).toEqual({
         ok: true,
         value: { accepted: false },
       });
@@ -83,7 +83,7 @@ describe("a snapshot", () => {
     }
   });
 
-  test("takes no piece that is longer than its place, whatever its manifest says of it", () => {
+  test("an oversized chunk is rejected even if its digest matches the manifest", () => {
     const root = decodeRoot(new Sender().created().manifest, GROUP, crc32);
     assert("digests" in root, "a root");
     const long = new Uint8Array(new PieceList(root).place(0).length + 1);
@@ -94,7 +94,7 @@ describe("a snapshot", () => {
     expect(receiver.accept(installer, 0, long)).toEqual(refused);
   });
 
-  test("is not installed when it is not the state that its manifest announced", () => {
+  test("a snapshot whose checkpoint differs from its manifest is not installed", () => {
     const sender = new Sender();
     const snapshot = sender.created();
     const pieces = piecesOf(sender, snapshot);
@@ -107,11 +107,11 @@ describe("a snapshot", () => {
       send(receiver, installer, pieces);
       expect(receiver.install(installer)).toMatchObject({ ok: false, failure: { code: "closed" } });
       expect([receiver.names(), receiver.installed, receiver.failures]).toEqual([[], [], []]);
-      expect(receiver.begin(snapshot.manifest).ok, "another one may come").toBe(true);
+      expect(receiver.begin(snapshot.manifest).ok, "another snapshot can begin").toBe(true);
     }
   });
 
-  test("is not installed over a log that has its last entry", () => {
+  test("a snapshot is not installed if the log has its last entry", () => {
     const sender = new Sender();
     const snapshot = sender.created();
     const receiver = new Receiver();
@@ -120,12 +120,12 @@ describe("a snapshot", () => {
     receiver.holdsLast = true;
     expect(receiver.install(installer)).toMatchObject({ ok: false, failure: { code: "closed" } });
     expect(receiver.names()).toEqual([]);
-    expect(receiver.begun(snapshot.manifest).missingCount, "it begins anew").toBe(
+    expect(receiver.begun(snapshot.manifest).missingCount, "the transfer starts over").toBe(
       snapshot.chunkCount,
     );
   });
 
-  test("becomes the state when the log is quiet, before its marker and after it", () => {
+  test("an install waits for an idle log both before and after the marker", () => {
     const sender = new Sender();
     const snapshot = sender.created();
     const receiver = new Receiver();
@@ -141,7 +141,9 @@ describe("a snapshot", () => {
     installations.tick();
     expect([installations.switching, disk.pending]).toEqual([true, 0]);
     installer.abort();
-    expect(receiver.begin(snapshot.manifest), "there is no way back").toMatchObject({ ok: false });
+    expect(receiver.begin(snapshot.manifest), "the install cannot be cancelled").toMatchObject({
+      ok: false,
+    });
     receiver.isQuiet = true;
     installations.tick();
     receiver.isQuiet = false;
@@ -153,7 +155,7 @@ describe("a snapshot", () => {
     expect(receiver.state()).toEqual(sender.expected());
   });
 
-  test("that is given up tells everybody who waits, and leaves nothing", () => {
+  test("abort completes all queued chunks and deletes the snapshot's directory", () => {
     const sender = new Sender();
     const snapshot = sender.created();
     const pieces = piecesOf(sender, snapshot);
@@ -175,7 +177,7 @@ describe("a snapshot", () => {
     expect(receiver.begun(snapshot.manifest).missingCount).toBe(snapshot.chunkCount);
   });
 
-  test("begins once at a time, and not at all after the end", () => {
+  test("begin is rejected during another begin, for a bad manifest, and after stop", () => {
     const snapshot = new Sender().created();
     const receiver = new Receiver();
     const { installations } = receiver;
@@ -192,16 +194,16 @@ describe("a snapshot", () => {
   });
 });
 
-describe("a receiver whose disk refuses one request", () => {
+describe("a receiver with one failing disk request", () => {
   const sender = new Sender();
   const snapshot = sender.created();
   const pieces = piecesOf(sender, snapshot);
 
   /** Runs a whole transfer, with up to `attempts` per request on a full disk. Returns "installed" or a failure code. */
-  function receive(receiver: Receiver, tries: number): string {
+  function receive(receiver: Receiver, attempts: number): string {
     const attempt = <T>(request: () => StoreResult<T>): StoreResult<T> => {
       let result = request();
-      for (let at = 1; at < tries && !result.ok && result.failure.code === "no-space"; at++)
+      for (let at = 1; at < attempts && !result.ok && result.failure.code === "no-space"; at++)
         result = request();
       return result;
     };
@@ -214,14 +216,17 @@ describe("a receiver whose disk refuses one request", () => {
     const installed = attempt(() => {
       // A file whose fsync found no space must be received again.
       for (let at = 0; begun.value.missingCount > 0; at++)
-        receiver.accept(begun.value, at, must(pieces[at], "a piece"));
+        receiver.accept(begun.value, at, must(pieces[at], "a chunk"));
       return receiver.install(begun.value);
     });
     return installed.ok ? "installed" : installed.failure.code;
   }
 
   /** Fails each request of a transfer in turn, and calls `check` for each. */
-  function refuseEach(error: DiskError, check: (receiver: Receiver, what: string) => void): void {
+  function failEachRequest(
+    error: DiskError,
+    check: (receiver: Receiver, what: string) => void,
+  ): void {
     for (let refused = 0, what = "first"; what !== ""; refused++) {
       const receiver = new Receiver();
       let asked = 0;
@@ -237,23 +242,23 @@ describe("a receiver whose disk refuses one request", () => {
     }
   }
 
-  test("is told, and has the whole state after the next start", () => {
-    refuseEach({ code: "io", message: "sick" }, (receiver, what) => {
-      const came = receive(receiver, 1);
+  test("after an I/O error at any step, the transfer succeeds following a restart", () => {
+    failEachRequest({ code: "io", message: "sick" }, (receiver, what) => {
+      const outcome = receive(receiver, 1);
       receiver.disk.fault = undefined;
-      expect(["io", "installed"], what).toContain(came);
-      if (came === "installed") return;
+      expect(["io", "installed"], what).toContain(outcome);
+      if (outcome === "installed") return;
       const again = receiver.restarted();
       expect(receive(again, 1), what).toBe("installed");
       expect(again.state(), what).toEqual(sender.expected());
     });
   });
 
-  test("for want of room goes on when it is asked again", () => {
-    refuseEach({ code: "no-space", message: "full" }, (receiver, what) => {
-      const came = receive(receiver, 2);
-      if (receiver.failures.length > 0) expect(came, what).toBe("io");
-      else expect(came, what).toBe("installed");
+  test("after a full disk at any step, a retry succeeds unless the store has failed", () => {
+    failEachRequest({ code: "no-space", message: "full" }, (receiver, what) => {
+      const outcome = receive(receiver, 2);
+      if (receiver.failures.length > 0) expect(outcome, what).toBe("io");
+      else expect(outcome, what).toBe("installed");
     });
   });
 });

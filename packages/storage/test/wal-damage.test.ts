@@ -31,8 +31,8 @@ function fourGroups(): { fixture: WalFixture; bytes: Uint8Array; groups: number[
   return { fixture, bytes, groups };
 }
 
-describe("what no crash leaves", () => {
-  test("is a bad group before the last one; a bad last one was being written", () => {
+describe("WAL corruption", () => {
+  test("a bad write group is corruption unless it is the last one, which counts as torn", () => {
     for (const [at, expected] of [
       [1, "damaged"],
       [2, "damaged"],
@@ -48,34 +48,34 @@ describe("what no crash leaves", () => {
     }
   });
 
-  test("is a group in the place of another", () => {
+  test("a write group at another group's position is corruption", () => {
     const { fixture, bytes, groups } = fourGroups();
     const [, second = 0, third = 0, fourth = 0] = groups;
     bytes.copyWithin(second, third, fourth);
     expect(fixture.open()).toMatchObject({
       kind: "damaged",
-      corruption: { segment: 1, position: second, message: "group 3 follows group 1" },
+      corruption: { segment: 1, position: second, message: "write group 3 follows write group 1" },
     });
   });
 
-  test("is a first group that is no head, or a later one that is", () => {
+  test("a missing or misplaced head flag is corruption", () => {
     for (const at of [0, 2]) {
       const { fixture, bytes, groups } = fourGroups();
       const position = groups[at] ?? 0;
       forge(bytes, position, (header) => header.setUint16(6, at === 0 ? 0 : 1, true));
-      const message = "a head that is not the first group";
+      const message = "the head flag does not match the write group's position";
       expect(fixture.open()).toMatchObject({ kind: "damaged", corruption: { position, message } });
     }
   });
 
-  test("is a group with other data than its records say", () => {
+  test("a data length that disagrees with the directory is corruption", () => {
     const { fixture, bytes, groups } = fourGroups();
     const position = groups[1] ?? 0;
     forge(bytes, position, (header) => header.setUint32(48, 99, true));
     expect(fixture.open()).toMatchObject({ kind: "damaged", corruption: { position } });
   });
 
-  test("is a file of another length", () => {
+  test("a segment file with a changed length is corruption", () => {
     for (const length of [100, BLOCK_BYTES, SEGMENT_BYTES - 1]) {
       const { fixture } = fourGroups();
       fixture.disk.open("wal/0000000001.seg", { mode: "write" }, (opened) => {
@@ -87,23 +87,23 @@ describe("what no crash leaves", () => {
       expect(opened.corruption.message).toBe(
         length < BLOCK_BYTES
           ? "the file is shorter than any segment"
-          : `the file has ${length} bytes and not ${SEGMENT_BYTES}`,
+          : `the file has ${length} bytes instead of ${SEGMENT_BYTES}`,
       );
     }
   });
 
-  test("is a gap among the files that are ready", () => {
+  test("a gap among the preallocated segments is corruption", () => {
     const fixture = openedFixture();
     for (let nowMs = 0; nowMs <= 200; nowMs += 50) fixture.tick(nowMs);
     expect(fixture.names()).toEqual(["0000000001.seg", "0000000002.seg", "0000000003.seg"]);
     fixture.disk.remove("wal/0000000002.seg", () => undefined);
     fixture.disk.run();
     fixture.disk.crash();
-    const message = "the file is missing, 3 is there";
+    const message = "the file is missing, but segment 3 exists";
     expect(fixture.open()).toMatchObject({ kind: "damaged", corruption: { segment: 2, message } });
   });
 
-  test("is told with everything that stands before it", () => {
+  test("corruption is reported together with the state recovered before it", () => {
     const fixture = openedFixture();
     fixture.fill(1, 9);
     const bytes = segmentOf(fixture, 1);
@@ -113,17 +113,19 @@ describe("what no crash leaves", () => {
     const opened = fixture.open();
     if (opened.kind !== "damaged") throw new Error(opened.kind);
     expect(opened.corruption).toMatchObject({ segment: 1, position });
-    expect(opened.corruption.message).toMatch(/^a bad directory, before its last group \d+$/);
+    expect(opened.corruption.message).toMatch(
+      /^write group directory checksum mismatch, before the segment's last write group \d+$/,
+    );
     expect(opened.recovered.groups.get(GROUP)?.last.index).toBe(2);
   });
 });
 
-describe("what looks like the next group", () => {
+describe("stale data after the end of the WAL", () => {
   test.each<[string, (header: DataView) => void]>([
-    ["of an older segment", (header) => header.setUint32(8, 9, true)],
-    ["with another first word of the salt", (header) => header.setUint32(32, 9, true)],
-    ["with another second word of the salt", (header) => header.setUint32(36, 9, true)],
-  ])("and is one %s ends the log", (_, change) => {
+    ["another segment's id", (header) => header.setUint32(8, 9, true)],
+    ["a different first salt word", (header) => header.setUint32(32, 9, true)],
+    ["a different second salt word", (header) => header.setUint32(36, 9, true)],
+  ])("a following write group with %s is ignored", (_, change) => {
     const { fixture, bytes, groups } = fourGroups();
     const [, , third = 0, last = 0] = groups;
     const behind = last + BLOCK_BYTES;
@@ -139,8 +141,8 @@ describe("what looks like the next group", () => {
   });
 });
 
-describe("a first segment", () => {
-  test("whose head was being written holds nothing yet", () => {
+describe("the first segment", () => {
+  test("a WAL whose first head is torn opens as fresh", () => {
     for (const isBegun of [true, false]) {
       const fixture = openedFixture();
       const bytes = segmentOf(fixture, 1);
@@ -152,7 +154,7 @@ describe("a first segment", () => {
     }
   });
 
-  test("whose head is bad is damaged once another group followed", () => {
+  test("a bad first head is corruption if another write group follows it", () => {
     const fixture = openedFixture();
     fixture.append({ entries: entries(1, 1) });
     segmentOf(fixture, 1)[0] = 99;

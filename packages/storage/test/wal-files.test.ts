@@ -43,8 +43,8 @@ class Fixture {
   }
 }
 
-describe("segment files that are read", () => {
-  test("stay open up to a bound, and the one that was used least recently is closed", () => {
+describe("SegmentFiles", () => {
+  test("the least recently used segment file is closed at the limit", () => {
     const fixture = new Fixture(3);
     for (const id of [1, 2, 3, 1, 4]) {
       fixture.read(id);
@@ -54,7 +54,7 @@ describe("segment files that are read", () => {
     expect(fixture.openIds).toEqual([1, 3, 4]);
   });
 
-  test("make room for the next one before it is open", () => {
+  test("an idle segment file is closed before the next one is opened", () => {
     const fixture = new Fixture(1);
     fixture.read(1);
     fixture.disk.run();
@@ -63,7 +63,7 @@ describe("segment files that are read", () => {
     expect(fixture.openIds).toEqual([]);
   });
 
-  test("are open beyond the bound only while they are in use", () => {
+  test("the limit on open files is exceeded only while the files are in use", () => {
     const fixture = new Fixture(2);
     fixture.read(1, 2, 3, 4, 5, 3);
     fixture.disk.run();
@@ -71,7 +71,7 @@ describe("segment files that are read", () => {
     expect(fixture.openIds).toHaveLength(2);
   });
 
-  test("are opened once for all who wait", () => {
+  test("concurrent reads of a segment open its file once", () => {
     const fixture = new Fixture(2);
     const opened: string[] = [];
     fixture.disk.fault = (request, path) => {
@@ -83,20 +83,23 @@ describe("segment files that are read", () => {
     expect([fixture.answers, opened]).toEqual([[2, 2, 2], ["wal/0000000002.seg"]]);
   });
 
-  test.each(["open", "read"])("tell everybody when the disk refuses to %s", (refused) => {
-    const fixture = new Fixture(2);
-    fixture.disk.fault = (request) => (request === refused ? IO : undefined);
-    fixture.read(2, 2);
-    fixture.disk.run();
-    fixture.disk.fault = undefined;
-    fixture.read(2);
-    fixture.disk.run();
-    expect(fixture.answers).toEqual(["sick", "sick", 2]);
-    fixture.files.forget(2 as SegmentId);
-    expect(fixture.openIds).toEqual([]);
-  });
+  test.each(["open", "read"])(
+    "a failed %s is reported to every reader, and a later read succeeds",
+    (refused) => {
+      const fixture = new Fixture(2);
+      fixture.disk.fault = (request) => (request === refused ? IO : undefined);
+      fixture.read(2, 2);
+      fixture.disk.run();
+      fixture.disk.fault = undefined;
+      fixture.read(2);
+      fixture.disk.run();
+      expect(fixture.answers).toEqual(["sick", "sick", 2]);
+      fixture.files.forget(2 as SegmentId);
+      expect(fixture.openIds).toEqual([]);
+    },
+  );
 
-  test("are closed when the log forgets them, and at its end", () => {
+  test("forget closes one segment file and close closes all", () => {
     const fixture = new Fixture(5);
     fixture.read(1, 2, 3);
     fixture.disk.run();
@@ -108,10 +111,10 @@ describe("segment files that are read", () => {
   });
 });
 
-describe("bytes that are written again", () => {
+describe("rewrite", () => {
   const path = "wal/0000000003.seg";
 
-  test("stand where they stood, and are durable when that is told", () => {
+  test("rewrite overwrites the bytes in place and fsyncs before it completes", () => {
     const { disk, open } = new Fixture(1);
     const requests: string[] = [];
     disk.fault = (request) => {
@@ -128,14 +131,14 @@ describe("bytes that are written again", () => {
   });
 
   test.each(["open", "write", "sync"])(
-    "are not told as written when the disk refuses to %s",
+    "rewrite reports a failed %s and leaves no file open",
     (refused) => {
       const { disk, open } = new Fixture(1);
-      const told: unknown[] = [];
+      const errors: unknown[] = [];
       disk.fault = (request) => (request === refused ? IO : undefined);
-      rewrite(disk, { path, position: 4, bytes: Uint8Array.of(7) }, (error) => told.push(error));
+      rewrite(disk, { path, position: 4, bytes: Uint8Array.of(7) }, (error) => errors.push(error));
       disk.run();
-      expect(told).toEqual([IO]);
+      expect(errors).toEqual([IO]);
       expect(open()).toEqual([]);
     },
   );

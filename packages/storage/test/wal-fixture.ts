@@ -49,7 +49,7 @@ export class WalFixture {
   }
 
   get wal(): Wal {
-    return must(this.#wal, "the log is open");
+    return must(this.#wal, "the WAL is open");
   }
 
   open(config: Partial<WalConfig> = {}): OpenWalResult {
@@ -61,11 +61,11 @@ export class WalFixture {
       failed: (failure: WalFailure) => this.failures.push(failure),
     };
     openWal(ports, { ...this.config, ...config }, (result) => {
-      assert(opened === undefined, "a log is opened once");
+      assert(opened === undefined, "openWal completes once");
       opened = result;
     });
     this.disk.run();
-    const result = must(opened, "an answer");
+    const result = must(opened, "a result");
     this.#wal = result.kind === "open" ? result.wal : undefined;
     return result;
   }
@@ -91,7 +91,7 @@ export class WalFixture {
     const admission = this.wal.append(group, request, (result) => {
       pending.result = result;
     });
-    assert(admission === "accepted", `an append was not taken: ${admission}`);
+    assert(admission === "accepted", `an append was not accepted: ${admission}`);
     return pending;
   }
 

@@ -102,14 +102,14 @@ function undump(text: string, into: Uint8Array): void {
 }
 
 describe("format version 1", () => {
-  test("writes the bytes of the fixture", () => {
+  test("the WAL writer produces exactly the bytes of the version 1 fixture", () => {
     const fixture = writeEverything();
     const written = dump(fixture.disk.contents("wal/0000000002.seg"));
     if (process.env["REWRITE"] === "1") fs.writeFileSync(FIXTURE, written);
     expect(written).toBe(fs.readFileSync(FIXTURE, "utf8"));
   });
 
-  test("reads the bytes of the fixture", () => {
+  test("recovery reads the version 1 fixture", () => {
     const fixture = writeEverything();
     fixture.disk.crash();
     undump(fs.readFileSync(FIXTURE, "utf8"), fixture.disk.contents("wal/0000000002.seg"));
@@ -146,14 +146,14 @@ function headerBytes(changes: Partial<GroupHeader> = {}): Uint8Array {
   return bytes;
 }
 
-describe("a group's header", () => {
-  test("is read as it was written", () => {
+describe("the write group header", () => {
+  test("a write group header round-trips", () => {
     expect(decodeHeader(headerBytes(), crc32)).toEqual({ kind: "valid", header: HEADER });
     const small = { ...HEADER, head: false, number: 1, durableUpTo: 0 };
     expect(decodeHeader(headerBytes(small), crc32)).toEqual({ kind: "valid", header: small });
   });
 
-  test("is none when it is cut off, changed anywhere, or says what cannot be", () => {
+  test("a truncated, altered or implausible header is rejected", () => {
     expect(decodeHeader(headerBytes().subarray(0, HEADER_BYTES - 1), crc32).kind).toBe("none");
     for (let bit = 0; bit < HEADER_BYTES * 8; bit++) {
       const bytes = headerBytes();
@@ -169,7 +169,7 @@ describe("a group's header", () => {
     }
   });
 
-  test("has the salt of its segment when both words are the same", () => {
+  test("salts are equal only if both words match", () => {
     const salt = { a: 1, b: 2 };
     expect(sameSalt(salt, { a: 1, b: 2 })).toBe(true);
     expect(sameSalt(salt, { a: 1, b: 3 })).toBe(false);
@@ -177,8 +177,8 @@ describe("a group's header", () => {
   });
 });
 
-describe("the name of a segment's file", () => {
-  test("is its number, which has 32 bits and is never 0", () => {
+describe("segment file names", () => {
+  test("a segment file name is a ten-digit, non-zero 32-bit id", () => {
     expect(segmentOfName("0000000001.seg")).toBe(1);
     expect(segmentOfName("4294967295.seg")).toBe(4_294_967_295);
     for (const name of ["0000000000.seg", "4294967296.seg", "000000001.seg", "0000000001.tmp"])
@@ -186,7 +186,7 @@ describe("the name of a segment's file", () => {
   });
 });
 
-describe("a directory", () => {
+describe("the write group directory", () => {
   const entry = {
     group: groupId(1),
     entryKind: "commands",
@@ -203,7 +203,7 @@ describe("a directory", () => {
     return writer.take();
   }
 
-  test("is read as it was written", () => {
+  test("a directory round-trips", () => {
     expect(decodeDirectory(directory(), 2)).toEqual({
       kind: "records",
       records: [
@@ -213,7 +213,7 @@ describe("a directory", () => {
     });
   });
 
-  test("holds every kind of record as it was written", () => {
+  test("every record kind round-trips and matches its size constant", () => {
     const group = groupId(65_535);
     const point = { index: logIndex(2 ** 50), term: term(2 ** 49) };
     const hardState = { term: term(6), incarnation: incarnation(0xffff_ffff), commit: logIndex(5) };
@@ -244,12 +244,12 @@ describe("a directory", () => {
     ]);
   });
 
-  test("of a later program is refused, but for what may be skipped", () => {
+  test("an unknown record kind is reported as newer unless it is skippable", () => {
     const record = (kind: number, detail = 0, body = 8): Uint8Array =>
       Uint8Array.of(kind, detail, 1, 0, body, 0, ...new Uint8Array(body));
     expect(decodeDirectory(record(127), 1)).toEqual({ kind: "newer", recordKind: 127 });
     expect(decodeDirectory(record(128), 1)).toEqual({ kind: "records", records: [] });
-    expect(decodeDirectory(record(2, 3, 24), 1), "a kind of entry").toMatchObject({
+    expect(decodeDirectory(record(2, 3, 24), 1), "unknown entry kind").toMatchObject({
       kind: "newer",
     });
     expect(decodeDirectory(record(3), 1).kind).toBe("records");
@@ -257,7 +257,7 @@ describe("a directory", () => {
     expect(decodeDirectory(record(3, 0, 7), 1).kind, "too short").toBe("malformed");
   });
 
-  test("cut anywhere, or with another count, is malformed and never throws", () => {
+  test("a truncated directory or a wrong record count is reported as malformed", () => {
     const whole = directory();
     for (let length = 0; length < whole.length; length++) {
       expect(decodeDirectory(whole.subarray(0, length), 2).kind).toBe("malformed");
@@ -266,7 +266,7 @@ describe("a directory", () => {
     expect(decodeDirectory(whole, 3).kind).toBe("malformed");
   });
 
-  test("with any byte changed never throws", () => {
+  test("decoding a directory with any byte changed does not throw", () => {
     const whole = directory();
     for (let at = 0; at < whole.length; at++) {
       for (const value of [0, 1, 127, 255]) {

@@ -26,8 +26,8 @@ function termsOf(log: GroupLog): number[] {
   return terms;
 }
 
-describe("what is known of a group's log", () => {
-  test("terms are kept in runs", () => {
+describe("GroupLog", () => {
+  test("terms are stored as runs", () => {
     const log = logOf(1, 1, 3, 3, 3, 7);
     expect(log.termRuns).toEqual([
       { from: 1, term: 1 },
@@ -37,7 +37,7 @@ describe("what is known of a group's log", () => {
     expect(termsOf(log)).toEqual([0, 1, 1, 3, 3, 3, 7]);
   });
 
-  test("a truncation cuts runs, at and between their beginnings", () => {
+  test("truncation works at the start of a term run and inside one", () => {
     for (let from = 1; from <= 7; from++) {
       const log = logOf(1, 1, 3, 3, 3, 7);
       log.truncate(from);
@@ -46,7 +46,7 @@ describe("what is known of a group's log", () => {
     }
   });
 
-  test("compaction moves the beginning, up to the end and beyond it", () => {
+  test("compaction moves the start of the log, up to its end and beyond", () => {
     for (let index = 0; index <= 6; index++) {
       const log = logOf(1, 1, 3, 3, 3, 7);
       log.compact(index);
@@ -59,17 +59,17 @@ describe("what is known of a group's log", () => {
     expect(termsOf(log)).toEqual([4]);
   });
 
-  test("gaps, falling terms and cuts below the beginning are programmer errors", () => {
+  test("a gap, a decreasing term or a truncation below the start throws", () => {
     const log = logOf(1, 2);
     expect(() => log.append(point(4, 2))).toThrow("consecutive");
-    expect(() => log.append(point(3, 1))).toThrow("never fall");
+    expect(() => log.append(point(3, 1))).toThrow("never decrease");
     log.compact(2);
     expect(() => log.truncate(2)).toThrow("above what is compacted");
     expect(() => log.termAt(1)).toThrow("not in the log");
   });
 });
 
-describe("a log that grows, is cut and is compacted at random", () => {
+describe("GroupLog under random appends, truncations and compaction", () => {
   /** Terms of the entries after `compacted`. */
   interface Model {
     compacted: { index: number; term: number };
@@ -102,7 +102,7 @@ describe("a log that grows, is cut and is compacted at random", () => {
     }
   }
 
-  test("is what a list of terms says", () => {
+  test("GroupLog matches a plain list of terms", () => {
     for (let seed = 1; seed <= 40; seed++) {
       const random = new Prng(seed);
       const log = new GroupLog();
@@ -124,7 +124,7 @@ describe("a log that grows, is cut and is compacted at random", () => {
     }
   });
 
-  test("the term of its beginning is the one that was said last", () => {
+  test("compacting to the current start updates its term", () => {
     const log = logOf(1, 1, 3);
     log.reset(point(5, 0));
     log.append(point(6, 4));
@@ -132,11 +132,11 @@ describe("a log that grows, is cut and is compacted at random", () => {
     expect(termsOf(log)).toEqual([2, 4]);
     log.compactTo(point(4, 1));
     log.compact(3);
-    expect(termsOf(log), "it never moves back").toEqual([2, 4]);
+    expect(termsOf(log), "the start never moves backwards").toEqual([2, 4]);
   });
 });
 
-describe("placements", () => {
+describe("Placements", () => {
   const place = (position: number) => ({
     segment: 0xffff_fffe as SegmentId,
     position,
@@ -145,7 +145,7 @@ describe("placements", () => {
     crc: 0xffff_ffff,
   });
 
-  test("take 16 bytes an entry and give back what was put in, at the limits too", () => {
+  test("placements use 16 bytes per entry and round-trip extreme values", () => {
     const placements = new Placements(1_000);
     for (let i = 0; i < 1_000; i++) placements.push(place(i));
     expect(placements.bytes).toBe(16_000);
@@ -157,7 +157,7 @@ describe("placements", () => {
     expect(() => placements.position(1_000)).toThrow("out of range");
   });
 
-  test("are cut and copied in parts", () => {
+  test("placements can be truncated and sliced independently", () => {
     const placements = new Placements();
     for (let i = 0; i < 10; i++) placements.push(place(i));
     const part = placements.slice(3, 7);

@@ -47,7 +47,7 @@ class Model {
   }
 }
 
-class Life {
+class ModelRun {
   readonly random: Prng;
   readonly fixture: WalFixture;
   readonly models = new Map(GROUPS.map((group) => [group, new Model()]));
@@ -150,7 +150,7 @@ class Life {
     expect(found.termRuns.findLast(({ from }) => from <= index)?.term).toBe(entry.term);
     const run = must(
       found.placements.findLast(({ from }) => from <= index),
-      "a place",
+      "a placement",
     );
     const at = index - run.from;
     expect(run.placements.kind(at)).toBe(entry.kind);
@@ -168,13 +168,13 @@ class Life {
   }
 }
 
-describe("a log after a random life", () => {
-  test("is what its groups were told, with the same segments to give back", () => {
+describe("the WAL after random operations", () => {
+  test("recovery matches the model, and the same segments are reclaimable", () => {
     for (let seed = 1; seed <= 10; seed++) {
-      const life = new Life(seed);
+      const run = new ModelRun(seed);
       try {
-        for (let step = 0; step < 50; step++) life.step();
-        life.restart();
+        for (let step = 0; step < 50; step++) run.step();
+        run.restart();
       } catch (error) {
         throw new Error(`seed ${seed}`, { cause: error });
       }

@@ -21,9 +21,9 @@ const MIB = 1024 * 1024;
 /** Records the modifying disk requests from now on. */
 function changesOn(fixture: WalFixture): string[] {
   const changes: string[] = [];
-  const quiet: readonly DiskRequest[] = ["open", "close", "read", "list", "freeBytes"];
+  const readOnly: readonly DiskRequest[] = ["open", "close", "read", "list", "freeBytes"];
   fixture.disk.fault = (request, path) => {
-    if (!quiet.includes(request)) changes.push(`${request} ${path}`);
+    if (!readOnly.includes(request)) changes.push(`${request} ${path}`);
     return undefined;
   };
   return changes;
@@ -72,14 +72,14 @@ function manyAhead(): WalFixture {
   return fixture;
 }
 
-describe("a start", () => {
+describe("openWal", () => {
   test.each([
     ["a torn write", tornWrite],
     ["a torn head", tornHead],
-    ["a segment on its way back", halfReclaimed],
-    ["too many segments ahead", manyAhead],
+    ["a half-reclaimed segment", halfReclaimed],
+    ["too many preallocated segments", manyAhead],
   ])(
-    "with %s tells of any request that is refused, and the next one finds everything",
+    "opening with %s reports an I/O error at any step, and the next open recovers everything",
     (_, make) => {
       const config = { aheadSegments: 1, spareSegments: 0 };
       for (let refused = 0, wasRefused = true; wasRefused; refused++) {
@@ -94,8 +94,8 @@ describe("a start", () => {
         };
         const opened = fixture.open(config);
         fixture.disk.fault = undefined;
-        const isTold = opened.kind === "failed" || fixture.failures.length === 1;
-        expect(isTold, `request ${refused}`).toBe(wasRefused);
+        const isReported = opened.kind === "failed" || fixture.failures.length === 1;
+        expect(isReported, `request ${refused}`).toBe(wasRefused);
         if (opened.kind === "failed")
           expect(opened.failure).toMatchObject({ code: "io", cause: IO });
         expect(fixture.reopened(config).recovered.groups.get(GROUP)?.last.index).toBe(16);
@@ -103,7 +103,7 @@ describe("a start", () => {
     },
   );
 
-  test("makes durable what a killed process wrote last, before anybody builds on it", () => {
+  test("opening rewrites and fsyncs the last write group before it appends", () => {
     const fixture = openedFixture();
     fixture.append({ entries: entries(1, 1) });
     fixture.disk.crash();
@@ -123,7 +123,7 @@ describe("a start", () => {
     ]);
   });
 
-  test("writes a last group of any length anew, and nothing behind the end of its segment", () => {
+  test("opening rewrites a large last write group in 1 MiB steps and zeroes one block after it", () => {
     const fixture = openedFixture({ segmentBytes: 4 * MIB });
     fixture.append({ entries: entries(1, 1) });
     const { placements } = fixture.append({ entries: entries(2, 2, 1.2 * MIB) });
@@ -150,7 +150,7 @@ describe("a start", () => {
     });
   });
 
-  test("goes on after a segment that is full to its last byte", () => {
+  test("the WAL continues after a segment that is exactly full", () => {
     const fixture = openedFixture();
     fixture.fill(1, 7);
     fixture.append({ entries: entries(8, 1) });
@@ -160,7 +160,7 @@ describe("a start", () => {
     expect(fixture.reopened().recovered.groups.get(GROUP)?.last.index).toBe(9);
   });
 
-  test("takes back a segment that was given up before", () => {
+  test("opening recycles a segment that was reclaimed before the crash", () => {
     const fixture = halfReclaimed();
     fixture.reopened();
     expect(fixture.names()).not.toContain("0000000001.seg");
@@ -168,7 +168,7 @@ describe("a start", () => {
     expect(fixture.wal.stats().aheadSegments).toBe(2);
   });
 
-  test("removes the newest of too many segments first, so that there is never a gap", () => {
+  test("excess segments are deleted newest first, so that there is never a gap", () => {
     const fixture = manyAhead();
     fixture.disk.crash();
     const changes = changesOn(fixture);
@@ -182,7 +182,7 @@ describe("a start", () => {
     expect(fixture.wal.stats().aheadSegments).toBe(3);
   });
 
-  test("leaves alone what has no name of a segment", () => {
+  test("opening ignores files that are not segments", () => {
     const fixture = openedFixture();
     fixture.append({ entries: entries(1, 1) });
     fixture.disk.open("wal/0000000000.seg", { mode: "create" }, () => undefined);
@@ -195,7 +195,7 @@ describe("a start", () => {
   });
 });
 
-describe("entries larger than what is read at a time", () => {
+describe("entries larger than the scan window", () => {
   /** Creates two entries of just over 1 MiB, each followed by a small one, all in separate write groups. */
   function largeEntries(): WalFixture {
     const fixture = openedFixture({ segmentBytes: 4 * MIB, aheadSegments: 1 });
@@ -206,7 +206,7 @@ describe("entries larger than what is read at a time", () => {
     return fixture;
   }
 
-  test("are checked to their last byte", () => {
+  test("a large entry is verified up to its last byte", () => {
     const fixture = largeEntries();
     const bytes = segmentOf(fixture, 1);
     const groups = groupsOf(bytes);
@@ -218,7 +218,7 @@ describe("entries larger than what is read at a time", () => {
     expect(recovered.groups.get(GROUP)).toMatchObject({ last: { index: 4 }, corruptEntries: [3] });
   });
 
-  test("do not hide that a group after them was durable", () => {
+  test("a bad write group with a large entry is corruption if a later group follows", () => {
     const fixture = largeEntries();
     const bytes = segmentOf(fixture, 1);
     const position = must(groupsOf(bytes)[3], "the group of the last large one");
@@ -227,7 +227,7 @@ describe("entries larger than what is read at a time", () => {
     expect(fixture.open()).toMatchObject({ kind: "damaged", corruption: { segment: 1, position } });
   });
 
-  test("do not hide it wherever it stands behind them", () => {
+  test("a later write group is found even several scan windows after a bad one", () => {
     const fixture = openedFixture({ segmentBytes: 8 * MIB, aheadSegments: 1 });
     fixture.append({ entries: entries(1, 1, 2.5 * MIB) });
     fixture.append({ entries: entries(2, 1, 77) });
@@ -238,7 +238,7 @@ describe("entries larger than what is read at a time", () => {
     expect(fixture.open()).toMatchObject({ kind: "damaged", corruption: { segment: 1, position } });
   });
 
-  test("are whole if they end at the last byte of their segment", () => {
+  test("a large entry that ends at the last byte of its segment is intact", () => {
     const fixture = openedFixture({ segmentBytes: 4 * MIB, aheadSegments: 1 });
     for (let nowMs = 0; nowMs <= 1_000; nowMs += 50) fixture.tick(nowMs);
     const begin = must(groupsOf(segmentOf(fixture, 1)).at(-1), "the last group") + BLOCK_BYTES;
@@ -251,7 +251,7 @@ describe("entries larger than what is read at a time", () => {
     expect(recovered.groups.get(GROUP)).toMatchObject({ last: { index: 2 }, corruptEntries: [] });
   });
 
-  test("are torn like small ones", () => {
+  test("a torn write of a large entry is truncated", () => {
     const fixture = openedFixture({ segmentBytes: 4 * MIB, aheadSegments: 1 });
     fixture.append({ entries: entries(1, 1, 77) });
     const { placements } = fixture.append({ entries: entries(2, 1, 1.5 * MIB) });
@@ -269,7 +269,7 @@ describe("quarantine", () => {
     random: { nextU32: () => 1 },
   });
 
-  test("moves a damaged log aside, each under its own name, and a new one begins", () => {
+  test("each quarantined WAL gets its own name, and a new WAL starts fresh", () => {
     const fixture = new WalFixture();
     for (const round of [1, 2]) {
       fixture.opened();
@@ -289,7 +289,7 @@ describe("quarantine", () => {
     }
   });
 
-  test("keeps the log beside what it was, wherever that is", () => {
+  test("a WAL in a nested directory is quarantined beside it under the next free name", () => {
     const fixture = openedFixture({ directory: "node/log" });
     fixture.disk.makeDirectory("node/log.damaged-1", () => undefined);
     fixture.disk.run();
@@ -298,12 +298,12 @@ describe("quarantine", () => {
     expect(fixture.disk.contents("node/log.damaged-2/0000000001.seg")).toHaveLength(SEGMENT_BYTES);
   });
 
-  test.each(["list", "rename", "syncDirectory"])("tells when the disk refuses to %s", (refused) => {
+  test.each(["list", "rename", "syncDirectory"])("quarantineWal reports a failed %s", (refused) => {
     const fixture = openedFixture();
-    const told: unknown[] = [];
+    const results: unknown[] = [];
     fixture.disk.fault = (request) => (request === refused ? IO : undefined);
-    quarantineWal(ports(fixture), fixture.config, (result) => told.push(result));
+    quarantineWal(ports(fixture), fixture.config, (result) => results.push(result));
     fixture.disk.run();
-    expect(told).toMatchObject([{ ok: false, failure: { code: "io", cause: IO } }]);
+    expect(results).toMatchObject([{ ok: false, failure: { code: "io", cause: IO } }]);
   });
 });

@@ -15,8 +15,8 @@ function point(index: number, at: number): LogPoint {
 }
 
 function entry(index: number, at: number, dataBytes = 10): WalRecord {
-  const place = { ...point(index, at), dataBytes, dataCrc: index };
-  return { kind: "entry", group, entryKind: "commands", ...place };
+  const fields = { ...point(index, at), dataBytes, dataCrc: index };
+  return { kind: "entry", group, entryKind: "commands", ...fields };
 }
 
 function extent(compacted: LogPoint, last: LogPoint): WalRecord {
@@ -79,8 +79,8 @@ function logOf(state: RecoveredState): unknown {
   };
 }
 
-describe("records of a log", () => {
-  test("say where the data of each entry lies, and which data is damaged", () => {
+describe("RecoveredState", () => {
+  test("replay records each entry's placement and which entries are corrupt", () => {
     const state = new RecoveredState();
     const segment = state.addSegment(7 as SegmentId, 65_536);
     const records = [entry(1, 1, 10), truncate(9), entry(2, 1, 0), entry(3, 2, 30), entry(4, 2, 5)];
@@ -94,25 +94,28 @@ describe("records of a log", () => {
     expect(segment.info().lastIndexes.get(group)).toBe(4);
     expect(segment.lastGroup).toBe(70);
     state.apply(segment, groupOf(segment.id, [truncate(4)]));
-    expect(state.recovered().get(group)?.corruptEntries, "what was cut lacks nothing").toEqual([2]);
+    expect(
+      state.recovered().get(group)?.corruptEntries,
+      "a truncated entry is no longer listed as corrupt",
+    ).toEqual([2]);
   });
 
   test.each<[string, readonly (readonly WalRecord[])[], string]>([
     ["a gap", [[entry(1, 1), entry(3, 1)]], "entry 3 of Raft group 3 follows entry 1"],
-    ["an entry twice", [[entry(1, 1), entry(1, 1)]], "entry 1 of Raft group 3 follows entry 1"],
-    ["a falling term", [[entry(1, 2), entry(2, 1)]], "entry 2 of Raft group 3 follows entry 1"],
+    ["a duplicate entry", [[entry(1, 1), entry(1, 1)]], "entry 1 of Raft group 3 follows entry 1"],
+    ["a decreasing term", [[entry(1, 2), entry(2, 1)]], "entry 2 of Raft group 3 follows entry 1"],
     [
-      "a cut below the log",
+      "a truncation below the start of the log",
       [[extent(point(4, 1), point(4, 1)), truncate(4)]],
-      "a truncation of Raft group 3 below its log",
+      "Raft group 3 is truncated below the start of its log",
     ],
-  ])("make no sense with %s", (_, segments, wrong) => {
+  ])("replay reports an inconsistency for %s", (_, segments, wrong) => {
     expect(stateOf(...segments).wrong).toBe(wrong);
   });
 
   test.each<[string, readonly (readonly WalRecord[])[], unknown]>([
     [
-      "a log that was compacted, with what older bodies need",
+      "a compacted log that keeps the placements of older bodies",
       [
         [entry(1, 1), entry(2, 1), entry(3, 2)],
         [extent(point(2, 1), point(3, 2)), entry(4, 2)],
@@ -120,7 +123,7 @@ describe("records of a log", () => {
       { log: "2:1 4:2", terms: "3:2", placed: "1-4" },
     ],
     [
-      "a segment that is gone, and was given up",
+      "a reclaimed segment whose entries were compacted",
       [
         [entry(1, 1), entry(2, 1)],
         [extent(point(0, 0), point(8, 3)), entry(9, 3), extent(point(8, 3), point(9, 3))],
@@ -128,7 +131,7 @@ describe("records of a log", () => {
       { log: "8:3 9:3", terms: "9:3", placed: "1-2 9-9" },
     ],
     [
-      "a cut that stood in a segment that is gone",
+      "a truncation that was recorded in a reclaimed segment",
       [
         [entry(1, 1), entry(2, 1), entry(3, 1)],
         [extent(point(0, 0), point(2, 1)), entry(3, 4)],
@@ -136,7 +139,7 @@ describe("records of a log", () => {
       { log: "0:0 3:4", terms: "1:1 3:4", placed: "1-3" },
     ],
     [
-      "entries of another term after a cut that is gone",
+      "entries of a new term after a truncation in a reclaimed segment",
       [
         [entry(1, 1), entry(2, 1), entry(3, 1)],
         [extent(point(3, 4), point(3, 4)), entry(4, 4)],
@@ -144,12 +147,12 @@ describe("records of a log", () => {
       { log: "3:4 4:4", terms: "4:4", placed: "1-4" },
     ],
     [
-      "a cut right after what was given up, with the entries between gone",
+      "a truncation right after the compacted point, with the entries between reclaimed",
       [[extent(point(5, 2), point(8, 3)), truncate(6), entry(6, 4)]],
       { log: "5:2 6:4", terms: "6:4", placed: "6-6" },
     ],
     [
-      "a cut among entries that are gone, whose term a later head says",
+      "a truncation among reclaimed entries, whose term a later head supplies",
       [
         [extent(point(5, 2), point(8, 3)), truncate(7)],
         [extent(point(6, 2), point(6, 2)), entry(7, 4)],
@@ -157,12 +160,12 @@ describe("records of a log", () => {
       { log: "6:2 7:4", terms: "7:4", placed: "7-7" },
     ],
     [
-      "a snapshot, which takes the older places away",
+      "a snapshot, which discards older placements",
       [[entry(1, 1), marker(point(9, 5), "gen-2", false), entry(10, 5)]],
       { log: "9:5 10:5", terms: "10:5", placed: "10-10" },
     ],
     [
-      "a snapshot that a head repeats",
+      "a snapshot marker that a head repeats",
       [
         [marker(point(9, 5), "gen-2", false), entry(10, 5)],
         [marker(point(9, 5), "gen-2", true), extent(point(9, 5), point(10, 5)), entry(11, 5)],
@@ -170,21 +173,21 @@ describe("records of a log", () => {
       { log: "9:5 11:5", terms: "10:5", placed: "10-11" },
     ],
     [
-      "a snapshot of which only a head speaks",
+      "a snapshot marker that appears only in a head",
       [
         [marker(point(9, 5), "gen-2", false), entry(10, 5)],
         [marker(point(9, 5), "gen-3", true), extent(point(9, 5), point(9, 5))],
       ],
       { log: "9:5 9:5", terms: "", placed: "" },
     ],
-  ])("add up to %s", (_, segments, log) => {
+  ])("replay recovers %s", (_, segments, log) => {
     const { state, wrong } = stateOf(...segments);
     expect(wrong).toBeUndefined();
     expect(logOf(state)).toEqual(log);
     expect(state.findHole()).toBeUndefined();
   });
 
-  test("that leave entries out which nobody gave up are noticed", () => {
+  test("findHole reports missing entries that were never compacted", () => {
     const { state } = stateOf(
       [entry(1, 1), entry(2, 1)],
       [extent(point(1, 1), point(8, 3)), entry(9, 3)],
@@ -192,7 +195,7 @@ describe("records of a log", () => {
     expect(state.findHole()).toBe("entries 2 to 8 of Raft group 3 are missing");
   });
 
-  test("of a group's term and vote are no log", () => {
+  test("a hard state record alone leaves the log empty", () => {
     const at = { term: term(3), incarnation: incarnation(0), commit: logIndex(0) };
     const hardState: HardState = { ...at, vote: 0 };
     const { state } = stateOf([{ kind: "hardState", group, hardState }]);

@@ -20,8 +20,8 @@ function indexesOf(found: RecoveredGroup | undefined): number[] {
   );
 }
 
-describe("a new log", () => {
-  test("is fresh until something about a group is written", () => {
+describe("a new WAL", () => {
+  test("a WAL is fresh until a record of some Raft group is written", () => {
     const fixture = new WalFixture();
     expect(fixture.opened().recovered).toMatchObject({ fresh: true, tornTail: false });
     expect(fixture.reopened().recovered.fresh).toBe(true);
@@ -54,7 +54,7 @@ function bodyWithHeader(
 }
 
 describe("recovery", () => {
-  test("gives back hard state, log, terms and places", () => {
+  test("recovery returns the hard state, the log's extent, its terms and its placements", () => {
     const fixture = openedFixture();
     const hardState = {
       term: term(3),
@@ -76,7 +76,7 @@ describe("recovery", () => {
     expect(found?.placements[0]?.placements.length(4)).toBe(10);
   });
 
-  test("forgets places from before a snapshot, keeps those from before a reset", () => {
+  test("recovery drops placements from before a snapshot but keeps those from before a reset", () => {
     const fixture = openedFixture();
     fixture.append({ entries: entries(1, 5) });
     fixture.append({ resetTo: { index: logIndex(3), term: term(1) } });
@@ -90,7 +90,7 @@ describe("recovery", () => {
     expect(found?.compacted).toEqual(point);
   });
 
-  test("knows a log that began anew below a snapshot, and was cut there", () => {
+  test("recovery handles a log that was reset below a snapshot and then truncated", () => {
     const fixture = openedFixture();
     const point = { index: logIndex(12), term: term(1) };
     fixture.append({ snapshotMarker: { ...point, directory: "snapshot-12" } });
@@ -100,7 +100,7 @@ describe("recovery", () => {
     expect(fixture.reopened().recovered.groups.get(GROUP)?.last.index).toBe(3);
   });
 
-  test("keeps groups apart", () => {
+  test("recovery keeps Raft groups separate", () => {
     const fixture = openedFixture();
     fixture.append({ entries: entries(1, 2) }, groupId(0));
     fixture.append({ entries: entries(1, 7) }, groupId(65_535));
@@ -110,7 +110,7 @@ describe("recovery", () => {
     expect(groups.size).toBe(2);
   });
 
-  test("cuts a torn last write and says so; the next write takes its place", () => {
+  test("a torn last write is truncated and reported, and the next write replaces it", () => {
     const fixture = openedFixture();
     fixture.append({ entries: entries(1, 1) });
     fixture.append({ entries: entries(2, 1, 9_000) });
@@ -126,7 +126,7 @@ describe("recovery", () => {
     expect(found.recovered.groups.get(GROUP)?.last).toEqual({ index: 2, term: 2 });
   });
 
-  test("cuts the torn head of a new segment and goes on in the one before", () => {
+  test("after a torn segment head, the WAL continues in the previous segment", () => {
     const fixture = openedFixture();
     fixture.fill(1, 8);
     expect(fixture.wal.segments()).toHaveLength(2);
@@ -138,7 +138,7 @@ describe("recovery", () => {
     expect(fixture.reopened().recovered.groups.get(GROUP)?.last.index).toBe(12);
   });
 
-  test("takes a bad group that a later one follows for damage, and changes nothing", () => {
+  test("a bad write group followed by a later one is corruption, and nothing is modified", () => {
     for (const at of [0, 20, HEADER_BYTES + 3]) {
       const fixture = openedFixture();
       for (let index = 1; index <= 4; index++) fixture.append({ entries: entries(index, 1) });
@@ -154,7 +154,7 @@ describe("recovery", () => {
     }
   });
 
-  test("opens a log in which data of entries alone is damaged, and says which entries lack it", () => {
+  test("a WAL with only corrupt entry data opens and lists those entries", () => {
     const fixture = openedFixture();
     for (let index = 1; index <= 4; index++) fixture.append({ entries: entries(index, 1) });
     const bytes = segmentOf(fixture, 1);
@@ -169,7 +169,7 @@ describe("recovery", () => {
     });
   });
 
-  test("cuts a last group whose data is bad: nothing proves that it was durable", () => {
+  test("a last write group with bad data is truncated, because nothing proves it was durable", () => {
     const fixture = openedFixture();
     for (let index = 1; index <= 4; index++) fixture.append({ entries: entries(index, 1) });
     const bytes = segmentOf(fixture, 1);
@@ -179,7 +179,7 @@ describe("recovery", () => {
     expect(recovered.groups.get(GROUP)).toMatchObject({ last: { index: 3 }, corruptEntries: [] });
   });
 
-  test("a durable last group of a sealed segment lacks its data and is not cut", () => {
+  test("bad data in the last write group of a sealed segment is corruption and is not truncated", () => {
     const fixture = openedFixture();
     // Seven two-block write groups after the head leave one block, which the eighth entry fills.
     fixture.fill(1, 7);
@@ -191,7 +191,7 @@ describe("recovery", () => {
     expect(group).toMatchObject({ last: { index: 9 }, corruptEntries: [8] });
   });
 
-  test("takes a bad head that later groups follow for damage, not for the end of the log", () => {
+  test("a bad segment head followed by later write groups is corruption, not the end of the WAL", () => {
     for (const at of [0, 20, HEADER_BYTES + 3]) {
       const fixture = openedFixture();
       fixture.fill(1, 10);
@@ -205,7 +205,7 @@ describe("recovery", () => {
     }
   });
 
-  test("is not fooled by a message body that looks like a later group", () => {
+  test("a message body that imitates a later write group is ignored", () => {
     const fixture = openedFixture();
     fixture.append({ entries: entries(1, 1) });
     const bytes = segmentOf(fixture, 1);
@@ -221,7 +221,7 @@ describe("recovery", () => {
     const data = { index: logIndex(2), term: term(1), kind: "commands", data: body } as const;
     const { placements } = fixture.append({ entries: [data] });
     const at = placements.position(0) + BLOCK_BYTES - HEADER_BYTES - 30;
-    expect(at % BLOCK_BYTES, "the forgery stands where a group could").toBe(0);
+    expect(at % BLOCK_BYTES, "the forged header is block-aligned").toBe(0);
     const written = segmentOf(fixture, 1);
     written[placements.position(0)] = 1;
     const opened = fixture.reopened();
@@ -230,33 +230,36 @@ describe("recovery", () => {
   });
 
   test.each<[string, number, number]>([
-    ["one of a newer version right behind the end", 5, 2],
-    ["a later one in the next segment", 4, 1],
-    ["a later one behind a torn head", 5, 1],
-  ])("is not fooled by an old message body that looks like %s", (what, lastSegment, version) => {
-    const fixture = openedFixture();
-    const body = bodyWithHeader({ version, segment: 5, number: 999 });
-    for (let index = 1; index <= 15; index++) {
-      const at = { index: logIndex(index), term: term(1) };
-      fixture.append({ entries: [{ ...at, kind: "commands", data: body }] });
-    }
-    fixture.cover(7);
-    for (const segment of fixture.wal.coveredSegments()) fixture.wal.reclaim(segment);
-    fixture.disk.run();
-    expect(groupsOf(segmentOf(fixture, 5)).length, "the old first one").toBe(16);
-    let last = 15;
-    while (fixture.wal.segments().at(-1)?.id !== lastSegment) {
-      last += 1;
-      fixture.append({ entries: entries(last, 1, 4_000) });
-    }
-    const isTorn = what.endsWith("torn head");
-    if (isTorn) segmentOf(fixture, 5)[HEADER_BYTES + 3] = 99;
-    const opened = fixture.reopened();
-    expect(opened.recovered.tornTail).toBe(isTorn);
-    expect(opened.recovered.groups.get(GROUP)?.last.index).toBe(isTorn ? last - 1 : last);
-  });
+    ["a newer version's header right after the end", 5, 2],
+    ["a later write group in the next segment", 4, 1],
+    ["a later write group after a torn head", 5, 1],
+  ])(
+    "recovery ignores an old body in a recycled segment that imitates %s",
+    (what, lastSegment, version) => {
+      const fixture = openedFixture();
+      const body = bodyWithHeader({ version, segment: 5, number: 999 });
+      for (let index = 1; index <= 15; index++) {
+        const at = { index: logIndex(index), term: term(1) };
+        fixture.append({ entries: [{ ...at, kind: "commands", data: body }] });
+      }
+      fixture.cover(7);
+      for (const segment of fixture.wal.coveredSegments()) fixture.wal.reclaim(segment);
+      fixture.disk.run();
+      expect(groupsOf(segmentOf(fixture, 5)).length, "the recycled first segment").toBe(16);
+      let last = 15;
+      while (fixture.wal.segments().at(-1)?.id !== lastSegment) {
+        last += 1;
+        fixture.append({ entries: entries(last, 1, 4_000) });
+      }
+      const isTorn = what.endsWith("torn head");
+      if (isTorn) segmentOf(fixture, 5)[HEADER_BYTES + 3] = 99;
+      const opened = fixture.reopened();
+      expect(opened.recovered.tornTail).toBe(isTorn);
+      expect(opened.recovered.groups.get(GROUP)?.last.index).toBe(isTorn ? last - 1 : last);
+    },
+  );
 
-  test("takes an empty or missing file for damage", () => {
+  test("a missing or empty segment file is corruption", () => {
     const fixture = openedFixture();
     fixture.fill(1, 16);
     fixture.disk.remove("wal/0000000002.seg", () => undefined);
@@ -269,7 +272,7 @@ describe("recovery", () => {
     expect(fixture.open()).toMatchObject({ kind: "damaged", corruption: { segment: 2 } });
   });
 
-  test("goes on with segments of another length when the configuration changes", () => {
+  test("the WAL continues with a new segment size when the configuration changes", () => {
     const fixture = openedFixture();
     fixture.fill(1, 10);
     fixture.reopened({ segmentBytes: SEGMENT_BYTES * 2 });
@@ -279,7 +282,7 @@ describe("recovery", () => {
     expect(fixture.reopened().recovered.groups.get(GROUP)?.last.index).toBe(40);
   });
 
-  test("removes what a crash left of a segment in the making", () => {
+  test("opening deletes a partly filled draft segment", () => {
     const fixture = openedFixture();
     fixture.fill(1, 3);
     fixture.tick(0);
@@ -289,8 +292,8 @@ describe("recovery", () => {
   });
 });
 
-describe("a newer version's log", () => {
-  test("is refused at an unknown format", () => {
+describe("a WAL written by a newer version", () => {
+  test("a newer format version in a segment head prevents opening", () => {
     const fixture = openedFixture();
     fixture.append({ entries: entries(1, 1) });
     const header = segmentOf(fixture, 1).subarray(0, HEADER_BYTES);
@@ -298,11 +301,11 @@ describe("a newer version's log", () => {
     const view = new DataView(header.buffer, header.byteOffset);
     view.setUint32(60, crc32(header.subarray(0, 60)), true);
     fixture.disk.crash();
-    const newer = { what: "the log", found: 2, supported: 1 };
+    const newer = { what: "the write-ahead log", found: 2, supported: 1 };
     expect(fixture.open()).toEqual({ kind: "newer-format", newer });
   });
 
-  test("is refused at an unknown format of any group", () => {
+  test("a newer format version in a later write group prevents opening", () => {
     const fixture = openedFixture();
     fixture.append({ entries: entries(1, 1) });
     const bytes = segmentOf(fixture, 1);
@@ -314,7 +317,7 @@ describe("a newer version's log", () => {
     expect(fixture.open()).toMatchObject({ kind: "newer-format", newer: { found: 2 } });
   });
 
-  test("is refused at an unknown record, unless it may be skipped", () => {
+  test("an unknown record kind prevents opening unless it is skippable", () => {
     for (const [kind, expected] of [
       [90, "newer-format"],
       [200, "open"],
@@ -338,7 +341,11 @@ describe("a newer version's log", () => {
       const opened = fixture.open();
       expect(opened.kind).toBe(expected);
       if (opened.kind === "newer-format")
-        expect(opened.newer).toEqual({ what: "a record of the log", found: 90, supported: 7 });
+        expect(opened.newer).toEqual({
+          what: "a record of the write-ahead log",
+          found: 90,
+          supported: 7,
+        });
       if (opened.kind !== "open") continue;
       expect(opened.recovered.groups.get(GROUP)?.last.index).toBe(1);
     }

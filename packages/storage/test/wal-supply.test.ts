@@ -92,8 +92,8 @@ function segment(id: number): ReadySegment {
   return { id: id as SegmentId, bytes: BYTES };
 }
 
-describe("the next segment", () => {
-  test("is made at once when none is ready, in requests of a sixteenth of it", () => {
+describe("preallocation", () => {
+  test("with no segment ready, one is filled at once, in requests of a sixteenth of its size", () => {
     const fixture = new Fixture();
     fixture.work();
     expect(fixture.allocated).toEqual([...Array.from({ length: 16 }, () => MIB_QUARTER), 4096]);
@@ -101,7 +101,7 @@ describe("the next segment", () => {
     expect(fixture.supply.ready).toBe(1);
   });
 
-  test("is filled in whole pieces half as fast again as the one before it is written", () => {
+  test("with a segment ready, the next is filled in whole slices at 1.5 times the write rate", () => {
     const fixture = new Fixture();
     fixture.work();
     for (const [written, filled] of [
@@ -119,15 +119,17 @@ describe("the next segment", () => {
     expect(fixture.supply.bytes).toBe(2 * BYTES);
     expect(fixture.supply.take()).toEqual(segment(5));
     fixture.disk.run();
-    expect(fixture.files(), "of the next one nothing is written").toMatchObject({ draft: 0 });
+    expect(fixture.files(), "nothing has been written to the new active segment").toMatchObject({
+      draft: 0,
+    });
     fixture.tick(0, 0, true);
-    expect(fixture.supply.ready, "nobody else waits for the disk").toBe(2);
+    expect(fixture.supply.ready, "an idle WAL fills the draft at full speed").toBe(2);
     expect([1, 2, 3].map(() => fixture.supply.take()?.id)).toEqual([6, 7, undefined]);
   });
 });
 
-describe("a segment that was given back", () => {
-  test("gets the next name while less than all spares are there, else it goes", () => {
+describe("recycling", () => {
+  test("a reclaimed segment gets the next id, or is deleted if there are enough spares", () => {
     const fixture = new Fixture([segment(3), segment(4)], [segment(1), segment(2)]);
     fixture.supply.giveBack(segment(1));
     fixture.supply.giveBack(segment(2));
@@ -142,14 +144,14 @@ describe("a segment that was given back", () => {
     expect(fixture.allocated).toEqual([]);
   });
 
-  test("of another length goes", () => {
+  test("a reclaimed segment of a different size is deleted", () => {
     const fixture = new Fixture([segment(3), segment(4)], [short]);
     fixture.supply.giveBack(short);
     fixture.disk.run();
     expect(fixture.files()).toEqual({});
   });
 
-  test("comes before one that is being filled, of which nothing is lost", () => {
+  test("recycling takes priority over filling the draft, which keeps its progress", () => {
     const fixture = new Fixture([], [segment(1)]);
     fixture.supply.work();
     for (let request = 0; request < 4; request++) fixture.disk.step();
@@ -164,8 +166,8 @@ describe("a segment that was given back", () => {
   });
 });
 
-describe("a disk without room for a segment", () => {
-  test("is told once, keeps nothing of it, and is asked again when there could be room", () => {
+describe("allocation on a full disk", () => {
+  test("a full disk is reported once, the draft is deleted, and allocation is retried later", () => {
     const fixture = new Fixture();
     const { disk, supply } = fixture;
     disk.spaceBytes = BYTES - 1;
@@ -189,7 +191,7 @@ describe("a disk without room for a segment", () => {
     expect([supply.ready, supply.full]).toEqual([1, true]);
     disk.spaceBytes = 2 * BYTES - 1;
     fixture.tick(3_000);
-    expect(supply.ready, "others need some of the room, too").toBe(1);
+    expect(supply.ready, "space is left for other files").toBe(1);
     disk.spaceBytes = 2 * BYTES;
     fixture.tick(4_000);
     expect([supply.ready, supply.full, fixture.noSpace]).toEqual([2, false, 1]);
@@ -199,7 +201,7 @@ describe("a disk without room for a segment", () => {
     expect([supply.full, fixture.noSpace]).toEqual([true, 2]);
   });
 
-  test("makes no segment of the room that a reserve has given up", () => {
+  test("a new segment does not use the space of a released reserve", () => {
     const fixture = new Fixture();
     const { disk, supply } = fixture;
     fixture.owedBytes = 1_000;
@@ -214,18 +216,21 @@ describe("a disk without room for a segment", () => {
     expect([supply.ready, disk.spaceBytes]).toEqual([1, 1_000]);
   });
 
-  test.each(["open", "close", "rename"] as const)("may say so at any %s", (request) => {
-    const fixture = new Fixture();
-    fixture.refuse(request, "no-space");
-    fixture.work();
-    expect([fixture.supply.full, fixture.failures]).toEqual([true, []]);
-    expect(fixture.files()).toEqual({});
-    fixture.disk.fault = undefined;
-    fixture.tick(1_000);
-    expect(fixture.supply.ready).toBe(2);
-  });
+  test.each(["open", "close", "rename"] as const)(
+    "no-space from %s marks the disk as full without failing the WAL",
+    (request) => {
+      const fixture = new Fixture();
+      fixture.refuse(request, "no-space");
+      fixture.work();
+      expect([fixture.supply.full, fixture.failures]).toEqual([true, []]);
+      expect(fixture.files()).toEqual({});
+      fixture.disk.fault = undefined;
+      fixture.tick(1_000);
+      expect(fixture.supply.ready).toBe(2);
+    },
+  );
 
-  test("goes on with what a segment that came back had interrupted", () => {
+  test("a draft that recycling interrupted after a full disk is resumed", () => {
     const fixture = new Fixture([], [segment(1)]);
     const { disk, supply } = fixture;
     disk.spaceBytes = 0;
@@ -241,7 +246,7 @@ describe("a disk without room for a segment", () => {
     expect(Object.keys(fixture.files()).length).toBe(2);
   });
 
-  test("gives up a segment that it cannot rename", () => {
+  test("a reclaimed segment is deleted if there is no space to rename it", () => {
     const fixture = new Fixture([segment(3), segment(4)], [segment(1)]);
     fixture.supply.giveBack(segment(1));
     fixture.refuse("rename", "no-space");
@@ -249,7 +254,7 @@ describe("a disk without room for a segment", () => {
     expect([fixture.files(), fixture.failures]).toEqual([{}, []]);
   });
 
-  test("that does not say how much is free is tried", () => {
+  test("allocation is attempted if the free space cannot be queried", () => {
     const fixture = new Fixture();
     fixture.disk.spaceBytes = 0;
     fixture.work();
@@ -260,7 +265,7 @@ describe("a disk without room for a segment", () => {
   });
 });
 
-describe("a disk that refuses", () => {
+describe("I/O errors during allocation", () => {
   test.each([
     ["remove", "wal/draft"],
     ["open", "wal/draft"],
@@ -268,7 +273,7 @@ describe("a disk that refuses", () => {
     ["close", "wal/draft"],
     ["rename", "wal/draft"],
     ["syncDirectory", "wal/0000000005.seg"],
-  ] as const)("to %s is told once, and nothing more is asked of it", (request, what) => {
+  ] as const)("a failed %s is reported once and stops the allocator", (request, what) => {
     const fixture = new Fixture();
     fixture.refuse(request);
     fixture.work();
@@ -280,7 +285,7 @@ describe("a disk that refuses", () => {
   });
 
   test.each(["remove", "syncDirectory"] as const)(
-    "to %s a segment that was given back is told, and a new one is not left open",
+    "a failed %s while deleting a reclaimed segment is reported and closes the draft",
     (request) => {
       const fixture = new Fixture([segment(4)], [segment(1)]);
       fixture.work();
@@ -293,7 +298,7 @@ describe("a disk that refuses", () => {
     },
   );
 
-  test("to remove what it had no room for is told", () => {
+  test("a failure to delete the draft on a full disk is reported", () => {
     const fixture = new Fixture();
     fixture.disk.fault = (request) => {
       if (request !== "allocate") return undefined;
@@ -305,8 +310,8 @@ describe("a disk that refuses", () => {
   });
 });
 
-describe("the end of a log", () => {
-  test("gives up a segment that is being filled when another is ready", () => {
+describe("stopping the allocator", () => {
+  test("stop deletes the draft if another segment is ready", () => {
     for (const steps of [0, 2, 5, 100]) {
       const fixture = new Fixture([segment(4)]);
       fixture.supply.tick(0, { writtenBytes: 1_000_000, isQuiet: false });
@@ -320,7 +325,7 @@ describe("the end of a log", () => {
     }
   });
 
-  test("waits for the segment after the last one, and for no further one", () => {
+  test("stop completes one segment if none is ready, and no more", () => {
     const fixture = new Fixture();
     fixture.supply.work();
     fixture.supply.stop();
@@ -330,7 +335,7 @@ describe("the end of a log", () => {
     expect(fixture.disk.pending).toBe(0);
   });
 
-  test("comes after what was under way, with every file closed", () => {
+  test("stop finishes the running task and closes every file", () => {
     const fixture = new Fixture([segment(4)], [segment(1)]);
     fixture.work();
     fixture.supply.giveBack(segment(1));
@@ -341,7 +346,7 @@ describe("the end of a log", () => {
     expect(fixture.files()).toEqual({ "0000000005.seg": BYTES });
   });
 
-  test("is told of a disk that refuses to close or remove what was begun", () => {
+  test("a failure to close or delete the draft during stop is reported", () => {
     for (const request of ["close", "remove"] as const) {
       const fixture = new Fixture([segment(4)]);
       fixture.work();

@@ -25,8 +25,8 @@ const HARD_STATE = {
   commit: logIndex(1),
 } as const;
 
-describe("a log's bounds", () => {
-  test("are the documented ones unless others are asked for", () => {
+describe("WAL limits", () => {
+  test("the WAL's defaults match their documentation", () => {
     expect(walConfig({ idleMs: 7 })).toEqual({
       directory: "wal",
       segmentBytes: 67_108_864,
@@ -41,13 +41,13 @@ describe("a log's bounds", () => {
     });
   });
 
-  test("let one entry have half a segment", () => {
+  test("an entry may be as large as half a segment", () => {
     const half = SEGMENT_BYTES / 2;
     const { placements } = openedFixture().append({ entries: entries(1, 1, half) });
     expect(placements.length(0)).toBe(half);
   });
 
-  test("refuse an append once as many bytes wait as may", () => {
+  test("an append is rejected once queuedBytesMax bytes are queued", () => {
     const measured = openedFixture();
     measured.begin({ entries: entries(1, 1) });
     const { queuedBytes } = measured.wal.stats();
@@ -63,7 +63,7 @@ describe("a log's bounds", () => {
     }
   });
 
-  test("let no entry follow one that was cut off", () => {
+  test("an append that leaves a gap after a queued truncation throws", () => {
     const fixture = openedFixture();
     fixture.begin({ entries: entries(1, 5) });
     fixture.begin({ truncateFrom: logIndex(3) });
@@ -72,7 +72,7 @@ describe("a log's bounds", () => {
     expect(lastIndexes(fixture.wal)).toEqual([3]);
   });
 
-  test("let the folder of a snapshot have a path of 1,024 bytes", () => {
+  test("a snapshot marker's path may have 1,024 bytes but no more", () => {
     const fixture = openedFixture();
     const marker = { index: logIndex(9), term: term(3), directory: "ü".repeat(512) };
     fixture.append({ snapshotMarker: marker });
@@ -81,7 +81,7 @@ describe("a log's bounds", () => {
     expect(() => fixture.begin({ snapshotMarker: longer })).toThrow("at most 1,024 bytes");
   });
 
-  test("let 65,536 appends wait behind those that are being written", () => {
+  test("65,536 appends may be queued behind the write in flight", () => {
     const { wal } = openedFixture();
     const append = (): string => wal.append(GROUP, {}, () => undefined);
     const admissions = new Set(Array.from({ length: 65_537 }, append));
@@ -89,8 +89,8 @@ describe("a log's bounds", () => {
   });
 });
 
-describe("a write group", () => {
-  test("takes entries as far as its bounds go, the first one whatever its length", () => {
+describe("write groups", () => {
+  test("a write group takes entries up to its limits, and the first may exceed the soft limit", () => {
     const builder = new GroupBuilder(crc32);
     const [first, second] = entries(1, 2, 100);
     if (first === undefined || second === undefined) throw new Error("two entries");
@@ -103,10 +103,10 @@ describe("a write group", () => {
     expect(builder.hasRoomFor(second, 324)).toBe(false);
   });
 
-  test("is written in a bounded number of pieces, none of them empty", () => {
+  test("a write group has no empty buffers and at most 512 entries", () => {
     const builder = new GroupBuilder(crc32);
     const data = [0, 3_972, 1];
-    const pieces = (lengths: readonly number[]): number[] => {
+    const bufferLengths = (lengths: readonly number[]): number[] => {
       builder.begin(SEGMENT_BYTES);
       for (const length of lengths)
         for (const entry of entries(1, 1, length)) builder.entry(GROUP, entry, new Placements());
@@ -121,9 +121,9 @@ describe("a write group", () => {
       expect(written.reduce((sum, length) => sum + length, 0)).toBe(bytes);
       return written;
     };
-    expect(pieces(data.slice(0, 2))).toEqual([124, 3_972]);
-    expect(pieces(data)).toEqual([154, 3_972, 1, 4_065]);
-    pieces(new Array<number>(511).fill(1));
+    expect(bufferLengths(data.slice(0, 2))).toEqual([124, 3_972]);
+    expect(bufferLengths(data)).toEqual([154, 3_972, 1, 4_065]);
+    bufferLengths(new Array<number>(511).fill(1));
     const [next] = entries(1, 1, 1);
     if (next === undefined) throw new Error("an entry");
     expect(builder.hasRoomFor(next, SEGMENT_BYTES)).toBe(true);
@@ -131,7 +131,7 @@ describe("a write group", () => {
     expect(builder.hasRoomFor(next, SEGMENT_BYTES)).toBe(false);
   });
 
-  test("ends before what does not fit, and everybody in it is told", () => {
+  test("an append that does not fit moves to the next write group, and all appends complete", () => {
     const fixture = openedFixture();
     fixture.fill(1, 6);
     const waiting = [
@@ -146,8 +146,8 @@ describe("a write group", () => {
   });
 });
 
-describe("a log's numbers", () => {
-  test("say what was written, and since when the disk is at it", () => {
+describe("WAL statistics and segment accounting", () => {
+  test("stats counts the writes and reports when the write in flight started", () => {
     const fixture = openedFixture();
     const before = fixture.wal.stats();
     fixture.tick(1_234);
@@ -169,7 +169,7 @@ describe("a log's numbers", () => {
     expect(diskBytes).toBe(files * SEGMENT_BYTES);
   });
 
-  test("say what of a group each segment has after every cut", () => {
+  test("each segment's last index follows truncations", () => {
     const fixture = openedFixture();
     fixture.fill(1, 16);
     fixture.append({ truncateFrom: logIndex(7) });
@@ -179,7 +179,7 @@ describe("a log's numbers", () => {
     expect(fixture.wal.coveredSegments()).toEqual([1, 2]);
   });
 
-  test("never go back on what is covered", () => {
+  test("the covered index never decreases", () => {
     const fixture = openedFixture();
     fixture.fill(1, 8);
     fixture.cover(7);
@@ -190,8 +190,8 @@ describe("a log's numbers", () => {
   });
 });
 
-describe("a segment of several groups", () => {
-  test("is covered once each of them is, from its first entry on", () => {
+describe("a segment shared by several Raft groups", () => {
+  test("a segment is covered only when every Raft group in it is covered", () => {
     const fixture = openedFixture();
     const other = groupId(9);
     fixture.append({ entries: entries(1, 1) }, other);
@@ -203,8 +203,8 @@ describe("a segment of several groups", () => {
   });
 });
 
-describe("bytes of a segment", () => {
-  test("that are not there are not made up", () => {
+describe("reading and repairing segment bytes", () => {
+  test("a read past the end of a segment fails", () => {
     const fixture = openedFixture();
     const range = { segment: 1 as SegmentId, position: SEGMENT_BYTES - 10, length: 11 };
     const answers: unknown[] = [];
@@ -215,7 +215,10 @@ describe("bytes of a segment", () => {
   });
 
   /** Creates a WAL whose first entry, in a sealed segment, is corrupt. Returns that entry's location. */
-  function damaged(): { fixture: WalFixture; place: { segment: SegmentId; position: number } } {
+  function withCorruptEntry(): {
+    fixture: WalFixture;
+    place: { segment: SegmentId; position: number };
+  } {
     const fixture = openedFixture();
     const { placements } = fixture.append({ entries: entries(1, 1, 8_000) });
     fixture.fill(2, 9);
@@ -224,8 +227,8 @@ describe("bytes of a segment", () => {
     return { fixture, place };
   }
 
-  test("that the disk lost are written again, in a file that stays until then", () => {
-    const { fixture, place } = damaged();
+  test("repair rewrites the bytes and delays reclaiming the segment until it is done", () => {
+    const { fixture, place } = withCorruptEntry();
     const data = new Uint8Array(8_000).fill(1);
     let mended: Uint8Array | undefined;
     fixture.wal.repair(place, data, (result) => {
@@ -236,19 +239,19 @@ describe("bytes of a segment", () => {
     fixture.wal.reclaim(place.segment);
     fixture.disk.run();
     expect(mended).toEqual(data);
-    expect(fixture.names(), "it goes afterwards").not.toContain("0000000001.seg");
+    expect(fixture.names(), "the segment is reclaimed afterwards").not.toContain("0000000001.seg");
   });
 
-  test("are left alone once the log is closed: somebody else may write there", () => {
-    const { fixture, place } = damaged();
+  test("repair does nothing after close, when another process may own the files", () => {
+    const { fixture, place } = withCorruptEntry();
     fixture.wal.close(() => undefined);
     fixture.disk.run();
     fixture.wal.repair(place, new Uint8Array(8_000).fill(1), () => undefined);
     expect(fixture.disk.pending).toBe(0);
   });
 
-  test("that cannot be written again end the log", () => {
-    const { fixture, place } = damaged();
+  test("a failed repair write fails the WAL", () => {
+    const { fixture, place } = withCorruptEntry();
     fixture.disk.fault = (request) => (request === "write" ? IO : undefined);
     let told: unknown;
     fixture.wal.repair(place, new Uint8Array(8_000), (result) => {
@@ -261,8 +264,8 @@ describe("bytes of a segment", () => {
   });
 });
 
-describe("the end of a log", () => {
-  test("by a disk that refuses is the end of all writing", () => {
+describe("failure and shutdown", () => {
+  test("a failed WAL issues no further writes", () => {
     for (const isWriting of [true, false]) {
       const fixture = openedFixture({ syncMode: "fdatasync" });
       fixture.fill(1, 8);
@@ -283,12 +286,14 @@ describe("the end of a log", () => {
       for (const segment of fixture.wal.coveredSegments()) fixture.wal.reclaim(segment);
       fixture.disk.run();
       const written = requests.filter((request) => request === "write" || request === "sync");
-      expect(written, "nothing but what the disk had already").toEqual(isWriting ? ["write"] : []);
+      expect(written, "only the write that was already in flight").toEqual(
+        isWriting ? ["write"] : [],
+      );
     }
   });
 
-  test("comes after what is read or written again, with every file closed", () => {
-    for (const request of ["read", "mend"] as const) {
+  test("close waits for reads and repairs, then closes every file", () => {
+    for (const request of ["read", "repair"] as const) {
       const fixture = openedFixture();
       fixture.append({ entries: entries(1, 1) });
       for (let nowMs = 0; nowMs <= 200; nowMs += 50) fixture.tick(nowMs);
@@ -307,7 +312,7 @@ describe("the end of a log", () => {
     }
   });
 
-  test("is told when the last file cannot be closed", () => {
+  test("close reports a failure to close the active segment", () => {
     const fixture = openedFixture();
     let told: unknown;
     fixture.disk.fault = (request) => (request === "close" ? IO : undefined);
@@ -319,7 +324,7 @@ describe("the end of a log", () => {
   });
 });
 
-interface Life {
+interface Outcome {
   accepted: number;
   told: number;
   durable: number;
@@ -327,15 +332,15 @@ interface Life {
 }
 
 /** Appends across two segments, reclaims one and closes the WAL, continuing through any failure. */
-function live(fixture: WalFixture): Life {
+function runWorkload(fixture: WalFixture): Outcome {
   const { wal, disk } = fixture;
-  const life: Life = { accepted: 0, told: 0, durable: 0, isClosed: undefined };
+  const outcome: Outcome = { accepted: 0, told: 0, durable: 0, isClosed: undefined };
   const append = (index: number): void => {
     const admission = wal.append(GROUP, { entries: entries(index, 1, 8_000) }, (result) => {
-      life.told += 1;
-      if (result.ok) life.durable = index;
+      outcome.told += 1;
+      if (result.ok) outcome.durable = index;
     });
-    if (admission === "accepted") life.accepted += 1;
+    if (admission === "accepted") outcome.accepted += 1;
   };
   for (let index = 1; index <= 9; index++) {
     append(index);
@@ -347,14 +352,14 @@ function live(fixture: WalFixture): Life {
   append(10);
   append(11);
   wal.close((result) => {
-    life.isClosed = result.ok;
+    outcome.isClosed = result.ok;
   });
   disk.run();
-  return life;
+  return outcome;
 }
 
-describe("a disk that refuses one request", () => {
-  test("ends the log for everybody who waits, and takes nothing away that was durable", () => {
+describe("a WAL with one failing disk request", () => {
+  test("an I/O error at any step fails all pending appends and loses no durable entry", () => {
     for (let refused = 0, wasRefused = true; wasRefused; refused++) {
       const fixture = openedFixture({ syncMode: "fdatasync" });
       let asked = 0;
@@ -364,7 +369,7 @@ describe("a disk that refuses one request", () => {
         wasRefused = true;
         return IO;
       };
-      const { accepted, told, durable, isClosed } = live(fixture);
+      const { accepted, told, durable, isClosed } = runWorkload(fixture);
       fixture.disk.fault = undefined;
       expect([told, isClosed], `request ${refused}`).toEqual([accepted, !wasRefused]);
       expect(fixture.failures, `request ${refused}`).toHaveLength(wasRefused ? 1 : 0);
@@ -375,7 +380,7 @@ describe("a disk that refuses one request", () => {
   });
 });
 
-test("the segment that is written goes before the disk's other work, also after a restart", () => {
+test("the active segment is opened as urgent, also after a restart", () => {
   const fixture = openedFixture();
   const opened = vi.spyOn(fixture.disk, "open");
   const urgent = (): string[] =>

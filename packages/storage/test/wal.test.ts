@@ -20,8 +20,8 @@ const HARD_STATE = {
   commit: logIndex(1),
 };
 
-describe("an append", () => {
-  test("says where each entry's data lies, and it can be read there", () => {
+describe("Wal.append", () => {
+  test("an append returns each entry's placement, where its data can be read", () => {
     const fixture = openedFixture();
     const { placements } = fixture.append({ hardState: HARD_STATE, entries: entries(1, 3, 10) });
     expect(placements.count).toBe(3);
@@ -42,7 +42,7 @@ describe("an append", () => {
     }
   });
 
-  test("that arrives during a write shares the next group with the others", () => {
+  test("appends that arrive during a write share the next write group", () => {
     const fixture = openedFixture();
     const before = fixture.wal.stats().groupsWritten;
     const order: number[] = [];
@@ -56,7 +56,7 @@ describe("an append", () => {
     expect(fixture.wal.stats().queuedBytes).toBe(0);
   });
 
-  test("made inside a completion waits for its turn", () => {
+  test("an append made inside a callback completes after those already queued", () => {
     const fixture = openedFixture();
     const order: string[] = [];
     fixture.wal.append(GROUP, { entries: entries(1, 1) }, () => {
@@ -68,7 +68,7 @@ describe("an append", () => {
     expect(order).toEqual(["first", "second", "third"]);
   });
 
-  test("larger than a group is spread over several, an entry is never split", () => {
+  test("a large append spans several write groups, but an entry is never split", () => {
     const fixture = openedFixture({ groupBytesMax: 1_000 });
     const before = fixture.wal.stats().groupsWritten;
     const { placements } = fixture.append({ entries: entries(1, 5, 700) });
@@ -77,7 +77,7 @@ describe("an append", () => {
     expect(fixture.append({ entries: entries(6, 1, 20_000) }).placements.length(0)).toBe(20_000);
   });
 
-  test("is refused while too much waits, and nothing of it is taken", () => {
+  test("an append is rejected without effect while the queue is full", () => {
     const fixture = openedFixture({ queuedBytesMax: 1_000 });
     const first = fixture.begin({ entries: entries(1, 1, 2_000) });
     const refused = fixture.wal.append(GROUP, { entries: entries(2, 1) }, () => {
@@ -89,26 +89,26 @@ describe("an append", () => {
     fixture.append({ entries: entries(2, 1) });
   });
 
-  test("that leaves a gap, or is too large, is a programmer error", () => {
+  test("an append with a gap or an oversized entry throws", () => {
     const fixture = openedFixture();
     expect(() => fixture.begin({ entries: entries(2, 1) })).toThrow("without a gap");
     const huge = entries(1, 1, SEGMENT_BYTES / 2 + 1);
     expect(() => fixture.begin({ entries: huge })).toThrow("half a segment");
   });
 
-  test("of nothing completes in its turn", () => {
+  test("an empty append completes", () => {
     const fixture = openedFixture();
     expect(fixture.append({}).placements.count).toBe(0);
   });
 });
 
-describe("a disk that fails", () => {
+describe("I/O errors", () => {
   for (const [syncMode, failing] of [
     ["dsync", "write"],
     ["fdatasync", "write"],
     ["fdatasync", "sync"],
   ] as const) {
-    test(`at a ${failing} in mode ${syncMode} ends the log for every waiter, once`, () => {
+    test(`a failed ${failing} in mode ${syncMode} fails the WAL and every pending append once`, () => {
       const fixture = openedFixture({ syncMode });
       fixture.append({ entries: entries(1, 1) });
       expect(fixture.names()).toContain("draft");
@@ -127,11 +127,11 @@ describe("a disk that fails", () => {
       expect(fixture.wal.stats().state).toBe("failed");
       expect(fixture.failures).toHaveLength(1);
       expect(fixture.disk.pending).toBe(0);
-      expect(fixture.names(), "no further segment is made").not.toContain("draft");
+      expect(fixture.names(), "no further segment is allocated").not.toContain("draft");
     });
   }
 
-  test("at a read fails the read alone", () => {
+  test("a failed read does not fail the WAL", () => {
     const fixture = openedFixture();
     const { placements } = fixture.append({ entries: entries(1, 1) });
     fixture.disk.fault = (request) => (request === "read" ? IO : undefined);
@@ -147,8 +147,8 @@ describe("a disk that fails", () => {
   });
 });
 
-describe("an idle log", () => {
-  test("confirms its last write once, after 50 ms", () => {
+describe("an idle WAL", () => {
+  test("an idle WAL confirms its last write once, after 50 ms", () => {
     const fixture = openedFixture();
     fixture.tick(1_000);
     fixture.append({ entries: entries(1, 1) });
@@ -163,7 +163,7 @@ describe("an idle log", () => {
 });
 
 describe("segments", () => {
-  test("follow one another, and tell what each holds of a group's log", () => {
+  test("segments have consecutive ids and report each Raft group's last index", () => {
     const fixture = openedFixture();
     fixture.fill(1, 16);
     const segments = fixture.wal.segments();
@@ -176,7 +176,7 @@ describe("segments", () => {
     expect(lastIndexes(fixture.wal)).toEqual([undefined, undefined, undefined]);
   });
 
-  test("hold nothing of a log that a snapshot replaced, be that of an earlier entry", () => {
+  test("after a snapshot marker no segment holds log entries, even those above the snapshot", () => {
     const fixture = openedFixture();
     fixture.fill(1, 16);
     const snapshotMarker = { index: logIndex(3), term: term(2), directory: "groups/3/gen-2" };
@@ -184,7 +184,7 @@ describe("segments", () => {
     expect(lastIndexes(fixture.wal)).toEqual([undefined, undefined, undefined]);
   });
 
-  test("are given back when covered, and come again under another id", () => {
+  test("covered segments are reclaimed and recycled under a new id", () => {
     const fixture = openedFixture({ aheadSegments: 1, spareSegments: 1 });
     fixture.fill(1, 20);
     fixture.cover(6);
@@ -206,7 +206,7 @@ describe("segments", () => {
     expect(found?.last).toEqual({ index: 20, term: 1 });
   });
 
-  test("are kept while someone holds them", () => {
+  test("a pinned segment stays readable after reclaim until it is unpinned", () => {
     const fixture = openedFixture();
     fixture.fill(1, 10);
     fixture.cover(7);
@@ -216,7 +216,7 @@ describe("segments", () => {
     fixture.wal.reclaim(first);
     fixture.disk.run();
     expect(fixture.names()).toContain("0000000001.seg");
-    expect(() => fixture.wal.pin(first)).toThrow("given back");
+    expect(() => fixture.wal.pin(first)).toThrow("was reclaimed");
     let length = 0;
     fixture.wal.read({ segment: first, position: 0, length: 100 }, (result) => {
       if (result.ok) length = result.value.length;
@@ -230,7 +230,7 @@ describe("segments", () => {
     expect(() => fixture.wal.read(range, () => undefined)).toThrow("not in use");
   });
 
-  test("hold the state of every group at their beginning, so that the older ones can go", () => {
+  test("a segment head repeats every Raft group's state, so older segments can be reclaimed", () => {
     const fixture = openedFixture();
     const marker = { index: logIndex(9), term: term(3), directory: "groups/5/snapshot-9" };
     fixture.append({ hardState: HARD_STATE, snapshotMarker: marker }, groupId(5));
@@ -245,7 +245,7 @@ describe("segments", () => {
   });
 });
 
-describe("segments ahead", () => {
+describe("segment preallocation", () => {
   /** Counts the disk requests from now on. */
   function counted(fixture: WalFixture): Map<DiskRequest, number> {
     const counts = new Map<DiskRequest, number>();
@@ -256,7 +256,7 @@ describe("segments ahead", () => {
     return counts;
   }
 
-  test("are filled in step with what is written while one is ready", () => {
+  test("while a segment is ready, the next is filled in proportion to the writes", () => {
     const fixture = openedFixture();
     const ahead: number[] = [];
     const filled: number[] = [];
@@ -271,7 +271,7 @@ describe("segments ahead", () => {
     expect(filled).toEqual([2, 3, 5, 6, 8, 8, 8]);
   });
 
-  test("are filled on while nothing is written", () => {
+  test("preallocation continues while the WAL is idle", () => {
     const fixture = openedFixture();
     fixture.fill(1, 1);
     expect(fixture.wal.stats().aheadSegments).toBe(1);
@@ -279,7 +279,7 @@ describe("segments ahead", () => {
     expect(fixture.wal.stats().aheadSegments).toBe(2);
   });
 
-  test("are filled without a rest once none is ready", () => {
+  test("preallocation runs at full speed once no segment is ready", () => {
     const fixture = openedFixture();
     fixture.fill(1, 8);
     const counts = counted(fixture);
@@ -288,7 +288,7 @@ describe("segments ahead", () => {
     expect(counts.get("allocate")).toBeLessThan(8);
   });
 
-  test("a reclaimed segment comes before one that is being filled, of which nothing is thrown away", () => {
+  test("a reclaimed segment is used before the draft, which keeps its progress", () => {
     const fixture = openedFixture();
     fixture.fill(1, 10);
     fixture.tick(0);
@@ -312,7 +312,7 @@ describe("segments ahead", () => {
     expect(fixture.wal.stats().aheadSegments).toBe(2);
   });
 
-  test("closing gives up one that is being filled", () => {
+  test("close deletes a partly filled draft", () => {
     const fixture = openedFixture();
     fixture.fill(1, 8);
     expect(fixture.names()).toContain("draft");
@@ -326,8 +326,8 @@ describe("segments ahead", () => {
   });
 });
 
-describe("a full disk", () => {
-  test("is told, the log goes on with what it has, and recovers by itself", () => {
+describe("the WAL on a full disk", () => {
+  test("on a full disk the WAL reports it, uses its ready segments and recovers by itself", () => {
     const fixture = openedFixture();
     fixture.fill(1, 7);
     fixture.tick(1_000);
@@ -342,13 +342,13 @@ describe("a full disk", () => {
     expect(waiting.result).toBeUndefined();
     fixture.disk.spaceBytes = 10_000_000;
     fixture.tick(3_500);
-    expect(waiting.result, "it is not tried all the time").toBeUndefined();
+    expect(waiting.result, "allocation is retried only after a delay").toBeUndefined();
     fixture.tick(4_000);
     expect(waiting.result?.ok).toBe(true);
     expect(fixture.wal.stats().space).toBe("ample");
   });
 
-  test("is better when segments are given back", () => {
+  test("reclaiming segments clears the full condition", () => {
     const fixture = openedFixture();
     fixture.fill(1, 7);
     fixture.tick(0);
@@ -361,7 +361,7 @@ describe("a full disk", () => {
     expect(fixture.wal.stats()).toMatchObject({ space: "ample", aheadSegments: 2 });
   });
 
-  test("does not keep the log from giving segments back", () => {
+  test("a full WAL can still record a reclaim, which unblocks a waiting append", () => {
     const fixture = openedFixture();
     fixture.fill(1, 7);
     fixture.tick(0);
@@ -369,7 +369,7 @@ describe("a full disk", () => {
     fixture.fill(8, 22);
     const waiting = fixture.begin({ entries: entries(23, 1, 8_000) });
     fixture.disk.run();
-    expect(waiting.result, "there is no room for it").toBeUndefined();
+    expect(waiting.result, "the append does not fit").toBeUndefined();
     fixture.cover(7);
     for (const segment of fixture.wal.coveredSegments()) fixture.wal.reclaim(segment);
     fixture.disk.run();
@@ -377,7 +377,7 @@ describe("a full disk", () => {
     expect(fixture.reopened().recovered.groups.get(GROUP)?.last.index).toBe(23);
   });
 
-  test("does not keep it from that after it was idle or began anew with one block left", () => {
+  test("neither an idle confirmation nor a restart uses the block kept for a reclaim record", () => {
     for (const isRestarted of [false, true]) {
       const fixture = openedFixture();
       fixture.fill(1, 7);
@@ -394,7 +394,7 @@ describe("a full disk", () => {
     }
   });
 
-  test("has a log that began anew confirm its last write once there is room", () => {
+  test("a WAL reopened on a full disk confirms its last write once there is space", () => {
     const fixture = openedFixture();
     fixture.fill(1, 7);
     fixture.tick(0);
@@ -407,7 +407,7 @@ describe("a full disk", () => {
     expect(fixture.wal.stats().groupsWritten).toBeGreaterThan(0);
   });
 
-  test("refuses a new log, and lets an old one be opened", () => {
+  test("a full disk prevents creating a WAL but not opening an existing one", () => {
     const fixture = new WalFixture();
     fixture.disk.spaceBytes = 1_000;
     expect(fixture.open()).toMatchObject({ kind: "failed", failure: { code: "no-space" } });
@@ -420,8 +420,8 @@ describe("a full disk", () => {
   });
 });
 
-describe("closing", () => {
-  test("waits for what was accepted; later appends fail", () => {
+describe("Wal.close", () => {
+  test("close waits for accepted appends, and later appends fail", () => {
     const fixture = openedFixture();
     const pending = fixture.begin({ entries: entries(1, 1) });
     let closed = false;
@@ -437,7 +437,7 @@ describe("closing", () => {
     expect(fixture.reopened().recovered.groups.get(GROUP)?.last.index).toBe(1);
   });
 
-  test("writes all that was accepted, however many segments that takes", () => {
+  test("close writes all accepted appends, however many segments they need", () => {
     const fixture = openedFixture();
     const waiting = Array.from({ length: 40 }, (_, at) =>
       fixture.begin({ entries: entries(at + 1, 1, 8_000) }),
@@ -452,7 +452,7 @@ describe("closing", () => {
     expect(fixture.reopened().recovered.groups.get(GROUP)?.last.index).toBe(40);
   });
 
-  test("gives up what can't be written because the disk is full", () => {
+  test("close on a full disk fails the appends that cannot be written", () => {
     const fixture = openedFixture();
     fixture.fill(1, 7);
     fixture.tick(0);

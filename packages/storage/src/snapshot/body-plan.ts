@@ -130,7 +130,7 @@ export class BodyPlan {
     const piece = new Uint8Array(upTo - from);
     const put = (bytes: Uint8Array, at: number): void => putInto(piece, bytes, at - from);
     put(io.header, 0);
-    const wanted: Stretch[] = [];
+    const wanted: SourceRange[] = [];
     for (let row = this.#rowAt(file, from); row < file.uptoRow && this.start(row) < upTo; row++) {
       const start = this.start(row);
       const tableBytes = this.#tableLength(row);
@@ -144,7 +144,7 @@ export class BodyPlan {
       const segment = this.#segments[row] ?? 0;
       wanted.push({ segment, position, length: cutEnd - cutStart, at: cutStart });
     }
-    readStretches(io.source, wanted, put, (failure) => {
+    readRanges(io.source, wanted, put, (failure) => {
       done(failure === undefined ? { ok: true, value: piece } : { ok: false, failure });
     });
   }
@@ -221,7 +221,7 @@ function copied<T extends Float64Array | Uint32Array | Uint16Array>(from: T, to:
 }
 
 /** A source range of a segment, and its position in the planned file. */
-interface Stretch {
+interface SourceRange {
   readonly segment: SegmentRef;
   readonly position: number;
   readonly length: number;
@@ -236,9 +236,9 @@ function putInto(piece: Uint8Array, bytes: Uint8Array, at: number): void {
 }
 
 /** Reads the ranges in order, merging those that are close together in one segment. */
-function readStretches(
+function readRanges(
   source: Pick<SegmentSource, "read">,
-  wanted: readonly Stretch[],
+  wanted: readonly SourceRange[],
   put: (bytes: Uint8Array, at: number) => void,
   done: (failure: StoreFailure | undefined) => void,
 ): void {
@@ -251,11 +251,11 @@ function readStretches(
     }
     const run = [first];
     let end = first.position + first.length;
-    for (let stretch = wanted[at + 1]; stretch !== undefined; stretch = wanted[at + run.length]) {
-      const near = stretch.position >= end && stretch.position - end <= READ_GAP;
-      if (stretch.segment !== first.segment || !near) break;
-      run.push(stretch);
-      end = stretch.position + stretch.length;
+    for (let range = wanted[at + 1]; range !== undefined; range = wanted[at + run.length]) {
+      const near = range.position >= end && range.position - end <= READ_GAP;
+      if (range.segment !== first.segment || !near) break;
+      run.push(range);
+      end = range.position + range.length;
     }
     at += run.length;
     const { segment, position } = first;
@@ -264,16 +264,16 @@ function readStretches(
         done(read.failure);
         return;
       }
-      for (const stretch of run) {
-        const from = stretch.position - position;
-        put(read.value.subarray(from, from + stretch.length), stretch.at);
+      for (const range of run) {
+        const from = range.position - position;
+        put(read.value.subarray(from, from + range.length), range.at);
       }
       next();
     });
   };
   assert(
-    wanted.every((stretch) => stretch.length > 0),
-    "stretches are not empty",
+    wanted.every((range) => range.length > 0),
+    "source ranges are not empty",
   );
   next();
 }

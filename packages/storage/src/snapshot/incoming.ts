@@ -41,7 +41,7 @@ export class IncomingSnapshot {
   readonly folder: string;
   readonly #ports: GroupPorts;
   readonly #rootBytes: Uint8Array;
-  readonly #here: Uint8Array;
+  readonly #received: Uint8Array;
   #missing: number;
   #isCounted = false;
   #file: OpenFile | undefined;
@@ -63,7 +63,7 @@ export class IncomingSnapshot {
     this.folder = generationFolder(ports.group, generation);
     this.#ports = ports;
     this.#rootBytes = snapshot.rootBytes;
-    this.#here = new Uint8Array(this.pieces.count);
+    this.#received = new Uint8Array(this.pieces.count);
     this.#missing = this.pieces.count;
   }
 
@@ -81,7 +81,7 @@ export class IncomingSnapshot {
   }
 
   nextMissing(from: number): number | undefined {
-    const at = this.#here.indexOf(0, from);
+    const at = this.#received.indexOf(0, from);
     return at < 0 ? undefined : at;
   }
 
@@ -122,7 +122,7 @@ export class IncomingSnapshot {
       const { file, position, length } = this.pieces.place(number);
       const range = { path: this.#path(file), position, length };
       readFileRange(this.#ports.disk, range, (read) => {
-        if (read.ok && this.#matches(number, read.value)) this.#mark(number);
+        if (read.ok && this.#matches(number, read.value)) this.#markReceived(number);
         next(number + 1);
       });
     };
@@ -158,11 +158,11 @@ export class IncomingSnapshot {
   }
 
   accept(number: number, bytes: Uint8Array, done: StoreDone<{ readonly accepted: boolean }>): void {
-    assert(number >= 0 && number < this.pieces.count, "a piece of the snapshot");
-    assert(this.#writes.length < WAITING_MAX, "no more than 64 pieces wait to be written");
+    assert(number >= 0 && number < this.pieces.count, "chunk number is in range");
+    assert(this.#writes.length < WAITING_MAX, "no more than 64 chunks wait to be written");
     if (this.#aborted || this.#stopped) {
       done({ ok: false, failure: ABORTED });
-    } else if (this.#here[number] === 1) {
+    } else if (this.#received[number] === 1) {
       done({ ok: true, value: { accepted: true } });
     } else if (!this.#matches(number, bytes)) {
       done({ ok: true, value: { accepted: false } });
@@ -174,7 +174,7 @@ export class IncomingSnapshot {
 
   /** Fsyncs the complete snapshot. If that fails for lack of space, some chunks may be missing again. */
   finish(done: StepDone): void {
-    assert(this.#missing === 0, "every piece is here");
+    assert(this.#missing === 0, "every chunk has been received");
     const { disk } = this.#ports;
     const sync = (file: SnapshotFile) => (next: StepDone) => {
       this.#open(file, (opened) => {
@@ -218,9 +218,9 @@ export class IncomingSnapshot {
     return equalBytes(digest, this.pieces.digest(number));
   }
 
-  #mark(number: number): void {
-    if (this.#here[number] === 1) return;
-    this.#here[number] = 1;
+  #markReceived(number: number): void {
+    if (this.#received[number] === 1) return;
+    this.#received[number] = 1;
     this.#missing -= 1;
   }
 
@@ -240,7 +240,7 @@ export class IncomingSnapshot {
         return;
       }
       this.#writes.shift();
-      if (failure === undefined) this.#mark(write.number);
+      if (failure === undefined) this.#markReceived(write.number);
       if (this.#aborted) this.#remove();
       if (failure === undefined) write.done({ ok: true, value: { accepted: true } });
       else write.done({ ok: false, failure });
@@ -312,9 +312,9 @@ export class IncomingSnapshot {
         return;
       }
       const { from, upTo } = this.pieces.ofFile(file);
-      for (let number = from; number < upTo; number++) this.#missing += this.#here[number] ?? 0;
-      this.#here.fill(0, from, upTo);
-      disk.truncate(handle, 0, (cut) => end(failureOf(cut, path) ?? failure));
+      for (let number = from; number < upTo; number++) this.#missing += this.#received[number] ?? 0;
+      this.#received.fill(0, from, upTo);
+      disk.truncate(handle, 0, (truncated) => end(failureOf(truncated, path) ?? failure));
     });
   }
 
@@ -326,7 +326,7 @@ export class IncomingSnapshot {
   }
 }
 
-const ABORTED: StoreFailure = { code: "closed", message: "the snapshot was given up" };
+const ABORTED: StoreFailure = { code: "closed", message: "the snapshot transfer was aborted" };
 
 /** Computes a snapshot's id, which is the digest of its root. */
 export function snapshotId(ports: GroupPorts, rootBytes: Uint8Array): Uint8Array {

@@ -34,7 +34,7 @@ export interface InstallHost {
 }
 
 /** The final stage of an install: wait for an idle log, append the marker, and wait for an idle log again. */
-interface Marking {
+interface Activation {
   readonly incoming: IncomingSnapshot;
   readonly loaded: LoadedGeneration;
   readonly done: StoreDone<CheckpointMeta>;
@@ -44,27 +44,27 @@ interface Marking {
 /** Manages the partial snapshot on disk and the steps of installing it. */
 export class Installations {
   readonly #ports: GroupPorts;
-  readonly #host: InstallHost;
+  readonly #store: InstallHost;
   /** The partial snapshot that this process or an earlier one has received. */
   #incoming: IncomingSnapshot | undefined;
   /**
    * Callbacks waiting for the search for an earlier process's partial snapshot. Undefined after that search, because
    * any directory found later belongs to an aborted transfer.
    */
-  #looking: (() => void)[] | undefined = [];
+  #searchWaiters: (() => void)[] | undefined = [];
   #beginning = false;
   /** The snapshot that is being set up, and the older one whose chunks it reuses. */
   #preparing: IncomingSnapshot[] = [];
   /** The fully received snapshot that is being installed. */
   #installing: IncomingSnapshot | undefined;
-  #marking: Marking | undefined;
+  #activation: Activation | undefined;
   /** The highest generation number ever seen on disk. Its directory may still be in the middle of being deleted. */
   #newest = 0;
   #stopped = false;
 
-  constructor(ports: GroupPorts, host: InstallHost) {
+  constructor(ports: GroupPorts, store: InstallHost) {
     this.#ports = ports;
-    this.#host = host;
+    this.#store = store;
   }
 
   /**
@@ -72,7 +72,7 @@ export class Installations {
    * until the marker's write starts, because the marker may be waiting for the space that reclaiming frees.
    */
   get switching(): boolean {
-    const stage = this.#marking?.stage;
+    const stage = this.#activation?.stage;
     const { wal } = this.#ports;
     if (stage === undefined || !wal.isFull) return stage !== undefined;
     if (stage === "sent") return wal.stats().writingSinceMs !== undefined;
@@ -82,7 +82,7 @@ export class Installations {
   begin(manifest: Uint8Array, done: StoreDone<SnapshotInstaller>): void {
     const refuse = (failure: StoreFailure): void => done({ ok: false, failure });
     if (this.#beginning || this.#installing !== undefined || this.#stopped) {
-      refuse({ code: "closed", message: "another snapshot is being taken" });
+      refuse({ code: "closed", message: "another snapshot is being received or installed" });
       return;
     }
     const rootBytes = new Uint8Array(manifest);
@@ -121,11 +121,11 @@ export class Installations {
 
   tick(): void {
     if (this.#stopped) return;
-    this.#giveUpPassed();
-    const marking = this.#marking;
-    if (marking === undefined || !this.#host.quiet()) return;
-    if (marking.stage === "unsent") this.#mark(marking);
-    else if (marking.stage === "named") this.#switch(marking);
+    this.#discardObsolete();
+    const activation = this.#activation;
+    if (activation === undefined || !this.#store.quiet()) return;
+    if (activation.stage === "unsent") this.#appendMarker(activation);
+    else if (activation.stage === "named") this.#switch(activation);
   }
 
   /** Stops all writes and callbacks. What was received stays on disk for the next start. */
@@ -135,40 +135,44 @@ export class Installations {
     for (const incoming of this.#preparing) incoming.stop();
   }
 
-  #mark(marking: Marking): void {
-    const { index, term } = marking.incoming.root.meta;
-    const directory = marking.incoming.folder;
+  #appendMarker(activation: Activation): void {
+    const { index, term } = activation.incoming.root.meta;
+    const directory = activation.incoming.folder;
     const marker = { index, term, directory };
     const { wal, group } = this.#ports;
     const admission = wal.append(group, { snapshotMarker: marker }, (result) => {
-      if (result.ok) this.#marked(marking);
-      else this.#fail(marking, { ...result.failure });
+      if (result.ok) this.#onMarkerDurable(activation);
+      else this.#fail(activation, { ...result.failure });
     });
-    if (admission === "accepted") marking.stage = "sent";
+    if (admission === "accepted") activation.stage = "sent";
     else if (admission === "failed")
-      this.#fail(marking, { code: "io", message: "the log is dead" });
+      this.#fail(activation, {
+        code: "io",
+        message: "cannot append the snapshot marker: the WAL has failed or is closed",
+      });
   }
 
   /** Deletes a partial snapshot that is no longer needed because the node caught up through the log. */
-  #giveUpPassed(): void {
+  #discardObsolete(): void {
     if (this.#beginning || this.#installing !== undefined) return;
     // No transfer is using a snapshot left by an earlier process, so having its last entry in the log is enough.
-    if (this.#looking?.length === 0) this.#look(() => this.#giveUpIf((at) => this.#host.holds(at)));
+    if (this.#searchWaiters?.length === 0)
+      this.#findPartialSnapshot(() => this.#discardIf((at) => this.#store.holds(at)));
     // Compare with the checkpoint and not with the start of the log, which does not advance on an idle node.
-    const covered = this.#host.covered();
-    this.#giveUpIf((at) => at.index <= covered);
+    const covered = this.#store.covered();
+    this.#discardIf((at) => at.index <= covered);
   }
 
-  #giveUpIf(isPassed: (last: CheckpointMeta) => boolean): void {
+  #discardIf(isObsolete: (last: CheckpointMeta) => boolean): void {
     const incoming = this.#incoming;
-    if (incoming === undefined || !isPassed(incoming.root.meta)) return;
+    if (incoming === undefined || !isObsolete(incoming.root.meta)) return;
     this.#incoming = undefined;
     incoming.abort();
   }
 
   /** Hands over the partial snapshot of this process or an earlier one, if there is one. */
   #takeOlder(done: (older: IncomingSnapshot | undefined) => void): void {
-    this.#look(() => {
+    this.#findPartialSnapshot(() => {
       const incoming = this.#incoming;
       this.#incoming = undefined;
       done(incoming);
@@ -176,17 +180,17 @@ export class Installations {
   }
 
   /** On the first call, searches the disk for a partial snapshot of an earlier process. */
-  #look(done: () => void): void {
-    if (this.#looking === undefined) {
+  #findPartialSnapshot(done: () => void): void {
+    if (this.#searchWaiters === undefined) {
       done();
       return;
     }
-    this.#looking.push(done);
-    if (this.#looking.length > 1) return;
+    this.#searchWaiters.push(done);
+    if (this.#searchWaiters.length > 1) return;
     const { disk, group, crc32 } = this.#ports;
     const end = (found: IncomingSnapshot | undefined): void => {
-      const waiting = this.#looking ?? [];
-      this.#looking = undefined;
+      const waiting = this.#searchWaiters ?? [];
+      this.#searchWaiters = undefined;
       this.#incoming = found;
       for (const each of waiting) each();
     };
@@ -194,7 +198,7 @@ export class Installations {
       const names = listed.ok ? listed.value : [];
       const number = Math.max(0, ...names.map(({ name }) => numberInName("gen", name) ?? 0));
       this.#newest = number;
-      if (number <= this.#host.generationNumber()) {
+      if (number <= this.#store.generationNumber()) {
         end(undefined);
         return;
       }
@@ -223,7 +227,7 @@ export class Installations {
       older.verify(() => done({ ok: true, value: older }));
       return;
     }
-    this.#newest = Math.max(this.#newest, this.#host.generationNumber()) + 1;
+    this.#newest = Math.max(this.#newest, this.#store.generationNumber()) + 1;
     const incoming = new IncomingSnapshot(this.#ports, snapshot, this.#newest);
     this.#preparing.push(incoming);
     incoming.create((failure) => {
@@ -272,7 +276,10 @@ export class Installations {
   }
 
   #install(incoming: IncomingSnapshot, done: StoreDone<CheckpointMeta>): void {
-    assert(incoming.missing === 0, "a snapshot is installed when every piece is here");
+    assert(
+      incoming.missing === 0,
+      "a snapshot is installed only after every chunk has been received",
+    );
     const refuse = (failure: StoreFailure): void => {
       if (this.#incoming === incoming) this.#incoming = undefined;
       this.#installing = undefined;
@@ -280,18 +287,21 @@ export class Installations {
       done({ ok: false, failure });
     };
     if (this.#incoming !== incoming || this.#installing !== undefined) {
-      done({ ok: false, failure: { code: "closed", message: "the snapshot was given up" } });
+      done({
+        ok: false,
+        failure: { code: "closed", message: "the snapshot transfer was aborted" },
+      });
       return;
     }
-    if (this.#host.holds(incoming.root.meta)) {
+    if (this.#store.holds(incoming.root.meta)) {
       // Replacing the log would discard entries that this node has acknowledged.
-      refuse({ code: "closed", message: "the log has the snapshot's last entry already" });
+      refuse({ code: "closed", message: "the Raft log already has the snapshot's last entry" });
       return;
     }
     this.#installing = incoming;
     incoming.finish((failure) => {
       if (failure !== undefined) {
-        this.#settleFailure(failure, refuse, done);
+        this.#handleFailure(failure, refuse, done);
         return;
       }
       const which = { number: incoming.generation, receiving: true };
@@ -299,18 +309,18 @@ export class Installations {
         const { root } = incoming;
         const wrong = loaded.ok ? contentProblem(root, loaded.value) : loaded.failure.message;
         if (!loaded.ok && loaded.failure.code !== "damaged") {
-          this.#settleFailure(loaded.failure, refuse, done);
+          this.#handleFailure(loaded.failure, refuse, done);
         } else if (!loaded.ok || wrong !== undefined) {
           refuse({ code: "closed", message: `the snapshot cannot be used: ${wrong}` });
         } else if (!this.#stopped) {
-          this.#marking = { incoming, loaded: loaded.value, done, stage: "unsent" };
+          this.#activation = { incoming, loaded: loaded.value, done, stage: "unsent" };
           this.tick();
         }
       });
     });
   }
 
-  #settleFailure(
+  #handleFailure(
     failure: StoreFailure,
     refuse: (failure: StoreFailure) => void,
     done: StoreDone<CheckpointMeta>,
@@ -322,35 +332,36 @@ export class Installations {
       return;
     }
     refuse(failure);
-    this.#host.failed(failure);
+    this.#store.failed(failure);
   }
 
   /** The WAL now names the new directory, so the install can no longer be undone. */
-  #marked(marking: Marking): void {
-    marking.stage = "marked";
-    this.#name(marking, (failure) => {
-      if (failure?.code !== "no-space") this.#named(marking, failure);
+  #onMarkerDurable(activation: Activation): void {
+    activation.stage = "marked";
+    this.#writeCurrent(activation, (failure) => {
+      if (failure?.code !== "no-space") this.#onCurrentWritten(activation, failure);
       else {
         // The snapshot filled the disk. Once `current` is written, deleting the old state frees space again.
         this.#ports.reserve.release((freed) => {
-          if (freed) this.#name(marking, (again) => this.#named(marking, again));
-          else this.#named(marking, failure);
+          if (freed)
+            this.#writeCurrent(activation, (again) => this.#onCurrentWritten(activation, again));
+          else this.#onCurrentWritten(activation, failure);
         });
       }
     });
   }
 
-  #name(marking: Marking, done: StepDone): void {
-    if (!this.#stopped) writeCurrent(this.#ports, marking.incoming.generation, done);
+  #writeCurrent(activation: Activation, done: StepDone): void {
+    if (!this.#stopped) writeCurrent(this.#ports, activation.incoming.generation, done);
   }
 
-  #named(marking: Marking, failure: StoreFailure | undefined): void {
+  #onCurrentWritten(activation: Activation, failure: StoreFailure | undefined): void {
     if (this.#stopped) return;
     if (failure !== undefined) {
-      this.#fail(marking, { code: "io", message: failure.message });
+      this.#fail(activation, { code: "io", message: failure.message });
       return;
     }
-    marking.stage = "named";
+    activation.stage = "named";
     this.tick();
   }
 
@@ -358,22 +369,22 @@ export class Installations {
    * Switches to the new state. The log must be idle again first: a vote or term may have been appended after the
    * marker, and Raft holds back its messages to peers until that append completes.
    */
-  #switch(marking: Marking): void {
-    const { incoming, loaded, done } = marking;
-    const old = this.#host.generationNumber();
-    this.#marking = undefined;
+  #switch(activation: Activation): void {
+    const { incoming, loaded, done } = activation;
+    const old = this.#store.generationNumber();
+    this.#activation = undefined;
     this.#installing = undefined;
     this.#incoming = undefined;
-    this.#host.installed(loaded);
+    this.#store.installed(loaded);
     const { disk, group } = this.#ports;
     disk.remove(generationFolder(group, old), () => undefined);
     done({ ok: true, value: incoming.root.meta });
   }
 
-  #fail(marking: Marking, failure: StoreFailure): void {
+  #fail(activation: Activation, failure: StoreFailure): void {
     if (this.#stopped) return;
-    marking.done({ ok: false, failure });
-    if (failure.code !== "closed") this.#host.failed(failure);
+    activation.done({ ok: false, failure });
+    if (failure.code !== "closed") this.#store.failed(failure);
   }
 }
 
@@ -382,6 +393,9 @@ function contentProblem(root: SnapshotRoot, loaded: LoadedGeneration): string | 
   const meta = loaded.generation.meta;
   if (meta === undefined) return "it has no checkpoint";
   const same = meta.index === root.meta.index && meta.term === root.meta.term;
-  const problem = damage(loaded.generation.folder, "its checkpoint is of another index");
+  const problem = damage(
+    loaded.generation.folder,
+    "its checkpoint does not match the snapshot's manifest",
+  );
   return same && equalBytes(meta.membership, root.meta.membership) ? undefined : problem.message;
 }

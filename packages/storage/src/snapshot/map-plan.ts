@@ -42,7 +42,7 @@ export class MapPlan {
 
   /** Lays out up to `limit` map chunks. Returns true when all are done. */
   layOut(limit: number): boolean {
-    for (let turn = 0; turn < limit && this.#row < this.#bodies.rows; turn++) {
+    for (let step = 0; step < limit && this.#row < this.#bodies.rows; step++) {
       const fromRow = this.#row;
       const number = Math.floor(this.#bodies.index(fromRow) / CHUNK_ENTRIES);
       let row = fromRow;
@@ -61,11 +61,11 @@ export class MapPlan {
   /** Generates bytes `from` … `upTo` (exclusive) of the page file, whose file header is `header`. */
   read(header: Uint8Array, range: { readonly from: number; readonly upTo: number }): Uint8Array {
     const { from, upTo } = range;
-    const piece = new Uint8Array(upTo - from);
+    const output = new Uint8Array(upTo - from);
     const put = (bytes: Uint8Array, at: number): void => {
       const start = Math.max(0, from - at);
       const end = Math.min(bytes.length, upTo - at);
-      if (start < end) piece.set(bytes.subarray(start, end), at + start - from);
+      if (start < end) output.set(bytes.subarray(start, end), at + start - from);
     };
     put(header, 0);
     for (const chunk of this.#chunks) {
@@ -75,7 +75,7 @@ export class MapPlan {
       put(record.header, chunk.position);
       put(bytes, chunk.position + record.header.length);
     }
-    return piece;
+    return output;
   }
 
   #chunkOf(row: number): number {

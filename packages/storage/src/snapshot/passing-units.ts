@@ -6,7 +6,7 @@ import type { UnitPlace } from "../checkpoint/unit-table.ts";
 import type { CheckpointUnit } from "../store-types.ts";
 import type { PiecePlace } from "./root.ts";
 
-interface Wanted extends UnitPlace {
+interface PartialUnit extends UnitPlace {
   readonly key: number;
   readonly record: Uint8Array;
 }
@@ -18,7 +18,7 @@ export class PassingUnits {
   readonly #take: (unit: CheckpointUnit) => void;
   #manifest: Uint8Array = new Uint8Array(0);
   /** The incomplete wanted units, by page file number. */
-  readonly #wanted = new Map<number, Wanted[]>();
+  readonly #wanted = new Map<number, PartialUnit[]>();
 
   /** `take` receives each unit whose key `isWanted` accepts. */
   constructor(

@@ -25,7 +25,7 @@ import { DIGEST_BYTES, encodeRoot, PieceList, piecesOf, type SnapshotFile } from
 import { SNAPSHOT_CHUNK_BYTES_MAX } from "./types.ts";
 
 /** Chunks of the entry map that are planned in one step. */
-const CHUNKS_A_TURN = 16;
+const MAP_CHUNKS_PER_STEP = 16;
 
 /** The state that a snapshot is taken from. */
 export interface SnapshotState {
@@ -37,7 +37,7 @@ export interface SnapshotState {
 /** The result of a preparation: ready, a list of corrupt entries to repair, or a failure. */
 export type Prepared = "ready" | { readonly damaged: readonly number[] } | StoreFailure;
 
-type Phase = "plan" | "bodies" | "map" | "manifest" | "files" | "verify" | "ready" | "over";
+type Phase = "plan" | "bodies" | "map" | "manifest" | "files" | "verify" | "ready" | "released";
 
 /** A file that is being read chunk by chunk to compute its digests. */
 interface Reading {
@@ -47,7 +47,7 @@ interface Reading {
 }
 
 /** The failure of a request to a snapshot that has been released. */
-export const LET_GO: StoreFailure = { code: "closed", message: "the snapshot was let go" };
+export const LET_GO: StoreFailure = { code: "closed", message: "the snapshot was released" };
 
 /** A snapshot on the sender, which pins the files that it is made of until `release`. */
 export class PreparedSnapshot {
@@ -67,7 +67,7 @@ export class PreparedSnapshot {
   #earlier: ((index: number) => EntryPlace | undefined) | undefined;
   readonly #done: (prepared: Prepared) => void;
   #bytes = 0;
-  #chunks: number[];
+  #mapChunks: number[];
   #phase: Phase = "plan";
   #busy = false;
   #pumping = false;
@@ -91,7 +91,7 @@ export class PreparedSnapshot {
     done: (prepared: Prepared) => void,
   ) {
     const { generation, map } = state;
-    const meta = must(generation.meta, "a snapshot is made of a checkpoint");
+    const meta = must(generation.meta, "a snapshot requires a checkpoint");
     this.meta = { ...meta, hardState: undefined };
     this.#ports = ports;
     this.#state = state;
@@ -104,7 +104,7 @@ export class PreparedSnapshot {
     this.#mapFile = 1 + Math.max(0, ...used);
     this.#bodies = new BodyPlan(state);
     this.#map = new MapPlan(this.#bodies, this.#mapFile, ports.crc32);
-    this.#chunks = map.chunkNumbers().reverse();
+    this.#mapChunks = map.chunkNumbers().reverse();
     this.#former = map.former.all();
     this.#takeOver(state.earlier);
     for (const { segment } of this.#former.values()) this.#pin(segment);
@@ -136,9 +136,9 @@ export class PreparedSnapshot {
     if (this.#pumping) return;
     this.#pumping = true;
     const { pacer } = this.#ports;
-    while (!this.#busy && pacer.open && this.#phase !== "ready" && this.#phase !== "over") {
+    while (!this.#busy && pacer.open && this.#phase !== "ready" && this.#phase !== "released") {
       const phase = this.#phase;
-      this.#turn();
+      this.#step();
       // These phases do no I/O, so yield after each step or a large entry map would block the event loop.
       if (this.#phase === phase && (phase === "plan" || phase === "map")) break;
     }
@@ -147,7 +147,7 @@ export class PreparedSnapshot {
 
   /** Reads a chunk and verifies its digest. If bodies changed since preparation, the read fails with `closed`. */
   readPiece(number: number, done: StoreDone<Uint8Array>): void {
-    assert(this.ready, "pieces are read when the snapshot is ready");
+    assert(this.ready, "chunks are read only when the snapshot is ready");
     const { list } = this.root;
     const { file, position, length } = list.place(number);
     this.#read(file, { from: position, upTo: position + length }, (read) => {
@@ -155,7 +155,7 @@ export class PreparedSnapshot {
         done(read);
         return;
       }
-      const message = `piece ${number} changed on the disk`;
+      const message = `chunk ${number} changed on disk after the snapshot was prepared`;
       if (equalBytes(this.#digest(read.value), list.digest(number))) done(read);
       else if (file.kind === "bodies") done({ ok: false, failure: { code: "closed", message } });
       else done({ ok: false, failure: damage("snapshot", message) });
@@ -164,15 +164,15 @@ export class PreparedSnapshot {
 
   /** Unpins all files of the snapshot. */
   release(): void {
-    if (this.#phase === "over") return;
-    this.#phase = "over";
+    if (this.#phase === "released") return;
+    this.#phase = "released";
     this.#units.close(() => undefined);
     for (const file of this.#pageFiles) this.#state.generation.unpin(file.number);
     for (const ref of this.#pinned) this.#state.source.unpin(ref);
     this.#state.generation.collect(this.#ports.disk);
   }
 
-  #turn(): void {
+  #step(): void {
     switch (this.#phase) {
       case "plan":
         this.#planBodies();
@@ -182,7 +182,7 @@ export class PreparedSnapshot {
         this.#readNext();
         return;
       case "map":
-        if (this.#map.layOut(CHUNKS_A_TURN)) this.#phase = "manifest";
+        if (this.#map.layOut(MAP_CHUNKS_PER_STEP)) this.#phase = "manifest";
         return;
       case "manifest":
         this.#makeManifest();
@@ -191,7 +191,7 @@ export class PreparedSnapshot {
         this.#verifyUnits();
         return;
       case "ready":
-      case "over":
+      case "released":
         return;
     }
   }
@@ -200,7 +200,7 @@ export class PreparedSnapshot {
     this.#busy = true;
     this.#units.next(SNAPSHOT_CHUNK_BYTES_MAX, (read) => {
       this.#busy = false;
-      if (this.#phase === "over") return;
+      if (this.#phase === "released") return;
       if (!read.ok) {
         this.#fail(read.failure);
         return;
@@ -213,8 +213,8 @@ export class PreparedSnapshot {
 
   #planBodies(): void {
     const { map } = this.#state;
-    for (let turn = 0; turn < CHUNKS_A_TURN; turn++) {
-      const number = this.#chunks.pop();
+    for (let step = 0; step < MAP_CHUNKS_PER_STEP; step++) {
+      const number = this.#mapChunks.pop();
       if (number === undefined) {
         this.#queue = this.#bodyFiles();
         for (const { length } of this.#queue) this.#bytes += length;
@@ -265,7 +265,7 @@ export class PreparedSnapshot {
     this.#busy = true;
     this.#read(file, { from: position, upTo }, (read) => {
       this.#busy = false;
-      if (this.#phase === "over") return;
+      if (this.#phase === "released") return;
       if (!read.ok) {
         this.#fail(read.failure);
         return;
@@ -383,7 +383,7 @@ export class PreparedSnapshot {
 
   /** Stops a multi-part read once the snapshot is released, because its segments may have been reclaimed. */
   readonly #readSegment: SegmentSource["read"] = (range, done) => {
-    if (this.#phase === "over") done({ ok: false, failure: LET_GO });
+    if (this.#phase === "released") done({ ok: false, failure: LET_GO });
     else this.#state.source.read(range, done);
   };
 

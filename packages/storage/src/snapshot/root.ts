@@ -71,7 +71,7 @@ export class PieceList {
   }
 
   get count(): number {
-    return must(this.#firsts.at(-1), "the end of the pieces");
+    return must(this.#firsts.at(-1), "the chunk count");
   }
 
   get bodyBytes(): number {
@@ -84,11 +84,12 @@ export class PieceList {
   }
 
   place(number: number): PiecePlace {
-    assert(number >= 0 && number < this.count, "a piece of the snapshot");
+    assert(number >= 0 && number < this.count, "chunk number is in range");
     let at = 0;
-    while (must(this.#firsts[at + 1], "the end of the pieces") <= number) at += 1;
+    while (must(this.#firsts[at + 1], "the next file's first chunk") <= number) at += 1;
     const file = must(this.#root.files[at], "a file of the snapshot");
-    const position = (number - must(this.#firsts[at], "a first piece")) * SNAPSHOT_CHUNK_BYTES_MAX;
+    const position =
+      (number - must(this.#firsts[at], "the file's first chunk")) * SNAPSHOT_CHUNK_BYTES_MAX;
     return { file, position, length: Math.min(SNAPSHOT_CHUNK_BYTES_MAX, file.length - position) };
   }
 
@@ -96,8 +97,8 @@ export class PieceList {
   ofFile(file: SnapshotFile): { readonly from: number; readonly upTo: number } {
     const at = this.#root.files.indexOf(file);
     return {
-      from: must(this.#firsts[at], "a first piece"),
-      upTo: must(this.#firsts[at + 1], "the end of the pieces"),
+      from: must(this.#firsts[at], "the file's first chunk"),
+      upTo: must(this.#firsts[at + 1], "the next file's first chunk"),
     };
   }
 
@@ -128,12 +129,12 @@ export function decodeRoot(
   group: GroupId,
   crc32: Crc32,
 ): SnapshotRoot | { readonly wrong: DecodeProblem } {
-  const wrong = checkFileHeader(bytes, { kind: "snapshot", group, number: 0 }, crc32);
-  if (wrong !== undefined) return { wrong };
+  const problem = checkFileHeader(bytes, { kind: "snapshot", group, number: 0 }, crc32);
+  if (problem !== undefined) return { wrong: problem };
   const end = bytes.length - 4;
-  if (end < FILE_HEADER_BYTES) return { wrong: "is cut off" };
+  if (end < FILE_HEADER_BYTES) return { wrong: "is truncated" };
   if (new ByteReader(bytes, end).u32() !== crc32(bytes.subarray(0, end))) {
-    return { wrong: "is damaged" };
+    return { wrong: "is corrupt (checksum mismatch)" };
   }
   const reader = new ByteReader(bytes, FILE_HEADER_BYTES, end);
   const meta = decodeMeta(reader);
@@ -145,14 +146,15 @@ export function decodeRoot(
     const kind = KINDS[reader.u8()];
     const number = reader.u32();
     const length = reader.u53();
-    if (kind === undefined || length === 0) return { wrong: "names an impossible file" };
+    if (kind === undefined || length === 0)
+      return { wrong: "lists an empty file or a file of an unknown kind" };
     const file = { kind, number, length };
     names.add(snapshotFileName(file));
     files.push(file);
     pieces += piecesOf(length);
   }
-  if (!reader.ok || reader.remaining !== pieces * DIGEST_BYTES) return { wrong: "cannot be read" };
+  if (!reader.ok || reader.remaining !== pieces * DIGEST_BYTES) return { wrong: "is malformed" };
   if (names.size !== files.length || !names.has("manifest"))
-    return { wrong: "its files are wrong" };
+    return { wrong: "lists a file twice or lacks a manifest" };
   return { meta, files, digests: new Uint8Array(reader.raw(reader.remaining)) };
 }

@@ -13,12 +13,12 @@ import type { SnapshotSender } from "./types.ts";
 /** Maximum number of requests that may wait for one preparation. */
 const WAITING_MAX = 64;
 /** Maximum concurrent entry repairs. Each entry is up to 8 MiB, and a bad disk region may hold thousands. */
-const MENDED_AT_ONCE = 8;
+const CONCURRENT_REPAIRS_MAX = 8;
 /**
  * Log retained during a follower's transfer, relative to the snapshot's size. With less, the follower would need
  * another snapshot right away.
  */
-const LOG_PART: number = 1 / 2;
+const RETAINED_LOG_FRACTION: number = 1 / 2;
 
 /** The state that snapshots are taken from, with the component that repairs it. */
 export interface SoundState extends SnapshotState {
@@ -26,7 +26,7 @@ export interface SoundState extends SnapshotState {
 }
 
 /** The corrupt entries found by the attempts to prepare a snapshot. */
-interface Damaged {
+interface KnownCorruption {
   /** Entries whose repair has been attempted. */
   readonly mended: ReadonlySet<number>;
   /** Entries that are still corrupt: only in record contents (`partial`), or entirely (`blank`). */
@@ -34,7 +34,7 @@ interface Damaged {
   readonly blank: ReadonlySet<number>;
 }
 
-const NOTHING_DAMAGED: Damaged = { mended: new Set(), partial: new Set(), blank: new Set() };
+const NO_CORRUPTION: KnownCorruption = { mended: new Set(), partial: new Set(), blank: new Set() };
 
 /** Prepares, shares and expires the one snapshot that a group offers. */
 export class SnapshotSenders {
@@ -44,7 +44,7 @@ export class SnapshotSenders {
   /** The attempt that found corruption. It keeps its pins until the next attempt takes them over. */
   #earlier: PreparedSnapshot | undefined;
   /** A token that identifies the round of repairs that the next attempt is waiting for. */
-  #mending: object | undefined;
+  #repairRound: object | undefined;
   #waiting: StoreDone<SnapshotSender>[] = [];
   #isForFollower = false;
   /** Number of unreleased senders of the prepared snapshot. */
@@ -70,7 +70,7 @@ export class SnapshotSenders {
 
   /** Bytes of log to retain during the transfer, which takes longer for a large snapshot. 0 for a backup. */
   get logBytes(): number {
-    return this.#isForFollower ? (this.#prepared?.bytes ?? 0) * LOG_PART : 0;
+    return this.#isForFollower ? (this.#prepared?.bytes ?? 0) * RETAINED_LOG_FRACTION : 0;
   }
 
   /** Marks the current snapshot as being for a follower, which will need the log after it. */
@@ -82,7 +82,10 @@ export class SnapshotSenders {
   create(state: SoundState, least: number, done: StoreDone<SnapshotSender>): void {
     const meta = state.generation.meta;
     if (meta === undefined || this.#waiting.length === WAITING_MAX) {
-      const message = meta === undefined ? "there is no checkpoint yet" : "too many wait";
+      const message =
+        meta === undefined
+          ? "there is no checkpoint yet"
+          : "too many requests are waiting for a snapshot";
       done({ ok: false, failure: { code: "closed", message } });
       return;
     }
@@ -95,8 +98,8 @@ export class SnapshotSenders {
       return;
     }
     this.#waiting.push(done);
-    if (this.#prepared === undefined && this.#mending === undefined) {
-      this.#prepare(state, NOTHING_DAMAGED);
+    if (this.#prepared === undefined && this.#repairRound === undefined) {
+      this.#prepare(state, NO_CORRUPTION);
     }
   }
 
@@ -113,8 +116,8 @@ export class SnapshotSenders {
     }
     const isIdle = nowMs - this.#usedAtMs > this.#ports.limits.snapshotIdleMs;
     // Its pinned segments may be the only space that a full disk can reclaim.
-    const isInTheWay = this.#ports.wal.isFull && this.#holders === 0;
-    if ((isIdle || isInTheWay) && this.#readers === 0) this.#drop();
+    const blocksReclaim = this.#ports.wal.isFull && this.#holders === 0;
+    if ((isIdle || blocksReclaim) && this.#readers === 0) this.#drop();
   }
 
   /** Whether a follower's snapshot is of the latest checkpoint and most of its bodies have died since. */
@@ -134,7 +137,7 @@ export class SnapshotSenders {
     return map.ledger.allLiveBytes * 2 < this.#prepared.root.list.bodyBytes;
   }
 
-  #prepare(state: SoundState, known: Damaged): void {
+  #prepare(state: SoundState, known: KnownCorruption): void {
     const { partial, blank } = known;
     const parts = { ...state, partial, blank, earlier: this.#earlier };
     this.#earlier = undefined;
@@ -151,32 +154,32 @@ export class SnapshotSenders {
     prepared.pump();
   }
 
-  #mend(state: SoundState, known: Damaged, damaged: readonly number[]): void {
-    const mending = {};
-    this.#mending = mending;
+  #mend(state: SoundState, known: KnownCorruption, damaged: readonly number[]): void {
+    const round = {};
+    this.#repairRound = round;
     const mended = new Set([...known.mended, ...damaged]);
     const partial = new Set(known.partial);
     const blank = new Set(known.blank);
     let at = 0;
     let open = 0;
-    let isBeginning = false;
+    let isStarting = false;
     for (const index of damaged) state.map.former.forget(index);
-    const goOn = (): void => {
+    const startMore = (): void => {
       // Synchronous completions return to the loop below, so that the stack does not grow with the number of entries.
-      if (isBeginning || this.#mending !== mending) return;
-      isBeginning = true;
-      for (; open < MENDED_AT_ONCE && at < damaged.length; at++) {
+      if (isStarting || this.#repairRound !== round) return;
+      isStarting = true;
+      for (; open < CONCURRENT_REPAIRS_MAX && at < damaged.length; at++) {
         open += 1;
-        begin(logIndex(must(damaged[at], "a damaged entry")));
+        begin(logIndex(must(damaged[at], "a corrupt entry")));
       }
-      isBeginning = false;
+      isStarting = false;
       if (open > 0) return;
-      this.#mending = undefined;
+      this.#repairRound = undefined;
       if (this.#waiting.length > 0) this.#prepare(state, { mended, partial, blank });
     };
     const done = (): void => {
       open -= 1;
-      goOn();
+      startMore();
     };
     const begin = (index: LogIndex): void => {
       if (known.mended.has(index)) {
@@ -186,7 +189,7 @@ export class SnapshotSenders {
         });
       } else state.mender.mend(index, done);
     };
-    goOn();
+    startMore();
   }
 
   #finished(prepared: PreparedSnapshot, result: "ready" | StoreFailure): void {
@@ -209,7 +212,7 @@ export class SnapshotSenders {
     this.#earlier?.release();
     this.#earlier = undefined;
     this.#prepared = undefined;
-    this.#mending = undefined;
+    this.#repairRound = undefined;
     this.#isForFollower = false;
     for (const done of waiting) done({ ok: false, failure: LET_GO });
   }

@@ -3,7 +3,7 @@ import { describe, test } from "vitest";
 import { DISK_CONTRACT } from "./disk-contract.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 
-describe("the disk in memory keeps the Disk contract", () => {
+describe("MemoryDisk satisfies the Disk contract", () => {
   for (const { title, run } of DISK_CONTRACT) {
     test(title, async () => {
       const disk = new MemoryDisk();

@@ -26,7 +26,7 @@ export interface DiskContractCase {
 }
 
 /** Wraps the disk's callbacks in promises. */
-class Calls {
+class PromiseDisk {
   readonly disk: Disk;
   readonly #fixture: DiskFixture;
 
@@ -39,14 +39,14 @@ class Calls {
   async result<T>(request: (done: DiskDone<T>) => void): Promise<DiskResult<T>> {
     const answers: DiskResult<T>[] = [];
     request((result) => answers.push(result));
-    assert(answers.at(0) === undefined, "a completion came from inside its request");
-    for (let turns = 0; answers.at(0) === undefined; turns++) {
-      assert(turns < TURNS_MAX, "a request was never answered");
+    assert(answers.at(0) === undefined, "a request completed synchronously");
+    for (let steps = 0; answers.at(0) === undefined; steps++) {
+      assert(steps < STEPS_MAX, "a request never completed");
       await this.#fixture.turn();
     }
     await this.#fixture.turn();
-    assert(answers.at(1) === undefined, "a request was answered twice");
-    return must(answers.at(0), "an answer");
+    assert(answers.at(1) === undefined, "a request completed twice");
+    return must(answers.at(0), "a result");
   }
 
   async value<T>(request: (done: DiskDone<T>) => void): Promise<T> {
@@ -99,7 +99,7 @@ class Calls {
   }
 }
 
-const TURNS_MAX = 100_000;
+const STEPS_MAX = 100_000;
 
 /** Encodes ASCII text without `TextEncoder`, which this package cannot assume. */
 function bytesOf(text: string): Uint8Array {
@@ -122,44 +122,48 @@ function throws(action: () => void, what: string): void {
   } catch {
     return;
   }
-  assert(false, `${what} was not refused`);
+  assert(false, `${what} did not throw`);
 }
 
-const never: DiskDone<unknown> = () => assert(false, "a refused request was answered");
+const never: DiskDone<unknown> = () =>
+  assert(false, "an invalid request completed instead of throwing");
 
-function contractCase(title: string, body: (calls: Calls) => Promise<void>): DiskContractCase {
-  return { title, run: (fixture) => body(new Calls(fixture)) };
+function contractCase(
+  title: string,
+  body: (calls: PromiseDisk) => Promise<void>,
+): DiskContractCase {
+  return { title, run: (fixture) => body(new PromiseDisk(fixture)) };
 }
 
 const OPENING: readonly DiskContractCase[] = [
-  contractCase("opening a missing file to read or write is not-found", async (calls) => {
+  contractCase("opening a missing file to read or write fails with not-found", async (calls) => {
     for (const mode of ["read", "write"] as const) {
       equal(await calls.error((done) => calls.disk.open("a", { mode }, done)), "not-found");
     }
   }),
-  contractCase("creating a file that exists is refused and changes nothing", async (calls) => {
+  contractCase("creating an existing file fails and leaves it unchanged", async (calls) => {
     await calls.make("a", "abc");
     equal(await calls.error((done) => calls.disk.open("a", { mode: "create" }, done)), "exists");
     equal(await calls.contents("a"), "abc");
   }),
-  contractCase("creating a file in a missing folder is not-found", async (calls) => {
+  contractCase("creating a file in a missing directory fails with not-found", async (calls) => {
     const code = await calls.error((done) => calls.disk.open("no/a", { mode: "create" }, done));
     equal(code, "not-found");
   }),
-  contractCase("a handle is never given twice", async (calls) => {
+  contractCase("file handles are never reused", async (calls) => {
     const first = await calls.open("a", "create");
     await calls.close(first);
     const second = await calls.open("a", "write");
     assert(first !== second, "a handle was reused");
     await calls.close(second);
   }),
-  contractCase("a closed handle is a programmer error", async (calls) => {
+  contractCase("using a closed handle throws", async (calls) => {
     const file = await calls.open("a", "create");
     await calls.close(file);
     throws(() => calls.disk.read(file, 0, 1, never), "reading a closed file");
     throws(() => calls.disk.close(file, never), "closing a closed file");
   }),
-  contractCase("paths that leave the data directory are refused", async (calls) => {
+  contractCase("a path that escapes the data directory throws", async (calls) => {
     for (const path of ["", "/a", "../a", "a/../b", "a//b", "./a", "a/", "a\0b", "a\\b"]) {
       throws(() => calls.disk.open(path, { mode: "create" }, never), `the path ${path}`);
       throws(() => calls.disk.remove(path, never), `the path ${path}`);
@@ -169,7 +173,7 @@ const OPENING: readonly DiskContractCase[] = [
 ];
 
 const CONTENTS: readonly DiskContractCase[] = [
-  contractCase("chunks are written one after another from the position", async (calls) => {
+  contractCase("a write stores its chunks contiguously from the position", async (calls) => {
     const file = await calls.open("a", "create");
     await calls.write(file, 0, "..........");
     const chunks = ["ab", "", "c", "def"].map(bytesOf);
@@ -177,7 +181,7 @@ const CONTENTS: readonly DiskContractCase[] = [
     equal(textOf(await calls.read(file, 0, 100)), "..abcdef..");
     await calls.close(file);
   }),
-  contractCase("thousands of chunks are one write", async (calls) => {
+  contractCase("one write accepts thousands of chunks", async (calls) => {
     const file = await calls.open("a", "create", true);
     const chunks = Array.from({ length: 3_000 }, (_, i) => Uint8Array.of(i & 0xff, i >> 8));
     await calls.value<undefined>((done) => calls.disk.write(file, 0, chunks, done));
@@ -186,42 +190,48 @@ const CONTENTS: readonly DiskContractCase[] = [
     assert(equalBytes(await calls.read(file, 0, 10_000), expected), "chunks out of order");
     await calls.close(file);
   }),
-  contractCase("a write of nothing succeeds and changes nothing", async (calls) => {
+  contractCase("an empty write succeeds and changes nothing", async (calls) => {
     const file = await calls.open("a", "create");
     await calls.value<undefined>((done) => calls.disk.write(file, 0, [], done));
     equal(await calls.size(file), 0);
     await calls.close(file);
   }),
-  contractCase("a write past the end leaves zeroes before it", async (calls) => {
+  contractCase("a write past the end of a file fills the gap with zeroes", async (calls) => {
     const file = await calls.open("a", "create");
     await calls.write(file, 5, "x");
     equal([...(await calls.read(file, 0, 10))], [0, 0, 0, 0, 0, 120]);
     await calls.close(file);
   }),
-  contractCase("a read gives fewer bytes at the end and none after it", async (calls) => {
-    const file = await calls.open("a", "create");
-    await calls.write(file, 0, "abc");
-    equal(textOf(await calls.read(file, 1, 10)), "bc");
-    equal((await calls.read(file, 3, 10)).length, 0);
-    equal((await calls.read(file, 100, 10)).length, 0);
-    equal((await calls.read(file, 0, 0)).length, 0);
-    await calls.close(file);
-  }),
-  contractCase("what was read is the caller's", async (calls) => {
+  contractCase(
+    "a read returns fewer bytes at the end of a file and none beyond it",
+    async (calls) => {
+      const file = await calls.open("a", "create");
+      await calls.write(file, 0, "abc");
+      equal(textOf(await calls.read(file, 1, 10)), "bc");
+      equal((await calls.read(file, 3, 10)).length, 0);
+      equal((await calls.read(file, 100, 10)).length, 0);
+      equal((await calls.read(file, 0, 0)).length, 0);
+      await calls.close(file);
+    },
+  ),
+  contractCase("modifying the result of a read does not change the file", async (calls) => {
     const file = await calls.open("a", "create");
     await calls.write(file, 0, "abc");
     (await calls.read(file, 0, 3)).fill(0);
     equal(textOf(await calls.read(file, 0, 3)), "abc");
     await calls.close(file);
   }),
-  contractCase("what was written may change after the completion", async (calls) => {
-    const file = await calls.open("a", "create");
-    const bytes = bytesOf("abc");
-    await calls.value<undefined>((done) => calls.disk.write(file, 0, [bytes], done));
-    bytes.fill(0);
-    equal(textOf(await calls.read(file, 0, 3)), "abc");
-    await calls.close(file);
-  }),
+  contractCase(
+    "modifying a buffer after its write completes does not change the file",
+    async (calls) => {
+      const file = await calls.open("a", "create");
+      const bytes = bytesOf("abc");
+      await calls.value<undefined>((done) => calls.disk.write(file, 0, [bytes], done));
+      bytes.fill(0);
+      equal(textOf(await calls.read(file, 0, 3)), "abc");
+      await calls.close(file);
+    },
+  ),
   contractCase("allocate fills with zeroes and keeps the handle usable", async (calls) => {
     const file = await calls.open("a", "create");
     await calls.write(file, 10, "old");
@@ -237,30 +247,39 @@ const CONTENTS: readonly DiskContractCase[] = [
     equal(await calls.size(file), 70_000);
     await calls.close(file);
   }),
-  contractCase("allocate fills piece by piece and leaves what is before a piece", async (calls) => {
-    const file = await calls.open("a", "create");
-    await calls.write(file, 0, "ab");
-    for (const range of [
-      { from: 1, to: 5_000 },
-      { from: 5_000, to: 9_001 },
-    ]) {
-      await calls.value<undefined>((done) => calls.disk.allocate(file, range, done));
-      equal(await calls.size(file), range.to);
-    }
-    const expected = new Uint8Array(9_001);
-    expected[0] = 97;
-    assert(equalBytes(await calls.read(file, 0, 9_001), expected), "not what was left and filled");
-    await calls.close(file);
-  }),
-  contractCase("truncate shortens, and what is written later follows zeroes", async (calls) => {
-    const file = await calls.open("a", "create");
-    await calls.write(file, 0, "abcdef");
-    await calls.value<undefined>((done) => calls.disk.truncate(file, 2, done));
-    await calls.write(file, 4, "x");
-    equal([...(await calls.read(file, 0, 10))], [97, 98, 0, 0, 120]);
-    await calls.close(file);
-  }),
-  contractCase("sync answers, on read-write and on dsync files", async (calls) => {
+  contractCase(
+    "allocate extends a file in steps and keeps the bytes before the range",
+    async (calls) => {
+      const file = await calls.open("a", "create");
+      await calls.write(file, 0, "ab");
+      for (const range of [
+        { from: 1, to: 5_000 },
+        { from: 5_000, to: 9_001 },
+      ]) {
+        await calls.value<undefined>((done) => calls.disk.allocate(file, range, done));
+        equal(await calls.size(file), range.to);
+      }
+      const expected = new Uint8Array(9_001);
+      expected[0] = 97;
+      assert(
+        equalBytes(await calls.read(file, 0, 9_001), expected),
+        "allocate changed bytes outside its range",
+      );
+      await calls.close(file);
+    },
+  ),
+  contractCase(
+    "truncate shortens a file, and a later write leaves zeroes in the gap",
+    async (calls) => {
+      const file = await calls.open("a", "create");
+      await calls.write(file, 0, "abcdef");
+      await calls.value<undefined>((done) => calls.disk.truncate(file, 2, done));
+      await calls.write(file, 4, "x");
+      equal([...(await calls.read(file, 0, 10))], [97, 98, 0, 0, 120]);
+      await calls.close(file);
+    },
+  ),
+  contractCase("sync succeeds on files opened with and without dsync", async (calls) => {
     const plain = await calls.open("a", "create");
     await calls.write(plain, 0, "abc");
     await calls.value<undefined>((done) => calls.disk.sync(plain, done));
@@ -271,7 +290,7 @@ const CONTENTS: readonly DiskContractCase[] = [
     await calls.close(direct);
     equal(await calls.contents("a"), "aXc");
   }),
-  contractCase("many requests at once are all answered", async (calls) => {
+  contractCase("many concurrent writes all complete", async (calls) => {
     const file = await calls.open("a", "create");
     await calls.value<undefined>((done) =>
       calls.disk.allocate(file, { from: 0, to: 64 * 100 }, done),
@@ -292,7 +311,7 @@ const CONTENTS: readonly DiskContractCase[] = [
 ];
 
 const NAMES: readonly DiskContractCase[] = [
-  contractCase("rename replaces what is there, and open files stay usable", async (calls) => {
+  contractCase("rename replaces the target, and open files stay usable", async (calls) => {
     await calls.make("a", "new");
     await calls.make("b", "old");
     const file = await calls.open("a", "write");
@@ -302,17 +321,17 @@ const NAMES: readonly DiskContractCase[] = [
     equal(await calls.contents("b"), "newer");
     equal(await calls.error((done) => calls.disk.open("a", { mode: "read" }, done)), "not-found");
   }),
-  contractCase("rename moves a folder with what is in it", async (calls) => {
+  contractCase("rename moves a directory with its contents", async (calls) => {
     await calls.value<undefined>((done) => calls.disk.makeDirectory("from/deep", done));
     await calls.make("from/deep/a", "abc");
     await calls.value<undefined>((done) => calls.disk.rename("from", "to", done));
     equal(await calls.contents("to/deep/a"), "abc");
     equal(await calls.list("from"), []);
   }),
-  contractCase("renaming what is missing is not-found", async (calls) => {
+  contractCase("renaming a missing path fails with not-found", async (calls) => {
     equal(await calls.error<undefined>((done) => calls.disk.rename("a", "b", done)), "not-found");
   }),
-  contractCase("remove takes files, folders and what is missing", async (calls) => {
+  contractCase("remove deletes files and directories and accepts a missing path", async (calls) => {
     await calls.value<undefined>((done) => calls.disk.makeDirectory("f/g", done));
     await calls.make("f/g/a", "abc");
     await calls.make("b", "abc");
@@ -321,20 +340,20 @@ const NAMES: readonly DiskContractCase[] = [
     }
     equal(await calls.list(""), []);
   }),
-  contractCase("a removed file can be read by who has it open", async (calls) => {
+  contractCase("a removed file stays readable through an open handle", async (calls) => {
     await calls.make("a", "abc");
     const file = await calls.open("a", "read");
     await calls.value<undefined>((done) => calls.disk.remove("a", done));
     equal(textOf(await calls.read(file, 0, 3)), "abc");
     await calls.close(file);
   }),
-  contractCase("makeDirectory makes parents and accepts what exists", async (calls) => {
+  contractCase("makeDirectory creates parents and accepts an existing directory", async (calls) => {
     for (const path of ["a/b/c", "a/b/c", "a", ""]) {
       await calls.value<undefined>((done) => calls.disk.makeDirectory(path, done));
     }
     equal(await calls.list("a/b"), [{ name: "c", kind: "directory", bytes: 0 }]);
   }),
-  contractCase("list is sorted, tells files from folders and knows lengths", async (calls) => {
+  contractCase("list returns sorted names with their kinds and lengths", async (calls) => {
     await calls.value<undefined>((done) => calls.disk.makeDirectory("d/m", done));
     await calls.make("d/z", "abc");
     await calls.make("d/a", "");
@@ -345,17 +364,20 @@ const NAMES: readonly DiskContractCase[] = [
     ]);
     equal(await calls.list("missing"), []);
   }),
-  contractCase("free space is a whole number of bytes", async (calls) => {
+  contractCase("freeBytes returns a positive integer", async (calls) => {
     const free = await calls.value<number>((done) => calls.disk.freeBytes(done));
     assert(Number.isSafeInteger(free) && free > 0, "free bytes");
   }),
-  contractCase("folders can be synced, missing ones are not-found", async (calls) => {
-    await calls.value<undefined>((done) => calls.disk.makeDirectory("a", done));
-    await calls.value<undefined>((done) => calls.disk.syncDirectory("", done));
-    await calls.value<undefined>((done) => calls.disk.syncDirectory("a", done));
-    const code = await calls.error<undefined>((done) => calls.disk.syncDirectory("b", done));
-    equal(code, "not-found");
-  }),
+  contractCase(
+    "syncDirectory succeeds, or fails with not-found for a missing directory",
+    async (calls) => {
+      await calls.value<undefined>((done) => calls.disk.makeDirectory("a", done));
+      await calls.value<undefined>((done) => calls.disk.syncDirectory("", done));
+      await calls.value<undefined>((done) => calls.disk.syncDirectory("a", done));
+      const code = await calls.error<undefined>((done) => calls.disk.syncDirectory("b", done));
+      equal(code, "not-found");
+    },
+  ),
 ];
 
 /** Every case of the contract. */

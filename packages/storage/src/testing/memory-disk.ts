@@ -74,13 +74,13 @@ export class MemoryDisk implements Disk {
   contents(path: string): Uint8Array {
     const file = this.#files.get(path);
     assert(file !== undefined, `no file ${path}`);
-    makeRoom(file, file.length);
+    ensureCapacity(file, file.length);
     return file.room.subarray(0, file.length);
   }
 
   open(path: string, options: OpenOptions, done: DiskDone<FileHandle>): void {
     assertDiskPath(path, "file");
-    this.#later("open", path, done, () => {
+    this.#enqueue("open", path, done, () => {
       let file = this.#files.get(path);
       if (options.mode === "create") {
         if (file !== undefined || this.#directories.has(path)) return failure("exists", path);
@@ -97,14 +97,14 @@ export class MemoryDisk implements Disk {
   }
 
   close(handle: FileHandle, done: DiskDone<undefined>): void {
-    const open = this.#need(handle);
+    const open = this.#openFile(handle);
     this.#open.delete(handle);
-    this.#later("close", open.path, done, () => DONE);
+    this.#enqueue("close", open.path, done, () => DONE);
   }
 
   allocate(handle: FileHandle, range: ByteRange, done: DiskDone<undefined>): void {
-    const open = this.#need(handle);
-    this.#later("allocate", open.path, done, () => {
+    const open = this.#openFile(handle);
+    this.#enqueue("allocate", open.path, done, () => {
       assert(range.from <= open.file.length, "an allocation leaves no hole");
       const grown = this.#grow(open.file, range.to);
       if (grown !== undefined) return grown;
@@ -119,14 +119,14 @@ export class MemoryDisk implements Disk {
     chunks: readonly Uint8Array[],
     done: DiskDone<undefined>,
   ): void {
-    const open = this.#need(handle);
+    const open = this.#openFile(handle);
     assert(open.writable && position >= 0, "a write needs a writable file and a position");
-    this.#later("write", open.path, done, () => {
+    this.#enqueue("write", open.path, done, () => {
       let end = position;
       for (const chunk of chunks) end += chunk.length;
       const grown = this.#grow(open.file, end);
       if (grown !== undefined) return grown;
-      makeRoom(open.file, end);
+      ensureCapacity(open.file, end);
       let at = position;
       for (const chunk of chunks) {
         open.file.room.set(chunk, at);
@@ -137,29 +137,29 @@ export class MemoryDisk implements Disk {
   }
 
   sync(handle: FileHandle, done: DiskDone<undefined>): void {
-    this.#later("sync", this.#need(handle).path, done, () => DONE);
+    this.#enqueue("sync", this.#openFile(handle).path, done, () => DONE);
   }
 
   read(handle: FileHandle, position: number, length: number, done: DiskDone<Uint8Array>): void {
-    const open = this.#need(handle);
+    const open = this.#openFile(handle);
     assert(position >= 0 && length >= 0, "a read needs a position and a length");
-    this.#later("read", open.path, done, () => {
-      const { room, length: end } = open.file;
+    this.#enqueue("read", open.path, done, () => {
+      const { room: buffer, length: end } = open.file;
       const value = new Uint8Array(Math.max(0, Math.min(length, end - position)));
-      value.set(room.subarray(position, position + value.length));
+      value.set(buffer.subarray(position, position + value.length));
       return { ok: true, value };
     });
   }
 
   size(handle: FileHandle, done: DiskDone<number>): void {
-    const open = this.#need(handle);
-    this.#later("size", open.path, done, () => ({ ok: true, value: open.file.length }));
+    const open = this.#openFile(handle);
+    this.#enqueue("size", open.path, done, () => ({ ok: true, value: open.file.length }));
   }
 
   truncate(handle: FileHandle, bytes: number, done: DiskDone<undefined>): void {
-    const open = this.#need(handle);
+    const open = this.#openFile(handle);
     assert(open.writable, "a truncation needs a writable file");
-    this.#later("truncate", open.path, done, () => {
+    this.#enqueue("truncate", open.path, done, () => {
       open.file.length = Math.min(open.file.length, bytes);
       open.file.room = open.file.room.slice(0, bytes);
       return DONE;
@@ -169,7 +169,7 @@ export class MemoryDisk implements Disk {
   rename(from: string, to: string, done: DiskDone<undefined>): void {
     assertDiskPath(from, "file");
     assertDiskPath(to, "file");
-    this.#later("rename", from, done, () => {
+    this.#enqueue("rename", from, done, () => {
       if (!this.#directories.has(parentOf(to))) return failure("not-found", to);
       const file = this.#files.get(from);
       if (file !== undefined) {
@@ -186,7 +186,7 @@ export class MemoryDisk implements Disk {
 
   remove(path: string, done: DiskDone<undefined>): void {
     assertDiskPath(path, "file");
-    this.#later("remove", path, done, () => {
+    this.#enqueue("remove", path, done, () => {
       const inside = `${path}/`;
       for (const name of [...this.#files.keys()]) {
         if (name !== path && !name.startsWith(inside)) continue;
@@ -202,7 +202,7 @@ export class MemoryDisk implements Disk {
 
   makeDirectory(path: string, done: DiskDone<undefined>): void {
     assertDiskPath(path, "directory");
-    this.#later("makeDirectory", path, done, () => {
+    this.#enqueue("makeDirectory", path, done, () => {
       for (let at = path; at !== ""; at = parentOf(at)) {
         if (this.#files.has(at)) return failure("exists", at);
         this.#directories.add(at);
@@ -213,33 +213,33 @@ export class MemoryDisk implements Disk {
 
   list(path: string, done: DiskDone<readonly DirectoryEntry[]>): void {
     assertDiskPath(path, "directory");
-    this.#later("list", path, done, () => ({ ok: true, value: this.#children(path) }));
+    this.#enqueue("list", path, done, () => ({ ok: true, value: this.#children(path) }));
   }
 
   freeBytes(done: DiskDone<number>): void {
-    this.#later("freeBytes", "", done, () => ({ ok: true, value: this.spaceBytes }));
+    this.#enqueue("freeBytes", "", done, () => ({ ok: true, value: this.spaceBytes }));
   }
 
   syncDirectory(path: string, done: DiskDone<undefined>): void {
     assertDiskPath(path, "directory");
-    this.#later("syncDirectory", path, done, () =>
+    this.#enqueue("syncDirectory", path, done, () =>
       this.#directories.has(path) ? DONE : failure("not-found", path),
     );
   }
 
-  #later<T>(
+  #enqueue<T>(
     request: DiskRequest,
     path: string,
     done: DiskDone<T>,
-    carryOut: () => DiskResult<T>,
+    execute: () => DiskResult<T>,
   ): void {
     this.#queue.push(() => {
       const error = this.fault?.(request, path);
-      done(error === undefined ? carryOut() : { ok: false, error });
+      done(error === undefined ? execute() : { ok: false, error });
     });
   }
 
-  #need(handle: FileHandle): Open {
+  #openFile(handle: FileHandle): Open {
     const open = this.#open.get(handle);
     assert(open !== undefined, "the file is not open");
     return open;
@@ -283,11 +283,11 @@ export class MemoryDisk implements Disk {
 }
 
 /** Grows the buffer to at least `bytes`. Doubling keeps many small appends at about one copy per byte. */
-function makeRoom(file: MemoryFile, bytes: number): void {
+function ensureCapacity(file: MemoryFile, bytes: number): void {
   if (bytes <= file.room.length) return;
-  const room = new Uint8Array(Math.max(bytes, 2 * file.room.length));
-  room.set(file.room);
-  file.room = room;
+  const buffer = new Uint8Array(Math.max(bytes, 2 * file.room.length));
+  buffer.set(file.room);
+  file.room = buffer;
 }
 
 const DONE: DiskResult<undefined> = { ok: true, value: undefined };

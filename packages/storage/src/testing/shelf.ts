@@ -23,7 +23,7 @@ import { MemoryDisk } from "./memory-disk.ts";
 import { encodeToyEntry, TOY_FRAMING, ToyMachine } from "./toy-machine.ts";
 
 /** The part of the WAL that the body components use. */
-type ShelfLog = Pick<Wal, "has" | "read" | "pin" | "unpin" | "mend">;
+type FakeWal = Pick<Wal, "has" | "read" | "pin" | "unpin" | "mend">;
 
 const COMMANDS = 1;
 
@@ -36,7 +36,7 @@ export class Shelf {
   readonly map: EntryMap = new EntryMap(0);
   readonly machine: ToyMachine = new ToyMachine();
   readonly source: SegmentSource;
-  readonly log: ShelfLog;
+  readonly log: FakeWal;
   /** The ranges that were read from the WAL. */
   readonly reads: SegmentRange[] = [];
   /** The repair requests that were sent to peers. */
@@ -58,11 +58,11 @@ export class Shelf {
       read: (range, done) => {
         this.reads.push(range);
         const { position, length } = range;
-        this.disk.read(this.#file(range), position, length, (read) => done(answer(read)));
+        this.disk.read(this.#file(range), position, length, (read) => done(toWalResult(read)));
       },
       repair: (place, bytes, done) =>
         this.disk.write(this.#file(place), place.position, [bytes], (written) =>
-          done(answer(written)),
+          done(toWalResult(written)),
         ),
     };
     const { disk, log: wal, group, folder } = this;
@@ -110,7 +110,7 @@ export class Shelf {
 
   /** Returns the original, uncorrupted record. */
   record({ entry, offset }: BodyRef): Uint8Array {
-    const data = must(this.data.get(entry), "an entry that was put here");
+    const data = must(this.data.get(entry), "an entry that was added");
     return data.slice(offset, offset + TOY_FRAMING.recordLength(data, offset));
   }
 
@@ -145,7 +145,7 @@ export class Shelf {
       fetch: (ask, done) => {
         this.asked.push(ask);
         const { target } = ask;
-        const data = must(this.data.get(target.entry), "an entry that was put here");
+        const data = must(this.data.get(target.entry), "an entry that was added");
         const bytes = target.kind === "entry" ? data : this.record(target);
         this.disk.freeBytes(() => done(has(target) && ask.isValid(bytes) ? bytes : undefined));
       },
@@ -168,7 +168,7 @@ export class Shelf {
   }
 
   #file({ segment }: SegmentPlace): FileHandle {
-    return must(this.#files.get(segment), "a segment of the log");
+    return must(this.#files.get(segment), "a WAL segment");
   }
 }
 
@@ -177,7 +177,7 @@ export function body(number: number, bytes = 100): Uint8Array {
   return new Uint8Array(bytes).fill(1 + (number % 250));
 }
 
-function answer<T>(
+function toWalResult<T>(
   result: { readonly ok: true; readonly value: T } | { readonly ok: false; error: DiskError },
 ): WalResult<T> {
   if (result.ok) return result;

@@ -50,7 +50,7 @@ export class ToyNode {
   }
 
   get store(): GroupStore {
-    return must(this.storage, "the node runs").group(this.group);
+    return must(this.storage, "the node is running").group(this.group);
   }
 
   /** Simulates a crash and reopens the directory. The disk runs at most `steps` requests. */
@@ -147,7 +147,7 @@ export class ToyNode {
     const isBegun = this.store.checkpoint(this.machine, meta, (result) => results.push(result));
     assert(isBegun, "a checkpoint begins");
     while (this.store.stats().checkpointRunning) this.run(TICK_MS);
-    assert(results[0]?.ok === true, "a checkpoint ends well");
+    assert(results[0]?.ok === true, "the checkpoint succeeds");
   }
 
   /** Advances time by `ms`, ticking the storage. */
@@ -164,8 +164,8 @@ export class ToyNode {
     const answers: StoreResult<T>[] = [];
     request((answer) => answers.push(answer));
     this.disk.run();
-    assert(answers.length === 1, "one answer");
-    return must(answers[0], "an answer");
+    assert(answers.length === 1, "the request completes exactly once");
+    return must(answers[0], "a result");
   }
 
   /** Lists the names in a directory. */

@@ -22,11 +22,20 @@ const DEFAULTS: WalConfig = {
 export function walConfig(config: Partial<WalConfig>): WalConfig {
   const full = { ...DEFAULTS, ...config };
   const { segmentBytes } = full;
-  assert(segmentBytes % BLOCK_BYTES === 0, "segments are whole blocks of 4 KiB");
-  assert(segmentBytes >= MIB / 16 && segmentBytes <= MIB * 1024, "segments of 64 KiB to 1 GiB");
-  assert(full.aheadSegments >= 1 && full.spareSegments >= 0, "one segment ahead or more");
-  assert(full.groupBytesMax > 0 && full.queuedBytesMax > 0, "bounds are positive");
-  assert(full.openFilesMax >= 1, "one open file or more");
+  assert(segmentBytes % BLOCK_BYTES === 0, "segmentBytes must be a multiple of 4 KiB");
+  assert(
+    segmentBytes >= MIB / 16 && segmentBytes <= MIB * 1024,
+    "segmentBytes must be 64 KiB to 1 GiB",
+  );
+  assert(
+    full.aheadSegments >= 1 && full.spareSegments >= 0,
+    "aheadSegments must be at least 1 and spareSegments at least 0",
+  );
+  assert(
+    full.groupBytesMax > 0 && full.queuedBytesMax > 0,
+    "groupBytesMax and queuedBytesMax must be positive",
+  );
+  assert(full.openFilesMax >= 1, "openFilesMax must be at least 1");
   return full;
 }
 

@@ -101,7 +101,7 @@ export function decodeHeader(from: Uint8Array, crc32: Crc32): HeaderRead {
 
 /** Describes a WAL that has a newer format version. */
 export function newerLog(found: number): NewerFormat {
-  return { what: "the log", found, supported: WAL_FORMAT_VERSION };
+  return { what: "the write-ahead log", found, supported: WAL_FORMAT_VERSION };
 }
 
 /** The size of a write group on disk, including padding. */

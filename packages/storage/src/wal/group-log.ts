@@ -38,7 +38,7 @@ export class GroupLog {
   /** Records that the next entry was appended. */
   append(point: LogPoint): void {
     assert(point.index === this.#last.index + 1, "log entries are consecutive");
-    assert(point.term >= this.#last.term, "terms in a log never fall");
+    assert(point.term >= this.#last.term, "terms in a log never decrease");
     if (this.#runs.at(-1)?.term !== point.term) {
       this.#runs.push({ from: point.index, term: point.term });
     }

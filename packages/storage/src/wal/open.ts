@@ -13,7 +13,7 @@ import { DRAFT_NAME, type ReadySegment } from "./supply.ts";
 import type { OpenWalResult, QuarantineWal, WalConfig, WalDeps, WalFailure } from "./types.ts";
 import { WalWriter } from "./wal.ts";
 
-type Whole = Extract<RecoveryResult, { kind: "whole" }>;
+type IntactLog = Extract<RecoveryResult, { kind: "intact" }>;
 type OpenDone = (result: OpenWalResult) => void;
 /** One disk request. The next step runs only if it succeeds. */
 type Step = (done: DiskDone<unknown>) => void;
@@ -91,7 +91,7 @@ function finishOpening(
       done({ kind: "damaged", corruption: result.damage, recovered });
       return;
     }
-    case "whole":
+    case "intact":
       makeDurable(ports, { config, whole: result }, done);
       return;
   }
@@ -100,14 +100,14 @@ function finishOpening(
 /** Rewrites the last write group, cuts off a torn tail, deletes excess files and then starts the writer. */
 function makeDurable(
   ports: WalDeps,
-  input: { readonly config: WalConfig; readonly whole: Whole },
+  input: { readonly config: WalConfig; readonly whole: IntactLog },
   done: OpenDone,
 ): void {
-  const { config, whole } = input;
+  const { config, whole: intact } = input;
   const { disk } = ports;
   const { directory } = config;
-  const { end, tornHead } = whole;
-  const { ready, excess } = usableReady(whole, config);
+  const { end, tornHead } = intact;
+  const { ready, excess } = usableReady(intact, config);
   let file: FileHandle | undefined;
   const steps: Step[] = [(next) => disk.remove(`${directory}/${DRAFT_NAME}`, next)];
   if (end !== undefined) {
@@ -131,7 +131,7 @@ function makeDurable(
   steps.push((next) => disk.syncDirectory(directory, next));
   runSteps(steps, (error) => {
     if (error !== undefined) done({ kind: "failed", failure: failureOf(error, directory) });
-    else startWriter(ports, { config, whole, file, ready }, done);
+    else startWriter(ports, { config, whole: intact, file, ready }, done);
   });
 }
 
@@ -139,14 +139,14 @@ function startWriter(
   ports: WalDeps,
   input: {
     readonly config: WalConfig;
-    readonly whole: Whole;
+    readonly whole: IntactLog;
     readonly file: FileHandle | undefined;
     readonly ready: readonly ReadySegment[];
   },
   done: OpenDone,
 ): void {
-  const { config, whole, file, ready } = input;
-  const { state, end } = whole;
+  const { config, whole: intact, file, ready } = input;
+  const { state, end } = intact;
   let active: ActiveSegment | undefined;
   if (end !== undefined && file !== undefined) {
     const segment: Segment = state.segments.get(end.segment.id);
@@ -159,7 +159,7 @@ function startWriter(
     segments: state.segments,
     active,
     ready,
-    returned: whole.leftOver,
+    returned: intact.leftOver,
     lastId: ready.at(-1)?.id ?? end?.segment.id ?? 0,
     nextGroup: (end?.lastGroup.header.number ?? 0) + 1,
   });
@@ -168,20 +168,20 @@ function startWriter(
       done({ kind: "failed", failure: begun.failure });
       return;
     }
-    const tornTail = end?.torn === true || whole.tornHead !== undefined;
+    const tornTail = end?.torn === true || intact.tornHead !== undefined;
     done({ kind: "open", wal: writer, recovered: { groups, fresh: groups.size === 0, tornTail } });
   });
 }
 
 /** Splits the preallocated segments into those to keep and the rest: any over the limit or from a wrong size on. */
 function usableReady(
-  whole: Whole,
+  intact: IntactLog,
   config: WalConfig,
 ): { readonly ready: readonly ReadySegment[]; readonly excess: readonly ReadySegment[] } {
   const kept = config.aheadSegments + config.spareSegments;
-  const wrong = whole.ready.findIndex(({ bytes }) => bytes !== config.segmentBytes);
-  const cut = Math.min(kept, wrong < 0 ? whole.ready.length : wrong);
-  return { ready: whole.ready.slice(0, cut), excess: whole.ready.slice(cut) };
+  const firstWrongSize = intact.ready.findIndex(({ bytes }) => bytes !== config.segmentBytes);
+  const cut = Math.min(kept, firstWrongSize < 0 ? intact.ready.length : firstWrongSize);
+  return { ready: intact.ready.slice(0, cut), excess: intact.ready.slice(cut) };
 }
 
 function openForWriting(

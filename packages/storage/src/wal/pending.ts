@@ -129,8 +129,9 @@ export class Pending {
   /** The index from which the log is truncated, if any: either requested, or implied by overlapping entries. */
   #truncation(log: GroupLog): LogIndex | undefined {
     const first = this.#entries[0]?.index;
-    const asked = this.#request.truncateFrom;
-    const from = first !== undefined && (asked === undefined || first < asked) ? first : asked;
+    const requested = this.#request.truncateFrom;
+    const from =
+      first !== undefined && (requested === undefined || first < requested) ? first : requested;
     return from !== undefined && from <= log.last.index ? from : undefined;
   }
 }

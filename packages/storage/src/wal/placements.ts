@@ -54,14 +54,14 @@ export class Placements {
   }
 
   /** Appends the next entry's placement. */
-  push(place: Placement): void {
-    assert(place.length <= ENTRY_BYTES_LIMIT, "entry data too long");
+  push(placement: Placement): void {
+    assert(placement.length <= ENTRY_BYTES_LIMIT, "entry data too long");
     const at = this.#count * STRIDE;
     if (at === this.#words.length) this.#resize(this.#count * 2);
-    this.#words[at] = place.segment;
-    this.#words[at + 1] = place.position;
-    this.#words[at + 2] = place.length | (entryKindCode(place.kind) << 28);
-    this.#words[at + 3] = place.crc;
+    this.#words[at] = placement.segment;
+    this.#words[at + 1] = placement.position;
+    this.#words[at + 2] = placement.length | (entryKindCode(placement.kind) << 28);
+    this.#words[at + 3] = placement.crc;
     this.#count += 1;
   }
 

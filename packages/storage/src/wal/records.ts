@@ -204,7 +204,7 @@ export function decodeDirectory(bytes: Uint8Array, count: number): DirectoryRead
 
 /** Describes a record kind that only a newer version understands. */
 export function newerRecord(found: number): NewerFormat {
-  return { what: "a record of the log", found, supported: SEGMENT_RECLAIMED };
+  return { what: "a record of the write-ahead log", found, supported: SEGMENT_RECLAIMED };
 }
 
 const MALFORMED: DirectoryRead = { kind: "malformed" };

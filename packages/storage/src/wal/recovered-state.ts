@@ -12,27 +12,27 @@ import { Segment, SegmentTable } from "./segments.ts";
 import type { LogPoint, PlacementRun, RecoveredGroup, SegmentId, SnapshotMarker } from "./types.ts";
 
 /** The placements of one Raft group's entries, in runs of consecutive indexes. */
-class EntryPlaces {
+class EntryPlacements {
   #runs: { readonly from: number; readonly placements: Placements }[] = [];
   /** Entries whose data is corrupt. They ascend, so a truncation only has to look at the end of the list. */
-  #lacking: number[] = [];
+  #corruptEntries: number[] = [];
 
-  add(index: number, place: Placement, isWhole: boolean): void {
+  add(index: number, placement: Placement, isWhole: boolean): void {
     this.truncate(index);
-    if (!isWhole) this.#lacking.push(index);
+    if (!isWhole) this.#corruptEntries.push(index);
     const run = this.#runs.at(-1);
     if (run !== undefined && run.from + run.placements.count === index) {
-      run.placements.push(place);
+      run.placements.push(placement);
       return;
     }
     const placements = new Placements();
-    placements.push(place);
+    placements.push(placement);
     this.#runs.push({ from: index, placements });
   }
 
   /** Removes the entries from `from` on. */
   truncate(from: number): void {
-    while ((this.#lacking.at(-1) ?? 0) >= from) this.#lacking.pop();
+    while ((this.#corruptEntries.at(-1) ?? 0) >= from) this.#corruptEntries.pop();
     for (;;) {
       const run = this.#runs.at(-1);
       if (run === undefined || run.from + run.placements.count <= from) return;
@@ -43,11 +43,11 @@ class EntryPlaces {
 
   clear(): void {
     this.#runs = [];
-    this.#lacking = [];
+    this.#corruptEntries = [];
   }
 
   lacking(): readonly LogIndex[] {
-    return this.#lacking.map(logIndex);
+    return this.#corruptEntries.map(logIndex);
   }
 
   runs(): readonly PlacementRun[] {
@@ -57,7 +57,7 @@ class EntryPlaces {
 
 interface GroupState {
   readonly log: GroupLog;
-  readonly places: EntryPlaces;
+  readonly places: EntryPlacements;
   /** The log was deliberately compacted up to this point. */
   givenUp: LogPoint;
 }
@@ -100,9 +100,9 @@ export class RecoveredState {
 
   /** After the last write group, returns a message if any Raft group's log has missing entries. */
   findHole(): string | undefined {
-    for (const [group, { log, givenUp }] of this.#groups) {
-      if (log.compacted.index > givenUp.index) {
-        return `entries ${givenUp.index + 1} to ${log.compacted.index} of Raft group ${group} are missing`;
+    for (const [group, { log, givenUp: compactedUpTo }] of this.#groups) {
+      if (log.compacted.index > compactedUpTo.index) {
+        return `entries ${compactedUpTo.index + 1} to ${log.compacted.index} of Raft group ${group} are missing`;
       }
     }
     return undefined;
@@ -116,7 +116,7 @@ export class RecoveredState {
 
   recovered(): ReadonlyMap<GroupId, RecoveredGroup> {
     const groups = new Map<GroupId, RecoveredGroup>();
-    for (const [group, { log, places }] of this.#groups) {
+    for (const [group, { log, places: placements }] of this.#groups) {
       groups.set(group, {
         group,
         hardState: log.hardState,
@@ -124,8 +124,8 @@ export class RecoveredState {
         compacted: log.compacted,
         last: log.last,
         termRuns: [...log.termRuns],
-        placements: places.runs(),
-        corruptEntries: places.lacking(),
+        placements: placements.runs(),
+        corruptEntries: placements.lacking(),
       });
     }
     return groups;
@@ -137,21 +137,21 @@ export class RecoveredState {
     data: { readonly position: number; readonly isWhole: boolean },
   ): string | undefined {
     const { group, index } = record;
-    const { log, places } = this.#group(group);
+    const { log, places: placements } = this.#group(group);
     if (index !== log.last.index + 1 || record.term < log.last.term) {
       return `entry ${index} of Raft group ${group} follows entry ${log.last.index}`;
     }
     log.append(record);
     segment.lastIndexes.set(group, index);
     segment.dataBytes += record.dataBytes;
-    const place = {
+    const placement = {
       segment: segment.id,
       position: data.position,
       length: record.dataBytes,
       kind: record.entryKind,
       crc: record.dataCrc,
     };
-    places.add(index, place, data.isWhole);
+    placements.add(index, placement, data.isWhole);
     return undefined;
   }
 
@@ -162,7 +162,7 @@ export class RecoveredState {
         return undefined;
       case "truncate": {
         if (record.from <= this.#group(record.group).givenUp.index) {
-          return `a truncation of Raft group ${record.group} below its log`;
+          return `Raft group ${record.group} is truncated below the start of its log`;
         }
         this.#truncate(record.group, record.from);
         return undefined;
@@ -202,27 +202,31 @@ export class RecoveredState {
   }
 
   #truncate(group: GroupId, from: number): void {
-    const { log, places, givenUp } = this.#group(group);
+    const { log, places: placements, givenUp: compactedUpTo } = this.#group(group);
     if (from > log.compacted.index) log.truncate(from);
-    else if (from - 1 === givenUp.index) log.reset(givenUp);
+    else if (from - 1 === compactedUpTo.index) log.reset(compactedUpTo);
     // The entry before the truncation was in a reclaimed segment. A later extent record supplies its term.
     else log.reset({ index: logIndex(from - 1), term: term(0) });
-    places.truncate(from);
+    placements.truncate(from);
     this.segments.truncate(group, from);
   }
 
   /** Restarts the log after `point`. Earlier placements are kept, because their bodies may still be live. */
   #reset(group: GroupId, point: LogPoint): void {
-    const { log, places } = this.#group(group);
+    const { log, places: placements } = this.#group(group);
     log.reset(point);
-    places.truncate(point.index + 1);
+    placements.truncate(point.index + 1);
     this.segments.reset(group);
   }
 
   #group(group: GroupId): GroupState {
     const known = this.#groups.get(group);
     if (known !== undefined) return known;
-    const made: GroupState = { log: new GroupLog(), places: new EntryPlaces(), givenUp: LOG_START };
+    const made: GroupState = {
+      log: new GroupLog(),
+      places: new EntryPlacements(),
+      givenUp: LOG_START,
+    };
     this.#groups.set(group, made);
     return made;
   }

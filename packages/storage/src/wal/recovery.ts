@@ -51,7 +51,7 @@ export interface LogEnd {
 /** The outcome of recovery: an intact WAL, corruption, a newer format or an I/O error. */
 export type RecoveryResult =
   | {
-      readonly kind: "whole";
+      readonly kind: "intact";
       readonly state: RecoveredState;
       /** Undefined if nothing was ever written. */
       readonly end: LogEnd | undefined;
@@ -115,9 +115,9 @@ class Recovery {
   }
 
   start(): void {
-    const stump = this.#listed.find(({ bytes }) => bytes < BLOCK_BYTES);
-    if (stump !== undefined) {
-      this.#damaged(stump.id, stump.bytes, "the file is shorter than any segment");
+    const undersized = this.#listed.find(({ bytes }) => bytes < BLOCK_BYTES);
+    if (undersized !== undefined) {
+      this.#finishCorrupt(undersized.id, undersized.bytes, "the file is shorter than any segment");
       return;
     }
     this.#findLast(this.#listed.length - 1);
@@ -127,7 +127,7 @@ class Recovery {
   #findLast(at: number): void {
     const listed = this.#listed[at];
     if (listed === undefined) {
-      this.#checkBehind(undefined);
+      this.#checkFilesAfterEnd(undefined);
       return;
     }
     this.#withFile(listed, (file, close) => {
@@ -176,7 +176,7 @@ class Recovery {
         }
         if (result.shortened) {
           close();
-          this.#damaged(listed.id, result.position, result.why);
+          this.#finishCorrupt(listed.id, result.position, result.why);
           return;
         }
         last.end = result;
@@ -198,29 +198,33 @@ class Recovery {
       close();
       if ("error" in later) this.#fail(later.error, segment);
       else if (later.position !== undefined) {
-        const what = `${end.why}, but a later group stands at ${later.position}`;
-        this.#damaged(segment.id, end.position, what);
+        const what = `${end.why}, but a later write group exists at offset ${later.position}`;
+        this.#finishCorrupt(segment.id, end.position, what);
       } else if (last.lastGroup === undefined) {
         // The head was torn by the crash, so the WAL ends in the previous segment.
         this.#tornHead = last.listed;
         this.#tornSalt = end.salt;
         this.#findLast(at - 1);
-      } else this.#checkBehind(last);
+      } else this.#checkFilesAfterEnd(last);
     });
   }
 
   /** Checks the files after the end: their ids have no gap, and the next one holds no write group of its own. */
-  #checkBehind(last: LastSegment | undefined): void {
-    const behind = this.#listed.filter((listed) => listed.id > (last?.listed.id ?? 0));
-    for (const [i, listed] of behind.entries()) {
+  #checkFilesAfterEnd(last: LastSegment | undefined): void {
+    const following = this.#listed.filter((listed) => listed.id > (last?.listed.id ?? 0));
+    for (const [i, listed] of following.entries()) {
       const expected = (last?.listed.id ?? 0) + 1 + i;
       if (listed.id === expected) continue;
-      this.#damaged(expected as SegmentId, 0, `the file is missing, ${listed.id} is there`);
+      this.#finishCorrupt(
+        expected as SegmentId,
+        0,
+        `the file is missing, but segment ${listed.id} exists`,
+      );
       return;
     }
-    const next = behind[0];
+    const next = following[0];
     if (next === undefined || this.#recycled.has(next.id)) {
-      this.#applySealed(last, behind);
+      this.#applySealed(last, following);
       return;
     }
     this.#withFile(next, (file, close) => {
@@ -231,12 +235,12 @@ class Recovery {
       findLaterGroup(this.#ports, target, (later) => {
         close();
         if ("error" in later) this.#fail(later.error, next);
-        else if (later.position === undefined) this.#applySealed(last, behind);
+        else if (later.position === undefined) this.#applySealed(last, following);
         else
-          this.#damaged(
+          this.#finishCorrupt(
             next.id,
             0,
-            `no whole head, but a group at ${later.position} came after it`,
+            `the segment head is invalid, but a later write group exists at offset ${later.position}`,
           );
       });
     });
@@ -244,7 +248,7 @@ class Recovery {
 
   #applySealed(last: LastSegment | undefined, ready: readonly ListedSegment[]): void {
     if (last === undefined) {
-      this.#whole({ end: undefined, ready, leftOver: [] });
+      this.#finishIntact({ end: undefined, ready, leftOver: [] });
       return;
     }
     const needed = [...last.sealed];
@@ -257,13 +261,17 @@ class Recovery {
       const [id, lastGroup] = next;
       const listed = this.#listed.find((candidate) => candidate.id === id);
       if (listed === undefined) {
-        this.#damaged(id, 0, "the file is missing");
+        this.#finishCorrupt(id, 0, "the file is missing");
         return;
       }
       this.#applySegment(listed, lastGroup, (applied) => {
         if (applied.segment.lastGroup === lastGroup) applyFrom(at + 1);
         else
-          this.#damaged(id, applied.position, `${applied.why}, before its last group ${lastGroup}`);
+          this.#finishCorrupt(
+            id,
+            applied.position,
+            `${applied.why}, before the segment's last write group ${lastGroup}`,
+          );
       });
     };
     applyFrom(0);
@@ -273,10 +281,13 @@ class Recovery {
     const lastGroup = must(last.lastGroup, "the last segment holds a group");
     this.#applySegment(last.listed, lastGroup.header.number, (applied) => {
       const { header, position, bytes } = lastGroup;
-      assert(applied.segment.lastGroup === header.number, "two readings of a segment agree");
+      assert(
+        applied.segment.lastGroup === header.number,
+        "both passes over the last segment agree",
+      );
       const hole = this.#state.findHole();
       if (hole !== undefined) {
-        this.#damaged(last.listed.id, position, hole);
+        this.#finishCorrupt(last.listed.id, position, hole);
         return;
       }
       const leftOver = this.#listed.filter(({ id }) => id < last.listed.id && !last.sealed.has(id));
@@ -286,7 +297,7 @@ class Recovery {
         lastGroup: { header, position, bytes },
         torn: must(last.end, "the last segment was read").torn,
       };
-      this.#whole({ end, ready, leftOver });
+      this.#finishIntact({ end, ready, leftOver });
     });
   }
 
@@ -312,7 +323,7 @@ class Recovery {
         close();
         const unproven = result.kind === "end" ? result.unproven : undefined;
         if (unproven !== undefined && unproven.header.number <= durable) visit(unproven);
-        if (wrong !== undefined) this.#damaged(listed.id, wrong.position, wrong.why);
+        if (wrong !== undefined) this.#finishCorrupt(listed.id, wrong.position, wrong.why);
         else if (result.kind === "end") {
           done({ segment, position: result.position, why: result.why });
         } else this.#scanFailed(result, listed);
@@ -324,9 +335,10 @@ class Recovery {
     const { number, head } = group.header;
     const follows = segment.lastGroup === 0 || number === segment.lastGroup + 1;
     if (!follows || number <= this.#appliedGroup) {
-      return `group ${number} follows group ${this.#appliedGroup}`;
+      return `write group ${number} follows write group ${this.#appliedGroup}`;
     }
-    if (head !== (group.position === 0)) return "a head that is not the first group";
+    if (head !== (group.position === 0))
+      return "the head flag does not match the write group's position";
     this.#appliedGroup = number;
     return this.#state.apply(segment, group);
   }
@@ -345,13 +357,13 @@ class Recovery {
     else this.#fail(result.error, listed);
   }
 
-  #whole(
-    found: Pick<Extract<RecoveryResult, { kind: "whole" }>, "end" | "ready" | "leftOver">,
+  #finishIntact(
+    found: Pick<Extract<RecoveryResult, { kind: "intact" }>, "end" | "ready" | "leftOver">,
   ): void {
-    this.#done({ kind: "whole", state: this.#state, tornHead: this.#tornHead, ...found });
+    this.#done({ kind: "intact", state: this.#state, tornHead: this.#tornHead, ...found });
   }
 
-  #damaged(segment: SegmentId, position: number, message: string): void {
+  #finishCorrupt(segment: SegmentId, position: number, message: string): void {
     this.#done({ kind: "damaged", damage: { segment, position, message }, state: this.#state });
   }
 

@@ -95,8 +95,8 @@ export function findLaterGroup(
   done: (result: { readonly position: number | undefined } | { readonly error: DiskError }) => void,
 ): void {
   const { segment, above, salt } = target;
-  assert(target.from % BLOCK_BYTES === 0, "groups begin on whole blocks");
-  const look = (from: number): void => {
+  assert(target.from % BLOCK_BYTES === 0, "write groups start on block boundaries");
+  const search = (from: number): void => {
     if (from >= segment.bytes) {
       done({ position: undefined });
       return;
@@ -114,10 +114,10 @@ export function findLaterGroup(
         done({ position: from + at });
         return;
       }
-      look(from + WINDOW_BYTES);
+      search(from + WINDOW_BYTES);
     });
   };
-  look(target.from);
+  search(target.from);
 }
 
 type Phase =
@@ -174,7 +174,7 @@ class GroupScan {
       return;
     }
     if (this.#needAt + this.#needBytes > this.#segment.bytes) {
-      this.#done(this.#end("the file ends"));
+      this.#done(this.#end("unexpected end of file"));
       return;
     }
     const length = Math.max(WINDOW_BYTES, this.#needBytes);
@@ -185,7 +185,7 @@ class GroupScan {
       }
       this.#window = result.value;
       this.#windowAt = this.#needAt;
-      if (this.#view() === undefined) this.#done(this.#end("the file ends"));
+      if (this.#view() === undefined) this.#done(this.#end("unexpected end of file"));
       else this.run();
     });
   }
@@ -206,7 +206,7 @@ class GroupScan {
     const salt = this.#salt;
     if (unproven !== undefined && !shortened) {
       const { position } = unproven;
-      const bad = "bad data of an entry";
+      const bad = "entry data checksum mismatch";
       return { kind: "end", position, torn: true, shortened, why: bad, unproven, salt };
     }
     const torn = this.#phase.kind !== "header";
@@ -232,23 +232,23 @@ class GroupScan {
       case "newer":
         // Past the end of a recycled segment there are old message bodies, which may contain any bytes.
         if (this.#salt !== undefined && !sameSalt(read.salt, this.#salt)) {
-          return this.#end("a group with another salt");
+          return this.#end("a write group with the wrong salt");
         }
         return { kind: "newer", newer: newerLog(read.version) };
       case "none":
-        return this.#end("no group");
+        return this.#end("no valid write group header");
       case "valid":
         break;
     }
     const { header } = read;
-    if (header.segment !== this.#segment.id) return this.#end("a group of an older epoch");
+    if (header.segment !== this.#segment.id) return this.#end("a write group of an older epoch");
     if (this.#position === 0) this.#salt = header.salt;
-    const salt = must(this.#salt, "a later group follows a first one");
-    if (!sameSalt(header.salt, salt)) return this.#end("a group with another salt");
+    const salt = must(this.#salt, "the first write group set the salt");
+    if (!sameSalt(header.salt, salt)) return this.#end("a write group with the wrong salt");
     this.#proveLast(header.number);
     this.#phase = { kind: "directory", header };
     if (header.segmentBytes !== this.#segment.bytes) {
-      const why = `the file has ${this.#segment.bytes} bytes and not ${header.segmentBytes}`;
+      const why = `the file has ${this.#segment.bytes} bytes instead of ${header.segmentBytes}`;
       return this.#end(why, true);
     }
     this.#need(this.#position + HEADER_BYTES, header.directoryBytes);
@@ -264,29 +264,39 @@ class GroupScan {
   }
 
   #stepDirectory(bytes: Uint8Array, header: GroupHeader): ScanResult | undefined {
-    if (this.#ports.crc32(bytes) !== header.directoryCrc) return this.#end("a bad directory");
+    if (this.#ports.crc32(bytes) !== header.directoryCrc)
+      return this.#end("write group directory checksum mismatch");
     const read = decodeDirectory(bytes, header.records);
     if (read.kind === "newer") return { kind: "newer", newer: newerRecord(read.recordKind) };
-    if (read.kind === "malformed") return this.#end("a malformed directory");
+    if (read.kind === "malformed") return this.#end("malformed write group directory");
     const dataPosition = this.#position + HEADER_BYTES + header.directoryBytes;
-    const sums: { bytes: number; crc: number }[] = [];
+    const expected: { bytes: number; crc: number }[] = [];
     let dataBytes = 0;
     for (const record of read.records) {
       if (record.kind !== "entry") continue;
       dataBytes += record.dataBytes;
-      sums.push({ bytes: record.dataBytes, crc: record.dataCrc });
+      expected.push({ bytes: record.dataBytes, crc: record.dataCrc });
     }
-    if (dataBytes !== header.dataBytes) return this.#end("data of another length");
-    const lacking = new Set<number>();
+    if (dataBytes !== header.dataBytes)
+      return this.#end("entry lengths do not match the write group header");
+    const corruptEntries = new Set<number>();
     const group: ScannedGroup = {
       header,
       position: this.#position,
       bytes: groupBytes(header.directoryBytes, header.dataBytes),
       records: read.records,
       dataPosition,
-      lacking,
+      lacking: corruptEntries,
     };
-    this.#phase = { kind: "data", group, lacking, sums, next: 0, passed: 0, crc: 0 };
+    this.#phase = {
+      kind: "data",
+      group,
+      lacking: corruptEntries,
+      sums: expected,
+      next: 0,
+      passed: 0,
+      crc: 0,
+    };
     this.#need(dataPosition, 0);
     return undefined;
   }
@@ -299,10 +309,10 @@ class GroupScan {
     }
     const at = this.#needAt + bytes.length;
     for (;;) {
-      const sum = phase.sums[phase.next];
-      if (sum === undefined) return this.#finishGroup(phase.group);
-      if (phase.passed < sum.bytes) break;
-      if (phase.crc !== sum.crc) phase.lacking.add(phase.next);
+      const entry = phase.sums[phase.next];
+      if (entry === undefined) return this.#finishGroup(phase.group);
+      if (phase.passed < entry.bytes) break;
+      if (phase.crc !== entry.crc) phase.lacking.add(phase.next);
       phase.next += 1;
       phase.passed = 0;
       phase.crc = 0;

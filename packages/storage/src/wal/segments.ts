@@ -102,7 +102,7 @@ export function segmentOfName(name: string): SegmentId | undefined {
 
 /** The next segment's id. */
 export function nextSegment(id: number): SegmentId {
-  assert(id < SEGMENT_ID_MAX, "segment ids ran out");
+  assert(id < SEGMENT_ID_MAX, "segment ids are exhausted");
   return (id + 1) as SegmentId;
 }
 

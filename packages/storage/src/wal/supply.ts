@@ -21,9 +21,9 @@ import type { SegmentId, WalConfig, WalDeps } from "./types.ts";
 /** Draft bytes filled per byte written, so that the draft is complete when the active segment is two thirds full. */
 const FILL_PER_WRITTEN = 1.5;
 /** A draft is filled in multiples of a slice, which is this fraction of a segment. */
-const PIECES = 256;
+const SLICES = 256;
 /** Maximum slices per request. Priorities are re-evaluated after each request. */
-const PIECES_MAX = 16;
+const SLICES_PER_REQUEST_MAX = 16;
 const FILL_UNIT_BYTES = 4096;
 
 /** A segment file that is being zero-filled. */
@@ -55,9 +55,9 @@ export class SegmentSupply {
   readonly #disk: Disk;
   readonly #config: WalConfig;
   readonly #events: SupplyEvents;
-  readonly #owedBytes: (() => number) | undefined;
+  readonly #reserveDeficitBytes: (() => number) | undefined;
   readonly #ready: ReadySegment[];
-  readonly #returned: ReadySegment[] = [];
+  readonly #reclaimed: ReadySegment[] = [];
   #lastId: number;
   #working = false;
   #stopped = false;
@@ -78,7 +78,7 @@ export class SegmentSupply {
   ) {
     this.#disk = ports.disk;
     this.#events = ports.events;
-    this.#owedBytes = ports.reserveDeficitBytes;
+    this.#reserveDeficitBytes = ports.reserveDeficitBytes;
     this.#config = config;
     this.#ready = [...found.ready];
     this.#lastId = found.lastId;
@@ -113,7 +113,7 @@ export class SegmentSupply {
 
   /** Accepts a reclaimed segment, which no reader and no record may still need. */
   giveBack(segment: ReadySegment): void {
-    this.#returned.push(segment);
+    this.#reclaimed.push(segment);
     this.work();
   }
 
@@ -133,10 +133,10 @@ export class SegmentSupply {
 
   /** After `stop` and while idle, provides one more segment for accepted appends. Returns false on a full disk. */
   makeAnother(): boolean {
-    const returned = this.#returned.shift();
-    if (returned !== undefined) this.#begin(() => this.#takeBack(returned));
+    const returned = this.#reclaimed.shift();
+    if (returned !== undefined) this.#begin(() => this.#recycle(returned));
     else if (this.#full) return false;
-    else this.#begin(() => this.#make());
+    else this.#begin(() => this.#createDraft());
     return true;
   }
 
@@ -148,15 +148,15 @@ export class SegmentSupply {
       if (draft !== undefined) this.#begin(() => this.#endDraft(draft));
       return;
     }
-    const returned = this.#returned.shift();
+    const returned = this.#reclaimed.shift();
     if (returned !== undefined) {
-      this.#begin(() => this.#takeBack(returned));
+      this.#begin(() => this.#recycle(returned));
     } else if (this.#ready.length >= this.#config.aheadSegments) {
       this.#full = false;
     } else if (!this.#full || this.#draft !== undefined) {
-      this.#begin(() => this.#fillOn());
+      this.#begin(() => this.#resumeDraft());
     } else if (this.#nowMs >= this.#retryAtMs) {
-      this.#begin(() => this.#askForSpace());
+      this.#begin(() => this.#retryIfSpace());
     }
   }
 
@@ -171,27 +171,27 @@ export class SegmentSupply {
     this.work();
   }
 
-  #takeBack(segment: ReadySegment): void {
+  #recycle(segment: ReadySegment): void {
     const path = segmentPath(this.#config.directory, segment.id);
     const kept = this.#config.aheadSegments + this.#config.spareSegments;
     const reuse = this.#ready.length < kept && segment.bytes === this.#config.segmentBytes;
-    if (reuse) this.#name(path, segment.bytes, () => this.#drop(path));
+    if (reuse) this.#assignId(path, segment.bytes, () => this.#drop(path));
     else this.#drop(path);
   }
 
   #drop(path: string): void {
     this.#disk.remove(path, (removed) => {
-      if (!this.#carriedOut(removed, path)) return;
+      if (!this.#succeeded(removed, path)) return;
       this.#disk.syncDirectory(this.#config.directory, (synced) => {
-        if (this.#carriedOut(synced, path)) this.#end();
+        if (this.#succeeded(synced, path)) this.#end();
       });
     });
   }
 
-  #make(): void {
+  #createDraft(): void {
     const path = this.#draftPath();
     this.#disk.remove(path, (removed) => {
-      if (!this.#carriedOut(removed, path)) return;
+      if (!this.#succeeded(removed, path)) return;
       this.#disk.open(path, { mode: "create" }, (opened) => {
         if (opened.ok) this.#fill({ path, file: opened.value, filled: 0 });
         else this.#draftFailed(opened.error);
@@ -203,14 +203,14 @@ export class SegmentSupply {
    * Whether to fill at full speed: no segment is ready, the WAL is closing, or the disk was full. A file after the
    * active segment does more than save time: it lets recovery detect that the active segment is missing.
    */
-  get #isHurried(): boolean {
+  get #isUrgent(): boolean {
     return this.#stopped || this.#full || this.#ready.length === 0;
   }
 
-  #fillOn(): void {
+  #resumeDraft(): void {
     const draft = this.#draft;
     this.#draft = undefined;
-    if (draft === undefined) this.#make();
+    if (draft === undefined) this.#createDraft();
     else this.#fill(draft);
   }
 
@@ -218,7 +218,7 @@ export class SegmentSupply {
     const from = draft.filled;
     const bytes = this.#dueBytes(from);
     if (bytes === 0) {
-      this.#rest(draft);
+      this.#pause(draft);
       return;
     }
     const to = from + bytes;
@@ -226,7 +226,7 @@ export class SegmentSupply {
       draft.filled = to;
       if (!allocated.ok) this.#closeDraft(draft, allocated.error);
       else if (to === this.#config.segmentBytes) this.#closeDraft(draft, undefined);
-      else this.#goOn(draft);
+      else this.#continueOrPause(draft);
     });
   }
 
@@ -234,24 +234,24 @@ export class SegmentSupply {
   #dueBytes(filled: number): number {
     const { segmentBytes } = this.#config;
     const left = segmentBytes - filled;
-    const part = segmentBytes / PIECES;
-    const piece = Math.max(FILL_UNIT_BYTES, part - (part % FILL_UNIT_BYTES));
+    const part = segmentBytes / SLICES;
+    const slice = Math.max(FILL_UNIT_BYTES, part - (part % FILL_UNIT_BYTES));
     const inStep = Math.floor(this.#writtenBytes * FILL_PER_WRITTEN) - filled;
-    const due = this.#isHurried || this.#isQuiet ? left : Math.min(left, inStep);
-    if (due < Math.min(piece, left)) return 0;
-    return Math.min(due === left ? left : due - (due % piece), piece * PIECES_MAX);
+    const due = this.#isUrgent || this.#isQuiet ? left : Math.min(left, inStep);
+    if (due < Math.min(slice, left)) return 0;
+    return Math.min(due === left ? left : due - (due % slice), slice * SLICES_PER_REQUEST_MAX);
   }
 
   /**
    * Pauses the draft if a reclaimed segment is waiting, which only needs a rename, or if a closing WAL has one ready.
    */
-  #goOn(draft: Draft): void {
-    const isWanted = this.#stopped ? this.#ready.length === 0 : this.#returned.length === 0;
+  #continueOrPause(draft: Draft): void {
+    const isWanted = this.#stopped ? this.#ready.length === 0 : this.#reclaimed.length === 0;
     if (isWanted) {
       this.#fill(draft);
       return;
     }
-    this.#rest(draft);
+    this.#pause(draft);
     this.work();
   }
 
@@ -267,7 +267,7 @@ export class SegmentSupply {
     });
   }
 
-  #rest(draft: Draft): void {
+  #pause(draft: Draft): void {
     this.#draft = draft;
     this.#working = false;
   }
@@ -285,21 +285,24 @@ export class SegmentSupply {
    * Keeps the draft unless it uses the released reserve's space. Checkpoints need that, and only they free segments.
    */
   #keepDraft(path: string): void {
-    const keep = (): void => this.#name(path, this.#config.segmentBytes, () => this.#giveUpDraft());
-    const left = this.#leftBytes;
+    const keep = (): void =>
+      this.#assignId(path, this.#config.segmentBytes, () => this.#discardDraft());
+    const left = this.#minFreeBytes;
     if (left === 0) keep();
     else
-      this.#disk.freeBytes((free) => (free.ok && free.value < left ? this.#giveUpDraft() : keep()));
+      this.#disk.freeBytes((free) =>
+        free.ok && free.value < left ? this.#discardDraft() : keep(),
+      );
   }
 
   /** The free space that a new segment must leave. The first segment of a WAL is exempt. */
-  get #leftBytes(): number {
+  get #minFreeBytes(): number {
     if (this.#lastId === 0) return 0;
-    return Math.min(this.#owedBytes?.() ?? 0, this.#config.segmentBytes);
+    return Math.min(this.#reserveDeficitBytes?.() ?? 0, this.#config.segmentBytes);
   }
 
   /** Durably renames the file at `path` to the next segment id. */
-  #name(path: string, bytes: number, noSpace: () => void): void {
+  #assignId(path: string, bytes: number, noSpace: () => void): void {
     const id = nextSegment(this.#lastId);
     const to = segmentPath(this.#config.directory, id);
     this.#disk.rename(path, to, (renamed) => {
@@ -307,10 +310,10 @@ export class SegmentSupply {
         noSpace();
         return;
       }
-      if (!this.#carriedOut(renamed, path)) return;
+      if (!this.#succeeded(renamed, path)) return;
       this.#lastId = id;
       this.#disk.syncDirectory(this.#config.directory, (synced) => {
-        if (!this.#carriedOut(synced, to)) return;
+        if (!this.#succeeded(synced, to)) return;
         assert((this.#ready.at(-1)?.id ?? 0) < id, "segments become ready in order");
         this.#ready.push({ id, bytes });
         this.#end();
@@ -321,28 +324,28 @@ export class SegmentSupply {
   /**
    * Retries allocation only if there is space for the segment and, unless none is ready, as much again for other files.
    */
-  #askForSpace(): void {
+  #retryIfSpace(): void {
     this.#disk.freeBytes((free) => {
       const { segmentBytes } = this.#config;
-      const needed = segmentBytes + (this.#ready.length === 0 ? this.#leftBytes : segmentBytes);
+      const needed = segmentBytes + (this.#ready.length === 0 ? this.#minFreeBytes : segmentBytes);
       if (free.ok && free.value < needed) this.#wait();
-      else this.#make();
+      else this.#createDraft();
     });
   }
 
   #draftFailed(error: DiskError): void {
-    if (error.code === "no-space") this.#giveUpDraft();
+    if (error.code === "no-space") this.#discardDraft();
     else this.#fail(error, this.#draftPath());
   }
 
   /** Deletes the draft on a full disk, because other files need its space. */
-  #giveUpDraft(): void {
+  #discardDraft(): void {
     const first = !this.#full;
     this.#full = true;
     if (first) this.#events.noSpace();
     const path = this.#draftPath();
     this.#disk.remove(path, (removed) => {
-      if (this.#carriedOut(removed, path)) this.#wait();
+      if (this.#succeeded(removed, path)) this.#wait();
     });
   }
 
@@ -352,7 +355,7 @@ export class SegmentSupply {
   }
 
   /** Returns whether the request succeeded. A failure is fatal for the allocator and the WAL. */
-  #carriedOut(result: DiskResult<unknown>, what: string): boolean {
+  #succeeded(result: DiskResult<unknown>, what: string): boolean {
     if (!result.ok) this.#fail(result.error, what);
     return result.ok;
   }

@@ -74,7 +74,7 @@ interface InFlight {
 /** Maximum number of queued appends, however small they are. */
 const QUEUE_MAX = 65_536;
 /** Excluded from `headroomBytes`: enough for dozens of elections and restarts, but at most a quarter of a segment. */
-const KEPT_BYTES = 256 * BLOCK_BYTES;
+const RESERVED_BYTES = 256 * BLOCK_BYTES;
 
 /** The implementation of `Wal`. */
 export class WalWriter implements Wal {
@@ -167,7 +167,7 @@ export class WalWriter implements Wal {
 
   read(range: SegmentRange, done: WalDone<Uint8Array>): void {
     const segment = this.#segments.get(range.segment);
-    assert(segment.state !== "reclaiming" || segment.pins > 0, "the segment was given back");
+    assert(segment.state !== "reclaiming" || segment.pins > 0, "the segment was reclaimed");
     segment.pins += 1;
     this.#reads += 1;
     this.#files.read(range, (result) => {
@@ -202,7 +202,7 @@ export class WalWriter implements Wal {
 
   pin(id: SegmentId): void {
     const segment = this.#segments.get(id);
-    assert(segment.state !== "reclaiming", "the segment was given back");
+    assert(segment.state !== "reclaiming", "the segment was reclaimed");
     segment.pins += 1;
   }
 
@@ -237,7 +237,7 @@ export class WalWriter implements Wal {
 
   reclaim(id: SegmentId): void {
     const segment = this.#segments.get(id);
-    assert(segment.state === "sealed", "only a sealed segment is given back, and once");
+    assert(segment.state === "sealed", "only a sealed segment can be reclaimed");
     segment.state = "reclaiming";
     if (segment.pins === 0) this.#reclaims.push(segment);
     this.#pump();
@@ -257,10 +257,10 @@ export class WalWriter implements Wal {
     const left = active === undefined ? 0 : active.segment.bytes - active.position;
     // A record that does not fit wastes the rest of a segment, so count only one segment.
     const hasNext = this.#supply.ready > 0 || this.#phase === "switching";
-    const kept = Math.min(KEPT_BYTES, segmentBytes / 4);
+    const reserved = Math.min(RESERVED_BYTES, segmentBytes / 4);
     // Each queued append may become its own write group, padded to a whole block.
     const waiting = this.#queuedBytes + (this.#queue.size + 1) * BLOCK_BYTES;
-    return (hasNext ? segmentBytes : left) - waiting - kept;
+    return (hasNext ? segmentBytes : left) - waiting - reserved;
   }
 
   stats(): WalStats {
@@ -344,7 +344,7 @@ export class WalWriter implements Wal {
       if (this.#supply.working) return;
       if (this.#state.kind !== "closing") {
         if (this.#queue.peek()?.failsWhenFull === true) this.#dropQueue(NO_SPACE);
-      } else if (this.#queue.size === 0 || !this.#supply.makeAnother()) this.#giveUpQueue();
+      } else if (this.#queue.size === 0 || !this.#supply.makeAnother()) this.#abandonQueue();
       return;
     }
     this.#phase = "switching";
@@ -369,7 +369,7 @@ export class WalWriter implements Wal {
   #sealActive(): void {
     const sealed = this.#active;
     if (sealed === undefined) return;
-    assert(sealed.segment.lastGroup > 0, "a segment is left only when it holds something");
+    assert(sealed.segment.lastGroup > 0, "a segment is sealed only after it has a write group");
     sealed.segment.state = "sealed";
     // The segment is durable, so a failed close loses nothing.
     this.#ports.disk.close(sealed.file, () => undefined);
@@ -518,7 +518,7 @@ export class WalWriter implements Wal {
   }
 
   #release(segment: Segment): void {
-    assert(segment.pins > 0, "released more often than held");
+    assert(segment.pins > 0, "unpinned more often than pinned");
     segment.pins -= 1;
     if (segment.pins === 0 && segment.state === "reclaiming") this.#reclaims.push(segment);
   }
@@ -550,11 +550,11 @@ export class WalWriter implements Wal {
   }
 
   /** Fails the queued appends, because the WAL is closing and no segment can be allocated. */
-  #giveUpQueue(): void {
+  #abandonQueue(): void {
     this.#reclaims = [];
     this.#confirmDue = undefined;
     this.#phase = "delivering";
-    this.#dropQueue({ code: "closed", message: "the log was closed while the disk was full" });
+    this.#dropQueue({ code: "closed", message: "the WAL was closed while the disk was full" });
     this.#phase = "idle";
     this.#maybeFinishClosing();
   }
@@ -573,7 +573,7 @@ export class WalWriter implements Wal {
     const { done } = this.#state;
     this.#state = { kind: "closed" };
     this.#files.close();
-    const { file } = must(this.#active, "a log that was opened has a segment");
+    const { file } = must(this.#active, "an open WAL has an active segment");
     this.#ports.disk.close(file, (closed) => {
       if (closed.ok) done({ ok: true, value: undefined });
       else done({ ok: false, failure: ioFailure(closed.error, "close") });
@@ -583,10 +583,13 @@ export class WalWriter implements Wal {
 
 const SHORT_READ: WalFailure = {
   code: "io",
-  message: "a segment is shorter than what was written",
+  message: "a WAL segment is shorter than the data written to it",
 };
 
-const NO_SPACE: WalFailure = { code: "no-space", message: "there is no room for a segment" };
+const NO_SPACE: WalFailure = {
+  code: "no-space",
+  message: "not enough disk space for a WAL segment",
+};
 
 function ioFailure(cause: DiskError, what: string): WalFailure {
   return { code: "io", message: `${what}: ${cause.message}`, cause };
