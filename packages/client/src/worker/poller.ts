@@ -30,7 +30,7 @@ interface PollerDeps extends Pick<LeaseManagerDeps, "timers"> {
 
 /** The worker as the poller sees it: its current load, and the callbacks for poll results. */
 interface PollTarget {
-  readonly ahead: PrefetchTuner;
+  readonly prefetchTuner: PrefetchTuner;
   /** Set for FIFO queues only. */
   readonly groups: GroupSequencer | undefined;
   readonly groupPrefetch: GroupPrefetch;
@@ -96,9 +96,9 @@ export class Poller {
   /** The number of polls that may run concurrently right now. */
   get #pollsMax(): number {
     if (!this.#isTrafficSparse) return 1;
-    const { groups, ahead } = this.#worker;
+    const { groups, prefetchTuner } = this.#worker;
     if (groups !== undefined) return GROUP_POLLS_MAX;
-    return this.#settings.concurrency + ahead.count >= CONCURRENT_POLLS_MIN_CAPACITY
+    return this.#settings.concurrency + prefetchTuner.count >= CONCURRENT_POLLS_MIN_CAPACITY
       ? POLLS_MAX
       : 1;
   }
@@ -108,7 +108,7 @@ export class Poller {
     const { concurrency } = this.#settings;
     const worker = this.#worker;
     const waiting = worker.waiting();
-    const capacity = concurrency + worker.ahead.count;
+    const capacity = concurrency + worker.prefetchTuner.count;
     const held = worker.running() + waiting + this.#requested;
     // A small poll costs as much as a large one, so wait until half of the prefetched messages are used up.
     const plenty = waiting > (capacity - concurrency) / 2;
@@ -125,7 +125,7 @@ export class Poller {
     const worker = this.#worker;
     const heads = worker.running() + worker.waiting();
     const polls = { polls: this.#polls, asked: this.#requested };
-    const ahead = { ahead: worker.ahead.count, isTold: prefetch !== undefined };
+    const ahead = { ahead: worker.prefetchTuner.count, isTold: prefetch !== undefined };
     const wanted = worker.groupPrefetch.nextPollSize({
       concurrency,
       heads,
@@ -163,7 +163,7 @@ export class Poller {
         this.#backoff.reset();
         this.#isTrafficSparse = this.#isSparse(received.length, maxMessages);
         const nowMs = timers.nowMs();
-        worker.ahead.update(worker.done(), nowMs);
+        worker.prefetchTuner.update(worker.done(), nowMs);
         if (received.length === 0) this.#pause(pauseAfterEmpty(startedMs, nowMs));
         worker.deliver(received, maxMessages);
         this.fill();

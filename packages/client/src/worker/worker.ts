@@ -119,7 +119,7 @@ export class QueueWorker implements Worker {
       ended: () => this.#finishIfDone(),
     });
     this.#poller = new Poller(this.#settings, deps, {
-      ahead: this.#prefetchTuner,
+      prefetchTuner: this.#prefetchTuner,
       groups: this.#groups,
       groupPrefetch: this.#groupPrefetch,
       running: () => this.#running.size,

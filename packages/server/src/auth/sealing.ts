@@ -6,13 +6,13 @@ const TEXT_MIN = 32;
 const FORM = `at least ${TEXT_MIN} characters; generate one with \`openssl rand -base64 32\``;
 
 /** The text from which auth/keys/sealing-key.ts derives an encryption key. */
-export type SealingKey = string;
+export type SealingKeyText = string;
 
 /**
  * Parses one key per line. The first key encrypts, and all of them decrypt. Throws CONFIG_INVALID, with a message that
  * never contains a key.
  */
-export function parseSealingKeys(text: string, source: string): readonly SealingKey[] {
+export function parseSealingKeys(text: string, source: string): readonly SealingKeyText[] {
   const lines = text
     .split("\n")
     .map((line) => line.trim())

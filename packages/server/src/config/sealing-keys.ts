@@ -1,10 +1,10 @@
 /** Reads the operator's encryption keys (`sealingKeyFile`), which encrypt the secrets of access keys at rest. */
 import { readFileSync } from "node:fs";
 import { KQueueyError } from "@kqueuey/contract";
-import { parseSealingKeys, type SealingKey } from "../auth/sealing.ts";
+import { parseSealingKeys, type SealingKeyText } from "../auth/sealing.ts";
 
 /** Returns the keys in the file, or none if no path is configured. Throws CONFIG_INVALID. */
-export function readSealingKeys(path: string | undefined): readonly SealingKey[] {
+export function readSealingKeys(path: string | undefined): readonly SealingKeyText[] {
   if (path === undefined) return [];
   let text: string;
   try {
