@@ -11,7 +11,7 @@ const dev = { resolve: { conditions: ["dev"] }, ssr: { resolve: { conditions: ["
 const LOADED_BY_VITE = [
   "packages/console/src/words/conditions.test.ts",
   "packages/raft/test/planted-older-term.test.ts",
-  "packages/sim/test/newer-format.test.ts",
+  "packages/sim/test/upgrades/newer-format.test.ts",
 ];
 
 /** The slowest files. If they started last, they would run alone while the other cores are idle. */

@@ -11,7 +11,7 @@ import type { PlantedBug } from "./bug.ts";
 import { bundle } from "./bundle.ts";
 import { StalePatch } from "./patch.ts";
 import { TrialThread } from "./trial.ts";
-import type { Trial } from "./verdict.ts";
+import type { Trial } from "./trial-messages.ts";
 
 /** The length of the fault phase in virtual ms, unless the bug's plan overrides it. */
 const FAULTY_MS = 8_000;

@@ -3,25 +3,25 @@
  */
 import type { Direction } from "../src/run.ts";
 import type { ScenarioName } from "./scenario-name.ts";
-import { damagedMiddle } from "./scenarios/damaged-middle.ts";
-import { damagedThenUnplugged } from "./scenarios/damaged-then-unplugged.ts";
+import { damagedMiddle } from "./scenarios/corrupt-wal-middle.ts";
+import { damagedThenUnplugged } from "./scenarios/corruption-then-power-loss.ts";
+import { oddLeader } from "./scenarios/diverged-leader.ts";
 import { figure8 } from "./scenarios/figure-8.ts";
 import { fullThenDrained } from "./scenarios/full-then-drained.ts";
+import { killedThenUnplugged, slowThenUnplugged } from "./scenarios/intact-disk.ts";
+import { night } from "./scenarios/long-outage.ts";
 import {
   forgottenMajority,
   halfOfAJointChange,
   learnersOnly,
   removedUnheard,
-} from "./scenarios/members.ts";
-import { damagedOnItsWay, lateAnswer } from "./scenarios/mended.ts";
-import { night } from "./scenarios/night.ts";
-import { oddLeader } from "./scenarios/odd-leader.ts";
-import { oldCopiesInTurn } from "./scenarios/old-copies-in-turn.ts";
+} from "./scenarios/membership.ts";
 import { olderNodes } from "./scenarios/older-nodes.ts";
 import { oneOfThreeAlone } from "./scenarios/one-of-three-alone.ts";
+import { damagedOnItsWay, lateAnswer } from "./scenarios/repair.ts";
 import { replacedSuffix } from "./scenarios/replaced-suffix.ts";
+import { oldCopiesInTurn } from "./scenarios/rolling-stale-disks.ts";
 import { sameId } from "./scenarios/same-id.ts";
-import { killedThenUnplugged, slowThenUnplugged } from "./scenarios/sound-disk.ts";
 import { twoCandidates } from "./scenarios/two-candidates.ts";
 import { unevenDisks } from "./scenarios/uneven-disks.ts";
 

@@ -6,7 +6,7 @@ import { parentPort } from "node:worker_threads";
 import type { Violation } from "../src/checkers/checker.ts";
 import { execute } from "../src/run.ts";
 import { SCENARIOS } from "./scenarios.ts";
-import type { Trial, Verdict } from "./verdict.ts";
+import type { Trial, Verdict } from "./trial-messages.ts";
 
 function runTrial({ plan, scenario }: Trial): Verdict {
   try {

@@ -1,7 +1,7 @@
 /** Runs the trials of one bundle on a worker thread. A run that hangs is reported as a violation. */
 import { pathToFileURL } from "node:url";
 import { Worker } from "node:worker_threads";
-import type { Trial, Verdict } from "./verdict.ts";
+import type { Trial, Verdict } from "./trial-messages.ts";
 
 /** The real time after which a run is considered hung. A normal run takes a second, or a minute on a busy machine. */
 const RUN_LIMIT_MS = 300_000;

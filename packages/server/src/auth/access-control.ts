@@ -5,6 +5,7 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
+import type { Action } from "../config/rights-syntax.ts";
 import type { AuthMode } from "../config/spec.ts";
 import type { Connection } from "../http/exchange.ts";
 import type { Guard, RequestCredentials } from "../http/guard.ts";
@@ -28,7 +29,6 @@ import {
   GRANTABLE,
   type Permission,
 } from "./required-permissions.ts";
-import type { Action } from "./rights.ts";
 import type { Authenticate } from "./sigv4/authenticator.ts";
 import { SignatureError } from "./sigv4/signature-error.ts";
 

@@ -1,7 +1,7 @@
 /** Tests the syntax of access key rights and how their queue patterns match. */
 import { describe, expect, test } from "vitest";
+import { checkRights, describeInvalidRight, RIGHTS_MAX } from "../config/rights-syntax.ts";
 import { ALL_RIGHTS, Rights } from "./key-rights.ts";
-import { checkRights, describeInvalidRight, RIGHTS_MAX } from "./rights.ts";
 
 describe("access key rights", () => {
   test.each([

@@ -2,7 +2,7 @@
  * Decides what an access key may do. Its rights are actions on the queues whose names match a pattern, such as
  * `send:orders-*`. The patterns are parsed once, so that a check on the hot path takes only a comparison or two.
  */
-import { type Action, ALL, isAction, splitRight } from "./rights.ts";
+import { type Action, ALL, isAction, splitRight } from "../config/rights-syntax.ts";
 
 /** The parsed rights of one access key. */
 export class Rights {

@@ -3,7 +3,7 @@
  * all end in a broker call, so a new call in any API does not compile without a row here. Neither does a new HTTP path.
  */
 import type { Broker } from "../broker/broker.ts";
-import type { Action } from "./rights.ts";
+import type { Action } from "../config/rights-syntax.ts";
 
 /** A required permission: an action, `see` (any right on the queue) or `key` (any valid key). */
 export type Permission = Action | "see" | "key";

@@ -6,8 +6,8 @@
 import { readFileSync } from "node:fs";
 import { isAccessKeyId, isAccessKeySecret, KQueueyError } from "@kqueuey/contract";
 import { parse as parseYaml } from "yaml";
-import { checkRights } from "../auth/rights.ts";
 import type { Parsed } from "./parse.ts";
+import { checkRights } from "./rights-syntax.ts";
 
 /** An access key defined in the file. */
 export interface FileKey {

@@ -1,7 +1,7 @@
 /** Reads the operator's encryption keys (`sealingKeyFile`), which encrypt the secrets of access keys at rest. */
 import { readFileSync } from "node:fs";
 import { KQueueyError } from "@kqueuey/contract";
-import { parseSealingKeys, type SealingKeyText } from "../auth/sealing.ts";
+import { parseSealingKeys, type SealingKeyText } from "./sealing-key-syntax.ts";
 
 /** Returns the keys in the file, or none if no path is configured. Throws CONFIG_INVALID. */
 export function readSealingKeys(path: string | undefined): readonly SealingKeyText[] {

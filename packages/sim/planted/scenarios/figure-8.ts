@@ -3,7 +3,7 @@
  * leader's own entry does. A node with a newer term in its log can still win an election and overwrite them.
  */
 import type { Direction } from "../../src/run.ts";
-import { followersOf, leads, NOTHING_SEEN, part, proposeBallast, statusOf } from "./stage.ts";
+import { followersOf, leads, NOTHING_SEEN, part, proposeBallast, statusOf } from "./operations.ts";
 
 /** Together these exceed one frame, so they are replicated separately from the next leader's first entry. */
 const BALLAST = { entries: 4, bytes: 100_000 } as const;

@@ -3,8 +3,8 @@
  * written.
  */
 import type { Violation } from "../../src/checkers/checker.ts";
-import { HurtCluster } from "../../test/hurt-cluster.ts";
-import { broken, NOTHING_SEEN } from "./stage.ts";
+import { HurtCluster } from "../../test/harness/corruptible-cluster.ts";
+import { broken, NOTHING_SEEN } from "./operations.ts";
 
 const SEGMENT_BYTES = 64 * 1024;
 const NAMES = Array.from({ length: 400 }, (_, i) => `message-${i}`);

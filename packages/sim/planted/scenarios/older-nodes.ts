@@ -7,7 +7,7 @@ import { encodeRaiseLevel, NO_REQUEST_ID } from "@kqueuey/queue";
 import type { Violation } from "../../src/checkers/checker.ts";
 import { GROUP, SimCluster } from "../../src/cluster/cluster.ts";
 import type { Direction } from "../../src/run.ts";
-import { broken } from "./stage.ts";
+import { broken } from "./operations.ts";
 
 const LIMIT_MS = 60_000;
 

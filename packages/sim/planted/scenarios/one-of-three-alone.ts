@@ -5,8 +5,8 @@
 import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import { SimCluster } from "../../src/cluster/cluster.ts";
-import { HurtCluster } from "../../test/hurt-cluster.ts";
-import { broken, NOTHING_SEEN } from "./stage.ts";
+import { HurtCluster } from "../../test/harness/corruptible-cluster.ts";
+import { broken, NOTHING_SEEN } from "./operations.ts";
 
 /** Longer than any election. */
 const PATIENCE_MS = 10_000;

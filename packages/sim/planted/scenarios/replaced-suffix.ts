@@ -3,7 +3,7 @@
  * while the new leader's entries overwrite its own. It must not treat its old entries as committed.
  */
 import type { Direction } from "../../src/run.ts";
-import { followersOf, leads, NOTHING_SEEN, part, proposeBallast } from "./stage.ts";
+import { followersOf, leads, NOTHING_SEEN, part, proposeBallast } from "./operations.ts";
 
 const ROUNDS = 12;
 const EFFECTS_MAX = 16;

@@ -3,8 +3,8 @@
  * it comes immediately or minutes later.
  */
 import type { Violation } from "../../src/checkers/checker.ts";
-import { Desk, idOf } from "../../test/desk.ts";
-import { broken, NOTHING_SEEN } from "./stage.ts";
+import { Desk, idOf } from "../../test/harness/scripted-cluster.ts";
+import { broken, NOTHING_SEEN } from "./operations.ts";
 
 /** After this time, only the store for late retries still remembers the first request. */
 const LATE_MS = 240_000;

@@ -5,7 +5,7 @@
 import type { NodeId } from "@kqueuey/base";
 import type { SimCluster } from "../../src/cluster/cluster.ts";
 import type { Direction } from "../../src/run.ts";
-import { followersOf, leads, NOTHING_SEEN, part, statusOf } from "./stage.ts";
+import { followersOf, leads, NOTHING_SEEN, part, statusOf } from "./operations.ts";
 
 /** Shorter than any election timeout. */
 const SLOW_SYNC_MS = 500;

@@ -3,8 +3,8 @@
  * enough to recover.
  */
 import type { Violation } from "../../src/checkers/checker.ts";
-import { UnevenDisks } from "../../test/uneven-disks.ts";
-import { broken, NOTHING_SEEN } from "./stage.ts";
+import { UnevenDisks } from "../../test/harness/uneven-disks.ts";
+import { broken, NOTHING_SEEN } from "./operations.ts";
 
 const PROMISE = "a full disk accepts sends again once space is freed";
 

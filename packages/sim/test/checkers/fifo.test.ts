@@ -11,8 +11,8 @@ import { LogMatching } from "../../src/checkers/log-matching.ts";
 import { Attempts } from "../../src/checkers/receive-attempts.ts";
 import type { GrantedMessage, Operation } from "../../src/history/event.ts";
 import { messageIdOf } from "../../src/workload/response.ts";
-import { HistoryBook } from "./history-book.ts";
-import { creation, LogBook, receive, requestId, sendFifo, tombstone } from "./log-book.ts";
+import { HistoryBook } from "./history-builder.ts";
+import { creation, LogBook, receive, requestId, sendFifo, tombstone } from "./log-builder.ts";
 
 const FIFO = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
 

@@ -15,7 +15,7 @@ import { receiveCount } from "../../src/checkers/receive-count.ts";
 import { sentAtMostOnce } from "../../src/checkers/sent-at-most-once.ts";
 import { staleReceipt } from "../../src/checkers/stale-receipt.ts";
 import { tombstoneFinal } from "../../src/checkers/tombstone-final.ts";
-import { HistoryBook } from "./history-book.ts";
+import { HistoryBook } from "./history-builder.ts";
 
 const A = { body: "a" };
 const UNKNOWN = { kind: "unknown" } as const;

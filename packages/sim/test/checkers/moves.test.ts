@@ -6,7 +6,7 @@ import { AuditedMoves } from "../../src/checkers/audited-moves.ts";
 import { Counters } from "../../src/checkers/counters.ts";
 import { LogMatching } from "../../src/checkers/log-matching.ts";
 import { History } from "../../src/history/history.ts";
-import { creation, entryAt, LogBook, receive, send, startMove } from "./log-book.ts";
+import { creation, entryAt, LogBook, receive, send, startMove } from "./log-builder.ts";
 
 function book(): LogBook {
   const auditor = new Auditor();

@@ -5,8 +5,8 @@ import { LogMatching } from "../../src/checkers/log-matching.ts";
 import { QuietFirst } from "../../src/checkers/quiet-first.ts";
 import type { GrantedMessage } from "../../src/history/event.ts";
 import { messageIdOf } from "../../src/workload/response.ts";
-import { HistoryBook } from "./history-book.ts";
-import { creation, entryAt, LogBook, receive, sendGrouped } from "./log-book.ts";
+import { HistoryBook } from "./history-builder.ts";
+import { creation, entryAt, LogBook, receive, sendGrouped } from "./log-builder.ts";
 
 const FAIRNESS = { inFlightMin: 2, inFlightPercent: 50 };
 

@@ -1,7 +1,7 @@
 /** A snapshot from a peer that may say anything: only what its manifest describes is installed, whole, or nothing. */
 import { assert, Prng } from "@kqueuey/base";
 import type { CheckpointMeta, SnapshotInstaller, SnapshotSender } from "@kqueuey/storage";
-import { StoreHarness } from "../../../../packages/sim/test/store-harness.ts";
+import { StoreHarness } from "../../../../packages/sim/test/harness/store-harness.ts";
 import { Decisions } from "../decisions.ts";
 import { Mutator, replaced } from "../mutate.ts";
 import { promise, type Target } from "../target.ts";

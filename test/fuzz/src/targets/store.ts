@@ -5,7 +5,7 @@
 import { assert, Prng } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 import type { DiskImage } from "../../../../packages/sim/src/disk/disk.ts";
-import { StoreHarness } from "../../../../packages/sim/test/store-harness.ts";
+import { StoreHarness } from "../../../../packages/sim/test/harness/store-harness.ts";
 import { damageNext } from "../damage.ts";
 import { Decisions } from "../decisions.ts";
 import { promise, type Target } from "../target.ts";

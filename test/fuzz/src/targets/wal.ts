@@ -4,7 +4,7 @@
  */
 import { assert } from "@kqueuey/base";
 import { crc32 } from "../../../../packages/sim/src/digests.ts";
-import { WalHarness } from "../../../../packages/sim/test/wal-harness.ts";
+import { WalHarness } from "../../../../packages/sim/test/harness/wal-harness.ts";
 import { decodeHeader, HEADER_BYTES } from "../../../../packages/storage/src/wal/format.ts";
 import { damageNext } from "../damage.ts";
 import { Decisions } from "../decisions.ts";

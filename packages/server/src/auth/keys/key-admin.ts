@@ -5,8 +5,8 @@
 import { randomBytes } from "node:crypto";
 import { isAccessKeyId, KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../../broker/cluster-settings.ts";
+import { ALL, checkRights } from "../../config/rights-syntax.ts";
 import { checkLimits, type KeyLimits } from "../limits/rate-limiter.ts";
-import { ALL, checkRights } from "../rights.ts";
 import type { ClusterKeys } from "./cluster-keys.ts";
 import { KEY_PREFIX, type KeyRecord, readKeyRecord } from "./key-record.ts";
 import { hasSecret, type KeyLookupSource, validSecrets } from "./loaded-key.ts";

@@ -1,0 +1,117 @@
+/** Tests clusters in which only some disks are full. No operator frees space, so draining the queue must be enough. */
+import type { NodeId } from "@kqueuey/base";
+import { expect, test } from "vitest";
+import { UnevenDisks } from "../harness/uneven-disks.ts";
+
+const SEEDS = [1, 2, 3];
+
+test.each(SEEDS)(
+  "a leader with a full disk transfers leadership to a node with free space (seed %i)",
+  (seed) => {
+    const disks = new UnevenDisks(seed);
+    const full = disks.leader;
+    disks.fill([full]);
+    disks.sendMany();
+    expect(disks.leader).not.toBe(full);
+    expect(disks.hurt.drain()).toHaveLength(disks.sent);
+  },
+);
+
+test.each(SEEDS)(
+  "sends are rejected while a majority still has enough space to drain the queue (seed %i)",
+  (seed) => {
+    const disks = new UnevenDisks(seed);
+    disks.fill(disks.followers);
+    const sent = disks.hurt.sendUntilFull();
+    expect(disks.hurt.drain()).toHaveLength(disks.sent + sent);
+    disks.hurt.send(["after"]);
+    expect(disks.hurt.drain()).toEqual(["after"]);
+  },
+);
+
+test.each(SEEDS)(
+  "with one node down, sends are rejected before the remaining follower runs out of space (seed %i)",
+  (seed) => {
+    const disks = new UnevenDisks(seed);
+    const [dead, full] = disks.followers;
+    disks.hurt.cluster.crash(dead, "process");
+    disks.hurt.cluster.world.runFor(2_000);
+    disks.fill([full]);
+    const sent = disks.hurt.sendUntilFull();
+    expect(disks.hurt.drain()).toHaveLength(disks.sent + sent);
+  },
+);
+
+const MEANWHILE: Record<string, (disks: UnevenDisks, full: NodeId) => void> = {
+  nothing: () => undefined,
+  "the follower restarts": ({ hurt: { cluster } }, full) => {
+    cluster.crash(full, "process");
+    cluster.start(full);
+  },
+  "all nodes restart": ({ hurt }) => {
+    hurt.stopAll();
+    hurt.cluster.startAll();
+  },
+  "oversized snapshots are offered": ({ hurt }) => hurt.cluster.world.runFor(30_000),
+};
+
+const CASES = Object.entries(MEANWHILE).flatMap(([what, happens]) =>
+  [64 * 1024, 2 ** 28].flatMap((retainedBytesMax) =>
+    SEEDS.map((seed) => ({ what, happens, retainedBytesMax, seed })),
+  ),
+);
+
+test.each(CASES)(
+  "a full follower recovers once the backlog is drained (meanwhile: $what; $retainedBytesMax bytes retained; seed $seed)",
+  ({ happens, retainedBytesMax, seed }) => {
+    const disks = new UnevenDisks(seed, { retainedBytesMax });
+    const [full] = disks.followers;
+    disks.fill([full]);
+    disks.sendMany();
+    expect(disks.isBack(full)).toBe(false);
+    happens(disks, full);
+    expect(disks.hurt.drain()).toHaveLength(disks.sent);
+    expect(disks.comesBack(full)).toBe(true);
+  },
+);
+
+test.each(CASES)(
+  "all nodes recover after a drain when one lagged and the others then filled up (meanwhile: $what; $retainedBytesMax bytes retained; seed $seed)",
+  ({ happens, retainedBytesMax, seed }) => {
+    const disks = new UnevenDisks(seed, { retainedBytesMax });
+    const { hurt } = disks;
+    const [first, second] = disks.followers;
+    disks.fill([first]);
+    disks.sendMany();
+    disks.fill([second, disks.leader]);
+    const sent = hurt.sendUntilFull();
+    happens(disks, first);
+    expect(hurt.drain()).toHaveLength(disks.sent + sent);
+    expect(hurt.cluster.ids.map((id) => disks.comesBack(id))).toEqual([true, true, true]);
+  },
+);
+
+test.each(SEEDS)(
+  "the leader stops offering a snapshot of purged messages, so a full follower recovers (seed %i)",
+  (seed) => {
+    const disks = new UnevenDisks(seed, { checkpointEveryBytes: 1_024 });
+    const [full] = disks.followers;
+    disks.fill([full]);
+    disks.sendMany();
+    disks.hurt.cluster.world.runFor(30_000);
+    disks.hurt.purge();
+    expect(disks.comesBack(full)).toBe(true);
+  },
+);
+
+test("a follower that gets more space catches up from the log, which is smaller than a snapshot", () => {
+  const disks = new UnevenDisks(1, { retainedBytesMax: 2 ** 28 });
+  const { cluster } = disks.hurt;
+  const [full] = disks.followers;
+  disks.fill([full]);
+  disks.sendMany();
+  cluster.world.runFor(30_000);
+  cluster.disk(full).faults.capacityBytes = Number.MAX_SAFE_INTEGER;
+  expect(disks.comesBack(full)).toBe(true);
+  expect(cluster.replica(full)?.storeStats.bodySegments).toBe(0);
+});

@@ -1,0 +1,227 @@
+/**
+ * A simulated cluster for targeted corruption: it sends named messages, locates them on the disks and flips their bits.
+ */
+import { ByteWriter, decodeUtf8, encodeUtf8, must, type NodeId, wallTime } from "@kqueuey/base";
+import {
+  DEFAULT_ATTRIBUTES,
+  encodeCreateQueue,
+  encodePurgeQueue,
+  encodeReceive,
+  encodeSend,
+  encodeTombstone,
+  fencingToken,
+  NO_REQUEST_ID,
+  queueId,
+  readBodyRecord,
+  sequence,
+} from "@kqueuey/queue";
+import type { EngineReply, EngineRequest, Granted } from "@kqueuey/replica";
+import { type ClusterOptions, GROUP, SimCluster } from "../../src/cluster/cluster.ts";
+import { crc32 } from "../../src/digests.ts";
+
+const QUEUE = queueId(5);
+/** A second queue, whose traffic only serves to grow the log. */
+const FILLER_QUEUE = queueId(6);
+const BODY_BYTES = 300;
+/** The virtual time after which a call is considered to have failed. */
+const PATIENCE_MS = 60_000;
+
+export class HurtCluster {
+  readonly cluster: SimCluster;
+
+  constructor(options: Partial<ClusterOptions> = {}) {
+    this.cluster = new SimCluster({ seed: 1, nodes: 3, ...options });
+    this.cluster.startAll();
+    this.cluster.awaitLeader(30_000);
+    for (const id of [QUEUE, FILLER_QUEUE]) {
+      const fields = { attributes: DEFAULT_ATTRIBUTES, extra: new Map(), tags: new Map() };
+      const queue = {
+        requestId: NO_REQUEST_ID,
+        queueId: id,
+        name: `q-${id}`,
+        placement: 1,
+        ...fields,
+      };
+      this.ask((writer) => encodeCreateQueue(writer, queue));
+    }
+  }
+
+  /** Sends each name as a message in its own entry. */
+  send(names: readonly string[], queue = QUEUE): void {
+    for (const name of names) this.#call({ kind: "command", command: sendOf([name], queue) });
+  }
+
+  /** Sends all names as messages in one entry. */
+  sendTogether(names: readonly string[]): void {
+    this.#call({ kind: "command", command: sendOf(names, QUEUE) });
+  }
+
+  /** Sends messages until one is rejected with STORAGE_FULL. Returns how many were accepted. */
+  sendUntilFull(): number {
+    for (let accepted = 0; ; accepted++) {
+      const command = sendOf([`more-${accepted}`], QUEUE);
+      const reply = this.#try({ kind: "command", command });
+      if (reply?.kind === "failed" && reply.code === "STORAGE_FULL") return accepted;
+      if (reply?.kind !== "outcome") throw new Error(`the send failed: ${JSON.stringify(reply)}`);
+    }
+  }
+
+  purge(): void {
+    this.ask((writer) => encodePurgeQueue(writer, { requestId: NO_REQUEST_ID, queueId: QUEUE }));
+  }
+
+  /** Receives and tombstones until the queue is empty. Returns the names in delivery order. */
+  drain(): string[] {
+    const names: string[] = [];
+    for (;;) {
+      const granted = this.receive();
+      if (granted.records.length === 0) return names;
+      for (const record of granted.records) names.push(nameIn(record));
+      this.tombstone(granted);
+    }
+  }
+
+  receive(queue = QUEUE): Granted {
+    const reply = this.#call(receiveOf(queue));
+    if (reply.kind !== "granted") throw new Error(`expected a grant, got ${JSON.stringify(reply)}`);
+    return reply;
+  }
+
+  /** Starts a receive with a lease of `leaseMs` on a node, without waiting for the response. */
+  beginReceive(id: NodeId, leaseMs: number): void {
+    this.cluster.engine(id)?.call(GROUP, receiveOf(QUEUE, leaseMs), () => undefined);
+  }
+
+  tombstone({ grant }: Granted): void {
+    const leases = Array.from(grant.sequences, (at, i) => ({
+      sequence: sequence(at),
+      token: fencingToken(grant.tokens[i] ?? 0),
+    }));
+    this.ask((writer) =>
+      encodeTombstone(writer, { requestId: NO_REQUEST_ID, queueId: grant.queueId, leases }),
+    );
+  }
+
+  /** Returns the number of messages in the queue, including leased and delayed ones. */
+  depth(): number {
+    const reply = this.#call({ kind: "describe", queueId: QUEUE });
+    const view = must(reply.kind === "described" ? reply.view : undefined, "the queue");
+    return view.available + view.inFlight + view.delayed;
+  }
+
+  /** Flips a bit in the message's body, in every file of the node that holds it and matches `kind`. */
+  hurt(id: NodeId, name: string, kind = /./): void {
+    this.#flipBit(id, { name, kind, at: BODY_BYTES / 2 });
+  }
+
+  /** Flips a bit in the framing before the body: the message's length, its command or its entry header. */
+  hurtAround(id: NodeId, name: string, kind = /./): void {
+    this.#flipBit(id, { name, kind, at: -60 });
+  }
+
+  /**
+   * Generates traffic until `count` long-lived messages have been compacted out of the WAL on every node. Returns their
+   * names.
+   */
+  outlive(count: number): string[] {
+    const kept = Array.from({ length: count }, (_, i) => `kept-${i}`);
+    const isMoved = (): boolean =>
+      this.cluster.ids.every((id) =>
+        kept.every((name) => this.#filesHolding(id, name, /bodies-/) > 0),
+      );
+    for (let round = 0; round < 400; round++) {
+      if (isMoved()) return kept;
+      this.send(kept.slice(round, round + 1));
+      const filler = Array.from({ length: 10 }, (_, i) => `passing-${round}-${i}`);
+      this.send(filler, FILLER_QUEUE);
+      this.tombstone(this.receive(FILLER_QUEUE));
+    }
+    throw new Error("compaction did not move the messages out of the WAL");
+  }
+
+  #filesHolding(id: NodeId, name: string, kind: RegExp): number {
+    const disk = this.cluster.disk(id);
+    const files = disk.files().filter(({ path }) => kind.test(path));
+    return files.filter(({ path }) => Buffer.from(disk.contents(path)).includes(`<${name}>`))
+      .length;
+  }
+
+  stopAll(): void {
+    // An idle WAL confirms its last write, so that later corruption cannot be mistaken for a torn write.
+    this.cluster.world.runFor(300);
+    for (const id of this.cluster.ids) this.cluster.crash(id, "process");
+  }
+
+  ask(encode: (writer: ByteWriter) => void): EngineReply {
+    const writer = new ByteWriter();
+    encode(writer);
+    return this.#call({ kind: "command", command: writer.take() });
+  }
+
+  #flipBit(
+    id: NodeId,
+    to: { readonly name: string; readonly kind: RegExp; readonly at: number },
+  ): void {
+    const disk = this.cluster.disk(id);
+    let found = 0;
+    for (const { path } of disk.files()) {
+      if (!to.kind.test(path)) continue;
+      const at = Buffer.from(disk.contents(path)).indexOf(`<${to.name}>`);
+      if (at < 0) continue;
+      found += 1;
+      disk.flipBit(path, at + to.at, 3);
+    }
+    if (found === 0) throw new Error(`${to.name} is not on the disk of node ${id}`);
+  }
+
+  #try(request: EngineRequest): EngineReply | undefined {
+    const { cluster } = this;
+    let reply: EngineReply | undefined;
+    const id = cluster.ids.find((each) => cluster.isUp(each));
+    const engine = id === undefined ? undefined : cluster.engine(id);
+    engine?.call(GROUP, request, (answer) => {
+      reply = answer;
+    });
+    cluster.world.runUntil(() => reply !== undefined, 10_000);
+    return reply;
+  }
+
+  /** Retries until the request succeeds, because these tests cause failovers. */
+  #call(request: EngineRequest): EngineReply {
+    const { cluster } = this;
+    const endMs = cluster.world.nowMs + PATIENCE_MS;
+    while (cluster.world.nowMs < endMs) {
+      const reply = this.#try(request);
+      if (reply !== undefined && reply.kind !== "failed") return reply;
+      cluster.world.runFor(100);
+    }
+    throw new Error(`no response to ${request.kind}:\n${cluster.trace.slice(-40).join("\n")}`);
+  }
+}
+
+function sendOf(names: readonly string[], queue: typeof QUEUE): Uint8Array {
+  const messages = names.map((name) => ({
+    sentAtMs: wallTime(1),
+    bodyMd5: new Uint8Array(16),
+    sender: "test",
+    traceHeader: undefined,
+    attributes: [],
+    body: encodeUtf8(`<${name}>`.padEnd(BODY_BYTES, ".")),
+  }));
+  const writer = new ByteWriter();
+  const requestId = NO_REQUEST_ID;
+  encodeSend(writer, { requestId, queueId: queue, messages }, crc32);
+  return writer.take();
+}
+
+function receiveOf(queue: typeof QUEUE, visibilityTimeoutMs?: number): EngineRequest {
+  const writer = new ByteWriter();
+  const fields = { requestId: NO_REQUEST_ID, queueId: queue, limit: 10, maxBytes: 1_000_000 };
+  encodeReceive(writer, { ...fields, visibilityTimeoutMs });
+  return { kind: "receive", command: writer.take(), waitMs: 0 };
+}
+
+function nameIn(record: Uint8Array): string {
+  const { body } = must(readBodyRecord(record), "an intact record");
+  return (decodeUtf8(body) ?? "").replace(/\.*$/, "").slice(1, -1);
+}
