@@ -1,3 +1,4 @@
+/** Tests which calls are logged and how suppressed lines are reported. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { CallAborter } from "../broker/call-signal.ts";
 import { CallLog } from "./call-log.ts";

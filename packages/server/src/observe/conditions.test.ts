@@ -1,3 +1,4 @@
+/** Tests how conditions are logged, and that the troubleshooting page covers each one. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { CONDITION_NAMES, Conditions, LOG_BLOCKED } from "./conditions.ts";

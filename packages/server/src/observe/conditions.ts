@@ -1,10 +1,11 @@
 /**
- * What is wrong with a node that goes on all the same: a full disk, clients that are turned away. Each is one line in
- * the log when it begins and one when it is over, however often it is met meanwhile, and a name that `/readyz` and
- * `kqueuey cluster status` show as long as it lasts. docs/operate/troubleshooting.md says what to do about each.
+ * Tracks node conditions: non-fatal problems such as a full disk or rejected connections. A condition is logged once
+ * when it begins and once when it ends, however often it recurs in between. While it is active, `/readyz` and `kqueuey
+ * cluster status` show its name. docs/operate/troubleshooting.md says what to do about each.
  */
 import type { LogFields, Logger } from "./log.ts";
 
+/** The conditions that `Conditions` tracks. The names are also log events and metric labels. */
 export const CONDITION_NAMES = [
   "accept.failed",
   "auth.open",
@@ -20,10 +21,13 @@ export const CONDITION_NAMES = [
   "peers.untrusted",
 ] as const;
 
-/** One more, without lines: nobody would read them. The log itself tells how much was lost when it is over. */
+/**
+ * The condition of blocked log output. It is not logged, because the line could not be written. The logger reports the
+ * lost lines afterwards.
+ */
 export const LOG_BLOCKED = "log.blocked";
 
-/** What goes with `disk.full`. */
+/** The log fields of the `disk.full` condition. */
 export const DISK_FULL: LogFields = {
   advice:
     "free space or drain queues: sends are refused while no majority has room, receives and tombstones go on",
@@ -33,26 +37,28 @@ export const DISK_FULL: LogFields = {
 export const MORE_DESCRIPTORS =
   "let the process have more files: ulimit -n, LimitNOFILE of systemd";
 
-/** Without lines here, too: the engine tells why, in its own time. */
+/** The condition of a node that is not ready. It is not logged here, because the engine logs the reason itself. */
 export const UNREADY = "node.unready";
 
+/** The name of a tracked condition. */
 export type ConditionName = (typeof CONDITION_NAMES)[number];
 
-/** What is met again and again is over when it was not met for so long. */
+/** A recurring condition ends when it has not occurred for this long. */
 const QUIET_MS = 10_000;
-/** What lasts is told again this often. */
+/** An active condition is logged again at this interval. */
 const REMIND_MS = 600_000;
 
 interface Condition {
   readonly sinceMs: number;
-  /** As they were when it was last said to last: how many messages are lost may grow. */
+  /** The most recently reported fields. They can change, for example the number of lost messages. */
   fields: LogFields;
-  /** How often it was met; 0 for what simply lasts. */
+  /** The number of occurrences of a recurring condition, or 0 for a continuous one. */
   times: number;
   lastMs: number;
   toldMs: number;
 }
 
+/** The set of currently active conditions. */
 export class Conditions {
   readonly #logger: Logger;
   readonly #monotonicMs: () => number;
@@ -63,12 +69,12 @@ export class Conditions {
     this.#monotonicMs = monotonicMs;
   }
 
-  /** Those that last, in the order of their beginning. */
+  /** The active conditions, in the order in which they began. */
   get names(): readonly ConditionName[] {
     return [...this.#lasting.keys()];
   }
 
-  /** It is so, or not. Other advice than before is told like something new. */
+  /** Sets whether a continuous condition is active. A change of its `advice` field is logged as a new beginning. */
   set(name: ConditionName, isSo: boolean, fields: LogFields = {}): void {
     const known = this.#lasting.get(name);
     if (!isSo) {
@@ -78,7 +84,7 @@ export class Conditions {
     } else known.fields = fields;
   }
 
-  /** It happened once more. */
+  /** Records one occurrence of a recurring condition. */
   meet(name: ConditionName, fields: LogFields = {}): void {
     const known = this.#lasting.get(name);
     if (known === undefined) {
@@ -89,7 +95,7 @@ export class Conditions {
     known.lastMs = this.#monotonicMs();
   }
 
-  /** To be called about once a second. */
+  /** Ends quiet conditions and logs reminders. Call it about once a second. */
   tick(): void {
     const nowMs = this.#monotonicMs();
     for (const [name, condition] of this.#lasting) {

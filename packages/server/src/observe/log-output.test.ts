@@ -1,13 +1,14 @@
+/** Tests the log sink with slow, blocked and failing readers. */
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { LogOutput } from "./log-output.ts";
 
-/** Other work may keep the machine from the test for seconds. */
+/** A generous timeout, because a loaded machine may stall the test for seconds. */
 const BUSY = { timeout: 30_000 };
 
-/** Somebody who reads the log, and can stop. */
+/** A simulated reader of the log output. */
 class Reader {
   text = "";
-  /** What a write is answered with; a number: so many bytes are taken, then EAGAIN. */
+  /** How writes are handled. A number means that this many bytes are accepted, and then writes fail with EAGAIN. */
   mood: "reads" | "ENOSPC" | number = "reads";
   readonly told: number[] = [];
   readonly output = new LogOutput(

@@ -1,45 +1,46 @@
 /**
- * Where the log's lines go. A node must never wait for whoever reads them: a pipe that nobody empties, a terminal that
- * was stopped with Ctrl-S and a full disk take no lines, and the node goes on. What can't be written is dropped and
- * counted, and the count is told when lines are taken again.
+ * A non-blocking sink for log lines. A node must never wait for the reader of its log output: a full pipe, a terminal
+ * stopped with Ctrl-S or a full disk must not stall it. Lines that cannot be written are dropped and counted, and the
+ * count is reported once writes succeed again.
  */
 
-/** Lines that wait to be written; more are dropped. */
+/** The maximum size of the buffered lines. Further lines are dropped. */
 const WAITING_BYTES_MAX = 1_048_576;
-/** How long after a refusal the next try. */
+/** The delay before a failed write is retried. */
 const RETRY_MS = 100;
-/** A reader that takes nothing for so long is not merely busy. */
+/** The output counts as blocked after accepting nothing for this long. */
 const BLOCKED_MS = 1_000;
-/** How often a flush looks. */
+/** The polling interval of `flush`. */
 const FLUSH_POLL_MS = 5;
 
-/** Writes some of `bytes` without waiting for a reader; EAGAIN when none are taken now. */
+/** Writes as much of `bytes` as possible without blocking. Fails with EAGAIN if nothing can be written now. */
 export type WriteSome = (
   bytes: Uint8Array,
   done: (error: NodeJS.ErrnoException | null, written: number) => void,
 ) => void;
 
+/** Buffers log lines and writes them in order. */
 export class LogOutput {
   readonly #writeSome: WriteSome;
   readonly #onTaken: (lostLines: number) => void;
   #waiting: string[] = [];
   #waitingBytes = 0;
   #writing = false;
-  /** How many lines are being written. */
+  /** The number of lines in the write that is in flight. */
   #linesInHand = 0;
-  /** The last line that was begun has no end: its rest was refused. */
+  /** True if a failed write may have left a partial line, so the next write must start with a newline. */
   #isTorn = false;
   #lostLines = 0;
-  /** Since when no line is taken. */
+  /** When the output stopped accepting data. */
   #blockedSinceMs: number | undefined;
 
-  /** `onTaken` is told how many lines were lost, once lines are taken again. */
+  /** `onLinesLost` receives the number of dropped lines once writes succeed again. */
   constructor(writeSome: WriteSome, onTaken: (lostLines: number) => void) {
     this.#writeSome = writeSome;
     this.#onTaken = onTaken;
   }
 
-  /** Nobody takes lines, for longer than a busy reader pauses. */
+  /** True if the output has accepted nothing for longer than a busy reader would pause. */
   get isBlocked(): boolean {
     const sinceMs = this.#blockedSinceMs;
     return sinceMs !== undefined && performance.now() - sinceMs >= BLOCKED_MS;
@@ -55,7 +56,7 @@ export class LogOutput {
     this.#begin();
   }
 
-  /** Settles when everything was written or lost, and after `limitMs` at the latest. */
+  /** Resolves when all lines have been written or dropped, or after `limitMs`. */
   async flush(limitMs: number): Promise<void> {
     const untilMs = performance.now() + limitMs;
     while ((this.#linesInHand > 0 || this.#waiting.length > 0) && performance.now() < untilMs) {
@@ -83,7 +84,7 @@ export class LogOutput {
       if (error !== null) this.#notTaken(error, bytes, lines);
       else if (written === bytes.length) this.#taken();
       else {
-        // Slow is not blocked.
+        // A slow reader that makes progress is not blocked.
         if (written > 0) this.#blockedSinceMs = undefined;
         this.#write(bytes.subarray(written), lines);
       }
@@ -108,7 +109,7 @@ export class LogOutput {
     this.#begin();
   }
 
-  /** No room, or no reader any more. */
+  /** Drops the lines after a hard failure, such as a full disk or a closed pipe. */
   #refused(lines: number): void {
     this.#lostLines += lines;
     this.#linesInHand = 0;
@@ -116,7 +117,7 @@ export class LogOutput {
     setTimeout(() => {
       this.#writing = false;
       this.#begin();
-      // A quiet node may have its next line in hours: the end of the torn one finds out whether lines are taken again.
+      // An idle node may not log again for hours, so probe the output by writing the newline that ends the torn line.
       if (!this.#writing) this.#writeAll(Buffer.from("\n"), 0);
     }, RETRY_MS).unref();
   }

@@ -1,3 +1,4 @@
+/** Tests the logger's formats, escaping and level filter. */
 import { describe, expect, it } from "vitest";
 import { createLogger } from "./log.ts";
 

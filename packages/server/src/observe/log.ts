@@ -1,6 +1,6 @@
 /**
- * The log: one line an event. A line has a level, the event's name (constant, dotted, for searching)
- * and fields; values never go into the name. Nobody waits for a line to be written; the last ones are at the end.
+ * The structured logger: one line per event. A line has a level, a constant dotted event name that can be searched for,
+ * and fields. Values never go into the name. Writes never block, and `flush` writes the remaining lines before exit.
  */
 import type { DestinationStream, Logger as PinoLogger } from "pino";
 import { pino, stdSerializers, stdTimeFunctions } from "pino";
@@ -8,38 +8,41 @@ import type { LogFormat, LogLevel } from "../config/spec.ts";
 import { writeToStandardOutput } from "../host/standard-output.ts";
 import { LogOutput } from "./log-output.ts";
 
-/** Facts that go with an event: plain values, errors and short lists. No bodies, no secrets. */
+/** The fields of an event: primitives, errors and short lists. They must not contain message bodies or secrets. */
 export type LogFields = Readonly<Record<string, unknown>>;
 
-/** What the server's parts write to. */
+/** The logging interface that the server's components use. */
 export interface Logger {
-  /** A fault: something does not work and somebody should look. */
+  /** A failure that needs an operator's attention. */
   error(event: string, fields?: LogFields): void;
-  /** Unusual and survivable: a peer lost, a throttle in force. */
+  /** An unusual but survivable event, such as a lost peer or throttling. */
   warn(event: string, fields?: LogFields): void;
-  /** Changes of state that an operator wants to see: started, elected, stopped. */
+  /** A state change of interest to operators, such as a start, an election or a stop. */
   info(event: string, fields?: LogFields): void;
-  /** For whoever hunts a bug; off by default. */
+  /** Detail for debugging. It is off by default. */
   debug(event: string, fields?: LogFields): void;
-  /** The same log with `fields` on every line. */
+  /** Returns a logger that adds `fields` to every line. */
   child(fields: LogFields): Logger;
 }
 
-/** A log and what waits to be written of it. */
+/** The process's logger, which also owns the output buffer. */
 export interface RootLogger extends Logger {
-  /** Before the process ends: settles when all lines are written, or soon if nobody takes them. */
+  /**
+   * Call before the process exits. Resolves when all lines are written, or after a short timeout if the output is
+   * blocked.
+   */
   flush(): Promise<void>;
-  /** Nobody takes its lines: the disk is full, or a pipe is not read. */
+  /** True while the output accepts nothing, for example because the disk is full or a pipe is not being read. */
   readonly isBlocked: boolean;
 }
 
-/** How a log is made. */
+/** Options of `createLogger`. */
 export interface LogOptions {
   readonly level: LogLevel;
   readonly format: LogFormat;
-  /** On every line: the node id, say. */
+  /** Fields added to every line, such as the node id. */
   readonly fields: LogFields;
-  /** Takes whole lines, newline included; standard output unless given. */
+  /** Receives complete lines, including the newline. Defaults to standard output. */
   readonly write?: (line: string) => void;
 }
 
@@ -88,10 +91,10 @@ class RootLog extends PinoLog implements RootLogger {
   }
 }
 
-/** How long an ending process waits for whoever reads its log. */
+/** How long an exiting process waits for its log output to be written. */
 const FLUSH_MAX_MS = 500;
 
-/** A log in the given form. */
+/** Creates a logger with the given level and format. */
 export function createLogger(options: LogOptions): RootLogger {
   const { write } = options;
   const output =
@@ -117,7 +120,7 @@ function openOutput(onTaken: (lostLines: number) => void): LogOutput {
   return new LogOutput(writeToStandardOutput(), onTaken);
 }
 
-/** Lines for people, made from the JSON ones: `10:15:02.123 INFO  leader-elected node=1 term=3`. */
+/** Converts JSON lines to the human-readable format: `10:15:02.123 INFO  leader-elected node=1 term=3`. */
 function textDestination(destination: DestinationStream): DestinationStream {
   return { write: (line) => destination.write(formatTextLine(line)) };
 }
@@ -137,7 +140,10 @@ function formatValue(value: unknown): string {
   return harmless(JSON.stringify(value) ?? String(value));
 }
 
-/** What callers say of themselves comes by here, and must not steer the terminal of whoever reads the log. */
+/**
+ * Escapes control characters. Values may come from callers, and must not inject escape sequences into the reader's
+ * terminal.
+ */
 function harmless(text: string): string {
   return text.replace(/[^\P{Cc}\n]/gu, (character) => {
     const code = character.charCodeAt(0).toString(16);
@@ -145,7 +151,7 @@ function harmless(text: string): string {
   });
 }
 
-/** An error's stack on lines of its own, indented. */
+/** Formats an error's stack trace on separate, indented lines. */
 function formatError(error: unknown): string {
   if (typeof error !== "object" || error === null) {
     return error === undefined ? "" : ` error=${formatValue(error)}`;

@@ -1,3 +1,4 @@
+/** Tests the deduplication of peer connection events in the log output. */
 import { expect, test } from "vitest";
 import type { Logger } from "./log.ts";
 import { PeerLog } from "./peer-log.ts";

@@ -1,18 +1,19 @@
-/** What the log says of the other nodes: a line when something changes, however often it is met. */
+/** Logs peer connection events, with one line per change of state however often the event repeats. */
 import type { PeerRefusal } from "../transport/transport.ts";
 import type { Logger } from "./log.ts";
 
-/** Different refusals of one peer that are remembered: a name may lead to each of the nodes in turn. */
+/** The number of distinct rejections remembered per peer. A DNS name may resolve to each of the nodes in turn. */
 const REFUSALS_MAX = 64;
 
+/** Deduplicates and logs the events of the peer transport. */
 export class PeerLog {
   readonly #logger: Logger;
   readonly #addressOf: (peer: number) => string | undefined;
   readonly #up = new Set<number>();
-  /** What was told of refusals between us and each peer, in both directions, since they were connected. */
+  /** The rejections, in either direction, that were logged for each peer since it was last connected. */
   readonly #refusals = new Map<number, Set<string>>();
 
-  /** `addressOf`: where a node is to be. */
+  /** `addressOf` returns the configured address of a node. */
   constructor(logger: Logger, addressOf: (peer: number) => string | undefined) {
     this.#logger = logger;
     this.#addressOf = addressOf;
@@ -24,13 +25,13 @@ export class PeerLog {
     this.#logger.info("peer.up", { peer, address: this.#addressOf(peer) });
   }
 
-  /** Its connection broke: the process ended, or something in between. */
+  /** The connection broke, because the peer's process ended or the network failed. */
   down(peer: number): void {
     if (!this.#up.delete(peer)) return;
     this.#logger.warn("peer.down", { peer, address: this.#addressOf(peer) });
   }
 
-  /** Nothing came from it for a while: its connection is about to be given up. */
+  /** The peer has been silent for too long, and its connection is about to be dropped. */
   silent(peer: number): void {
     this.#up.delete(peer);
     this.#logger.warn("peer.silent", { peer, address: this.#addressOf(peer) });
@@ -49,7 +50,9 @@ export class PeerLog {
   }
 }
 
-/** Whose address it is, in words: which of several configurations is wrong, only a person can tell. */
+/**
+ * Explains a rejected handshake. It states the facts, because only the operator can tell which node is misconfigured.
+ */
 function whyRefused({ peer, verdict, by, found, meant }: PeerRefusal, address = "?"): string {
   const dialler = by === "us" ? `node ${peer}` : "this node";
   switch (verdict) {

@@ -1,3 +1,4 @@
+/** Tests length-prefixed framing. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { FrameReader } from "./frame-reader.ts";

@@ -1,11 +1,12 @@
+/** Length-prefixed framing for peer connections. */
 import { assert } from "@kqueuey/base";
 
-/** From this size on filling memory with zeroes costs more than asking for it without. */
+/** From this size on, an uninitialised buffer is cheaper than a zero-filled one. */
 const UNINITIALIZED_MIN = 1_024;
 
 /**
- * Cuts a byte stream into frames with a u32 little-endian length before each. Every frame gets memory
- * of its own, exactly its size: nothing keeps a slice of a socket chunk.
+ * Splits a byte stream into frames, each preceded by its length as a little-endian u32. Every frame is copied into a
+ * buffer of exactly its size, so no frame retains a socket's chunk.
  */
 export class FrameReader {
   readonly #frameBytesMax: number;
@@ -14,13 +15,13 @@ export class FrameReader {
   #frame: Uint8Array | undefined;
   #filled = 0;
 
-  /** Frames longer than `frameBytesMax` make `push` fail: the stream is then garbage. */
+  /** A frame longer than `frameBytesMax` makes `push` fail, and the stream cannot be used after that. */
   constructor(frameBytesMax: number) {
     assert(frameBytesMax > 0, "frame limit must be positive");
     this.#frameBytesMax = frameBytesMax;
   }
 
-  /** Feeds a chunk; calls `onFrame` for each frame it completes. False when the stream is not one of frames. */
+  /** Consumes a chunk and calls `onFrame` for each completed frame. Returns false if a frame length is invalid. */
   push(chunk: Uint8Array, onFrame: (frame: Uint8Array) => void): boolean {
     let at = 0;
     while (at < chunk.length) {
@@ -50,7 +51,7 @@ export class FrameReader {
   }
 }
 
-/** Memory that is written to before anybody reads it; small pieces are cheaper from the engine's own heap. */
+/** Allocates a buffer that the caller fills completely before it is read. Small ones are cheaper on V8's own heap. */
 function uninitialized(length: number): Uint8Array {
   if (length < UNINITIALIZED_MIN) return new Uint8Array(length);
   return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);

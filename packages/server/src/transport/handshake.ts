@@ -1,23 +1,26 @@
 /**
- * The handshake between nodes. The dialler says who it is and whom it means; the acceptor says yes or
- * why not. Nothing else is read before, and both messages have a fixed size.
+ * The handshake of a peer connection. The dialling node states its identity and the node that it wants to reach. The
+ * accepting node accepts, or gives the reason for rejecting. Nothing else is read before that, and both messages have a
+ * fixed size.
  *
- *     hello   "KQPEER" · u16 protocol · 16 cluster id · u16 from · u16 to · u32 incarnation · u8 channel · u53 process nonce
- *     answer  "KQPEER" · u16 protocol · u8 verdict · u16 node id
+ *     hello  "KQPEER" · u16 protocol · 16 cluster id · u16 from · u16 to · u32 incarnation · u8 channel · u53 nonce
+ *     reply  "KQPEER" · u16 protocol · u8 verdict · u16 node id
  */
 import type { Incarnation, NodeId } from "@kqueuey/base";
 import { ByteReader, ByteWriter, encodeUtf8, equalBytes, incarnation, nodeId } from "@kqueuey/base";
 import type { Channel } from "@kqueuey/replica";
 
-/** Version of the frames between nodes. Raised when an older node could not read a newer one's. */
+/** The version of the peer protocol. It is raised when an older node could not read a newer node's frames. */
 export const PEER_PROTOCOL_VERSION = 1;
 
 const MAGIC = encodeUtf8("KQPEER");
 
+/** The encoded size of a `Hello`. */
 export const HELLO_BYTES: number = 6 + 2 + 16 + 2 + 2 + 4 + 1 + 8;
+/** The encoded size of a `HelloReply`. */
 export const ANSWER_BYTES: number = 6 + 2 + 1 + 2;
 
-/** What a dialler says first. */
+/** The first message of the dialling node. */
 export interface Hello {
   readonly protocol: number;
   /** 16 bytes. */
@@ -26,11 +29,11 @@ export interface Hello {
   readonly to: NodeId;
   readonly incarnation: Incarnation;
   readonly channel: Channel;
-  /** Drawn once per process: tells a restarted node from a second one with the same id. */
+  /** Random per process. It distinguishes a reconnecting process from another one with the same node id. */
   readonly nonce: number;
 }
 
-/** Why an acceptor refused; `welcome` is yes. */
+/** The result of a handshake: `welcome`, or the reason for the rejection. */
 export type Verdict =
   | "welcome"
   | "wrong-cluster"
@@ -50,12 +53,14 @@ const VERDICTS: readonly Verdict[] = [
   "removed-node",
 ];
 
+/** The accepting node's reply to a `Hello`. */
 export interface Answer {
   readonly protocol: number;
   readonly verdict: Verdict;
   readonly from: number;
 }
 
+/** Encodes a hello in `HELLO_BYTES` bytes. */
 export function encodeHello(hello: Hello): Uint8Array {
   const writer = new ByteWriter(HELLO_BYTES);
   writer.raw(MAGIC);
@@ -69,7 +74,7 @@ export function encodeHello(hello: Hello): Uint8Array {
   return writer.take();
 }
 
-/** The hello in exactly `HELLO_BYTES` bytes, or undefined when they are none. */
+/** Decodes a hello of `HELLO_BYTES` bytes. Returns undefined if it is malformed. */
 export function decodeHello(bytes: Uint8Array): Hello | undefined {
   const reader = new ByteReader(bytes);
   if (!equalBytes(reader.raw(MAGIC.length), MAGIC)) return undefined;
@@ -92,6 +97,7 @@ export function decodeHello(bytes: Uint8Array): Hello | undefined {
   };
 }
 
+/** Encodes a reply in `HELLO_REPLY_BYTES` bytes. */
 export function encodeAnswer(answer: Answer): Uint8Array {
   const writer = new ByteWriter(ANSWER_BYTES);
   writer.raw(MAGIC);
@@ -101,7 +107,7 @@ export function encodeAnswer(answer: Answer): Uint8Array {
   return writer.take();
 }
 
-/** The answer in exactly `ANSWER_BYTES` bytes, or undefined when they are none. */
+/** Decodes a reply of `HELLO_REPLY_BYTES` bytes. Returns undefined if it is malformed. */
 export function decodeAnswer(bytes: Uint8Array): Answer | undefined {
   const reader = new ByteReader(bytes);
   if (!equalBytes(reader.raw(MAGIC.length), MAGIC)) return undefined;

@@ -1,14 +1,14 @@
 /**
- * The outgoing connection to one peer on one channel: dials, proves who we are, sends frames, and dials again when it
- * breaks. Only ever writes after the handshake.
+ * The outbound connection to one peer on one channel. It dials, performs the handshake, sends frames and reconnects
+ * after a failure. Frames are written only after the handshake.
  *
- * TCP says late or never that a peer is gone, and after a long silence waits for up to two minutes before it tries
- * again. So a link whose peer is silent is dropped (`drop`), and a dial that is not answered is soon joined by another
- * one: the first to connect is taken. Names are looked up for each.
+ * TCP detects a dead peer late or never, and after a long outage backs off for up to two minutes. A link whose peer is
+ * silent is therefore dropped (`dropIfSilent`), and an unanswered dial is soon joined by a parallel one; the first to
+ * connect wins. Each attempt resolves the host name again.
  *
- * Frames are never lost from a link that stays up. Large ones that may wait do so behind the others, up to a bound at
- * which `send` refuses. The others are few by what makes them: if they pile up all the same, the peer doesn't read, and
- * the link breaks, so that everybody who waits for one of them is told.
+ * A link that stays up never loses a frame. Large, low-priority ("patient") frames wait behind the others, up to a
+ * limit at which `send` returns false. Their producers keep urgent ("prompt") frames few. If those pile up anyway, the
+ * peer is not reading, and the link is closed so that everything waiting on them is notified.
  */
 import { lookup } from "node:dns";
 import type { LookupFunction, Socket } from "node:net";
@@ -18,32 +18,38 @@ import type { Answer, Hello } from "./handshake.ts";
 import { ANSWER_BYTES, decodeAnswer, encodeHello } from "./handshake.ts";
 import type { PeerSockets } from "./peer-sockets.ts";
 
-/** How long one attempt may take; the network may be slow, and the peer busy. */
+/** The timeout of one connection attempt, which allows for a slow network and a busy peer. */
 const ATTEMPT_TIMEOUT_MS = 2_000;
-/** Attempts under way at once. */
+/** The maximum number of concurrent connection attempts. */
 const ATTEMPTS_MAX = 16;
-/** Between two attempts, growing from the first to the second: a process that restarts is back in no time. */
+/**
+ * The backoff between attempts starts short, because a restarting process comes back quickly, and grows to the maximum.
+ */
 const PAUSE_FIRST_MS = 20;
 const PAUSE_MAX_MS = 300;
-/** After a peer said no: that takes a person to change. */
+/** The backoff after a rejected handshake, which usually needs an operator to fix. */
 const PAUSE_REFUSED_MS = 1_000;
-/** Patient frames go out while fewer bytes than this wait for the socket: others never stand behind many. */
+/**
+ * Patient frames are written only while the socket buffers less than this, so prompt frames never wait behind much
+ * data.
+ */
 const PATIENT_BEHIND_BYTES = 512 * 1_024;
 
+/** The peer, buffer limits and callbacks of a `PeerLink`. */
 export interface PeerLinkOptions {
   readonly to: NodeId;
   readonly channel: Channel;
   readonly host: string;
   readonly port: number;
   readonly sockets: PeerSockets;
-  /** Prompt frames that wait for the socket; at more the link breaks. */
+  /** The limit on bytes buffered in the socket. A prompt frame beyond it closes the link. */
   readonly promptBytesMax: number;
-  /** Patient frames that wait; at more they are refused. */
+  /** The limit on queued patient frames. Beyond it, `send` rejects them. */
   readonly patientBytesMax: number;
-  /** Made anew at each dial: the incarnation may have changed. */
+  /** Called for each connection, because the incarnation may have changed. */
   hello(): Hello;
   onUp(): void;
-  /** It was up, and is no more. */
+  /** Called when an established connection is lost. */
   onDown(): void;
   onRefused(answer: Answer): void;
 }
@@ -59,17 +65,18 @@ interface PatientFrame {
   readonly length: number;
 }
 
+/** Maintains one outbound connection and queues frames for it. */
 export class PeerLink {
   readonly #options: PeerLinkOptions;
   #state: LinkState = { kind: "closed" };
-  /** Attempts since it was up last. */
+  /** The number of attempts since the link was last up. */
   #attempts = 0;
   #isRefused = false;
   #isLookingUp = false;
   #corked = false;
   #patient: PatientFrame[] = [];
   #patientBytes = 0;
-  /** When the peer last sent a beat on this connection; undefined while it sent none: older programs don't. */
+  /** When the peer last sent a keepalive on this connection. Undefined if it has sent none, as with older versions. */
   #beatMs: number | undefined;
 
   constructor(options: PeerLinkOptions) {
@@ -85,7 +92,7 @@ export class PeerLink {
     return this.#state.kind === "up";
   }
 
-  /** Queues one frame; false when the link is down or has no room for it, and then nothing was queued. */
+  /** Queues one frame. Returns false, and queues nothing, if the link is down or its buffer is full. */
   send(chunks: readonly Uint8Array[], urgency: Urgency): boolean {
     if (this.#state.kind !== "up") return false;
     const { socket } = this.#state;
@@ -110,8 +117,9 @@ export class PeerLink {
   }
 
   /**
-   * Gives the connection up when the peer has been silent since `sinceMs`, and dials anew. `heardMs`: when the peer was
-   * last heard on a connection of its own, which counts where this one can't tell. True when it was given up.
+   * Drops the connection, which is then redialled, if the peer has been silent since `sinceMs`. `heardMs` is when the
+   * peer last sent data on its own connection, and is used if it sends no keepalives. Returns true if the connection
+   * was dropped.
    */
   dropIfSilent(sinceMs: number, heardMs: number): boolean {
     const state = this.#state;
@@ -121,12 +129,15 @@ export class PeerLink {
     return true;
   }
 
-  /** Nobody listened for a while: what the peer said meanwhile is still to be read. */
+  /**
+   * Restarts the silence timer after this process was stalled, because data that the peer sent meanwhile is still
+   * unread.
+   */
   forgive(nowMs: number): void {
     if (this.#state.kind === "up") this.#state = { ...this.#state, sinceMs: nowMs };
   }
 
-  /** Ends the connection for good. */
+  /** Closes the link without redialling. */
   close(): void {
     const state = this.#state;
     this.#state = { kind: "closed" };
@@ -137,7 +148,7 @@ export class PeerLink {
 
   #write(socket: Socket, chunks: readonly Uint8Array[], length: number): void {
     if (!this.#corked) {
-      // One write for everything that this turn of the loop sends.
+      // Coalesces all frames of this event-loop iteration into one write.
       this.#corked = true;
       socket.cork();
       process.nextTick(() => {
@@ -187,7 +198,7 @@ export class PeerLink {
     if (state.kind !== "dialling") return;
     this.#attempts += 1;
     this.#isRefused = false;
-    // A name server that doesn't answer holds up threads that files need, too: one question at a time.
+    // Only one DNS lookup runs at a time, because an unresponsive name server would block threads that file I/O needs.
     if (state.attempts.size < ATTEMPTS_MAX && !this.#isLookingUp) this.#attempt(state.attempts);
     this.#dialLater();
   }
@@ -227,7 +238,7 @@ export class PeerLink {
         answer = Buffer.concat([answer, chunk]);
         if (answer.length >= ANSWER_BYTES) this.#answered(socket, answer);
       } else {
-        // After its answer a peer sends beats alone.
+        // After the handshake reply, the peer sends only keepalives.
         this.#beatMs = performance.now();
       }
     });

@@ -1,3 +1,4 @@
+/** Tests when a node in optional-TLS mode falls back to plaintext. */
 import { lookup } from "node:dns";
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
@@ -7,7 +8,7 @@ import { EitherSockets, TlsSockets } from "./peer-sockets.ts";
 
 const HOST = "127.0.0.1";
 
-/** Dials a peer that does so with each connection; gives how often TLS was tried. */
+/** Starts a peer that handles each connection with `accept`. Returns a dial function and a counter of TLS attempts. */
 async function startDialling(
   accept: (socket: Socket) => void,
 ): Promise<{ readonly dial: () => Socket; readonly triesOfTls: () => number }> {

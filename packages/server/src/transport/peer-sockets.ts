@@ -1,6 +1,6 @@
 /**
- * How nodes connect: in clear text, or by TLS. Then each shows a certificate of the cluster's own authority with its
- * name in it, `node-ID`, and is believed to be that node alone. While a cluster moves from one to the other, both.
+ * The socket types for peer connections: plaintext, mutual TLS, or both while a cluster migrates. With TLS, each node
+ * presents a certificate for the name `node-ID` signed by the cluster's CA, and is accepted only as that node.
  */
 import { connect, createServer, type LookupFunction, type Server, type Socket } from "node:net";
 import * as tls from "node:tls";
@@ -8,7 +8,7 @@ import type { NodeId } from "@kqueuey/base";
 import type { Credentials } from "../host/certificates.ts";
 import { isTlsStart } from "../host/tls-start.ts";
 
-/** What a connection is dialled with. */
+/** The target of a connection attempt. */
 export interface Dial {
   readonly to: NodeId;
   readonly host: string;
@@ -16,15 +16,17 @@ export interface Dial {
   readonly lookup: LookupFunction;
 }
 
+/** Creates and authenticates the sockets of peer connections. */
 export interface PeerSockets {
-  /** The event of a socket by which it can be written to. */
+  /** Returns the event that signals that the socket is ready for writing. */
   readyOf(socket: Socket): "connect" | "secureConnect";
   dial(dial: Dial): Socket;
   listen(accept: (socket: Socket) => void): Server;
-  /** Whether the one who dialled may say that it is this node. */
+  /** Returns whether the remote end is allowed to claim this node id. */
   isNode(socket: Socket, id: NodeId): boolean;
 }
 
+/** Plaintext TCP without authentication. */
 export const plainSockets: PeerSockets = {
   readyOf: () => "connect",
   dial: ({ host, port, lookup }) => connect({ host, port, lookup, noDelay: true }),
@@ -32,14 +34,15 @@ export const plainSockets: PeerSockets = {
   isNode: () => true,
 };
 
-/** The name of a node in its certificate. */
+/** Returns the name that a node's certificate must contain. */
 export function certifiedName(id: number): string {
   return `node-${id}`;
 }
 
+/** Mutual TLS with the cluster's CA. */
 export class TlsSockets implements PeerSockets {
   readonly #credentials: () => Credentials;
-  /** Told why a peer and we did not trust each other. */
+  /** Called with the reason when a TLS handshake with a peer fails. */
   readonly #onUntrusted: (error: Error) => void;
   #server: tls.Server | undefined;
 
@@ -56,7 +59,7 @@ export class TlsSockets implements PeerSockets {
     const servername = certifiedName(to);
     const socket = tls.connect({ ...this.#secrets(), host, port, lookup, servername });
     socket.setNoDelay(true);
-    // What breaks before there is a connection is nothing that a certificate can mend.
+    // Errors before the TCP connection is established are not certificate problems.
     socket.once("connect", () => socket.on("error", (error) => this.#judge(error)));
     return socket;
   }
@@ -71,7 +74,7 @@ export class TlsSockets implements PeerSockets {
     return server;
   }
 
-  /** Connections from now on are made with the certificates of now. */
+  /** Uses the current certificates for new connections. */
   renew(): void {
     this.#server?.setSecureContext(this.#secrets());
   }
@@ -88,16 +91,17 @@ export class TlsSockets implements PeerSockets {
   }
 
   #judge(error: Error): void {
-    // Those of the network are like ECONNRESET. EPROTO: there is no TLS at the other end.
+    // Network errors have errno-style codes such as ECONNRESET and are ignored. EPROTO means that the peer does not
+    // speak TLS.
     const code = "code" in error ? String(error.code) : "";
     if (code === "EPROTO" || !/^(E[A-Z]+)?$/.test(code)) this.#onUntrusted(error);
   }
 }
 
-/** For the time in which some nodes have certificates and others not yet, or still talk in clear text. */
+/** Supports both TLS and plaintext, for the time during which only some nodes have certificates. */
 export class EitherSockets implements PeerSockets {
   readonly #tls: TlsSockets;
-  /** Nodes that did not speak TLS when they were dialled last. */
+  /** The nodes that did not speak TLS on the last attempt. */
   readonly #clear = new Set<NodeId>();
 
   constructor(secure: TlsSockets) {
@@ -112,13 +116,13 @@ export class EitherSockets implements PeerSockets {
     const { to } = dial;
     if (this.#clear.has(to)) {
       const socket = plainSockets.dial(dial);
-      // When it is back it may have a certificate.
+      // The peer may have a certificate when it comes back.
       socket.once("close", () => this.#clear.delete(to));
       return socket;
     }
     const socket = this.#tls.dial(dial);
     const doubt = (hadError: boolean): void => {
-      // One that we gave up for a quicker one says nothing of the peer.
+      // An attempt that this node abandoned for a faster one says nothing about the peer.
       if (hadError) this.#clear.add(to);
     };
     socket.once("connect", () => socket.once("close", doubt));

@@ -1,3 +1,4 @@
+/** Tests the peer transport over real sockets, through a proxy that can partition or stall the connection. */
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { incarnation, type NodeId, nodeId } from "@kqueuey/base";
@@ -9,12 +10,12 @@ const [one, two] = [nodeId(1), nodeId(2)];
 const HOST = "127.0.0.1";
 const MIB = 1_048_576;
 
-/** Passes connections on until it falls silent: then it takes everything and says nothing, as a cut cable does. */
+/** A TCP proxy that can simulate a partition, in which it silently discards all data. */
 class Wire {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   #isCut = false;
-  /** Nobody reads at the far end. */
+  /** Simulates a peer that has stopped reading. */
   isStuck = false;
   connections = 0;
 
@@ -53,7 +54,10 @@ class Wire {
     this.#isCut = true;
   }
 
-  /** New connections work; those from before stay as silent as they were, as while TCP waits to try again. */
+  /**
+   * Ends the partition for new connections. Existing ones stay silent, as they would during TCP's retransmission
+   * backoff.
+   */
   heal(): void {
     this.#isCut = false;
     for (const socket of this.#sockets) socket.removeAllListeners("data").resume();
@@ -82,7 +86,7 @@ afterEach(async () => {
   for (const thing of opened.splice(0)) await thing.close();
 });
 
-/** Two nodes that reach each other by wires. */
+/** Starts two nodes that connect to each other through proxies. */
 async function startPair(
   options: Partial<TransportOptions> = {},
   canMeet = true,

@@ -1,6 +1,6 @@
 /**
- * Frames between nodes over TCP: one connection a pair, direction and channel. Accepting side:
- * verifies the handshake, then reads frames. Dialling side: `PeerLink`.
+ * The peer transport: frames between nodes over TCP, with one connection per pair of nodes, direction and channel. This
+ * file has the accepting side, which verifies the handshake and then reads frames. `PeerLink` is the dialling side.
  */
 import type { Server, Socket } from "node:net";
 import type { Incarnation, NodeId } from "@kqueuey/base";
@@ -16,64 +16,64 @@ import { type PeerSockets, plainSockets } from "./peer-sockets.ts";
 const HELLO_TIMEOUT_MS = 3_000;
 /** A peer that has sent nothing for this long may be replaced by a restarted process of the same id. */
 const SILENT_AFTER_MS = 1_000;
-/** Connections that have not proved who they are yet. */
+/** The maximum number of connections that have not completed the handshake. */
 const STRANGERS_MAX = 64;
-/** How often beats are sent and silent peers are looked for. */
+/** The interval of keepalives and of the check for silent peers. */
 const BEAT_EVERY_MS = 250;
-/** One byte to a dialler, which says that its connection is alive: older programs read past it. */
+/** The keepalive: one byte sent back to the dialling node. Older versions ignore it. */
 const BEAT: Uint8Array = new Uint8Array(1);
 
+/** A peer's id and the address at which it is dialled. */
 export interface PeerAddress {
   readonly id: NodeId;
   readonly host: string;
   readonly port: number;
 }
 
+/** This node's identity, its peers and the transport's limits. */
 export interface TransportOptions {
   readonly id: NodeId;
   /** 16 bytes. */
   readonly clusterId: Uint8Array;
   readonly listen: { readonly host: string; readonly port: number };
-  /** Everybody else, until `follow` says otherwise. */
+  /** The initial peers. `setPeers` changes them. */
   readonly peers: readonly PeerAddress[];
-  /** In clear text unless given. */
+  /** Defaults to plaintext. */
   readonly sockets?: PeerSockets;
   readonly frameBytesMax: number;
-  /** Bytes of prompt and of patient frames that may wait for one connection. */
+  /** The per-connection buffer limits for prompt (urgent) and patient (low-priority) frames. */
   readonly promptBytesMax: number;
   readonly patientBytesMax: number;
-  /**
-   * A connection on which a peer is silent for so long is given up and dialled anew. Nodes say something to each other
-   * twice a second.
-   */
+  /** A connection whose peer is silent for this long is dropped and redialled. Nodes send something twice a second. */
   readonly silentAfterMs: number;
-  /** Drawn once per process. */
+  /** Random per process. */
   readonly nonce: number;
   incarnation(): Incarnation;
-  /** Whether a node belongs here that says so of itself; without it, those do that are `peers`. */
+  /** Decides whether a connecting node is a member. By default, exactly the nodes in `peers` are. */
   judge?(from: NodeId, incarnation: Incarnation): "welcome" | "unknown-node" | "removed-node";
 }
 
-/** A peer said no to us, or we did to a peer. */
+/** A handshake that was rejected, by the peer or by this node. */
 export interface PeerRefusal {
   readonly peer: number;
   readonly verdict: Verdict;
   readonly by: "us" | "them";
-  /** Which node is at the address that was dialled. */
+  /** The id of the node that was found at the dialled address. */
   readonly found: number;
-  /** Which one the dialler meant. */
+  /** The id of the node that the dialler wanted to reach. */
   readonly meant: number;
 }
 
+/** The callbacks of the transport. */
 export interface TransportEvents {
   onFrame(from: NodeId, channel: Channel, frame: Uint8Array): void;
   onPeerUp(peer: NodeId, channel: Channel): void;
-  /** Our connection to the peer, or the peer's to us, is gone. */
+  /** The outbound or the inbound connection of a peer was lost. */
   onPeerDown(peer: NodeId, channel: Channel): void;
-  /** A connection was given up because nothing comes from the peer. */
+  /** A connection was dropped because the peer went silent. */
   onSilent(peer: NodeId, channel: Channel): void;
   onRefused(refusal: PeerRefusal): void;
-  /** A connection could not be accepted, for want of descriptors, say; the next one may be. */
+  /** Accepting a connection failed, for example for lack of file descriptors. Later ones may succeed. */
   onAcceptError?(error: Error): void;
 }
 
@@ -83,6 +83,7 @@ interface Incoming {
   lastHeardMs: number;
 }
 
+/** The `Net` port over TCP or TLS. */
 export class Transport implements Net {
   readonly #options: TransportOptions;
   readonly #events: TransportEvents;
@@ -92,7 +93,10 @@ export class Transport implements Net {
   readonly #links = new Map<string, PeerLink>();
   readonly #incoming = new Map<string, Incoming>();
   readonly #strangers = new Set<Socket>();
-  /** All that the server has open, those too that have not come as far as `#accept`: a close waits for each. */
+  /**
+   * All sockets that the server has open, including those still in the TLS handshake. Closing the server waits for
+   * each.
+   */
   readonly #accepted = new Set<Socket>();
   #beats: NodeJS.Timeout | undefined;
   #beatMs = 0;
@@ -112,7 +116,7 @@ export class Transport implements Net {
     for (const peer of options.peers) this.#addLinks(peer);
   }
 
-  /** These are the others from now on, and this is where each is: dials who is new or moved, lets go of who is gone. */
+  /** Replaces the set of peers. It dials new or moved peers and disconnects from removed ones. */
   follow(peers: readonly PeerAddress[]): void {
     if (this.#closed) return;
     const before = this.#peers;
@@ -141,12 +145,12 @@ export class Transport implements Net {
       const wasUp = link?.isUp === true;
       link?.close();
       if (wasUp) this.#events.onPeerDown(peer, channel);
-      // It dials again, and is told why not.
+      // The removed peer redials and then learns the reason from the handshake.
       if (isGone) this.#incoming.get(at)?.socket.destroy();
     }
   }
 
-  /** Listens and starts dialling. Rejects with CONFIG_INVALID that names the address when it cannot listen. */
+  /** Listens and starts dialling. Rejects with a CONFIG_INVALID error that names the address if it cannot listen. */
   async open(): Promise<void> {
     const { host, port } = this.#options.listen;
     await new Promise<void>((resolve, reject) => {
@@ -174,7 +178,7 @@ export class Transport implements Net {
     this.#beats = setInterval(() => this.#beat(), BEAT_EVERY_MS);
   }
 
-  /** The port that is listened on. */
+  /** The port on which the transport listens. */
   get port(): number {
     const address = this.#server.address();
     return typeof address === "object" && address !== null ? address.port : 0;
@@ -231,11 +235,11 @@ export class Transport implements Net {
     });
   }
 
-  /** Tells diallers that we are here, and gives up connections from which nothing comes any more. */
+  /** Sends keepalives on inbound connections and drops the connections of silent peers. */
   #beat(): void {
     const nowMs = performance.now();
     const { silentAfterMs } = this.#options;
-    // After a pause of our own, what came meanwhile is still to be read.
+    // If this process was stalled, data that arrived meanwhile is still unread, so the peers must not count as silent.
     const wasAway = nowMs - this.#beatMs > silentAfterMs / 2;
     this.#beatMs = nowMs;
     for (const incoming of this.#incoming.values()) {
@@ -280,7 +284,7 @@ export class Transport implements Net {
       socket.destroy();
       return;
     }
-    // Who shows another node's certificate is nobody that we know.
+    // A node that presents another node's certificate is treated as unknown.
     const isItself = this.#sockets.isNode(socket, hello.from);
     const verdict = isItself ? this.#judge(hello) : "unknown-node";
     const answer = { protocol: PEER_PROTOCOL_VERSION, verdict, from: this.#options.id };
@@ -318,7 +322,7 @@ export class Transport implements Net {
     const before = this.#incoming.get(at);
     this.#incoming.set(at, incoming);
     if (before !== undefined) {
-      // What was under way on it is lost, and its own end comes too late to say so.
+      // Frames in flight on the old connection are lost. Report that now, because its close event would come too late.
       before.socket.destroy();
       this.#events.onPeerDown(hello.from, hello.channel);
     }

@@ -1,4 +1,4 @@
-/** Counts and times what the APIs ask of a broker, whichever API it is. */
+/** Counts and times the broker calls of all APIs. */
 import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
 import type {
   Broker,
@@ -11,7 +11,7 @@ import type { CallLog, CompletedCall } from "../call-log.ts";
 import type { Exposition } from "./exposition.ts";
 import { Histogram } from "./histogram.ts";
 
-/** What one kind of call did so far. */
+/** The accumulated metrics of one operation. */
 class Operation {
   readonly times = new Histogram();
   readonly failures = new Map<ErrorCode, number>();
@@ -35,18 +35,19 @@ const OPERATIONS = [
 type Asked = CompletedCall["args"];
 type OperationName = (typeof OPERATIONS)[number];
 
+/** Collects per-operation latencies, failures and message counts. */
 export class CallMetrics {
   readonly #monotonicMs: () => number;
   readonly #log: CallLog | undefined;
   readonly #operations = new Map(OPERATIONS.map((name) => [name, new Operation()]));
 
-  /** `log` is told of calls that are worth a line. */
+  /** `log` receives the calls that may need to be logged. */
   constructor(monotonicMs: () => number, log?: CallLog) {
     this.#monotonicMs = monotonicMs;
     this.#log = log;
   }
 
-  /** The same broker, its calls counted. */
+  /** Returns a broker that delegates to `broker` and records metrics for every call. */
   measure(broker: Broker): Broker {
     const settled = (results: readonly ReceiptResult[]): number =>
       results.reduce((sum, result) => sum + (result.ok && result.effective ? 1 : 0), 0);

@@ -1,6 +1,6 @@
 /**
- * Every metric that a node has. A label's values are bounded: operations, error codes and conditions by our own lists,
- * peers by the cluster, queues by what a scrape asks for.
+ * The catalogue of all metrics that a node exports. Label cardinality is bounded: operations, error codes and
+ * conditions by fixed lists, peers by the cluster size, and queues by the limit in the scrape request.
  */
 export const METRICS = {
   kqueuey_build_info: {
@@ -119,4 +119,5 @@ export const METRICS = {
   process_start_time_seconds: { type: "gauge", help: "When the process began, in Unix time." },
 } as const;
 
+/** The name of a metric in the catalogue. */
 export type MetricName = keyof typeof METRICS;

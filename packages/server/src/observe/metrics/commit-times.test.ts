@@ -1,3 +1,4 @@
+/** Tests the sampling of commit latency. */
 import { type MonotonicMs, monotonic } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { CommitTimes } from "./commit-times.ts";
@@ -25,7 +26,7 @@ test("follows an entry from the turn that wrote it to the one that applied it", 
   expect(counted()).toBe(1);
   expect(commits.times.sumSeconds).toBeCloseTo(0.004);
 
-  // What a leader wrote that is none any more is not followed.
+  // The sample is discarded if the node loses leadership.
   commits.look(at(130));
   log.last = 10;
   commits.look(at(131));

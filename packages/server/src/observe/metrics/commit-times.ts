@@ -1,26 +1,27 @@
 /**
- * How long the cluster takes to agree: from the moment that this node writes an entry as the leader until a majority
- * has it on disk and it is applied. One entry at a time is followed, so that it costs nothing to speak of.
+ * Samples the commit latency: the time from when this node appends an entry as leader until a quorum has it on disk and
+ * it is applied. Only one entry is tracked at a time, so the overhead is negligible.
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import { Histogram } from "./histogram.ts";
 
-/** At most a hundred entries a second are followed. */
+/** The minimum interval between samples, which gives at most 100 per second. */
 const EVERY_MS = 10;
 
-/** The log of this node. */
+/** The state of this node's Raft log. */
 export interface WatchedLog {
   isLeader(): boolean;
   lastIndex(): number;
   appliedIndex(): number;
 }
 
+/** Collects the sampled commit latencies in a histogram. */
 export class CommitTimes {
   readonly times: Histogram = new Histogram();
   readonly #log: WatchedLog;
-  /** The entry that is followed, and since when. */
+  /** The entry being tracked, and when it was appended. */
   #followed: { readonly index: number; readonly sinceMs: number } | undefined;
-  /** Where the log ended after the turn before; undefined when nobody looked. */
+  /** The last index after the previous engine iteration, or undefined if it was not sampled. */
   #endedAt: number | undefined;
   #nextMs = 0;
 
@@ -28,7 +29,7 @@ export class CommitTimes {
     this.#log = log;
   }
 
-  /** After each turn of the engine, with the time when it began. */
+  /** Call after each engine iteration, with the time at which it started. */
   look(nowMs: MonotonicMs): void {
     if (!this.#log.isLeader()) {
       this.#followed = undefined;

@@ -1,4 +1,7 @@
-/** The dashboard and the alert rules that we ship use metrics that there are, and leave none out. */
+/**
+ * Checks that the shipped dashboard, alert rules and autoscaler use only existing metrics, and that every metric is
+ * used.
+ */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { parse } from "yaml";

@@ -1,20 +1,25 @@
-/** Metrics as Prometheus reads them: the text format 0.0.4. */
+/** Renders metrics in the Prometheus text exposition format 0.0.4. */
 import { METRICS, type MetricName } from "./catalogue.ts";
 import type { Histogram } from "./histogram.ts";
 
+/** The content type of the exposition format. */
 export const EXPOSITION_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 type Labels = Readonly<Record<string, string>>;
 
+/** Collects the samples of one scrape, grouped by metric. */
 export class Exposition {
-  /** Many lines at once are bytes already: to write them all at the end would hold up calls. */
+  /**
+   * Large batches of lines are encoded when they are added, because encoding everything at the end would block the
+   * event loop.
+   */
   readonly #lines = new Map<MetricName, (string | Buffer)[]>();
 
   add(name: MetricName, value: number, labels: Labels = {}): void {
     this.#of(name).push(`${name}${written(labels)} ${value}`);
   }
 
-  /** Lines that are written already. */
+  /** Adds lines that the caller has already formatted. */
   addLines(name: MetricName, lines: readonly string[]): void {
     if (lines.length > 0) this.#of(name).push(Buffer.from(`${lines.join("\n")}\n`));
   }
@@ -30,7 +35,7 @@ export class Exposition {
     lines.push(`${name}_count${written(labels)} ${all}`);
   }
 
-  /** All that was added, by metric, each with what it is. */
+  /** Returns the response body: each metric's HELP and TYPE lines followed by its samples. */
   bytes(): Buffer {
     const parts: Buffer[] = [];
     let text = "";
@@ -63,7 +68,7 @@ function written(labels: Labels): string {
   return pairs.length === 0 ? "" : `{${pairs.join(",")}}`;
 }
 
-/** A label's value as it stands between quotes. */
+/** Escapes a label value for use between quotes. */
 export function escaped(text: string): string {
   if (!/[\\"\n]/.test(text)) return text;
   return text.replaceAll("\\", "\\\\").replaceAll('"', '\\"').replaceAll("\n", "\\n");

@@ -1,10 +1,11 @@
-/** Counts durations by size. To note one costs a search over a dozen numbers and no memory. */
+/** A latency histogram with fixed buckets. Recording a value is a short linear search and allocates nothing. */
 const BOUNDS_MS = [
   0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 20_000,
 ];
 
+/** Counts durations per bucket. */
 export class Histogram {
-  /** One for each bound, and one for what is longer. */
+  /** One count per bound, plus one for longer durations. */
   readonly #counts = new Float64Array(BOUNDS_MS.length + 1);
   #sumMs = 0;
 
@@ -19,7 +20,7 @@ export class Histogram {
     return this.#sumMs / 1_000;
   }
 
-  /** Upper bounds in seconds, and how many took no longer; the last one is of all. */
+  /** Yields each upper bound in seconds with its cumulative count. The last one, +Inf, counts all values. */
   *buckets(): Iterable<{ readonly upTo: string; readonly count: number }> {
     let count = 0;
     for (const [at, each] of this.#counts.entries()) {

@@ -1,12 +1,13 @@
-/** What memory a busy node takes, so that it can be compared with what it may have. */
+/** Estimates the memory use of a busy node, so that operators can compare it with the memory limit. */
 import type { ServerConfig } from "../../config/spec.ts";
 
 /**
- * The program, and requests and answers of 300 senders and 100 receivers of 1 MB each at once; docs/operate/limits.md
- * has the sum for the settings that are the default.
+ * The process itself, plus the requests and responses of 300 senders and 100 receivers with 1 MB each in flight.
+ * docs/operate/limits.md gives the total for the default configuration.
  */
 const PROGRAM_BYTES = 672 * 1_048_576;
 
+/** Returns the estimate in bytes for a configuration. */
 export function memoryBudgetOf({
   proposedBytesMax,
   recentBodiesBytesMax,

@@ -1,4 +1,4 @@
-/** All that a node tells Prometheus, gathered when it is asked. */
+/** Collects all of a node's Prometheus metrics on each scrape. */
 import type { MonotonicMs } from "@kqueuey/base";
 import type { QueueLoad, QueueMachine } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
@@ -9,15 +9,16 @@ import type { CallMetrics } from "./call-metrics.ts";
 import { Exposition, escaped } from "./exposition.ts";
 import type { Histogram } from "./histogram.ts";
 
+/** The components from which the metrics are read. */
 export interface NodeFacts {
   readonly engine: NodeEngine;
   readonly calls: CallMetrics;
   readonly version: string;
-  /** Of writes of the log. */
+  /** The latencies of write-ahead log syncs. */
   readonly syncTimes: Histogram;
-  /** Of entries, from writing them to having them applied. */
+  /** The latencies from appending an entry to applying it. */
   readonly commitTimes: Histogram;
-  /** The other nodes. */
+  /** The ids of the other nodes. */
   readonly peers: readonly number[];
   monotonicMs(): MonotonicMs;
   isPeerUp(peer: number): boolean;
@@ -25,16 +26,16 @@ export interface NodeFacts {
   unreadyReason(): string | undefined;
   connections(): number;
   longestTurnMs(): number;
-  /** What a busy node takes with its settings. */
+  /** The estimated memory use of a busy node with this configuration. */
   readonly memoryBudgetBytes: number;
-  /** Undefined when the disk does not say. */
+  /** Resolves with undefined if the free space cannot be read. */
   freeBytes(): Promise<number | undefined>;
 }
 
 const STATES = ["available", "inFlight", "delayed"] as const;
 const LABELS = { available: "available", inFlight: "in_flight", delayed: "delayed" } as const;
 
-/** `queuesMax`: how many queues are told by name, those with the most messages first. */
+/** Renders the response to a scrape. Per-queue metrics cover only the `queuesMax` queues with the most messages. */
 export async function exposeNode(facts: NodeFacts, queuesMax: number): Promise<Buffer> {
   const freeBytes = await unlessLate(facts.freeBytes());
   const all = new Exposition();
@@ -57,7 +58,7 @@ export async function exposeNode(facts: NodeFacts, queuesMax: number): Promise<B
   return all.bytes();
 }
 
-/** A disk that hangs is when metrics are needed most. */
+/** A scrape must not hang on the disk, because a hung disk is when metrics are needed most. */
 const DISK_ANSWERS_MS = 1_000;
 
 async function unlessLate<T>(answer: Promise<T>): Promise<T | undefined> {
@@ -109,13 +110,13 @@ async function tellGroup(all: Exposition, facts: NodeFacts, queuesMax: number): 
   }
 }
 
-/** Every queue's load; tells their sums, and which are paused. */
+/** Returns the message counts of every queue, and adds the totals and the paused queues to the exposition. */
 async function readLoads(
   all: Exposition,
   { engine }: NodeFacts,
   machine: Pick<QueueMachine, "loads" | "queueIds">,
 ): Promise<readonly QueueLoad[]> {
-  // A queue that is deleted and made anew between two turns would be told twice: new ones wait for the next scrape.
+  // A queue recreated between two batches would be reported twice, so new queues wait for the next scrape.
   const newest = machine.queueIds().at(-1) ?? 0;
   const loads: QueueLoad[] = [];
   const sums = { available: 0, inFlight: 0, delayed: 0 };
@@ -137,17 +138,17 @@ async function readLoads(
   return loads;
 }
 
-/** Queues looked at, or told, in one turn of the event loop. */
+/** The number of queues processed per event-loop iteration. */
 const QUEUES_A_TURN = 250;
 
-/** Lets calls have theirs: of 10,000 queues there is much to tell. */
+/** Yields to the event loop, so that a scrape of 10,000 queues does not delay calls. */
 function nextTurn(): Promise<void> {
   return new Promise((resolve) => {
     setImmediate(resolve);
   });
 }
 
-/** `ageOf`: of a queue's first message, in seconds. */
+/** `ageOf` returns the age of a queue's oldest message in seconds. */
 function tellQueues(
   all: Exposition,
   loads: readonly QueueLoad[],
@@ -166,11 +167,11 @@ function tellQueues(
   all.addLines("kqueuey_queue_oldest_seconds", ages);
 }
 
-/** Those with the most messages; of equal ones the first. */
+/** Returns the queues with the most messages. Ties go to the earlier queue. */
 function busiest(loads: readonly QueueLoad[], queuesMax: number): readonly QueueLoad[] {
   if (loads.length <= queuesMax) return loads;
   if (queuesMax === 0) return [];
-  // Numbers are sorted many times quicker than what they belong to.
+  // Sorting a typed array of sizes is many times faster than sorting the objects.
   const sizes = new Float64Array(loads.length);
   loads.forEach((load, at) => {
     sizes[at] = sizeOf(load);
