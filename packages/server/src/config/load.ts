@@ -262,7 +262,7 @@ function ownClientUrl(
   if (given !== undefined) return given;
   if (isWildcard(raw.clientListen.host) && peers.length > 1) {
     problems.push(
-      `clientUrl is required when clientListen is ${formatAddress(raw.clientListen)}: `,
+      `clientUrl is required when clientListen is ${formatAddress(raw.clientListen)}: set it to the URL at which clients reach this node`,
     );
   }
   if (raw.clientListen.port === 0) return undefined;

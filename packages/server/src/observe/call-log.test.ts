@@ -16,31 +16,31 @@ function setUp() {
   const write = (line: string) => lines.push(line.slice(13).trimEnd());
   const logger = createLogger({ level: "info", format: "text", fields: {}, write });
   const log = new CallLog({ logger, all: false, monotonicMs: () => performance.now() });
-  const answer = (operation: string, tookMs: number, code?: string): void => {
+  const complete = (operation: string, tookMs: number, code?: string): void => {
     const context = { principal: "shop", from: "10.0.0.1", signal: new CallAborter() };
     log.completed({ operation, args: [context, "orders"], tookMs, ...(code && { code }) });
   };
-  return { answer, lines };
+  return { answer: complete, lines };
 }
 
-test("a receive that the cluster failed is told, and one that waited for a message is not", () => {
-  const { answer, lines } = setUp();
-  answer("receive", 20_000);
-  answer("receive", 20_000, "CANCELLED");
+test("a receive that fails on the server side is logged, but a long wait or a cancellation is not", () => {
+  const { answer: complete, lines } = setUp();
+  complete("receive", 20_000);
+  complete("receive", 20_000, "CANCELLED");
   expect(lines).toEqual([]);
-  answer("receive", 10_002, "UNAVAILABLE");
+  complete("receive", 10_002, "UNAVAILABLE");
   expect(lines).toEqual([
     "WARN  call operation=receive queue=orders who=shop from=10.0.0.1 tookMs=10002 answer=UNAVAILABLE",
   ]);
 });
 
-test("how many calls failed without a line is told though no other fails", () => {
-  const { answer, lines } = setUp();
-  for (let i = 0; i < 50; i++) answer("send", 5, "UNAVAILABLE");
+test("the number of suppressed lines is logged at the end of the window, even without further failures", () => {
+  const { answer: complete, lines } = setUp();
+  for (let i = 0; i < 50; i++) complete("send", 5, "UNAVAILABLE");
   expect(lines).toHaveLength(20);
   vi.advanceTimersByTime(10_000);
   expect(lines.slice(20)).toEqual(["WARN  call.untold calls=30"]);
-  answer("send", 5, "UNAVAILABLE");
+  complete("send", 5, "UNAVAILABLE");
   vi.advanceTimersByTime(60_000);
   expect(lines).toHaveLength(22);
 });

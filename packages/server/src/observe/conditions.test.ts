@@ -16,7 +16,7 @@ function watch() {
   return { lines, clock, conditions: new Conditions(log, () => clock.ms) };
 }
 
-test("what is met a thousand times is two lines: when it begins, and how often it was when it is over", () => {
+test("a condition that recurs 1,000 times is logged once at its start and once, with the count, at its end", () => {
   const { lines, clock, conditions } = watch();
   for (let i = 0; i < 1_000; i++) {
     conditions.meet("connections.refused", { connectionsMax: 5 });
@@ -33,7 +33,7 @@ test("what is met a thousand times is two lines: when it begins, and how often i
   ]);
 });
 
-test("what lasts is told when it begins, again every ten minutes, and when it is over", () => {
+test("a continuous condition is logged at its start, every ten minutes, and at its end", () => {
   const { lines, clock, conditions } = watch();
   for (let second = 0; second < 700; second++) {
     conditions.set("disk.full", true);
@@ -50,7 +50,7 @@ test("what lasts is told when it begins, again every ten minutes, and when it is
   expect(conditions.names).toEqual([]);
 });
 
-test("what lasts for another reason is told with the other advice, once", () => {
+test("a condition is logged again once when its advice changes", () => {
   const { lines, conditions } = watch();
   for (const advice of ["ask", "ask", "encrypt", "encrypt"]) {
     conditions.set("auth.open", true, { advice });
@@ -63,7 +63,7 @@ test("what lasts for another reason is told with the other advice, once", () => 
   ]);
 });
 
-test("a reminder says how it is now, and not how it began", () => {
+test("a reminder shows the current fields, not the initial ones", () => {
   const { lines, clock, conditions } = watch();
   for (const count of [1, 500]) conditions.set("messages.lost", true, { count });
   clock.ms += 600_000;
@@ -74,7 +74,7 @@ test("a reminder says how it is now, and not how it began", () => {
   ]);
 });
 
-test("the page for operators says what to do about each", () => {
+test("the troubleshooting page has an entry for every condition", () => {
   const page = readFileSync(
     new URL("../../../../docs/operate/troubleshooting.md", import.meta.url),
     "utf8",

@@ -30,12 +30,11 @@ export const LOG_BLOCKED = "log.blocked";
 /** The log fields of the `disk.full` condition. */
 export const DISK_FULL: LogFields = {
   advice:
-    "free space or drain queues: sends are refused while no majority has room, receives and tombstones go on",
+    "free disk space or drain queues: sends are rejected while no quorum has free space; receives and acknowledgements still work",
 };
 
 /** Advice for a process that ran out of descriptors. */
-export const MORE_DESCRIPTORS =
-  "let the process have more files: ulimit -n, LimitNOFILE of systemd";
+export const MORE_DESCRIPTORS = "raise the open file limit: ulimit -n, or LimitNOFILE in systemd";
 
 /** The condition of a node that is not ready. It is not logged here, because the engine logs the reason itself. */
 export const UNREADY = "node.unready";
@@ -62,7 +61,7 @@ interface Condition {
 export class Conditions {
   readonly #logger: Logger;
   readonly #monotonicMs: () => number;
-  readonly #lasting = new Map<ConditionName, Condition>();
+  readonly #active = new Map<ConditionName, Condition>();
 
   constructor(logger: Logger, monotonicMs: () => number) {
     this.#logger = logger;
@@ -71,13 +70,13 @@ export class Conditions {
 
   /** The active conditions, in the order in which they began. */
   get names(): readonly ConditionName[] {
-    return [...this.#lasting.keys()];
+    return [...this.#active.keys()];
   }
 
   /** Sets whether a continuous condition is active. A change of its `advice` field is logged as a new beginning. */
-  set(name: ConditionName, isSo: boolean, fields: LogFields = {}): void {
-    const known = this.#lasting.get(name);
-    if (!isSo) {
+  set(name: ConditionName, isActive: boolean, fields: LogFields = {}): void {
+    const known = this.#active.get(name);
+    if (!isActive) {
       if (known !== undefined) this.#end(name, known);
     } else if (known === undefined || known.fields["advice"] !== fields["advice"]) {
       this.#begin(name, fields, 0);
@@ -86,7 +85,7 @@ export class Conditions {
 
   /** Records one occurrence of a recurring condition. */
   meet(name: ConditionName, fields: LogFields = {}): void {
-    const known = this.#lasting.get(name);
+    const known = this.#active.get(name);
     if (known === undefined) {
       this.#begin(name, fields, 1);
       return;
@@ -98,27 +97,27 @@ export class Conditions {
   /** Ends quiet conditions and logs reminders. Call it about once a second. */
   tick(): void {
     const nowMs = this.#monotonicMs();
-    for (const [name, condition] of this.#lasting) {
+    for (const [name, condition] of this.#active) {
       if (condition.times > 0 && nowMs - condition.lastMs >= QUIET_MS) this.#end(name, condition);
       else if (nowMs - condition.toldMs >= REMIND_MS) {
         condition.toldMs = nowMs;
-        this.#logger.warn(name, this.#account(condition));
+        this.#logger.warn(name, this.#summary(condition));
       }
     }
   }
 
   #begin(name: ConditionName, fields: LogFields, times: number): void {
     const nowMs = this.#monotonicMs();
-    this.#lasting.set(name, { sinceMs: nowMs, fields, times, lastMs: nowMs, toldMs: nowMs });
+    this.#active.set(name, { sinceMs: nowMs, fields, times, lastMs: nowMs, toldMs: nowMs });
     this.#logger.warn(name, fields);
   }
 
   #end(name: ConditionName, condition: Condition): void {
-    this.#lasting.delete(name);
-    this.#logger.info(`${name}.over`, this.#account(condition));
+    this.#active.delete(name);
+    this.#logger.info(`${name}.over`, this.#summary(condition));
   }
 
-  #account({ sinceMs, times, fields }: Condition): LogFields {
+  #summary({ sinceMs, times, fields }: Condition): LogFields {
     const lastedMs = Math.round(this.#monotonicMs() - sinceMs);
     return { ...fields, lastedMs, ...(times === 0 ? {} : { times }) };
   }

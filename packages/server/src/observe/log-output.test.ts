@@ -30,8 +30,8 @@ function errorOf(code: string): NodeJS.ErrnoException {
   return Object.assign(new Error(code), { code });
 }
 
-describe("the log's output", () => {
-  it("writes every line in order, also when the reader takes them in pieces", async () => {
+describe("LogOutput", () => {
+  it("lines are written in order, even with partial writes", async () => {
     const reader = new Reader();
     reader.mood = 5;
     for (const line of ["one\n", "two\n", "three\n"]) reader.output.write(line);
@@ -42,7 +42,7 @@ describe("the log's output", () => {
     expect(reader.told).toEqual([]);
   });
 
-  it("keeps some lines for a reader that pauses, drops the others, and tells how many", async () => {
+  it("with a paused reader, lines beyond the buffer are dropped and their count is reported", async () => {
     const reader = new Reader();
     reader.mood = 0;
     const line = `${"x".repeat(1_023)}\n`;
@@ -57,13 +57,13 @@ describe("the log's output", () => {
     expect(reader.output.isBlocked).toBe(false);
   });
 
-  it("calls nobody blocked who takes the lines slowly", async () => {
+  it("a slow reader that makes progress is not reported as blocked", async () => {
     vi.useFakeTimers();
     onTestFinished(() => void vi.useRealTimers());
     const reader = new Reader();
     reader.mood = 1;
     reader.output.write("slow but steady\n");
-    for (let tries = 0; tries < 14; tries++) {
+    for (let attempt = 0; attempt < 14; attempt++) {
       await vi.advanceTimersByTimeAsync(100);
       expect(reader.output.isBlocked).toBe(false);
       reader.mood = 1;
@@ -73,7 +73,7 @@ describe("the log's output", () => {
     expect(reader.output.isBlocked).toBe(true);
   });
 
-  it("finds out that there is room again though no line comes any more", async () => {
+  it("recovery from a full disk is detected even if nothing more is logged", async () => {
     const reader = new Reader();
     reader.mood = "ENOSPC";
     reader.output.write("lost\n");
@@ -83,7 +83,7 @@ describe("the log's output", () => {
     expect(reader.told).toEqual([1]);
   });
 
-  it("lets a node end at once while the disk is full", async () => {
+  it("flush returns promptly while the disk is full", async () => {
     const reader = new Reader();
     reader.mood = "ENOSPC";
     reader.output.write("lost\n");
@@ -91,7 +91,7 @@ describe("the log's output", () => {
     expect(reader.text).toBe("");
   });
 
-  it("begins a new line after one that the full disk cut off", async () => {
+  it("output resumes on a new line after a failed write", async () => {
     const reader = new Reader();
     reader.mood = "ENOSPC";
     reader.output.write("lost\n");

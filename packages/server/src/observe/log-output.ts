@@ -22,12 +22,12 @@ export type WriteSome = (
 /** Buffers log lines and writes them in order. */
 export class LogOutput {
   readonly #writeSome: WriteSome;
-  readonly #onTaken: (lostLines: number) => void;
+  readonly #onLinesLost: (lostLines: number) => void;
   #waiting: string[] = [];
   #waitingBytes = 0;
   #writing = false;
   /** The number of lines in the write that is in flight. */
-  #linesInHand = 0;
+  #linesInFlight = 0;
   /** True if a failed write may have left a partial line, so the next write must start with a newline. */
   #isTorn = false;
   #lostLines = 0;
@@ -35,9 +35,9 @@ export class LogOutput {
   #blockedSinceMs: number | undefined;
 
   /** `onLinesLost` receives the number of dropped lines once writes succeed again. */
-  constructor(writeSome: WriteSome, onTaken: (lostLines: number) => void) {
+  constructor(writeSome: WriteSome, onLinesLost: (lostLines: number) => void) {
     this.#writeSome = writeSome;
-    this.#onTaken = onTaken;
+    this.#onLinesLost = onLinesLost;
   }
 
   /** True if the output has accepted nothing for longer than a busy reader would pause. */
@@ -59,7 +59,7 @@ export class LogOutput {
   /** Resolves when all lines have been written or dropped, or after `limitMs`. */
   async flush(limitMs: number): Promise<void> {
     const untilMs = performance.now() + limitMs;
-    while ((this.#linesInHand > 0 || this.#waiting.length > 0) && performance.now() < untilMs) {
+    while ((this.#linesInFlight > 0 || this.#waiting.length > 0) && performance.now() < untilMs) {
       await new Promise((resolve) => setTimeout(resolve, FLUSH_POLL_MS));
     }
   }
@@ -75,14 +75,14 @@ export class LogOutput {
 
   #writeAll(bytes: Uint8Array, lines: number): void {
     this.#writing = true;
-    this.#linesInHand = lines;
+    this.#linesInFlight = lines;
     this.#write(bytes, lines);
   }
 
   #write(bytes: Uint8Array, lines: number): void {
     this.#writeSome(bytes, (error, written) => {
-      if (error !== null) this.#notTaken(error, bytes, lines);
-      else if (written === bytes.length) this.#taken();
+      if (error !== null) this.#onWriteError(error, bytes, lines);
+      else if (written === bytes.length) this.#onWritten();
       else {
         // A slow reader that makes progress is not blocked.
         if (written > 0) this.#blockedSinceMs = undefined;
@@ -91,28 +91,28 @@ export class LogOutput {
     });
   }
 
-  #notTaken(error: NodeJS.ErrnoException, bytes: Uint8Array, lines: number): void {
+  #onWriteError(error: NodeJS.ErrnoException, bytes: Uint8Array, lines: number): void {
     this.#blockedSinceMs ??= performance.now();
     if (error.code === "EAGAIN") {
       setTimeout(() => this.#write(bytes, lines), RETRY_MS).unref();
-    } else this.#refused(lines);
+    } else this.#dropLines(lines);
   }
 
-  #taken(): void {
+  #onWritten(): void {
     this.#writing = false;
-    this.#linesInHand = 0;
+    this.#linesInFlight = 0;
     this.#isTorn = false;
     this.#blockedSinceMs = undefined;
     const lost = this.#lostLines;
     this.#lostLines = 0;
-    if (lost > 0) this.#onTaken(lost);
+    if (lost > 0) this.#onLinesLost(lost);
     this.#begin();
   }
 
   /** Drops the lines after a hard failure, such as a full disk or a closed pipe. */
-  #refused(lines: number): void {
+  #dropLines(lines: number): void {
     this.#lostLines += lines;
-    this.#linesInHand = 0;
+    this.#linesInFlight = 0;
     this.#isTorn = true;
     setTimeout(() => {
       this.#writing = false;

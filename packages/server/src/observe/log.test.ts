@@ -8,8 +8,8 @@ function capture(format: "text" | "json", level: "info" | "debug" = "info") {
   return { log, lines };
 }
 
-describe("the log", () => {
-  it("writes one JSON object an event", () => {
+describe("the logger", () => {
+  it("the JSON format writes one object per event", () => {
     const { log, lines } = capture("json");
     log.child({ group: 0 }).info("leader-elected", { term: 3 });
     expect(lines).toHaveLength(1);
@@ -22,7 +22,7 @@ describe("the log", () => {
     });
   });
 
-  it("writes lines for people, with an error's stack below", () => {
+  it("the text format writes one line per event, with an error's stack trace below it", () => {
     const { log, lines } = capture("text");
     log.warn("peer-lost", { peer: "a:1", why: "reset by peer", error: new Error("boom") });
     expect(lines.join("")).toMatch(
@@ -30,7 +30,7 @@ describe("the log", () => {
     );
   });
 
-  it("shows what callers send as text, whatever it would do to a terminal", () => {
+  it("the text format escapes terminal control characters", () => {
     const { log, lines } = capture("text");
     const clear = "\u001b[2J";
     log.warn("audit.refused", { who: clear, what: "a\u009b2J", error: new Error(`no ${clear}`) });
@@ -40,7 +40,7 @@ describe("the log", () => {
     expect(lines.join("")).not.toMatch(/[^\P{Cc}\n]/u);
   });
 
-  it("leaves out what is below its level", () => {
+  it("events below the log level are omitted", () => {
     const { log, lines } = capture("text");
     log.debug("detail");
     log.error("fault");

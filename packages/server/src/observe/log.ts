@@ -116,8 +116,8 @@ export function createLogger(options: LogOptions): RootLogger {
   return log;
 }
 
-function openOutput(onTaken: (lostLines: number) => void): LogOutput {
-  return new LogOutput(writeToStandardOutput(), onTaken);
+function openOutput(onLinesLost: (lostLines: number) => void): LogOutput {
+  return new LogOutput(writeToStandardOutput(), onLinesLost);
 }
 
 /** Converts JSON lines to the human-readable format: `10:15:02.123 INFO  leader-elected node=1 term=3`. */
@@ -137,14 +137,14 @@ function formatTextLine(line: string): string {
 
 function formatValue(value: unknown): string {
   if (typeof value === "string" && /^[^\s"=\p{Cc}]+$/u.test(value)) return value;
-  return harmless(JSON.stringify(value) ?? String(value));
+  return escapeControls(JSON.stringify(value) ?? String(value));
 }
 
 /**
  * Escapes control characters. Values may come from callers, and must not inject escape sequences into the reader's
  * terminal.
  */
-function harmless(text: string): string {
+function escapeControls(text: string): string {
   return text.replace(/[^\P{Cc}\n]/gu, (character) => {
     const code = character.charCodeAt(0).toString(16);
     return `\\u${code.padStart(4, "0")}`;
@@ -157,5 +157,5 @@ function formatError(error: unknown): string {
     return error === undefined ? "" : ` error=${formatValue(error)}`;
   }
   const text = "stack" in error ? String(error.stack) : JSON.stringify(error);
-  return `\n    ${harmless(text).replaceAll("\n", "\n    ")}`;
+  return `\n    ${escapeControls(text).replaceAll("\n", "\n    ")}`;
 }

@@ -18,7 +18,7 @@ function logOf(): { readonly peers: PeerLog; readonly lines: string[] } {
   return { peers: new PeerLog(logger, (peer) => (peer === 2 ? "b:9325" : undefined)), lines };
 }
 
-test("a node that goes and comes back is one line each, however many connections it had", () => {
+test("each change of a peer's state is logged once, however many connections it had", () => {
   const { peers, lines } = logOf();
   peers.up(2);
   peers.down(2);
@@ -34,15 +34,15 @@ test("a node that goes and comes back is one line each, however many connections
   ]);
 });
 
-test("a refusal is told once, with who is at the address, until something changes", () => {
+test("a repeated rejection is logged once, until its details change or the peer connects", () => {
   const { peers, lines } = logOf();
-  const refusal = { peer: 2, verdict: "wrong-node", by: "them", found: 3, meant: 2 } as const;
-  for (let i = 0; i < 5; i++) peers.refused(refusal);
-  peers.refused({ ...refusal, found: 4 });
+  const rejection = { peer: 2, verdict: "wrong-node", by: "them", found: 3, meant: 2 } as const;
+  for (let i = 0; i < 5; i++) peers.refused(rejection);
+  peers.refused({ ...rejection, found: 4 });
   peers.up(2);
-  peers.refused(refusal);
+  peers.refused(rejection);
   const advice =
-    "but this node looks for node 2 there: correct --peers, or the --node-id of one of them";
+    "but this node expects node 2 there: correct --peers, or the --node-id of one of them";
   expect(lines).toEqual([
     `peer.refused 2 b:9325 wrong-node them 3 b:9325 belongs to node 3, ${advice}`,
     `peer.refused 2 b:9325 wrong-node them 4 b:9325 belongs to node 4, ${advice}`,
@@ -51,7 +51,7 @@ test("a refusal is told once, with who is at the address, until something change
   ]);
 });
 
-test("an address that leads to one wrong node after the other is told once for each", () => {
+test("an address that alternates between wrong nodes is logged once per node", () => {
   const { peers, lines } = logOf();
   for (let i = 0; i < 100; i++) {
     peers.refused({ peer: 2, verdict: "wrong-node", by: "them", found: 3 + (i % 2), meant: 2 });

@@ -3,7 +3,7 @@ import type { PeerRefusal } from "../transport/transport.ts";
 import type { Logger } from "./log.ts";
 
 /** The number of distinct rejections remembered per peer. A DNS name may resolve to each of the nodes in turn. */
-const REFUSALS_MAX = 64;
+const REJECTIONS_MAX = 64;
 
 /** Deduplicates and logs the events of the peer transport. */
 export class PeerLog {
@@ -11,7 +11,7 @@ export class PeerLog {
   readonly #addressOf: (peer: number) => string | undefined;
   readonly #up = new Set<number>();
   /** The rejections, in either direction, that were logged for each peer since it was last connected. */
-  readonly #refusals = new Map<number, Set<string>>();
+  readonly #rejections = new Map<number, Set<string>>();
 
   /** `addressOf` returns the configured address of a node. */
   constructor(logger: Logger, addressOf: (peer: number) => string | undefined) {
@@ -21,7 +21,7 @@ export class PeerLog {
 
   up(peer: number): void {
     this.#up.add(peer);
-    this.#refusals.delete(peer);
+    this.#rejections.delete(peer);
     this.#logger.info("peer.up", { peer, address: this.#addressOf(peer) });
   }
 
@@ -37,15 +37,15 @@ export class PeerLog {
     this.#logger.warn("peer.silent", { peer, address: this.#addressOf(peer) });
   }
 
-  refused(refusal: PeerRefusal): void {
-    const { peer, verdict, by, found, meant } = refusal;
-    const told = this.#refusals.get(peer) ?? new Set();
+  refused(rejection: PeerRefusal): void {
+    const { peer, verdict, by, found, meant } = rejection;
+    const logged = this.#rejections.get(peer) ?? new Set();
     const name = `${by} ${verdict} ${found} ${meant}`;
-    if (told.has(name)) return;
-    if (told.size >= REFUSALS_MAX) told.clear();
-    this.#refusals.set(peer, told.add(name));
+    if (logged.has(name)) return;
+    if (logged.size >= REJECTIONS_MAX) logged.clear();
+    this.#rejections.set(peer, logged.add(name));
     const address = this.#addressOf(by === "them" ? peer : found);
-    const why = whyRefused(refusal, address);
+    const why = explainRejection(rejection, address);
     this.#logger.warn("peer.refused", { peer, address, verdict, by, found, why });
   }
 }
@@ -53,21 +53,21 @@ export class PeerLog {
 /**
  * Explains a rejected handshake. It states the facts, because only the operator can tell which node is misconfigured.
  */
-function whyRefused({ peer, verdict, by, found, meant }: PeerRefusal, address = "?"): string {
+function explainRejection({ peer, verdict, by, found, meant }: PeerRefusal, address = "?"): string {
   const dialler = by === "us" ? `node ${peer}` : "this node";
   switch (verdict) {
     case "wrong-node":
-      return `${address} belongs to node ${found}, but ${dialler} looks for node ${meant} there: correct --peers, or the --node-id of one of them`;
+      return `${address} belongs to node ${found}, but ${dialler} expects node ${meant} there: correct --peers, or the --node-id of one of them`;
     case "duplicate-id":
-      return `${address} is node ${found}'s, which knows another process with the id of ${dialler}: give one of them its own --node-id and directory`;
+      return `node ${found} at ${address} is already connected to another process with the id of ${dialler}: give one of them its own --node-id and directory`;
     case "unknown-node":
-      return `${address} is node ${found}'s, which knows no ${dialler} in this cluster: correct --peers, or have it join with kqueuey cluster invite`;
+      return `node ${found} at ${address} does not know ${dialler} as a cluster member: correct --peers, or join it with kqueuey cluster invite`;
     case "removed-node":
-      return `${dialler} was removed from the cluster for good: to bring its machine back, empty its directory and have it join with kqueuey cluster invite`;
+      return `${dialler} was permanently removed from the cluster: to reuse its machine, empty its data directory and join it with kqueuey cluster invite`;
     case "wrong-cluster":
-      return `${address} belongs to a node of another cluster than ${dialler}: correct --peers or --cluster-id`;
+      return `${address} belongs to a different cluster than ${dialler}: correct --peers or --cluster-id`;
     case "wrong-protocol":
-      return `${address} is node ${found}'s, and ${dialler} has a version that it does not understand`;
+      return `node ${found} at ${address} does not support the peer protocol version of ${dialler}`;
     case "welcome":
       return "";
   }

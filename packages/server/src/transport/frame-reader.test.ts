@@ -10,7 +10,7 @@ function withLength(frame: Uint8Array): Uint8Array {
   return out;
 }
 
-test("frames come out whole however the stream is cut", () => {
+test("frames are reassembled correctly however the stream is split", () => {
   fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 }), { maxLength: 10 }),
@@ -30,7 +30,7 @@ test("frames come out whole however the stream is cut", () => {
   );
 });
 
-test("a frame of no bytes or of too many is refused before memory is taken for it", () => {
+test("an empty or oversized frame is rejected before a buffer is allocated", () => {
   const seen: Uint8Array[] = [];
   expect(new FrameReader(10).push(new Uint8Array([0, 0, 0, 0]), (f) => seen.push(f))).toBe(false);
   expect(new FrameReader(10).push(new Uint8Array([11, 0, 0, 0]), (f) => seen.push(f))).toBe(false);

@@ -98,12 +98,12 @@ export function decodeHello(bytes: Uint8Array): Hello | undefined {
 }
 
 /** Encodes a reply in `HELLO_REPLY_BYTES` bytes. */
-export function encodeAnswer(answer: Answer): Uint8Array {
+export function encodeAnswer(reply: Answer): Uint8Array {
   const writer = new ByteWriter(ANSWER_BYTES);
   writer.raw(MAGIC);
-  writer.u16(answer.protocol);
-  writer.u8(VERDICTS.indexOf(answer.verdict));
-  writer.u16(answer.from);
+  writer.u16(reply.protocol);
+  writer.u8(VERDICTS.indexOf(reply.verdict));
+  writer.u16(reply.from);
   return writer.take();
 }
 

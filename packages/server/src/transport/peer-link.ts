@@ -25,10 +25,10 @@ const ATTEMPTS_MAX = 16;
 /**
  * The backoff between attempts starts short, because a restarting process comes back quickly, and grows to the maximum.
  */
-const PAUSE_FIRST_MS = 20;
-const PAUSE_MAX_MS = 300;
+const BACKOFF_MIN_MS = 20;
+const BACKOFF_MAX_MS = 300;
 /** The backoff after a rejected handshake, which usually needs an operator to fix. */
-const PAUSE_REFUSED_MS = 1_000;
+const BACKOFF_REJECTED_MS = 1_000;
 /**
  * Patient frames are written only while the socket buffers less than this, so prompt frames never wait behind much
  * data.
@@ -51,7 +51,7 @@ export interface PeerLinkOptions {
   onUp(): void;
   /** Called when an established connection is lost. */
   onDown(): void;
-  onRefused(answer: Answer): void;
+  onRefused(reply: Answer): void;
 }
 
 type LinkState =
@@ -71,13 +71,13 @@ export class PeerLink {
   #state: LinkState = { kind: "closed" };
   /** The number of attempts since the link was last up. */
   #attempts = 0;
-  #isRefused = false;
+  #isRejected = false;
   #isLookingUp = false;
   #corked = false;
   #patient: PatientFrame[] = [];
   #patientBytes = 0;
   /** When the peer last sent a keepalive on this connection. Undefined if it has sent none, as with older versions. */
-  #beatMs: number | undefined;
+  #keepaliveMs: number | undefined;
 
   constructor(options: PeerLinkOptions) {
     this.#options = options;
@@ -124,7 +124,7 @@ export class PeerLink {
   dropIfSilent(sinceMs: number, heardMs: number): boolean {
     const state = this.#state;
     if (state.kind !== "up") return false;
-    if (Math.max(state.sinceMs, this.#beatMs ?? heardMs) >= sinceMs) return false;
+    if (Math.max(state.sinceMs, this.#keepaliveMs ?? heardMs) >= sinceMs) return false;
     state.socket.destroy();
     return true;
   }
@@ -179,7 +179,7 @@ export class PeerLink {
     this.#corked = false;
     this.#patient = [];
     this.#patientBytes = 0;
-    this.#beatMs = undefined;
+    this.#keepaliveMs = undefined;
     if (this.#attempts === 0) this.#dial();
     else this.#dialLater();
   }
@@ -187,8 +187,8 @@ export class PeerLink {
   #dialLater(): void {
     const state = this.#state;
     if (state.kind !== "dialling") return;
-    const growing = Math.min(PAUSE_MAX_MS, PAUSE_FIRST_MS * 2 ** Math.min(this.#attempts, 10));
-    const longest = this.#isRefused ? PAUSE_REFUSED_MS : growing;
+    const growing = Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** Math.min(this.#attempts, 10));
+    const longest = this.#isRejected ? BACKOFF_REJECTED_MS : growing;
     const pause = longest / 2 + Math.random() * (longest / 2);
     state.timer = setTimeout(() => this.#dial(), pause);
   }
@@ -197,7 +197,7 @@ export class PeerLink {
     const state = this.#state;
     if (state.kind !== "dialling") return;
     this.#attempts += 1;
-    this.#isRefused = false;
+    this.#isRejected = false;
     // Only one DNS lookup runs at a time, because an unresponsive name server would block threads that file I/O needs.
     if (state.attempts.size < ATTEMPTS_MAX && !this.#isLookingUp) this.#attempt(state.attempts);
     this.#dialLater();
@@ -232,24 +232,24 @@ export class PeerLink {
     }
     endAttempts(state);
     this.#state = { kind: "greeting", socket };
-    let answer: Buffer = Buffer.alloc(0);
+    let reply: Buffer = Buffer.alloc(0);
     socket.on("data", (chunk: Buffer) => {
       if (this.#state.kind === "greeting") {
-        answer = Buffer.concat([answer, chunk]);
-        if (answer.length >= ANSWER_BYTES) this.#answered(socket, answer);
+        reply = Buffer.concat([reply, chunk]);
+        if (reply.length >= ANSWER_BYTES) this.#onReply(socket, reply);
       } else {
         // After the handshake reply, the peer sends only keepalives.
-        this.#beatMs = performance.now();
+        this.#keepaliveMs = performance.now();
       }
     });
     socket.write(encodeHello(this.#options.hello()));
   }
 
-  #answered(socket: Socket, bytes: Uint8Array): void {
-    const answer = decodeAnswer(bytes.subarray(0, ANSWER_BYTES));
-    if (answer === undefined || answer.verdict !== "welcome") {
-      this.#isRefused = true;
-      if (answer !== undefined) this.#options.onRefused(answer);
+  #onReply(socket: Socket, bytes: Uint8Array): void {
+    const reply = decodeAnswer(bytes.subarray(0, ANSWER_BYTES));
+    if (reply === undefined || reply.verdict !== "welcome") {
+      this.#isRejected = true;
+      if (reply !== undefined) this.#options.onRefused(reply);
       socket.destroy();
       return;
     }

@@ -22,10 +22,10 @@ async function startDialling(
   const address = server.address();
   const port = typeof address === "object" && address !== null ? address.port : 0;
   const noSecrets = (): never => {
-    throw new Error("nobody talks TLS here");
+    throw new Error("this test needs no certificates");
   };
   const secure = new TlsSockets(noSecrets, () => undefined);
-  const tries = vi.spyOn(secure, "dial").mockImplementation(() => {
+  const dialSpy = vi.spyOn(secure, "dial").mockImplementation(() => {
     const socket = connect({ host: HOST, port });
     socket.write("hello");
     return socket;
@@ -38,25 +38,25 @@ async function startDialling(
       onTestFinished(() => void socket.destroy());
       return socket;
     },
-    triesOfTls: () => tries.mock.calls.length,
+    triesOfTls: () => dialSpy.mock.calls.length,
   };
 }
 
-test("a dial that is given up for a quicker one leads to no clear text", async () => {
-  const { dial, triesOfTls } = await startDialling(() => undefined);
+test("a TLS attempt abandoned by the dialler does not cause a fallback to plaintext", async () => {
+  const { dial, triesOfTls: tlsAttempts } = await startDialling(() => undefined);
   const slower = dial();
   await once(slower, "connect");
   slower.destroy();
   await once(slower, "close");
   dial();
-  expect(triesOfTls()).toBe(2);
+  expect(tlsAttempts()).toBe(2);
 });
 
-test("a peer that breaks off at the first word of TLS is dialled in clear text", async () => {
-  const { dial, triesOfTls } = await startDialling((socket) => {
+test("a peer that resets the TLS handshake is dialled in plaintext next", async () => {
+  const { dial, triesOfTls: tlsAttempts } = await startDialling((socket) => {
     socket.once("data", () => socket.resetAndDestroy());
   });
   await new Promise((closed) => dial().once("close", closed));
   dial();
-  expect(triesOfTls()).toBe(1);
+  expect(tlsAttempts()).toBe(1);
 });

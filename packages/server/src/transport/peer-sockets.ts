@@ -57,26 +57,26 @@ export class TlsSockets implements PeerSockets {
 
   dial({ to, host, port, lookup }: Dial): Socket {
     const servername = certifiedName(to);
-    const socket = tls.connect({ ...this.#secrets(), host, port, lookup, servername });
+    const socket = tls.connect({ ...this.#tlsOptions(), host, port, lookup, servername });
     socket.setNoDelay(true);
     // Errors before the TCP connection is established are not certificate problems.
-    socket.once("connect", () => socket.on("error", (error) => this.#judge(error)));
+    socket.once("connect", () => socket.on("error", (error) => this.#reportIfTlsError(error)));
     return socket;
   }
 
   listen(accept: (socket: Socket) => void): Server {
     const server = tls.createServer(
-      { ...this.#secrets(), requestCert: true, noDelay: true },
+      { ...this.#tlsOptions(), requestCert: true, noDelay: true },
       accept,
     );
-    server.on("tlsClientError", (error) => this.#judge(error));
+    server.on("tlsClientError", (error) => this.#reportIfTlsError(error));
     this.#server = server;
     return server;
   }
 
   /** Uses the current certificates for new connections. */
   renew(): void {
-    this.#server?.setSecureContext(this.#secrets());
+    this.#server?.setSecureContext(this.#tlsOptions());
   }
 
   isNode(socket: Socket, id: NodeId): boolean {
@@ -85,12 +85,12 @@ export class TlsSockets implements PeerSockets {
     return certificate?.checkHost(certifiedName(id), { subject: "never" }) !== undefined;
   }
 
-  #secrets(): tls.SecureContextOptions {
+  #tlsOptions(): tls.SecureContextOptions {
     const { cert, key, ca } = this.#credentials();
     return { cert, key, ...(ca === undefined ? {} : { ca }), minVersion: "TLSv1.3" };
   }
 
-  #judge(error: Error): void {
+  #reportIfTlsError(error: Error): void {
     // Network errors have errno-style codes such as ECONNRESET and are ignored. EPROTO means that the peer does not
     // speak TLS.
     const code = "code" in error ? String(error.code) : "";
@@ -102,7 +102,7 @@ export class TlsSockets implements PeerSockets {
 export class EitherSockets implements PeerSockets {
   readonly #tls: TlsSockets;
   /** The nodes that did not speak TLS on the last attempt. */
-  readonly #clear = new Set<NodeId>();
+  readonly #plaintextPeers = new Set<NodeId>();
 
   constructor(secure: TlsSockets) {
     this.#tls = secure;
@@ -114,19 +114,19 @@ export class EitherSockets implements PeerSockets {
 
   dial(dial: Dial): Socket {
     const { to } = dial;
-    if (this.#clear.has(to)) {
+    if (this.#plaintextPeers.has(to)) {
       const socket = plainSockets.dial(dial);
       // The peer may have a certificate when it comes back.
-      socket.once("close", () => this.#clear.delete(to));
+      socket.once("close", () => this.#plaintextPeers.delete(to));
       return socket;
     }
     const socket = this.#tls.dial(dial);
-    const doubt = (hadError: boolean): void => {
+    const onHandshakeClosed = (hadError: boolean): void => {
       // An attempt that this node abandoned for a faster one says nothing about the peer.
-      if (hadError) this.#clear.add(to);
+      if (hadError) this.#plaintextPeers.add(to);
     };
-    socket.once("connect", () => socket.once("close", doubt));
-    socket.once("secureConnect", () => socket.off("close", doubt));
+    socket.once("connect", () => socket.once("close", onHandshakeClosed));
+    socket.once("secureConnect", () => socket.off("close", onHandshakeClosed));
     return socket;
   }
 

@@ -11,7 +11,7 @@ const HOST = "127.0.0.1";
 const MIB = 1_048_576;
 
 /** A TCP proxy that can simulate a partition, in which it silently discards all data. */
-class Wire {
+class Proxy {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   #isCut = false;
@@ -74,9 +74,9 @@ class Wire {
   }
 }
 
-interface End {
+interface Endpoint {
   readonly transport: Transport;
-  readonly wire: Wire;
+  readonly wire: Proxy;
   readonly events: string[];
   readonly frames: Uint8Array[];
 }
@@ -89,11 +89,11 @@ afterEach(async () => {
 /** Starts two nodes that connect to each other through proxies. */
 async function startPair(
   options: Partial<TransportOptions> = {},
-  canMeet = true,
-): Promise<[End, End]> {
+  canConnect = true,
+): Promise<[Endpoint, Endpoint]> {
   const ports = new Map<NodeId, number>();
-  const make = async (id: NodeId, peer: NodeId): Promise<End> => {
-    const wire = new Wire(() => ports.get(peer) ?? 0);
+  const make = async (id: NodeId, peer: NodeId): Promise<Endpoint> => {
+    const wire = new Proxy(() => ports.get(peer) ?? 0);
     const [events, frames]: [string[], Uint8Array[]] = [[], []];
     const transport = new Transport(
       {
@@ -122,25 +122,25 @@ async function startPair(
     opened.push(transport, wire);
     return { transport, wire, events, frames };
   };
-  const pair: [End, End] = [await make(one, two), await make(two, one)];
+  const pair: [Endpoint, Endpoint] = [await make(one, two), await make(two, one)];
   for (const [at, { transport }] of pair.entries()) {
     await transport.open();
     ports.set(at === 0 ? one : two, transport.port);
   }
-  if (canMeet) await until(() => pair.every(({ events }) => events.includes("up main")));
+  if (canConnect) await until(() => pair.every(({ events }) => events.includes("up main")));
   return pair;
 }
 
-async function until(isSo: () => boolean): Promise<void> {
-  while (!isSo()) await new Promise((resolve) => setTimeout(resolve, 5));
+async function until(condition: () => boolean): Promise<void> {
+  while (!condition()) await new Promise((resolve) => setTimeout(resolve, 5));
 }
 
-test("a connection that fell silent is given up and dialled anew, and both ends are told", async () => {
+test("a silent connection is dropped and redialled, and both ends are notified", async () => {
   const [left, right] = await startPair();
   left.wire.cut();
   right.wire.cut();
-  const told = ["silent main", "down main"];
-  await until(() => [left, right].every(({ events }) => told.every((e) => events.includes(e))));
+  const expected = ["silent main", "down main"];
+  await until(() => [left, right].every(({ events }) => expected.every((e) => events.includes(e))));
   expect(left.transport.isUp(two)).toBe(false);
   left.wire.heal();
   right.wire.heal();
@@ -151,7 +151,7 @@ test("a connection that fell silent is given up and dialled anew, and both ends 
   expect([...(left.frames[0] ?? [])]).toEqual([7]);
 });
 
-test("a connection that nobody uses stays, as long as the peer speaks on another", async () => {
+test("an idle connection stays up while the peer is active on another channel", async () => {
   const [left, right] = await startPair();
   for (let i = 1; i <= 12; i++) {
     left.transport.send(two, "main", [new Uint8Array(i)]);
@@ -162,7 +162,7 @@ test("a connection that nobody uses stays, as long as the peer speaks on another
   for (const { events } of [left, right]) expect(events.sort()).toEqual(["up bulk", "up main"]);
 });
 
-test("small frames pass large ones that wait, and those are refused when too many do", async () => {
+test("prompt frames overtake queued patient frames, which are rejected once their queue is full", async () => {
   const [left, right] = await startPair({ silentAfterMs: 60_000 });
   left.wire.isStuck = true;
   const large = new Uint8Array(MIB).fill(1);
@@ -178,14 +178,14 @@ test("small frames pass large ones that wait, and those are refused when too man
   expect(left.events).not.toContain("down main");
 });
 
-test("a peer that reads nothing loses the connection, not single frames without a word", async () => {
+test("a peer that stops reading loses the connection instead of silently losing frames", async () => {
   const [left] = await startPair({ silentAfterMs: 60_000, promptBytesMax: 4 * MIB });
   left.wire.isStuck = true;
   while (left.transport.send(two, "main", [new Uint8Array(MIB)]));
   await until(() => left.events.includes("down main"));
 });
 
-test("a connection that never began to speak TLS holds up no stop", async () => {
+test("a connection stuck before the TLS handshake does not delay close", async () => {
   const sockets = {
     ...plainSockets,
     listen: (accept: (socket: Socket) => void) => createTlsServer({}, accept),

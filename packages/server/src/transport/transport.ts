@@ -17,11 +17,11 @@ const HELLO_TIMEOUT_MS = 3_000;
 /** A peer that has sent nothing for this long may be replaced by a restarted process of the same id. */
 const SILENT_AFTER_MS = 1_000;
 /** The maximum number of connections that have not completed the handshake. */
-const STRANGERS_MAX = 64;
+const PENDING_HANDSHAKES_MAX = 64;
 /** The interval of keepalives and of the check for silent peers. */
-const BEAT_EVERY_MS = 250;
+const KEEPALIVE_INTERVAL_MS = 250;
 /** The keepalive: one byte sent back to the dialling node. Older versions ignore it. */
-const BEAT: Uint8Array = new Uint8Array(1);
+const KEEPALIVE: Uint8Array = new Uint8Array(1);
 
 /** A peer's id and the address at which it is dialled. */
 export interface PeerAddress {
@@ -72,7 +72,7 @@ export interface TransportEvents {
   onPeerDown(peer: NodeId, channel: Channel): void;
   /** A connection was dropped because the peer went silent. */
   onSilent(peer: NodeId, channel: Channel): void;
-  onRefused(refusal: PeerRefusal): void;
+  onRefused(rejection: PeerRefusal): void;
   /** Accepting a connection failed, for example for lack of file descriptors. Later ones may succeed. */
   onAcceptError?(error: Error): void;
 }
@@ -92,14 +92,14 @@ export class Transport implements Net {
   #peers: readonly PeerAddress[];
   readonly #links = new Map<string, PeerLink>();
   readonly #incoming = new Map<string, Incoming>();
-  readonly #strangers = new Set<Socket>();
+  readonly #pendingHandshakes = new Set<Socket>();
   /**
    * All sockets that the server has open, including those still in the TLS handshake. Closing the server waits for
    * each.
    */
   readonly #accepted = new Set<Socket>();
-  #beats: NodeJS.Timeout | undefined;
-  #beatMs = 0;
+  #keepaliveTimer: NodeJS.Timeout | undefined;
+  #lastKeepaliveMs = 0;
   #isOpen = false;
   #closed = false;
 
@@ -174,8 +174,8 @@ export class Transport implements Net {
     this.#server.on("error", (error) => this.#events.onAcceptError?.(error));
     this.#isOpen = true;
     for (const link of this.#links.values()) link.open();
-    this.#beatMs = performance.now();
-    this.#beats = setInterval(() => this.#beat(), BEAT_EVERY_MS);
+    this.#lastKeepaliveMs = performance.now();
+    this.#keepaliveTimer = setInterval(() => this.#keepalive(), KEEPALIVE_INTERVAL_MS);
   }
 
   /** The port on which the transport listens. */
@@ -201,7 +201,7 @@ export class Transport implements Net {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    clearInterval(this.#beats);
+    clearInterval(this.#keepaliveTimer);
     for (const link of this.#links.values()) link.close();
     const done = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     for (const { socket } of this.#incoming.values()) socket.destroy();
@@ -236,15 +236,15 @@ export class Transport implements Net {
   }
 
   /** Sends keepalives on inbound connections and drops the connections of silent peers. */
-  #beat(): void {
+  #keepalive(): void {
     const nowMs = performance.now();
     const { silentAfterMs } = this.#options;
     // If this process was stalled, data that arrived meanwhile is still unread, so the peers must not count as silent.
-    const wasAway = nowMs - this.#beatMs > silentAfterMs / 2;
-    this.#beatMs = nowMs;
+    const wasStalled = nowMs - this.#lastKeepaliveMs > silentAfterMs / 2;
+    this.#lastKeepaliveMs = nowMs;
     for (const incoming of this.#incoming.values()) {
-      if (incoming.socket.writableLength === 0) incoming.socket.write(BEAT);
-      if (wasAway) incoming.lastHeardMs = nowMs;
+      if (incoming.socket.writableLength === 0) incoming.socket.write(KEEPALIVE);
+      if (wasStalled) incoming.lastHeardMs = nowMs;
     }
     const sinceMs = nowMs - silentAfterMs;
     for (const { id } of this.#peers) {
@@ -252,7 +252,7 @@ export class Transport implements Net {
       const heardMs = main?.lastHeardMs ?? 0;
       for (const channel of ["main", "bulk"] as const) {
         const link = this.#links.get(key(id, channel));
-        if (wasAway) link?.forgive(nowMs);
+        if (wasStalled) link?.forgive(nowMs);
         else if (link?.dropIfSilent(sinceMs, heardMs) === true) this.#events.onSilent(id, channel);
       }
       if (main !== undefined && heardMs < sinceMs) main.socket.destroy();
@@ -260,48 +260,48 @@ export class Transport implements Net {
   }
 
   #accept(socket: Socket): void {
-    if (this.#closed || this.#strangers.size >= STRANGERS_MAX) {
+    if (this.#closed || this.#pendingHandshakes.size >= PENDING_HANDSHAKES_MAX) {
       socket.destroy();
       return;
     }
-    this.#strangers.add(socket);
+    this.#pendingHandshakes.add(socket);
     socket.setTimeout(HELLO_TIMEOUT_MS, () => socket.destroy());
     socket.on("error", () => socket.destroy());
-    socket.on("close", () => this.#strangers.delete(socket));
+    socket.on("close", () => this.#pendingHandshakes.delete(socket));
     let bytes: Buffer = Buffer.alloc(0);
     const onData = (chunk: Buffer): void => {
       bytes = Buffer.concat([bytes, chunk]);
       if (bytes.length < HELLO_BYTES) return;
       socket.off("data", onData);
-      this.#greet(socket, bytes.subarray(0, HELLO_BYTES), bytes.subarray(HELLO_BYTES));
+      this.#handleHello(socket, bytes.subarray(0, HELLO_BYTES), bytes.subarray(HELLO_BYTES));
     };
     socket.on("data", onData);
   }
 
-  #greet(socket: Socket, bytes: Uint8Array, rest: Uint8Array): void {
+  #handleHello(socket: Socket, bytes: Uint8Array, rest: Uint8Array): void {
     const hello = decodeHello(bytes);
     if (hello === undefined) {
       socket.destroy();
       return;
     }
     // A node that presents another node's certificate is treated as unknown.
-    const isItself = this.#sockets.isNode(socket, hello.from);
-    const verdict = isItself ? this.#judge(hello) : "unknown-node";
-    const answer = { protocol: PEER_PROTOCOL_VERSION, verdict, from: this.#options.id };
+    const isAuthentic = this.#sockets.isNode(socket, hello.from);
+    const verdict = isAuthentic ? this.#verifyHello(hello) : "unknown-node";
+    const reply = { protocol: PEER_PROTOCOL_VERSION, verdict, from: this.#options.id };
     if (verdict !== "welcome") {
       const { id } = this.#options;
       const { from, to } = hello;
       this.#events.onRefused({ peer: from, verdict, by: "us", found: id, meant: to });
-      socket.end(encodeAnswer(answer));
+      socket.end(encodeAnswer(reply));
       return;
     }
-    socket.write(encodeAnswer(answer));
-    this.#strangers.delete(socket);
+    socket.write(encodeAnswer(reply));
+    this.#pendingHandshakes.delete(socket);
     socket.setTimeout(0);
     this.#read(socket, hello, rest);
   }
 
-  #judge(hello: Hello): Verdict {
+  #verifyHello(hello: Hello): Verdict {
     const { id, clusterId, judge } = this.#options;
     if (hello.protocol !== PEER_PROTOCOL_VERSION) return "wrong-protocol";
     if (!equalBytes(hello.clusterId, clusterId)) return "wrong-cluster";
@@ -329,10 +329,10 @@ export class Transport implements Net {
     const reader = new FrameReader(this.#options.frameBytesMax);
     const feed = (chunk: Uint8Array): void => {
       incoming.lastHeardMs = performance.now();
-      const sound = reader.push(chunk, (frame) =>
+      const isValid = reader.push(chunk, (frame) =>
         this.#events.onFrame(hello.from, hello.channel, frame),
       );
-      if (!sound) socket.destroy();
+      if (!isValid) socket.destroy();
     };
     socket.on("data", feed);
     socket.on("close", () => {

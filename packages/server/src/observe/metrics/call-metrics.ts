@@ -18,9 +18,9 @@ class Operation {
   messages = 0;
 }
 
-const MOVING = ["send", "receive", "tombstone", "extend", "release"] as const;
+const MESSAGE_OPERATIONS = ["send", "receive", "tombstone", "extend", "release"] as const;
 const OPERATIONS = [
-  ...MOVING,
+  ...MESSAGE_OPERATIONS,
   "create_queue",
   "describe_queue",
   "list_queues",
@@ -32,7 +32,7 @@ const OPERATIONS = [
   "look",
 ] as const;
 
-type Asked = CompletedCall["args"];
+type CallArgs = CompletedCall["args"];
 type OperationName = (typeof OPERATIONS)[number];
 
 /** Collects per-operation latencies, failures and message counts. */
@@ -53,7 +53,7 @@ export class CallMetrics {
       results.reduce((sum, result) => sum + (result.ok && result.effective ? 1 : 0), 0);
     const run = <T>(
       operation: OperationName,
-      asked: Asked,
+      asked: CallArgs,
       call: Promise<T>,
       messages?: (result: T) => number,
     ) => this.#run({ operation, asked }, call, messages);
@@ -90,32 +90,33 @@ export class CallMetrics {
       for (const [code, count] of failures) {
         exposition.add("kqueuey_calls_failed_total", count, { operation, code });
       }
-      if (MOVING.some((name) => name === operation)) {
+      if (MESSAGE_OPERATIONS.some((name) => name === operation)) {
         exposition.add("kqueuey_messages_total", messages, { operation });
       }
     }
   }
 
   #run<T>(
-    about: { readonly operation: OperationName; readonly asked: Asked },
+    callInfo: { readonly operation: OperationName; readonly asked: CallArgs },
     call: Promise<T>,
     messages: ((result: T) => number) | undefined,
   ): Promise<T> {
     const beganMs = this.#monotonicMs();
-    const operation = this.#operations.get(about.operation);
+    const operation = this.#operations.get(callInfo.operation);
     const log = this.#log;
     call.then(
       (result) => {
         const tookMs = this.#monotonicMs() - beganMs;
         operation?.times.note(tookMs);
-        if (log?.shouldLog(about.operation, tookMs) === true) log.completed({ ...about, tookMs });
+        if (log?.shouldLog(callInfo.operation, tookMs) === true)
+          log.completed({ ...callInfo, tookMs });
         if (operation !== undefined) operation.messages += messages?.(result) ?? 0;
       },
       (error: unknown) => {
         const tookMs = this.#monotonicMs() - beganMs;
         operation?.times.note(tookMs);
         const { code } = KQueueyError.from(error);
-        log?.completed({ ...about, tookMs, code });
+        log?.completed({ ...callInfo, tookMs, code });
         operation?.failures.set(code, (operation.failures.get(code) ?? 0) + 1);
       },
     );

@@ -5,118 +5,130 @@
 export const METRICS = {
   kqueuey_build_info: {
     type: "gauge",
-    help: "1, with the program's version.",
+    help: "Always 1. The labels give the versions of KQueuey and Node.js.",
     labels: ["version", "node_version"],
   },
-  kqueuey_ready: { type: "gauge", help: "1 when the node may be sent requests, as /readyz says." },
+  kqueuey_ready: {
+    type: "gauge",
+    help: "1 if the node is ready to serve requests, as reported by /readyz.",
+  },
   kqueuey_condition: {
     type: "gauge",
-    help: "1 while something is wrong with the node though it goes on; the manual says what to do.",
+    help: "1 while the node has the given non-fatal problem. The troubleshooting guide says what to do.",
     labels: ["condition"],
   },
 
   kqueuey_call_seconds: {
     type: "histogram",
-    help: "Time from a call to its answer, a receive's wait for a first message included.",
+    help: "Call latency. For receives, it includes the wait for the first message.",
     labels: ["operation"],
   },
   kqueuey_calls_failed_total: {
     type: "counter",
-    help: "Calls that ended with an error.",
+    help: "Number of calls that failed, by error code.",
     labels: ["operation", "code"],
   },
   kqueuey_messages_total: {
     type: "counter",
-    help: "Messages that were sent, received, tombstoned, extended and released through this node.",
+    help: "Number of messages sent, received, acknowledged (tombstone), extended and released through this node.",
     labels: ["operation"],
   },
   kqueuey_receives_waiting: {
     type: "gauge",
-    help: "Receives that wait for a message. Of the leader.",
+    help: "Number of receives waiting for a message (reported by the leader only).",
   },
 
-  kqueuey_queues: { type: "gauge", help: "Queues. Of the leader." },
+  kqueuey_queues: { type: "gauge", help: "Number of queues (reported by the leader only)." },
   kqueuey_messages: {
     type: "gauge",
-    help: "Messages of all queues together. Of the leader.",
+    help: "Number of messages in all queues, by state (reported by the leader only).",
     labels: ["state"],
   },
   kqueuey_queue_messages: {
     type: "gauge",
-    help: "Messages of a queue. Of the leader, for the queues with the most.",
+    help: "Number of messages in a queue, by state (reported by the leader only, for the largest queues).",
     labels: ["queue", "state"],
   },
   kqueuey_queue_oldest_seconds: {
     type: "gauge",
-    help: "Age of the first message that is still in the queue, 0 when it is empty. Of the leader.",
+    help: "Age of the oldest message in the queue, or 0 if it is empty (reported by the leader only).",
     labels: ["queue"],
   },
   kqueuey_queue_paused: {
     type: "gauge",
-    help: "1 while receives get nothing from the queue. Of the leader; others have no line.",
+    help: "1 while the queue is paused; absent for other queues (reported by the leader only).",
     labels: ["queue"],
   },
 
-  kqueuey_leader: { type: "gauge", help: "1 when this node leads." },
-  kqueuey_term: { type: "gauge", help: "The term; it grows with every election." },
-  kqueuey_log_last_index: { type: "gauge", help: "Index of the log's last entry." },
-  kqueuey_log_commit_index: { type: "gauge", help: "Up to here a majority has the log." },
-  kqueuey_log_applied_index: { type: "gauge", help: "Up to here the log is applied to the state." },
+  kqueuey_leader: { type: "gauge", help: "1 if this node is the leader." },
+  kqueuey_term: { type: "gauge", help: "The current Raft term. It increases with every election." },
+  kqueuey_log_last_index: { type: "gauge", help: "Index of the last entry in the Raft log." },
+  kqueuey_log_commit_index: {
+    type: "gauge",
+    help: "Index of the last Raft log entry known to be committed by a quorum.",
+  },
+  kqueuey_log_applied_index: {
+    type: "gauge",
+    help: "Index of the last Raft log entry applied to the state machine.",
+  },
   kqueuey_peer_up: {
     type: "gauge",
-    help: "1 when there is a connection to the other node.",
+    help: "1 if this node is connected to the peer.",
     labels: ["peer"],
   },
   kqueuey_peer_lag_entries: {
     type: "gauge",
-    help: "Entries of the log that the other node lacks. Of the leader.",
+    help: "Number of Raft log entries by which the peer lags (reported by the leader only).",
     labels: ["peer"],
   },
   kqueuey_peer_round_trip_seconds: {
     type: "gauge",
-    help: "How long a message to the other node and back takes at best, within the last minute. Of the leader.",
+    help: "Minimum round-trip time to the peer in the last minute (reported by the leader only).",
     labels: ["peer"],
   },
 
-  kqueuey_log_syncs_total: { type: "counter", help: "Synced writes of the log." },
+  kqueuey_log_syncs_total: {
+    type: "counter",
+    help: "Number of synced writes to the write-ahead log.",
+  },
   kqueuey_log_sync_seconds: {
     type: "histogram",
-    help: "Time until a write of the log was on the disk.",
+    help: "Time for a write to the write-ahead log to become durable (fsync latency).",
   },
   kqueuey_commit_seconds: {
     type: "histogram",
-    help: "Time until an entry of the log was on the disks of a majority, and applied. Of the leader, sampled.",
+    help: "Time for a Raft log entry to be committed by a quorum and applied (sampled, reported by the leader only).",
   },
   kqueuey_checkpoint_due_bytes: {
     type: "gauge",
-    help: "Data of the log that the last checkpoint does not cover: what a start reads again.",
+    help: "Bytes of the write-ahead log not covered by the last checkpoint, which a restart must replay.",
   },
   kqueuey_bodies_bytes: {
     type: "gauge",
-    help: "Message data that was moved out of the log and is on the disk.",
+    help: "Bytes of message bodies stored on disk outside the write-ahead log.",
   },
-  kqueuey_disk_free_bytes: { type: "gauge", help: "Room on the disk of the data directory." },
+  kqueuey_disk_free_bytes: { type: "gauge", help: "Free space on the disk of the data directory." },
 
-  kqueuey_connections: { type: "gauge", help: "Connections of clients." },
+  kqueuey_connections: { type: "gauge", help: "Number of open client connections." },
   kqueuey_longest_turn_seconds: {
     type: "gauge",
-    help: "For how long the engine held the event loop at most in the last one to two minutes.",
+    help: "Longest time for which the engine blocked the event loop in the last one to two minutes.",
   },
   kqueuey_memory_limit_bytes: {
     type: "gauge",
-    help: "Memory that the process may have: the container's limit, or the machine's.",
+    help: "Memory available to the process: the container's limit, or the machine's memory.",
   },
   kqueuey_memory_budget_bytes: {
     type: "gauge",
-    help: "Memory that a busy node takes with these settings, the index of its waiting messages aside.",
+    help: "Estimated memory use of a busy node with its current configuration, excluding the index of queued messages.",
   },
   kqueuey_heap_limit_bytes: {
     type: "gauge",
-    help: "Memory that Node lets the program's own objects take.",
+    help: "The V8 heap limit.",
   },
-  process_cpu_seconds_total: { type: "counter", help: "Processor time, user and system." },
+  process_cpu_seconds_total: { type: "counter", help: "CPU time, user and system." },
   process_resident_memory_bytes: { type: "gauge", help: "Resident memory." },
-  process_start_time_seconds: { type: "gauge", help: "When the process began, in Unix time." },
+  process_start_time_seconds: { type: "gauge", help: "Start time of the process, in Unix time." },
 } as const;
 
 /** The name of a metric in the catalogue. */

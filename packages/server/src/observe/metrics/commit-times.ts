@@ -6,7 +6,7 @@ import type { MonotonicMs } from "@kqueuey/base";
 import { Histogram } from "./histogram.ts";
 
 /** The minimum interval between samples, which gives at most 100 per second. */
-const EVERY_MS = 10;
+const SAMPLE_INTERVAL_MS = 10;
 
 /** The state of this node's Raft log. */
 export interface WatchedLog {
@@ -20,9 +20,9 @@ export class CommitTimes {
   readonly times: Histogram = new Histogram();
   readonly #log: WatchedLog;
   /** The entry being tracked, and when it was appended. */
-  #followed: { readonly index: number; readonly sinceMs: number } | undefined;
+  #tracked: { readonly index: number; readonly sinceMs: number } | undefined;
   /** The last index after the previous engine iteration, or undefined if it was not sampled. */
-  #endedAt: number | undefined;
+  #previousLastIndex: number | undefined;
   #nextMs = 0;
 
   constructor(log: WatchedLog) {
@@ -32,21 +32,21 @@ export class CommitTimes {
   /** Call after each engine iteration, with the time at which it started. */
   look(nowMs: MonotonicMs): void {
     if (!this.#log.isLeader()) {
-      this.#followed = undefined;
-      this.#endedAt = undefined;
+      this.#tracked = undefined;
+      this.#previousLastIndex = undefined;
       return;
     }
-    if (this.#followed !== undefined) {
-      if (this.#log.appliedIndex() < this.#followed.index) return;
-      this.times.note(nowMs - this.#followed.sinceMs);
-      this.#followed = undefined;
-      this.#nextMs = nowMs + EVERY_MS;
+    if (this.#tracked !== undefined) {
+      if (this.#log.appliedIndex() < this.#tracked.index) return;
+      this.times.note(nowMs - this.#tracked.sinceMs);
+      this.#tracked = undefined;
+      this.#nextMs = nowMs + SAMPLE_INTERVAL_MS;
     }
     if (nowMs < this.#nextMs) return;
     const index = this.#log.lastIndex();
-    if (this.#endedAt !== undefined && index > this.#endedAt) {
-      this.#followed = { index, sinceMs: nowMs };
-      this.#endedAt = undefined;
-    } else this.#endedAt = index;
+    if (this.#previousLastIndex !== undefined && index > this.#previousLastIndex) {
+      this.#tracked = { index, sinceMs: nowMs };
+      this.#previousLastIndex = undefined;
+    } else this.#previousLastIndex = index;
   }
 }

@@ -42,19 +42,20 @@ function isScaler(value: unknown): value is Scaler {
   return typeof value === "object" && value !== null && "spec" in value;
 }
 
-test("workers are scaled by metrics that there are", () => {
+test("the KEDA scaler uses only existing metrics", () => {
   const scaler: unknown = parse(readFileSync(new URL("keda/workers.yaml", DEPLOY), "utf8"));
-  if (!isScaler(scaler)) throw new Error("it has another shape");
+  if (!isScaler(scaler)) throw new Error("the scaler file has an unexpected structure");
   const names = metricsOf(scaler.spec.triggers.map(({ metadata }) => metadata.query));
   expect(names.length).toBeGreaterThan(0);
   for (const name of names) expect(Object.keys(METRICS)).toContain(name);
 });
 
-test("every metric is on the dashboard or in an alert, and no other is", () => {
+test("the dashboard and alerts together use exactly the metrics in the catalogue", () => {
   const rules: unknown = parse(readFileSync(new URL("prometheus/alerts.yaml", DEPLOY), "utf8"));
   const text = readFileSync(new URL("grafana/kqueuey.json", DEPLOY), "utf8");
   const dashboard: unknown = JSON.parse(text);
-  if (!isRules(rules) || !isDashboard(dashboard)) throw new Error("they have another shape");
+  if (!isRules(rules) || !isDashboard(dashboard))
+    throw new Error("the alert rules or the dashboard have an unexpected structure");
   const queries = [
     ...rules.groups.flatMap((group) => group.rules.map(({ expr }) => expr)),
     ...dashboard.panels.flatMap((panel) => panel.targets.map(({ expr }) => expr)),

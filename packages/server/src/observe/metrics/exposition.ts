@@ -16,7 +16,7 @@ export class Exposition {
   readonly #lines = new Map<MetricName, (string | Buffer)[]>();
 
   add(name: MetricName, value: number, labels: Labels = {}): void {
-    this.#of(name).push(`${name}${written(labels)} ${value}`);
+    this.#of(name).push(`${name}${formatLabels(labels)} ${value}`);
   }
 
   /** Adds lines that the caller has already formatted. */
@@ -28,11 +28,11 @@ export class Exposition {
     const lines = this.#of(name);
     let all = 0;
     for (const { upTo, count } of histogram.buckets()) {
-      lines.push(`${name}_bucket${written({ ...labels, le: upTo })} ${count}`);
+      lines.push(`${name}_bucket${formatLabels({ ...labels, le: upTo })} ${count}`);
       all = count;
     }
-    lines.push(`${name}_sum${written(labels)} ${histogram.sumSeconds}`);
-    lines.push(`${name}_count${written(labels)} ${all}`);
+    lines.push(`${name}_sum${formatLabels(labels)} ${histogram.sumSeconds}`);
+    lines.push(`${name}_count${formatLabels(labels)} ${all}`);
   }
 
   /** Returns the response body: each metric's HELP and TYPE lines followed by its samples. */
@@ -63,7 +63,7 @@ export class Exposition {
   }
 }
 
-function written(labels: Labels): string {
+function formatLabels(labels: Labels): string {
   const pairs = Object.entries(labels).map(([name, value]) => `${name}="${escaped(value)}"`);
   return pairs.length === 0 ? "" : `{${pairs.join(",")}}`;
 }

@@ -36,74 +36,81 @@ const STATES = ["available", "inFlight", "delayed"] as const;
 const LABELS = { available: "available", inFlight: "in_flight", delayed: "delayed" } as const;
 
 /** Renders the response to a scrape. Per-queue metrics cover only the `queuesMax` queues with the most messages. */
-export async function exposeNode(facts: NodeFacts, queuesMax: number): Promise<Buffer> {
-  const freeBytes = await unlessLate(facts.freeBytes());
-  const all = new Exposition();
-  all.add("kqueuey_build_info", 1, { version: facts.version, node_version: process.versions.node });
-  all.add("kqueuey_ready", facts.unreadyReason() === undefined ? 1 : 0);
-  const lasting = new Set(facts.conditions());
+export async function exposeNode(sources: NodeFacts, queuesMax: number): Promise<Buffer> {
+  const freeBytes = await withDiskTimeout(sources.freeBytes());
+  const exposition = new Exposition();
+  exposition.add("kqueuey_build_info", 1, {
+    version: sources.version,
+    node_version: process.versions.node,
+  });
+  exposition.add("kqueuey_ready", sources.unreadyReason() === undefined ? 1 : 0);
+  const active = new Set(sources.conditions());
   for (const condition of [...CONDITION_NAMES, LOG_BLOCKED, UNREADY]) {
-    all.add("kqueuey_condition", lasting.has(condition) ? 1 : 0, { condition });
+    exposition.add("kqueuey_condition", active.has(condition) ? 1 : 0, { condition });
   }
-  facts.calls.tell(all);
-  await tellGroup(all, facts, queuesMax);
-  all.add("kqueuey_log_syncs_total", facts.engine.log.syncs);
-  all.addHistogram("kqueuey_log_sync_seconds", facts.syncTimes);
-  all.addHistogram("kqueuey_commit_seconds", facts.commitTimes);
-  if (freeBytes !== undefined) all.add("kqueuey_disk_free_bytes", freeBytes);
-  all.add("kqueuey_connections", facts.connections());
-  all.add("kqueuey_longest_turn_seconds", facts.longestTurnMs() / 1_000);
-  all.add("kqueuey_memory_budget_bytes", facts.memoryBudgetBytes);
-  tellProcess(all);
-  return all.bytes();
+  sources.calls.tell(exposition);
+  await addGroupMetrics(exposition, sources, queuesMax);
+  exposition.add("kqueuey_log_syncs_total", sources.engine.log.syncs);
+  exposition.addHistogram("kqueuey_log_sync_seconds", sources.syncTimes);
+  exposition.addHistogram("kqueuey_commit_seconds", sources.commitTimes);
+  if (freeBytes !== undefined) exposition.add("kqueuey_disk_free_bytes", freeBytes);
+  exposition.add("kqueuey_connections", sources.connections());
+  exposition.add("kqueuey_longest_turn_seconds", sources.longestTurnMs() / 1_000);
+  exposition.add("kqueuey_memory_budget_bytes", sources.memoryBudgetBytes);
+  addProcessMetrics(exposition);
+  return exposition.bytes();
 }
 
 /** A scrape must not hang on the disk, because a hung disk is when metrics are needed most. */
-const DISK_ANSWERS_MS = 1_000;
+const DISK_TIMEOUT_MS = 1_000;
 
-async function unlessLate<T>(answer: Promise<T>): Promise<T | undefined> {
+async function withDiskTimeout<T>(promise: Promise<T>): Promise<T | undefined> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<undefined>((resolve) => {
-    timer = setTimeout(resolve, DISK_ANSWERS_MS, undefined);
+    timer = setTimeout(resolve, DISK_TIMEOUT_MS, undefined);
   });
-  return Promise.race([answer, late]).finally(() => clearTimeout(timer));
+  return Promise.race([promise, late]).finally(() => clearTimeout(timer));
 }
 
-async function tellGroup(all: Exposition, facts: NodeFacts, queuesMax: number): Promise<void> {
-  const replica = facts.engine.replica(CATALOGUE);
+async function addGroupMetrics(
+  exposition: Exposition,
+  sources: NodeFacts,
+  queuesMax: number,
+): Promise<void> {
+  const replica = sources.engine.replica(CATALOGUE);
   if (replica === undefined) return;
   const { isLeader, machine } = replica;
   const status = replica.raft.status();
-  all.add("kqueuey_leader", isLeader ? 1 : 0);
-  all.add("kqueuey_term", status.term);
-  all.add("kqueuey_log_last_index", status.lastIndex);
-  all.add("kqueuey_log_commit_index", status.commit);
-  all.add("kqueuey_log_applied_index", status.applied);
-  for (const peer of facts.peers) {
-    all.add("kqueuey_peer_up", facts.isPeerUp(peer) ? 1 : 0, { peer: String(peer) });
+  exposition.add("kqueuey_leader", isLeader ? 1 : 0);
+  exposition.add("kqueuey_term", status.term);
+  exposition.add("kqueuey_log_last_index", status.lastIndex);
+  exposition.add("kqueuey_log_commit_index", status.commit);
+  exposition.add("kqueuey_log_applied_index", status.applied);
+  for (const peer of sources.peers) {
+    exposition.add("kqueuey_peer_up", sources.isPeerUp(peer) ? 1 : 0, { peer: String(peer) });
   }
   const { uncheckpointedBytes, bodySegmentBytes } = replica.storeStats;
-  all.add("kqueuey_checkpoint_due_bytes", uncheckpointedBytes);
-  all.add("kqueuey_bodies_bytes", bodySegmentBytes);
+  exposition.add("kqueuey_checkpoint_due_bytes", uncheckpointedBytes);
+  exposition.add("kqueuey_bodies_bytes", bodySegmentBytes);
   if (!isLeader) return;
   for (const { id, match } of status.peers) {
     if (id === status.id) continue;
     const lag = Math.max(0, status.lastIndex - match);
-    all.add("kqueuey_peer_lag_entries", lag, { peer: String(id) });
+    exposition.add("kqueuey_peer_lag_entries", lag, { peer: String(id) });
   }
-  for (const { id, roundTripMs } of facts.engine.reports(facts.monotonicMs())) {
+  for (const { id, roundTripMs } of sources.engine.reports(sources.monotonicMs())) {
     if (roundTripMs === undefined) continue;
-    all.add("kqueuey_peer_round_trip_seconds", Math.round(roundTripMs * 1_000) / 1e6, {
+    exposition.add("kqueuey_peer_round_trip_seconds", Math.round(roundTripMs * 1_000) / 1e6, {
       peer: String(id),
     });
   }
-  all.add("kqueuey_receives_waiting", replica.waitingPolls);
-  const loads = await readLoads(all, facts, machine);
-  const nowSecond = replica.clusterNow(facts.monotonicMs()) / 1_000;
-  const told = busiest(loads, queuesMax);
-  for (let at = 0; at < told.length; at += QUEUES_A_TURN) {
-    await nextTurn();
-    tellQueues(all, told.slice(at, at + QUEUES_A_TURN), (id) => {
+  exposition.add("kqueuey_receives_waiting", replica.waitingPolls);
+  const loads = await readLoads(exposition, sources, machine);
+  const nowSecond = replica.clusterNow(sources.monotonicMs()) / 1_000;
+  const reported = busiest(loads, queuesMax);
+  for (let at = 0; at < reported.length; at += QUEUES_PER_BATCH) {
+    await yieldToEventLoop();
+    addQueueMetrics(exposition, reported.slice(at, at + QUEUES_PER_BATCH), (id) => {
       const sent = machine.oldestSecond(id) ?? nowSecond;
       return Math.max(0, Math.round(nowSecond - sent));
     });
@@ -112,7 +119,7 @@ async function tellGroup(all: Exposition, facts: NodeFacts, queuesMax: number): 
 
 /** Returns the message counts of every queue, and adds the totals and the paused queues to the exposition. */
 async function readLoads(
-  all: Exposition,
+  exposition: Exposition,
   { engine }: NodeFacts,
   machine: Pick<QueueMachine, "loads" | "queueIds">,
 ): Promise<readonly QueueLoad[]> {
@@ -121,36 +128,38 @@ async function readLoads(
   const loads: QueueLoad[] = [];
   const sums = { available: 0, inFlight: 0, delayed: 0 };
   for (let isMore = true; isMore; ) {
-    const some = machine.loads({ after: loads.at(-1)?.id ?? 0, max: QUEUES_A_TURN });
+    const some = machine.loads({ after: loads.at(-1)?.id ?? 0, max: QUEUES_PER_BATCH });
     for (const load of some) {
       if (load.id > newest) break;
       loads.push(load);
       sums.available += load.available;
       sums.inFlight += load.inFlight;
       sums.delayed += load.delayed;
-      if (engine.paused.has(load.id)) all.add("kqueuey_queue_paused", 1, { queue: load.name });
+      if (engine.paused.has(load.id))
+        exposition.add("kqueuey_queue_paused", 1, { queue: load.name });
     }
-    isMore = some.length === QUEUES_A_TURN && (some.at(-1)?.id ?? newest) < newest;
-    await nextTurn();
+    isMore = some.length === QUEUES_PER_BATCH && (some.at(-1)?.id ?? newest) < newest;
+    await yieldToEventLoop();
   }
-  all.add("kqueuey_queues", loads.length);
-  for (const state of STATES) all.add("kqueuey_messages", sums[state], { state: LABELS[state] });
+  exposition.add("kqueuey_queues", loads.length);
+  for (const state of STATES)
+    exposition.add("kqueuey_messages", sums[state], { state: LABELS[state] });
   return loads;
 }
 
 /** The number of queues processed per event-loop iteration. */
-const QUEUES_A_TURN = 250;
+const QUEUES_PER_BATCH = 250;
 
 /** Yields to the event loop, so that a scrape of 10,000 queues does not delay calls. */
-function nextTurn(): Promise<void> {
+function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => {
     setImmediate(resolve);
   });
 }
 
 /** `ageOf` returns the age of a queue's oldest message in seconds. */
-function tellQueues(
-  all: Exposition,
+function addQueueMetrics(
+  exposition: Exposition,
   loads: readonly QueueLoad[],
   ageOf: (queue: QueueLoad["id"]) => number,
 ): void {
@@ -163,8 +172,8 @@ function tellQueues(
     }
     ages.push(`kqueuey_queue_oldest_seconds${queue}} ${ageOf(load.id)}`);
   }
-  all.addLines("kqueuey_queue_messages", messages);
-  all.addLines("kqueuey_queue_oldest_seconds", ages);
+  exposition.addLines("kqueuey_queue_messages", messages);
+  exposition.addLines("kqueuey_queue_oldest_seconds", ages);
 }
 
 /** Returns the queues with the most messages. Ties go to the earlier queue. */
@@ -178,12 +187,12 @@ function busiest(loads: readonly QueueLoad[], queuesMax: number): readonly Queue
   });
   sizes.sort();
   const least = sizes[loads.length - queuesMax] ?? 0;
-  let room = queuesMax - (loads.length - sizes.findLastIndex((size) => size <= least) - 1);
+  let tiesLeft = queuesMax - (loads.length - sizes.findLastIndex((size) => size <= least) - 1);
   return loads.filter((load) => {
     const size = sizeOf(load);
     if (size !== least) return size > least;
-    room -= 1;
-    return room >= 0;
+    tiesLeft -= 1;
+    return tiesLeft >= 0;
   });
 }
 
@@ -191,12 +200,12 @@ function sizeOf({ available, inFlight, delayed }: QueueLoad): number {
   return available + inFlight + delayed;
 }
 
-function tellProcess(all: Exposition): void {
+function addProcessMetrics(exposition: Exposition): void {
   const { processBytes, heapBytes } = memoryLimits();
-  all.add("kqueuey_memory_limit_bytes", processBytes);
-  all.add("kqueuey_heap_limit_bytes", heapBytes);
+  exposition.add("kqueuey_memory_limit_bytes", processBytes);
+  exposition.add("kqueuey_heap_limit_bytes", heapBytes);
   const { user, system } = process.cpuUsage();
-  all.add("process_cpu_seconds_total", (user + system) / 1e6);
-  all.add("process_resident_memory_bytes", process.memoryUsage.rss());
-  all.add("process_start_time_seconds", performance.timeOrigin / 1_000);
+  exposition.add("process_cpu_seconds_total", (user + system) / 1e6);
+  exposition.add("process_resident_memory_bytes", process.memoryUsage.rss());
+  exposition.add("process_start_time_seconds", performance.timeOrigin / 1_000);
 }
