@@ -1,4 +1,4 @@
-/** What checkpoints hold, and what becomes of a machine that is made of one. */
+/** Tests the contents of checkpoints, and the adjustments to a machine after a backup is restored. */
 import { describe, expect, it } from "vitest";
 import { type QueueMachine, queueId } from "../src/index.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
@@ -25,7 +25,7 @@ describe("a checkpoint", () => {
     driver.machine.beginCheckpoint("changed");
     const part = driver.machine.nextCheckpointUnits(1_000_000);
     driver.machine.endCheckpoint(true);
-    // The header, the queue's record and one page.
+    // The header, the queue and one page.
     expect([part.removed.length, part.done, part.units.length]).toEqual([0, true, 3]);
   });
 
@@ -58,7 +58,7 @@ describe("a checkpoint", () => {
       checkpoint(driver.machine, changes, { mode: "changed" });
       return [command.op, ...changes.keys()];
     });
-    // The header is in each.
+    // Every checkpoint contains the header, whose key is 0.
     expect(written).toEqual(vain.map(({ op }) => [op, 0]));
   });
 
@@ -87,7 +87,7 @@ describe("a checkpoint", () => {
     const store: UnitStore = new Map();
     checkpoint(driver.machine, store, { mode: "full" });
     const header = store.get(0)?.slice();
-    // The index stands after a byte of version and two of group; its sixth byte makes it 2^40.
+    // The index follows one byte of version and two of group. Setting its sixth byte adds 2^40.
     header?.set([1], 3 + 5);
     store.set(0, header ?? new Uint8Array(0));
     expect(restore(store)).toMatch(/header/);
@@ -101,7 +101,7 @@ describe("a machine whose state of earlier was put back", () => {
     checkpoint(driver.machine, store, { mode: "full" });
     change(driver.machine);
     const hash = driver.machine.stateHash();
-    // What it changed is in the next checkpoint.
+    // The change must be included in the next incremental checkpoint.
     checkpoint(driver.machine, store, { mode: "changed" });
     const machine = restored(store);
     expect(machine.stateHash()).toBe(hash);
@@ -132,7 +132,7 @@ describe("a machine whose state of earlier was put back", () => {
     const waiting = { delayMs: 2 * day };
     driver.run([{ op: "create", queue: 1, attributes: {} }, send(1, 32, waiting)]);
     driver.run([send(1, 3, waiting)]);
-    // The second page is too old for these; theirs goes with them.
+    // The second page is too old for these messages, so they get a new page, which is freed with them.
     driver.run([send(1, 64)], day);
     driver.run([{ op: "tombstone", queue: 1, leases: leasesOf(driver, 1, 64, HOUR) }]);
     driver.machine.raiseTokens();
@@ -146,7 +146,7 @@ describe("a machine whose state of earlier was put back", () => {
     const driver = new Driver();
     const copy = resumed(driver);
     copy.machine.raiseTokens();
-    /** Makes a queue with one message in flight. */
+    /** Creates a queue with one in-flight message. */
     const make = (on: Driver): { queue: number; leases: TestLease[] } => {
       const queue = Number(on.run([{ op: "reserve", name: "orders" }])[0]?.["queueId"]);
       on.run([{ op: "create", queue, attributes: {} }, send(queue, 1)]);

@@ -1,4 +1,4 @@
-/** Commands on the queue machine as plain values, and their bytes. */
+/** Test support: describes queue commands as plain values and encodes them. */
 import { ByteWriter, encodeUtf8, groupId, wallTime } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
@@ -40,17 +40,17 @@ import {
   type Texts,
 } from "../src/index.ts";
 
-/** A request id as a text (hashed by padding) or as a session's count. */
+/** A request id: either a string, which is padded to form the hash, or a session with a sequence number. */
 export type TestRequest = string | { readonly session: number; readonly count: number } | undefined;
 
-/** A lease: sequence, token and, for extend and release, ms. */
+/** A lease: sequence number, token and, for extend, release and fail, a duration in ms. */
 export type TestLease = readonly [sequence: number, token: number, ms?: number];
 
 export type TestCommand = { readonly id?: TestRequest } & (
   | {
       readonly op: "send";
       readonly queue: number;
-      /** Body sizes in bytes, and delays where not the queue's. */
+      /** The body size of each message in bytes, with an optional delay and message group. */
       readonly messages: readonly {
         readonly size: number;
         readonly delayMs?: number | undefined;
@@ -80,7 +80,7 @@ export type TestCommand = { readonly id?: TestRequest } & (
       readonly queue: number;
       readonly leases: readonly TestLease[];
       readonly revives?: boolean | undefined;
-      /** Of failures; absent: what their tokens say. */
+      /** The reason for `fail`. By default it is derived from each token by `failureOf`. */
       readonly failure?: string | undefined;
     }
   | {
@@ -104,7 +104,7 @@ export type TestCommand = { readonly id?: TestRequest } & (
   | {
       readonly op: "startMove";
       readonly queue: number;
-      /** Byte that the task's id is made of. */
+      /** The byte that is repeated to form the task id. */
       readonly task: number;
       readonly destination?: number | undefined;
       readonly perSecond?: number | undefined;
@@ -134,14 +134,14 @@ export type TestCommand = { readonly id?: TestRequest } & (
     }
 );
 
-/** A stand-in for the checksum that the edge brings along. */
+/** A stand-in for the CRC-32 function that the API layer supplies. */
 export function sum32(bytes: Uint8Array): number {
   let sum = 0x811c9dc5;
   for (const byte of bytes) sum = Math.imul(sum ^ byte, 0x01000193);
   return sum >>> 0;
 }
 
-/** Bytes of the record that `bodyOf(size)` makes, its prefix included. */
+/** Returns the size of the record for a body of `size` bytes, including its prefix. */
 export function recordBytes(size: number): number {
   return 8 + 6 + 16 + 1 + 1 + 1 + size;
 }
@@ -168,7 +168,7 @@ export function requestIdOf(id: TestRequest): RequestId {
   return { kind: "hash", hash };
 }
 
-/** 16 bytes that stand for a text: spread as a hash would be, and different for different short texts. */
+/** Returns a 16-byte key that is distributed like a hash and is unique for each text of up to 12 bytes. */
 export function keyOf(text: string): Uint8Array {
   const key = new Uint8Array(16);
   const bytes = encodeUtf8(text);
@@ -183,7 +183,7 @@ export function keyOf(text: string): Uint8Array {
 
 const writer = new ByteWriter(64 * 1024);
 
-/** The command's bytes. */
+/** Encodes a test command. */
 export function encodeCommand(command: TestCommand): Uint8Array {
   const requestId = requestIdOf(command.id);
   switch (command.op) {
@@ -260,7 +260,7 @@ function encodeMove(
   encodeStartMove(writer, { ...about, destination: to, perSecond });
 }
 
-/** What a test's worker says of a message that it had under this token. */
+/** Returns the default failure reason for a lease with this token. */
 export function failureOf(token: number): string {
   return ["", "a time-out", "ü".repeat(128)][token % 3] ?? "";
 }

@@ -1,4 +1,6 @@
-/** Drives a machine by entries of plain commands: collects outcomes as plain values, writes and restores its state. */
+/**
+ * Test support: applies plain commands to a machine, collects plain outcomes, and checkpoints and restores its state.
+ */
 import type { GroupId, LogIndex } from "@kqueuey/base";
 import { ByteReader, ByteWriter, clusterTime, groupId, logIndex, wallTime } from "@kqueuey/base";
 import { Core } from "../src/core.ts";
@@ -15,13 +17,13 @@ import { decodeQueue } from "../src/queue.ts";
 import { UNIT_KIND, unitKey } from "../src/snapshot/units.ts";
 import { encodeCommand, type TestCommand } from "./commands.ts";
 
-/** An outcome with arrays in place of typed arrays, to print and compare. */
+/** An outcome with plain arrays instead of typed arrays, for printing and comparing. */
 export type PlainOutcome = Readonly<Record<string, unknown>>;
 
-/** Wall clock of entries: ahead of cluster time by this, to tell them apart. */
+/** The wall clock of test entries is this far ahead of cluster time, so that the two are distinguishable. */
 export const WALL_AHEAD_MS = 1_700_000_000_000;
 
-/** An entry's data of these commands at a cluster time and a wall clock's. */
+/** Encodes an entry with these commands, cluster time and wall-clock time. */
 export function encodeEntry(
   commands: readonly TestCommand[],
   timeMs: number,
@@ -42,7 +44,7 @@ export function encodeEntry(
   });
 }
 
-/** The outcome with plain arrays. */
+/** Converts the typed arrays of an outcome to plain arrays. */
 export function plain(outcome: Outcome): PlainOutcome {
   return Object.fromEntries(
     Object.entries(outcome).map(([name, value]) => [
@@ -52,7 +54,7 @@ export function plain(outcome: Outcome): PlainOutcome {
   );
 }
 
-/** Applies one entry; gives the outcomes in order. */
+/** Applies one entry and returns its outcomes in order. */
 export function applyEntry(
   machine: QueueMachine,
   index: number,
@@ -68,19 +70,19 @@ export function applyEntry(
   return outcomes;
 }
 
-/** A machine with a log of its own. */
+/** A machine together with its log position and clock. */
 export class Driver {
   machine: QueueMachine;
   index = 0;
   timeMs = 0;
-  /** Live bodies by entry, from births and deaths. */
+  /** The number of live bodies per entry, computed from the added and released bodies that the machine reports. */
   readonly bodies: Map<number, number> = new Map();
 
   constructor(group: GroupId = groupId(0), sparseSlots?: number) {
     this.machine = new QueueMachine({ group, ...(sparseSlots && { sparseSlots }) });
   }
 
-  /** Applies one entry of these commands at `timeMs`. */
+  /** Applies one entry with these commands at `timeMs`. */
   run(
     commands: readonly TestCommand[],
     timeMs: number = this.timeMs,
@@ -90,7 +92,7 @@ export class Driver {
     return this.apply(encodeEntry(commands, timeMs, undefined, wallMs));
   }
 
-  /** Goes on with a machine restored from this one's state. */
+  /** Continues with a machine that was restored from this one's state. */
   replace(machine: QueueMachine): void {
     this.machine = machine;
     this.bodies.clear();
@@ -99,7 +101,7 @@ export class Driver {
     });
   }
 
-  /** Applies an entry's data at the next index. */
+  /** Applies an encoded entry at the next index. */
   apply(data: Uint8Array): readonly PlainOutcome[] {
     this.index += 1;
     const outcomes = applyEntry(this.machine, this.index, data);
@@ -120,10 +122,10 @@ export class Driver {
 
 const writer = new ByteWriter(64 * 1024);
 
-/** Units by key, as a storage would keep them. */
+/** Checkpoint units by key, as storage would keep them. */
 export type UnitStore = Map<number, Uint8Array>;
 
-/** Writes one whole checkpoint into `store`, `between` running after each pump. */
+/** Writes a complete checkpoint into `store`, calling `between` after each batch but the last. */
 export function checkpoint(
   machine: QueueMachine,
   store: UnitStore,
@@ -147,7 +149,7 @@ export function checkpoint(
   machine.endCheckpoint(true);
 }
 
-/** A fresh machine from units, or the error text. */
+/** Loads a new machine from units, or returns the error message. */
 export function restore(store: UnitStore, group: GroupId = groupId(0)): QueueMachine | string {
   const machine = new QueueMachine({ group });
   for (const [key, bytes] of store) {
@@ -157,14 +159,14 @@ export function restore(store: UnitStore, group: GroupId = groupId(0)): QueueMac
   return machine.finishLoad() ?? machine;
 }
 
-/** The same of units that make a state. */
+/** Like `restore`, but throws if the units are rejected. */
 export function restored(store: UnitStore): QueueMachine {
   const machine = restore(store);
   if (typeof machine === "string") throw new Error(machine);
   return machine;
 }
 
-/** Goes on where this one is, with a machine restored from its state. */
+/** Returns a new driver at the same position, whose machine is restored from this driver's state. */
 export function resumed(driver: Driver): Driver {
   const store: UnitStore = new Map();
   checkpoint(driver.machine, store, { mode: "full" });
@@ -175,7 +177,7 @@ export function resumed(driver: Driver): Driver {
   return other;
 }
 
-/** A machine restored from this one's state, with its queue's lease counter gone on by `more` meanwhile. */
+/** Returns a restored copy of the machine in which a queue's token counter is advanced by `more`. */
 export function withMoreTokens(machine: QueueMachine, queue: number, more: number): QueueMachine {
   const store: UnitStore = new Map();
   checkpoint(machine, store, { mode: "full" });

@@ -1,4 +1,4 @@
-/** Fair queues: who is served first, what a receive looks at, and what is left of groups. */
+/** Tests fair queues: the order of delivery, the cost of a receive, and the cleanup of groups. */
 import { describe, expect, it, vi } from "vitest";
 import { queueId, readEntryHeader } from "../src/index.ts";
 import { PagePool } from "../src/pages/page-pool.ts";
@@ -45,7 +45,7 @@ describe("a queue with message groups", () => {
     send(driver, "quiet", 2);
     send(driver, undefined, 2);
     expect(stands(driver)).toEqual({ noisyGroups: 0, availableQuiet: 75 });
-    // 29 in flight are not enough: the oldest comes first, as ever.
+    // 29 in-flight messages are below the threshold, so the oldest message still comes first.
     expect(receive(driver, 1).sequences).toEqual([30]);
     expect(stands(driver)).toEqual({ noisyGroups: 1, availableQuiet: 4 });
     expect(receive(driver, 3).sequences).toEqual([101, 102, 103]);
@@ -121,7 +121,7 @@ describe("a queue with message groups", () => {
     send(driver, undefined, 1);
     const looks = vi.spyOn(PagePool.prototype, "pageOf");
     expect(receive(driver, 2).sequences).toEqual([200_001, 200_002]);
-    // The tree of so many messages is some eighteen deep.
+    // A heap of this many messages is about 18 levels deep.
     expect(looks.mock.calls.length).toBeLessThan(1_000);
     looks.mockRestore();
   }, 120_000);

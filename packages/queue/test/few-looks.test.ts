@@ -1,4 +1,4 @@
-/** A machine with many messages looks at few of them for what concerns few. */
+/** Tests that operations on a few messages do not scan the many others, by counting calls to the page accessors. */
 import { groupId, logIndex } from "@kqueuey/base";
 import { afterEach, expect, test, vi } from "vitest";
 import { DEAD_LETTER_NOW, queueId } from "../src/index.ts";
@@ -56,7 +56,7 @@ test("dead letters that come back to their groups find their places in one walk"
   const driver = new Driver();
   driver.run([{ op: "create", queue: 1, attributes: { fifo, deadLetter } }]);
   driver.run([{ op: "sendFifo", queue: 1, messages }]);
-  // They go in the order of their sequences, one of each group in turn.
+  // They enter the outbox in sequence order, alternating between the two groups.
   const leases = leasesOf(driver, 1, 500, HOUR).sort(([a], [b]) => a - b);
   const buried = leases.map(([sequence, token]): TestLease => [sequence, token, DEAD_LETTER_NOW]);
   driver.run([{ op: "fail", queue: 1, leases: buried }]);

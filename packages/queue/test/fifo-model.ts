@@ -1,6 +1,6 @@
-/** What a FIFO queue has besides its messages, naively: turns by group, and what was sent and tried lately. */
+/** The FIFO part of the reference model: the round-robin order of groups, deduplication ids and receive attempts. */
 
-/** A message as far as its group matters. */
+/** The fields of a message that matter for its group. */
 export interface GroupedMessage {
   readonly sequence: number;
   readonly group: string;
@@ -20,7 +20,7 @@ const WINDOW_MS = 300_000;
 export class FifoModel {
   readonly scope: "queue" | "messageGroup";
   #nextTurn = 1;
-  /** By group: its turn, and the message that it was given for. */
+  /** For each group in the round, its ticket and the sequence number of the head that earned it. */
   #turns = new Map<string, { readonly sequence: number; readonly turn: number }>();
   #sends = new Map<string, { readonly sequence: number; readonly at: number }>();
   #attempts = new Map<string, Attempt>();
@@ -29,7 +29,7 @@ export class FifoModel {
     this.scope = scope;
   }
 
-  /** After every single change of a message: groups whose first message came to be ready get a turn. */
+  /** Updates the round. It must be called after every change of a message. */
   follow(messages: readonly GroupedMessage[]): void {
     const firsts = new Map<string, GroupedMessage>();
     for (const message of inOrder(messages)) {
@@ -45,7 +45,7 @@ export class FifoModel {
     }
   }
 
-  /** The group whose turn it is. */
+  /** Returns the group that is served next. */
   nextGroup(): string | undefined {
     let next: string | undefined;
     let least = Number.POSITIVE_INFINITY;
@@ -57,13 +57,13 @@ export class FifoModel {
     return next;
   }
 
-  /** The first message of a group, if it is ready. */
+  /** Returns the head of a group if it is ready. */
   first<M extends GroupedMessage>(messages: readonly M[], group: string): M | undefined {
     const first = inOrder(messages).find((message) => message.group === group);
     return first?.place === "ready" ? first : undefined;
   }
 
-  /** The message behind another in its group, if it is ready. */
+  /** Returns the message that follows `before` in its group if it is ready. */
   behind<M extends GroupedMessage>(messages: readonly M[], before: M): M | undefined {
     const next = inOrder(messages).find(
       ({ group, sequence }) => group === before.group && sequence > before.sequence,
@@ -71,7 +71,7 @@ export class FifoModel {
     return next?.place === "ready" ? next : undefined;
   }
 
-  /** The sequence that a send repeats. */
+  /** Returns the sequence number of the original message if this send is a duplicate. */
   repeats(group: string, deduplicationId: string, now: number): number | undefined {
     const sent = this.#sends.get(this.#key(group, deduplicationId));
     return sent !== undefined && sent.at + WINDOW_MS > now ? sent.sequence : undefined;

@@ -1,4 +1,4 @@
-/** FIFO queues at their limits: very many groups, what they weigh, and what is left of them. */
+/** Tests FIFO queues at their limits: many groups, memory use, the in-flight limit and deduplication expiry. */
 import { describe, expect, it } from "vitest";
 import { queueId } from "../src/index.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
@@ -6,7 +6,7 @@ import { checkpoint, Driver, resumed, type UnitStore } from "./driver.ts";
 
 const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
 
-/** A FIFO queue with `groups` groups, in each the messages `perGroup`. */
+/** Creates a FIFO queue with `groups` groups of `perGroup` messages each. */
 function filled(groups: number, perGroup: number): Driver {
   const driver = new Driver();
   driver.run([{ op: "create", queue: 1, attributes: { fifo } }], 1_000);
@@ -37,7 +37,7 @@ describe("a FIFO queue of a million groups", () => {
     const driver = filled(groups, 1);
     const memory = driver.machine.memory();
     expect(memory.messages).toBe(groups);
-    // Index, chain, groups, and the deduplication ids of five minutes.
+    // The total includes the pages, the chains, the groups and five minutes of deduplication ids.
     const { messages, ...bytes } = memory;
     const total = Object.values(bytes).reduce((sum, part) => sum + part, 0);
     expect(total / messages).toBeLessThan(160);
@@ -64,11 +64,11 @@ describe("a FIFO queue of a million groups", () => {
     }
     expect(driver.machine.describe(queueId(1))).toMatchObject({ available: 0, inFlight: 0 });
     expect(driver.machine.memory().tableBytes).toBeLessThan(before);
-    // Five minutes later nothing is remembered either.
+    // Five minutes later the deduplication records have expired too.
     driver.run([], 400_000);
     const store: UnitStore = new Map();
     checkpoint(driver.machine, store, { mode: "full" });
-    // The header and the queue.
+    // Only the header and the queue remain.
     expect(store.size).toBe(2);
     expect(driver.machine.checkInvariants()).toBeUndefined();
   }, 60_000);
@@ -101,7 +101,7 @@ describe("the memory of sends", () => {
       sendAt(i * 1_000, 1_000 + i * 30_000);
       expect(driver.machine.checkInvariants()).toBeUndefined();
     }
-    // Ten sends of a thousand are younger than five minutes; a chunk has two thousand.
+    // Ten sends of 1,000 ids are less than five minutes old, and a chunk holds about 2,000.
     expect(driver.machine.memory().tableBytes).toBeLessThan(1_500_000);
     const again: TestCommand = {
       op: "sendFifo",

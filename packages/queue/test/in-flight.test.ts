@@ -1,4 +1,4 @@
-/** Delays of up to a year, extensions that revive, and the bound on what is in flight that a receive may bring. */
+/** Tests the in-flight limit of a receive, delays of up to a year, and extensions that revive an expired lease. */
 import { describe, expect, it } from "vitest";
 import { queueId, SETTLED, validateCommand } from "../src/index.ts";
 import { encodeCommand, type TestCommand } from "./commands.ts";
@@ -61,7 +61,7 @@ describe("a long delay", () => {
   it.each([2 ** 31 - 1, 2 ** 31, YEAR_MS])("of %d ms ends when it ends", (delayMs) => {
     const driver = filled(1, delayMs);
     expect(counters(driver)).toEqual({ available: 0, inFlight: 0, delayed: 1 });
-    // Above 2^31 ms a delay is kept in whole seconds, rounded up.
+    // From 2^31 ms on, a delay is rounded up to whole seconds.
     const endMs = delayMs < 2 ** 31 ? delayMs : Math.ceil(delayMs / 1_000) * 1_000;
     driver.run([], driver.timeMs + endMs - 1);
     expect(counters(driver)).toEqual({ available: 0, inFlight: 0, delayed: 1 });

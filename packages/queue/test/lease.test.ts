@@ -1,4 +1,4 @@
-/** Leases whose numbers do not fit where those of most messages do, through checkpoint and restore. */
+/** Tests tokens, receive times and receive counts that overflow their compact encoding, also across a restore. */
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { queueId } from "../src/index.ts";
@@ -8,13 +8,13 @@ import { filled } from "./lived.ts";
 
 const one = { size: 0 };
 
-/** Everything about a machine that a client can see of its leases, and the state's hash. */
+/** Receives messages and returns the grant together with the machine's hashes. */
 function seen(driver: Driver, limit: number): unknown {
   const [grant] = driver.run([{ op: "receive", queue: 1, limit, visibilityMs: 1_000 }]);
   return [grant, driver.machine.chainHash, driver.machine.stateHash()];
 }
 
-/** A driver that goes on with what a checkpoint of another one restores. */
+/** Returns a restored copy of the driver, after checking that its state is equal. */
 function twin(driver: Driver): Driver {
   const other = resumed(driver);
   expect(other.machine.stateHash()).toBe(driver.machine.stateHash());
@@ -36,7 +36,7 @@ describe("fencing tokens", () => {
         op: "tombstone",
         queue: 1,
         leases: [
-          // Some of before, some of after, and each with the other's high bits.
+          // Valid tokens from before and after the jump, mixed with tokens that have the other's high bits.
           [1, 1],
           [2, more + 2],
           [11, more + 11],
@@ -128,7 +128,7 @@ describe("a receive count", () => {
       driver.run([{ ...receive, visibilityMs: 0 }]);
       if (i % 10 <= 5 && (i < 60 || i > 70) && (i < 250 || i > 260)) continue;
       driver = twin(driver);
-      // Granted and undone, it is at the count before, on either side of an edge.
+      // Undoing a grant restores the previous count on both sides of each encoding boundary.
       const [grant] = driver.run([receive]);
       expect(grant?.["receiveCounts"]).toEqual([i + 1]);
       const token = Number(grant?.["grantFirst"]);

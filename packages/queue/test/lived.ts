@@ -1,25 +1,25 @@
-/** A short history that leaves something of everything behind. */
+/** Test fixtures: prepared machines, and shorthands for sending and receiving. */
 import { groupId } from "@kqueuey/base";
 import { type QueueId, queueId } from "../src/index.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
 import { Driver } from "./driver.ts";
 
 export const HOUR = 3_600_000;
-/** The queues, by what they have. */
+/** The queues of `populatedDriver`. This one is a standard queue without message groups. */
 export const PLAIN = 1;
 export const FAIR = 2;
 export const FIFO = 3;
-/** A move task empties it. */
+/** The source of a running move task. */
 export const MOVED = 4;
-/** Its messages are dead letters on their way to another group. */
+/** Its messages are dead letters in the outbox. */
 export const LETTERS = 6;
 /** Its last page is full. */
 export const FULL = 7;
-/** Its last page has nothing any more. */
+/** Its last page is empty. */
 export const EMPTY = 8;
 export const ALL: readonly QueueId[] = [1, 2, 3, 4, 5, 6, 7, 8].map(queueId);
 
-/** Receives messages; gives their leases. */
+/** Receives messages and returns their leases. */
 export function leasesOf(
   driver: Driver,
   queue: number,
@@ -31,7 +31,7 @@ export function leasesOf(
   return sequences.map((sequence, i) => [sequence, tokens[i] ?? 0]);
 }
 
-/** Sends messages that are all alike. */
+/** Builds a send of `count` identical messages. */
 export function send(
   queue: number,
   count: number,
@@ -40,7 +40,7 @@ export function send(
   return { op: "send", queue, messages: Array(count).fill({ size: 0, ...rest }) };
 }
 
-/** A machine with one queue, and so many messages in it. */
+/** Creates a machine with one queue that holds `count` messages. */
 export function filled(count: number): Driver {
   const driver = new Driver();
   driver.run([{ op: "create", queue: 1, attributes: {} }], 1_000);
@@ -53,7 +53,7 @@ function sendFifo(...groups: string[]): TestCommand {
   return { op: "sendFifo", queue: FIFO, messages };
 }
 
-/** A machine with queues of all kinds, and messages in all places. Its last entry sends a message, at a full second. */
+/** Creates queues of every type with messages in every state. The last entry sends a message exactly on a second. */
 export function lived(driver: Driver = new Driver()): Driver {
   const deadLetter = { queueId: queueId(9), group: groupId(7), maximumReceives: 1 };
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
@@ -83,7 +83,7 @@ export function lived(driver: Driver = new Driver()): Driver {
   driver.run([{ op: "tombstone", queue: EMPTY, leases: leasesOf(driver, EMPTY, 1, HOUR) }], 2_000);
   for (let i = 0; i < 65; i++) leasesOf(driver, PLAIN, 1, 0);
   driver.run([{ op: "fail", queue: PLAIN, leases: leasesOf(driver, PLAIN, 2, HOUR).slice(1) }]);
-  // The first message of the group is a dead letter, the second is gone.
+  // The group's first message goes to the outbox, and the second is deleted.
   driver.run([{ op: "tombstone", queue: FIFO, leases: leasesOf(driver, FIFO, 1, HOUR) }]);
   driver.run([sendFifo("a", "a", "b", "b", "c", "c")]);
   leasesOf(driver, FIFO, 1, HOUR);

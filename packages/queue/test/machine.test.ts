@@ -1,4 +1,4 @@
-/** What an entry does to a machine: its commands, its time and what else it carries. */
+/** Tests applying entries: determinism, malformed input, timestamps, the chain hash and the work limit per entry. */
 import { groupId, incarnation, logIndex, nodeId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { leasesOf, QueueMachine, queueId } from "../src/index.ts";

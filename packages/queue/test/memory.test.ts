@@ -1,4 +1,4 @@
-/** What the index weighs, and what a purge gives back of it by and by. */
+/** Tests the memory use of the message index, and the incremental freeing of memory after a purge. */
 import { logIndex } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { queueId } from "../src/index.ts";
@@ -6,7 +6,7 @@ import type { TestLease } from "./commands.ts";
 import { checkpoint, Driver, restored, resumed, type UnitStore } from "./driver.ts";
 import { filled, HOUR, leasesOf, send } from "./lived.ts";
 
-/** Bytes of everything that the index needs, spread over its messages. */
+/** Returns the total memory of the index divided by the number of messages. */
 function bytesAMessage(driver: Driver): number {
   const { messages, spareBytes } = driver.machine.memory();
   return (bytesInUse(driver) + spareBytes) / messages;
@@ -25,7 +25,7 @@ describe("memory", () => {
     for (let i = 0; i < 1_000; i++) driver.run([{ op: "receive", queue: 1, limit: 1_000 }]);
     expect(driver.machine.describe(queueId(1))?.inFlight).toBe(1_000_000);
     const { planeBytes, bitmapBytes, originBytes } = driver.machine.memory();
-    // The last page has room left: 512 slots in a million.
+    // The last page is partly unused, which adds up to 512 slots to the million.
     expect(planeBytes / 1_000_000).toBeLessThan(44.03);
     expect(bitmapBytes / 1_000_000).toBeLessThan(0.26);
     expect(originBytes).toBe(0);
@@ -57,7 +57,7 @@ describe("memory", () => {
     const both = [driver, resumed(driver)];
     for (const each of both) {
       expect(each.machine.memory().messages).toBe(200);
-      // The wheel is there without messages, too. A page's planes have 22,528 bytes when it is full.
+      // Subtract the fixed size of the timing wheel. The planes of an unpacked page take 22,528 bytes.
       const bytes = bytesInUse(each) - bytesInUse(new Driver());
       expect(bytes / 200).toBeLessThan(3_000);
     }
@@ -99,7 +99,7 @@ describe("a purge", () => {
       between: () => {
         if (!purged) driver.run([{ op: "purge", queue: 1 }]);
         purged = true;
-        // Leases of purged messages end: nobody must notice.
+        // The leases of the purged messages expire, which must have no effect.
         driver.run([], 8_000);
       },
     });
@@ -109,7 +109,7 @@ describe("a purge", () => {
     driver.countBodies();
     expect(driver.bodies.size).toBe(0);
     expect(driver.machine.memory().planeBytes).toBe(0);
-    // The next checkpoint says that the pages went.
+    // The next checkpoint records the removal of the pages.
     checkpoint(driver.machine, store, { mode: "changed" });
     expect(restored(store).stateHash()).toBe(driver.machine.stateHash());
     expect(store.size).toBe(2);

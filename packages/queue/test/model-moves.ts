@@ -1,4 +1,4 @@
-/** What the model knows of move tasks: when they are due, and how much they may move. */
+/** The move task part of the reference model: starting and cancelling tasks, their schedule and their rate limit. */
 import type { TestCommand } from "./commands.ts";
 import type { PlainOutcome } from "./driver.ts";
 import type { Message, ModelQueue, ModelTask } from "./model-queue.ts";
@@ -34,14 +34,14 @@ export function cancelMove(tasks: readonly ModelTask[], id: number): PlainOutcom
   return moveOutcome(task);
 }
 
-/** Whether the task is to take a step at `now`. */
+/** Whether the task takes a step at `now`. */
 export function isDue(task: ModelTask, now: number): boolean {
   const wait = Math.max(100, Math.ceil((1_000 - task.credit) / task.perSecond));
   const at = task.credit >= 1_000 ? task.steppedAt : task.steppedAt + wait;
   return isRunning(task) && at <= now;
 }
 
-/** The time since its last step is credited, or the task has run for too long. */
+/** Adds credit for the time since the last step, and fails a task that has run for too long. */
 export function earn(task: ModelTask, now: number): void {
   const saved = task.credit + (now - task.steppedAt) * task.perSecond;
   task.credit = Math.min(saved, Math.max(1_000, 200 * task.perSecond));
@@ -49,7 +49,7 @@ export function earn(task: ModelTask, now: number): void {
   if (now - task.startedAt > 129_600_000) task.status = "failed too-long";
 }
 
-/** The oldest message that a task may move; in a FIFO queue only the first of its group. */
+/** Returns the oldest message that a task may move. In a FIFO queue it must be the head of its group. */
 export function firstMovable(queue: ModelQueue, horizon: number): Message | undefined {
   const { fifo, messages } = queue;
   return messages.find(

@@ -1,4 +1,4 @@
-/** A queue of the naive model, and its messages. */
+/** The queues and messages of the reference model, with the operations that involve only one queue. */
 import type { QueueAttributes } from "../src/index.ts";
 import type { TestCommand } from "./commands.ts";
 import type { PlainOutcome } from "./driver.ts";
@@ -19,10 +19,10 @@ export interface Message {
   countOnArrival: number;
   outboxSequence: number;
   target: number;
-  /** "" for none in a standard queue. */
+  /** "" for a message without a group in a standard queue. */
   group: string;
   shownAgain: boolean;
-  /** Why work on it failed last. */
+  /** The last failure reason. */
   failure: string;
 }
 
@@ -35,7 +35,7 @@ export interface ModelTask {
   status: string;
   moved: number;
   steppedAt: number;
-  /** Thousandths of messages. */
+  /** In thousandths of a message. */
   credit: number;
 }
 
@@ -46,7 +46,7 @@ export interface ModelQueue {
   nextSequence: number;
   nextToken: number;
   nextOutbox: number;
-  /** Of the last purge with an interval. */
+  /** The time of the last purge that specified an interval. */
   purgedAt: number;
   accepted: Map<number, number>;
   readonly fifo: FifoModel | undefined;
@@ -58,7 +58,7 @@ export function remove(queue: ModelQueue, message: Message): void {
   follow(queue);
 }
 
-/** After every single change of a message. */
+/** Updates the round of a FIFO queue. It must be called after every change of a message. */
 export function follow(queue: ModelQueue): void {
   queue.fifo?.follow(queue.messages);
 }
@@ -67,7 +67,7 @@ export function isRedelivered(message: Message): boolean {
   return message.count > message.countOnArrival;
 }
 
-/** The ready messages of a standard queue as receives take them. */
+/** Returns the ready messages of a standard queue in receive order. */
 export function inReceiveOrder(queue: ModelQueue): Message[] {
   const noisy = noisyGroups(queue);
   const ready = queue.messages.filter(({ place }) => place === "ready");
@@ -76,7 +76,7 @@ export function inReceiveOrder(queue: ModelQueue): Message[] {
   return [...inOrder.filter((m) => !isNoisy(m)), ...inOrder.filter(isNoisy)];
 }
 
-/** The groups of a standard queue that hold too much of what is in flight. */
+/** Returns the noisy groups of a standard queue. */
 function noisyGroups(queue: ModelQueue): Set<string> {
   const least = queue.attributes.fairness?.inFlightMin ?? 30;
   const percent = queue.attributes.fairness?.inFlightPercent ?? 10;
@@ -99,7 +99,7 @@ export interface Counters {
   availableQuiet: number;
 }
 
-/** What the machine's description says of the queue. */
+/** Returns the counts that `QueueMachine.describe` should report for the queue. */
 export function countersOf(queue: ModelQueue): Counters {
   const count = (place: Message["place"]): number =>
     queue.messages.filter((message) => message.place === place).length;
@@ -115,7 +115,7 @@ export function countersOf(queue: ModelQueue): Counters {
   };
 }
 
-/** The outcome of a grant of these messages. */
+/** Builds the outcome of a grant of these messages. */
 export function granted(
   queue: ModelQueue,
   now: number,
@@ -148,7 +148,7 @@ export function granted(
   };
 }
 
-/** Messages on their way to another group were dealt with there. */
+/** Deletes or requeues outbox messages. */
 export function dropOutbox(
   queue: ModelQueue,
   command: Extract<TestCommand, { readonly op: "dropOutbox" }>,

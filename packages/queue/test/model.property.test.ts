@@ -1,4 +1,7 @@
-/** The machine says what the naive model says, whatever happens, at every index. */
+/**
+ * Compares the machine with the reference model after every entry of random histories, and checks that the comparison
+ * detects injected deviations.
+ */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { TestCommand } from "./commands.ts";
@@ -6,7 +9,7 @@ import { Driver, type PlainOutcome, withMoreTokens } from "./driver.ts";
 import { Model } from "./model.ts";
 import { type DrawnEntry, histories, runs, Scenario } from "./scenario.ts";
 
-/** The model knows no offsets. */
+/** Removes the body offsets, which the model does not track. */
 function comparable(outcome: PlainOutcome): PlainOutcome {
   const { offsets: _, ...rest } = outcome;
   return rest;
@@ -18,7 +21,10 @@ interface Given {
   readonly wallMs: number;
 }
 
-/** Runs a history on both and gives the first difference, in words. `spoil` may change what the machine is given. */
+/**
+ * Runs a history on the machine and the model and describes the first difference. `mutate` may alter the machine's
+ * input.
+ */
 function firstDifference(
   history: readonly DrawnEntry[],
   spoil: (given: Given) => Given = (given) => given,
@@ -54,7 +60,7 @@ function firstDifference(
   );
 }
 
-/** What takes the machine days of receives, in no time: it is restored with a lease counter that is further on. */
+/** Simulates days of receives by restoring the machine with an advanced token counter. */
 function skipTokens(
   entry: DrawnEntry,
   queue: number,
@@ -108,7 +114,7 @@ describe("the machine against the naive model", () => {
     );
   });
 
-  /** Whether random histories tell the machine from one that is spoiled like this. */
+  /** Whether random histories reveal a difference when the machine's input is altered by `mutate`. */
   function notices(spoil: (given: Given) => Given): boolean {
     const property = fc.property(histories(60), (history) => {
       return firstDifference(history, spoil) === undefined;

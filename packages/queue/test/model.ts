@@ -1,6 +1,6 @@
 /**
- * The queue, naively: arrays, loops, no cleverness. What it says is what the machine must say. It knows
- * nothing of pages, wheels, bitmaps or bytes; only of messages and rules.
+ * The reference model of the state machine, written with plain arrays and loops. The machine must produce the same
+ * outcomes. The model has only messages and rules: no pages, timing wheel, bitmaps or encodings.
  */
 import type { QueueAttributes } from "../src/index.ts";
 import { DEAD_LETTER_NOW, DEFAULT_ATTRIBUTES } from "../src/index.ts";
@@ -36,7 +36,7 @@ export class Model {
   readonly #requests = new RequestsModel();
   #remember: Remembered | undefined = undefined;
 
-  /** One entry. */
+  /** Applies one entry. */
   apply(commands: readonly TestCommand[], timeMs: number, wallMs: number): PlainOutcome[] {
     this.index += 1;
     this.now = Math.max(this.now, timeMs);
@@ -46,7 +46,7 @@ export class Model {
     return commands.map((command) => this.#execute(command));
   }
 
-  /** The queue's lease counter goes on. */
+  /** Advances a queue's token counter. */
   skipTokens(id: number, more: number): void {
     const queue = this.queues.get(id);
     if (queue !== undefined) queue.nextToken += more;
@@ -58,7 +58,7 @@ export class Model {
     return countersOf(queue);
   }
 
-  /** Live bodies by entry. */
+  /** Returns the number of live bodies per entry. */
   bodies(): Map<number, number> {
     const bodies = new Map<number, number>();
     for (const queue of this.queues.values()) {
@@ -67,7 +67,7 @@ export class Model {
     return bodies;
   }
 
-  /** The tasks of a queue as the machine shows them, newest first. */
+  /** Returns the move tasks of a queue, newest first. */
   tasks(id: number): unknown {
     return this.queues
       .get(id)
@@ -111,7 +111,7 @@ export class Model {
     return undefined;
   }
 
-  /** Gives the steps left. */
+  /** Expires deadlines, enforces retention, and returns the remaining steps. */
   #keepHouse(): number {
     let steps = 1_024;
     for (;;) {
@@ -119,7 +119,7 @@ export class Model {
         .flatMap((queue) => queue.messages.map((message) => ({ queue, message })))
         .filter(({ message }) => message.place === "leased" || message.place === "delayed")
         .filter(({ message }) => message.visibleAt <= this.now);
-      // The sort is stable: messages come by queue and sequence already.
+      // The sort is stable, and the messages are already ordered by queue and sequence.
       due.sort((a, b) => a.message.visibleAt - b.message.visibleAt);
       const first = due[0];
       if (first === undefined || steps === 0) break;
@@ -163,7 +163,7 @@ export class Model {
   }
 
   #comeBack(queue: ModelQueue, message: Message): void {
-    // Dead letters of a FIFO queue go when a receive meets them at the front of their group.
+    // A FIFO queue dead-letters a message only when a receive finds it at the head of its group.
     if (queue.fifo === undefined && this.#exhausted(queue, message)) this.#move(queue, message);
     else message.place = "ready";
     follow(queue);
@@ -426,7 +426,7 @@ export class Model {
     return answer;
   }
 
-  /** The answer to a receive that is tried again under its attempt id, if nothing was done with its messages. */
+  /** Returns the outcome of a receive that is retried with its attempt id, if none of its messages has changed. */
   #repeat(
     queue: ModelQueue,
     command: Extract<TestCommand, { readonly op: "receive" }>,
@@ -532,7 +532,7 @@ export class Model {
       message.token = 0;
       if (message.count === 0) message.firstReceived = 0;
       if (message.place !== "delayed") {
-        // It is taken out of its place and comes back, even when it is there already.
+        // The machine detaches and requeues the message even if it is already ready, which affects the round.
         message.place = "leased";
         follow(queue);
         this.#comeBack(queue, message);

@@ -1,15 +1,15 @@
-/** Pages with few messages are made small: nobody can tell from what a machine answers, does and saves. */
+/** Tests that packing sparse pages has no effect on outcomes, state or checkpoints. */
 import { groupId } from "@kqueuey/base";
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { Driver, type PlainOutcome, resumed } from "./driver.ts";
 import { histories, runs, Scenario } from "./scenario.ts";
 
-/** As soon as a page takes no message any more, and again whenever few are left. */
+/** Packs a page as soon as it is closed, and again whenever it becomes sparse. */
 const AT_ONCE = 1;
 const NEVER = 1_024;
 
-/** All that can be told of it, besides the order in which it is held and when to look at it next: a bound that lags. */
+/** Collects the observable state. `nextDue` is left out because it is only a lower bound that depends on history. */
 function stateOf({ machine, bodies }: Driver, outcomes: readonly PlainOutcome[]): unknown {
   return {
     outcomes,
@@ -30,7 +30,7 @@ it("a machine that packs its pages at once does what one does that never packs a
       const drivers = [never, new Driver(groupId(0), AT_ONCE)];
       for (const each of drivers) each.run(scenario.begin(), scenario.timeMs);
       for (const [i, entry] of history.entries()) {
-        // One that was started from what the packed one saved goes along.
+        // From here on, also run a machine that is restored from the packed one's checkpoint.
         if (i === cut) drivers.push(...drivers.slice(1).map(resumed));
         const commands = scenario.read(entry);
         const [expected, ...others] = drivers.map((driver) => {

@@ -1,4 +1,4 @@
-/** What a look shows is what there is: the next receive gets what was called next, and pages leave nothing out. */
+/** Tests `peek` and `explain` on random queues: they must predict the next receive, and paging must skip no message. */
 import { must, Prng } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { messageId, messageIdBytes, type PeekOrder, queueId } from "../src/index.ts";
@@ -9,7 +9,7 @@ const QUEUE = queueId(1);
 
 type Kind = "plain" | "grouped" | "fifo";
 
-/** A queue with a history: messages in all states, some gone. */
+/** Creates a queue with a random history that leaves messages in all states. */
 function lived(kind: Kind, seed: number): Driver {
   const random = new Prng(seed);
   const driver = new Driver();

@@ -1,4 +1,6 @@
-/** Runs every script of testdata/. `REWRITE=1` writes what the machine said; review the difference. */
+/**
+ * Runs every script transcript in testdata/. `REWRITE=1` records the actual output instead; review the diff afterwards.
+ */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { runScript } from "@kqueuey/base/testing";
 import { expect, it } from "vitest";

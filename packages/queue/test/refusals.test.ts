@@ -1,4 +1,4 @@
-/** What a machine refuses, because of a limit of its own or for want of a queue. */
+/** Tests the commands that the machine rejects because of a limit, a missing queue or the wrong Raft group. */
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it, vi } from "vitest";
 import { queueId } from "../src/index.ts";
@@ -55,7 +55,7 @@ describe("a limit of the machine", () => {
     }
   });
 
-  /** A FIFO queue of 16 million groups takes minutes to fill. */
+  /** The group count is mocked, because creating 16 million groups would take minutes. */
   it("is as many message groups as there are numbers, for whatever comes to a FIFO queue", () => {
     const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
     const deadLetter = { queueId: queueId(1), group: groupId(0), maximumReceives: 1 };
@@ -76,7 +76,7 @@ describe("a limit of the machine", () => {
     expect(driver.run([sendFifo("b"), accept])).toEqual([
       ...[refused("limit-reached"), refused("limit-reached")].flat(),
     ]);
-    // No dead letter goes there, and no task moves anything to it.
+    // Nothing is dead-lettered into the full queue, and a move task to it fails.
     expect(driver.run([receive, receive])).toMatchObject([{ count: 1 }, { count: 1 }]);
     driver.run([{ op: "startMove", queue: 2, task: 1, destination: 1 }]);
     driver.run([], 2_000);

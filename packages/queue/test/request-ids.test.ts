@@ -1,4 +1,4 @@
-/** What a machine knows of the calls that it was given before, and for how long. */
+/** Tests which earlier requests a machine recognises, and for how long. */
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { RequestLedger } from "../src/dedup/request-ledger.ts";
@@ -15,7 +15,7 @@ describe("request ids", () => {
     const ledger = new RequestLedger(new UnitTracker(), () => ++units);
     expect(ledger.windowMs).toBe(60_000);
     const id = new Uint8Array(17).fill(1);
-    // A receive of scattered messages leaves the largest records.
+    // The records are large, like those of receives with scattered messages.
     for (let i = 1; i <= 1_200; i++) {
       new DataView(id.buffer).setUint32(1, Math.imul(i, 0x9e3779b1) >>> 0);
       ledger.advance(1_000 + i);
@@ -89,7 +89,7 @@ describe("a machine", () => {
     driver.run([], 60_000);
     driver.run([], 119_999);
     const about = { kind: "send", queueId: queueId(1) } as const;
-    // As a leader does: what is answered here is not put into the log.
+    // Act like a leader, which proposes the command only if it has no archived outcome.
     const answer = driver.machine.archivedOutcome(encodeCommand(sent), about);
     if (answer === undefined) driver.run([sent], 120_000);
     expect(driver.machine.available(queueId(1))).toBe(1);

@@ -1,8 +1,8 @@
-/** What is remembered of requests for retries, naively: two generations of a minute, and sessions. */
+/** The request ledger of the reference model: two generations of one minute each, and sessions. */
 import type { TestCommand, TestRequest } from "./commands.ts";
 import type { PlainOutcome } from "./driver.ts";
 
-/** What a retry needs: the kind of command, and either the answer or the grant. */
+/** What a retry needs: the command, its outcome and, for a receive, the grant. */
 export interface Remembered {
   readonly command: TestCommand;
   readonly answer: PlainOutcome;
@@ -43,7 +43,7 @@ export class RequestsModel {
   }
 
   keep(id: TestRequest, remembered: Remembered): void {
-    // A receive that granted nothing is executed anew when it is tried again.
+    // A receive that granted nothing is executed again when it is retried.
     if (id === undefined || (remembered.command.op === "receive" && remembered.grant === undefined))
       return;
     if (typeof id === "string") {

@@ -1,6 +1,6 @@
 /**
- * Random histories for property tests: fast-check draws small numbers, and these are read as commands
- * about queues, leases and requests that there are. So a failing history shrinks.
+ * Generates random histories for property tests. fast-check draws small numbers, which a `Scenario` interprets as
+ * commands on existing queues, leases and requests. This lets fast-check shrink a failing history.
  */
 import { groupId } from "@kqueuey/base";
 import fc from "fast-check";
@@ -8,12 +8,12 @@ import { DEAD_LETTER_NOW, type QueueAttributeChanges, queueId } from "../src/ind
 import type { TestCommand, TestLease, TestRequest } from "./commands.ts";
 import { type PlainOutcome, WALL_AHEAD_MS } from "./driver.ts";
 
-/** Runs of a property: more with `PROPERTY_RUNS=20`, for a longer hunt. */
+/** Returns the number of runs for a property. Set `PROPERTY_RUNS=20`, for example, to multiply it. */
 export function runs(usual: number): number {
   return usual * Number(process.env["PROPERTY_RUNS"] ?? 1);
 }
 
-/** A command as drawn: an operation and numbers to be read as it needs. */
+/** A drawn command: an operation, and numbers whose meaning depends on that operation. */
 export interface Draw {
   readonly op: TestCommand["op"];
   readonly queue: number;
@@ -22,12 +22,12 @@ export interface Draw {
   readonly request: number;
 }
 
-/** An entry as drawn. */
+/** A drawn entry. */
 export interface DrawnEntry {
   readonly advanceMs: number;
-  /** How far this entry's wall clock is off. */
+  /** The error of this entry's wall clock. */
   readonly wallOffMs: number;
-  /** How far a queue's lease counter goes on before this entry, where the test can make it. */
+  /** How far to advance a queue's token counter before this entry, in tests that support it. */
   readonly tokens: number;
   readonly draws: readonly Draw[];
 }
@@ -67,7 +67,9 @@ const advanceMs: fc.Arbitrary<number> = fc.oneof(
   },
 );
 
-/** Leaders' clocks differ a little; now and then one is off by as much as a page's times can span, or by far more. */
+/**
+ * Leaders' wall clocks differ slightly. Occasionally one is off by the range of a page's time offsets, or by far more.
+ */
 const wallOffMs: fc.Arbitrary<number> = fc.oneof(
   { weight: 12, arbitrary: fc.constant(0) },
   { weight: 2, arbitrary: fc.integer({ min: -5_000, max: 5_000 }) },
@@ -100,7 +102,7 @@ const tokens: fc.Arbitrary<number> = fc.oneof(
   },
 );
 
-/** Histories of up to `entries` entries. */
+/** Generates histories of up to `entries` entries. */
 export function histories(entries: number): fc.Arbitrary<readonly DrawnEntry[]> {
   const draw: fc.Arbitrary<Draw> = fc.record({
     op,
@@ -120,7 +122,7 @@ export function histories(entries: number): fc.Arbitrary<readonly DrawnEntry[]> 
 
 const QUEUES = 7;
 
-/** Of messages moved here: mostly few, else about where their count outgrows its bits. */
+/** Receive counts of accepted messages: mostly small, otherwise near the limits of the compact encoding. */
 const COUNTS: readonly number[] = [0, 1, 2, 0, 1, 2, 61, 62, 63, 254, 255, 70_000];
 
 const ATTRIBUTES: readonly QueueAttributeChanges[] = [
@@ -155,7 +157,7 @@ const ATTRIBUTES: readonly QueueAttributeChanges[] = [
   },
 ];
 
-/** Of standard queues: one has many more than the others. */
+/** Message groups for standard queues. One gets many more messages than the others. */
 const GROUPS: readonly (string | undefined)[] = [
   ...[undefined, "quiet 1", "quiet 2", "noisy", "noisy", "noisy", "noisy"],
 ];
@@ -176,7 +178,7 @@ const CHANGES: readonly QueueAttributeChanges[] = [
   { fairness: { inFlightMin: 1, inFlightPercent: 100 } },
 ];
 
-/** Receives of few attempt ids, so that they are tried again. */
+/** Uses only two attempt ids, so that receives are often retries. */
 function attemptOf(draw: Draw): { readonly attempt?: string } {
   return draw.b % 2 === 0 ? { attempt: `try ${draw.a % 2}` } : {};
 }
@@ -187,7 +189,7 @@ function isSettling(drawn: TestCommand["op"]): drawn is Settling {
   return ["tombstone", "undelivered", "extend", "release", "fail"].includes(drawn);
 }
 
-/** Reads draws as commands, from what outcomes told so far. */
+/** Turns draws into commands, using the leases and sessions from earlier outcomes. */
 export class Scenario {
   timeMs = 1_000;
   readonly #leases: { queue: number; lease: TestLease }[] = [];
@@ -201,7 +203,7 @@ export class Scenario {
   readonly #fifo = new Set<number>();
   readonly #ids: number[] = Array.from({ length: QUEUES }, (_, i) => i + 1);
 
-  /** The commands of the first entry. */
+  /** Returns the commands of the first entry, which create the queues. */
   begin(): TestCommand[] {
     return this.#ids.map((queue, i) => this.#create(queue, ATTRIBUTES[i] ?? {}));
   }
@@ -211,17 +213,17 @@ export class Scenario {
     return entry.draws.map((draw) => this.#withRequest(draw, this.#command(draw)));
   }
 
-  /** Wall clock of an entry that was read. */
+  /** Returns the wall-clock time of the entry that was just read. */
   wallMs(entry: DrawnEntry): number {
     return this.timeMs + WALL_AHEAD_MS + entry.wallOffMs;
   }
 
-  /** The queue whose lease counter goes on before the entry. */
+  /** Returns the queue whose token counter is advanced before the entry. */
   queueOf(entry: DrawnEntry): number {
     return this.#ids[(entry.draws[0]?.queue ?? 0) % this.#ids.length] ?? 1;
   }
 
-  /** What an entry's outcomes tell a client. */
+  /** Records the sessions and leases from an entry's outcomes, as a client would. */
   learn(outcomes: readonly PlainOutcome[]): void {
     for (const outcome of outcomes) {
       if (outcome["kind"] === "session") this.#sessions.push(Number(outcome["sessionId"]));
@@ -265,7 +267,7 @@ export class Scenario {
     switch (draw.op) {
       case "sendFifo":
       case "send": {
-        // Now and then, a message of the other kind.
+        // Occasionally use the wrong type of send for the queue.
         if (this.#fifo.has(queue) !== (a % 97 === 96)) return this.#sendFifo(draw, queue);
         const count = a % 10 === 0 ? 40 : (a % 5) + 1;
         const delays = [undefined, undefined, undefined, 0, 1, 500, 1_024, 5_000];
@@ -325,7 +327,7 @@ export class Scenario {
     }
   }
 
-  /** Mostly of the queue that dead letters go to, back or to some other queue, now and then one that is not there. */
+  /** The source is usually the dead-letter queue. The destination is the origin, another queue, or a missing one. */
   #startMove(draw: Draw, queue: number): TestCommand {
     const { a, b } = draw;
     if (a % 5 > 0) this.#lastTask += 1;
@@ -339,7 +341,7 @@ export class Scenario {
     };
   }
 
-  /** A deleted queue is followed by a new one; the same id may be asked for again, in vain. */
+  /** Deletes or creates a queue. A deleted queue's id is replaced by a new one; re-creating the old id is rejected. */
   #replaceQueue(draw: Draw, queue: number): TestCommand {
     if (draw.op === "delete" && draw.b % 4 === 0) {
       this.#ids[this.#ids.indexOf(queue)] = this.#nextQueue++;
@@ -349,7 +351,7 @@ export class Scenario {
     return this.#create(draw.b % 5 === 0 ? 1 : queue, attributes);
   }
 
-  /** Few groups and few ids, so that they meet again. */
+  /** Uses few groups and deduplication ids, so that they recur. */
   #sendFifo(draw: Draw, queue: number): TestCommand {
     const { a, b } = draw;
     const messages = Array.from({ length: a % 11 === 0 ? 30 : (a % 5) + 1 }, (_, i) => ({
@@ -360,7 +362,7 @@ export class Scenario {
     return { op: "sendFifo", queue, messages };
   }
 
-  /** Mostly leases given lately, by one queue; now and then ones that never were. */
+  /** Usually settles recent leases of one queue, and occasionally leases that were never granted. */
   #settle(draw: Draw, op: Settling): TestCommand {
     const { a, b } = draw;
     const times = [

@@ -1,12 +1,13 @@
 /**
- * The words of the queue's scripts that only look:
+ * The read-only commands of the script language in testdata/:
  *
  *     counters · due · window · woken
- *     state    two hashes: of all that happened, by which replicas compare themselves, and of what a disk would have.
- *              They may not change where the answers do not: a cluster may have replicas of two versions.
- *     queue Q · figures · loads [after=Q] [max=] · oldest Q
- *     peek Q [order=all] [after=] [limit=] · explain Q SEQUENCE [of=Q]    (of: the queue that took it in at first)
- *     granted Q SEQUENCE/TOKEN …    when each was received · grant ID    what the receive with this request id got
+ *     state    prints the chain hash and the state hash. They must not change while the outcomes stay the same,
+ *              because a cluster may run replicas of two versions.
+ *     queue Q · stats · loads [after=Q] [max=] · oldest Q
+ *     peek Q [order=all] [after=] [limit=] · explain Q SEQUENCE [of=Q]    (of: the queue where it was first enqueued)
+ *     granted Q SEQUENCE/TOKEN …    prints when each lease was granted
+ *     grant ID    prints the tokens granted to the receive with this request id
  *     outbox Q · moves Q · unfinished · list [prefix=] [after=] [limit=] · settings [prefix=] · setting NAME
  */
 import type { ScriptCommand } from "@kqueuey/base/testing";
@@ -25,7 +26,7 @@ import {
 import { encodeCommand } from "./commands.ts";
 import { WALL_AHEAD_MS } from "./driver.ts";
 
-/** What a look needs: the machine, and the queues as the script names them. */
+/** What a query needs: the machine, and the mapping between the script's queue names and ids. */
 export interface Seen {
   readonly machine: QueueMachine;
   readonly idOf: (name: string | undefined) => number;
@@ -36,7 +37,7 @@ export function showMs(ms: number): string {
   return `${ms / 1_000}s`;
 }
 
-/** Undefined when the command is no look. */
+/** Runs a read-only command. Returns undefined if the command is not one. */
 export function look(command: ScriptCommand, seen: Seen): string | undefined {
   const { machine, nameOf, idOf } = seen;
   const queue = queueId(idOf(command.words[0]));
@@ -87,7 +88,7 @@ export function look(command: ScriptCommand, seen: Seen): string | undefined {
   }
 }
 
-/** Looks at queues, and at the catalogue. */
+/** Runs the queries about queues, the catalogue and the settings. */
 function lookAtMany({ name, words, values }: ScriptCommand, seen: Seen): string | undefined {
   const { machine, nameOf, idOf } = seen;
   const prefix = values.get("prefix") ?? "";
@@ -188,7 +189,7 @@ function showMessage(message: MessageView): string {
   ].join(" ");
 }
 
-/** Why a message is where it is; it is named by who took it in at first. */
+/** Explains a message, which the script identifies by its original queue and sequence number. */
 function explain({ words, values }: ScriptCommand, { machine, idOf, nameOf }: Seen): string {
   const queue = queueId(idOf(words[0]));
   const origin = queueId(idOf(values.get("of") ?? words[0]));

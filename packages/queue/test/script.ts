@@ -1,27 +1,28 @@
 /**
- * The words of the queue's scripts. Each command is one entry of the log; `at=` is its cluster time (the
- * time of the command before it, if absent). Times are `250` (ms), `3s`, `2m`, `4h`, `1d`.
+ * The interpreter for the script transcripts in testdata/. Each command is one log entry. `at=` sets its cluster time,
+ * which defaults to that of the previous command. Times are written `250` (ms), `3s`, `2m`, `4h` or `1d`.
  *
- *     create Q [visibility=] [delay=] [retention=] [dead=Q|99@7] [max=]    queues are numbered as they are created
+ *     create Q [visibility=] [delay=] [retention=] [dead=Q|99@7] [max=]    queues are numbered in creation order
  *     set Q [visibility=] … [dead=none] [policy=TEXT] [policy-was=TEXT|none] [tag=TEXT] [value=TEXT]
- *     create Q fifo [scope=messageGroup]    a FIFO queue
- *     create Q fair=MIN/PERCENT    when a message group of it is noisy
+ *     create Q fifo [scope=messageGroup]    creates a FIFO queue
+ *     create Q fair=MIN/PERCENT    sets the thresholds for noisy message groups
  *     send Q [count=1] [size=1] [delay=] [group=]
- *     send Q GROUP[/DEDUPLICATION] … [count=1]    to a FIFO queue; without an id of its own, a message repeats no other
+ *     send Q GROUP[/DEDUPLICATION] … [count=1]    sends to a FIFO queue; the default deduplication id is unique
  *     receive Q [limit=10] [lease=] [bytes=] [attempt=] [in-flight=]
  *     tombstone|undelivered Q SEQUENCE/TOKEN …    extend|release Q SEQUENCE/TOKEN … [ms=0] [revives]
- *     fail Q SEQUENCE/TOKEN … [ms=0] [buried] [why=TEXT]
+ *     fail Q SEQUENCE/TOKEN … [ms=0] [dead-letter] [why=TEXT]
  *     purge Q [interval=] · delete Q · time · init secret=N · session · raise LEVEL
  *     reserve NAME · confirm|mark|forget N
  *     accept Q source= number= [count=0] [age=] [group=] · drop Q through= [returned]
  *     move Q task=N [to=Q] [rate=] · cancel Q task=N
- *     restore    goes on with a machine made of the checkpoints so far
- *     put-back    the state is one of earlier: nobody has a message, and tokens go on far above
+ *     restore    continues with a machine loaded from the checkpoints so far
+ *     restore-backup    acts as after restoring a backup: undoes all leases and advances the counters
  *
- * `id=TEXT` gives a command a request id, `id=S:N` the N-th of session S. Looks are in script-looks.ts.
+ * `id=TEXT` gives a command a request id, and `id=S:N` the sequence number N of session S. The read-only commands are
+ * in script-queries.ts.
  *
- * After each entry there is a checkpoint of what changed, and a machine restored from all of them must be equal, as
- * must be one that nobody asked for outcomes; each body must be where the machine says.
+ * After each entry the interpreter takes an incremental checkpoint. A machine restored from the checkpoints and a
+ * follower without an outcome sink must both have the same state, and every body reference must point to a record.
  */
 import { groupId, logIndex } from "@kqueuey/base";
 import type { ScriptCommand } from "@kqueuey/base/testing";
@@ -56,7 +57,7 @@ const UNITS: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 
-/** With more messages the whole state is not compared after each entry. */
+/** Above this number of messages, the full state comparison after each entry is skipped. */
 const MESSAGES_COMPARED = 200;
 
 function parseMs(text: string): number {
@@ -65,7 +66,7 @@ function parseMs(text: string): number {
   return Math.round(Number(match[1]) * (UNITS[match[2] ?? ""] ?? 1));
 }
 
-/** The texts to set, and what one must have been. */
+/** Reads the texts to set and the precondition of a conditional update. */
 function texts({ values }: ScriptCommand): {
   extra: Texts;
   tags: Texts;
@@ -85,14 +86,14 @@ function texts({ values }: ScriptCommand): {
   };
 }
 
-/** Runs the commands of one script on a machine of its own. */
+/** Runs the commands of one script on its own machine. */
 export class Script {
   readonly #driver = new Driver();
-  /** Applies the same entries, and nobody waits for their outcomes. */
+  /** Applies the same entries without an outcome sink. */
   readonly #follower = new QueueMachine({ group: groupId(0) });
-  /** The checkpoints so far, one after each entry. */
+  /** The accumulated checkpoints, one per entry. */
   readonly #store: UnitStore = new Map();
-  /** Where the body records of each entry are. */
+  /** The offsets of the body records in each entry. */
   readonly #records = new Map<number, ReadonlySet<number>>();
   readonly #names: string[] = [];
   #ownIds = 1;
@@ -130,7 +131,7 @@ export class Script {
     const violation = machine.checkInvariants() ?? this.#findMisplaced(outcomes);
     if (violation !== undefined) return violation;
     checkpoint(machine, this.#store, { mode: "changed" });
-    // The few scripts with very many messages would take seconds.
+    // The comparison would take seconds for the few scripts with many messages.
     if (machine.memory().messages > MESSAGES_COMPARED) return undefined;
     const restored = restore(this.#store);
     if (typeof restored === "string") return restored;
@@ -139,7 +140,7 @@ export class Script {
     return this.#follower.stateHash() === hash ? undefined : "who wants no outcomes is elsewhere";
   }
 
-  /** Whether a body is where no record begins, or is not counted, or was granted as another. */
+  /** Reports a body reference that points to no record, a wrong body count, or a grant with the wrong body. */
   #findMisplaced(outcomes: readonly PlainOutcome[]): string | undefined {
     const { machine, index, bodies } = this.#driver;
     const places = new Map<string, string>();
@@ -153,7 +154,7 @@ export class Script {
     );
     let counted = 0;
     for (const count of bodies.values()) counted += count;
-    // Purged messages are counted until their memory is freed.
+    // Purged messages still count until they are swept.
     if (!machine.sweep(0) && (counted !== places.size || new Set(places.values()).size !== counted))
       return `${counted} bodies counted, ${places.size} messages`;
     for (const { kind, queueId: queue, sequences, entries, offsets } of outcomes) {
@@ -304,7 +305,7 @@ export class Script {
   }
 }
 
-/** Commands that need nothing that the script knows. */
+/** Reads the commands that do not refer to other queues by name. */
 function readOther({ name, words, values }: ScriptCommand, queue: number): TestCommand {
   switch (name) {
     case "purge": {
