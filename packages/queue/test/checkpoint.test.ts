@@ -5,8 +5,8 @@ import type { TestCommand, TestLease } from "./commands.ts";
 import { checkpoint, Driver, restore, restored, resumed, type UnitStore } from "./driver.ts";
 import { ALL, EMPTY, FAIR, FULL, filled, HOUR, leasesOf, lived, PLAIN, send } from "./lived.ts";
 
-describe("a checkpoint", () => {
-  it("has units of at most 64 KiB", () => {
+describe("checkpoints", () => {
+  it("no checkpoint unit exceeds 64 KiB", () => {
     const driver = filled(3_000);
     for (let i = 0; i < 3; i++)
       driver.run([{ op: "receive", queue: 1, limit: 1_000, id: `r${i}` }]);
@@ -17,7 +17,7 @@ describe("a checkpoint", () => {
     expect(store.size).toBeGreaterThan(2);
   });
 
-  it("of changes holds little when little changed", () => {
+  it("an incremental checkpoint contains only the units that changed", () => {
     const driver = filled(50_000);
     const store: UnitStore = new Map();
     checkpoint(driver.machine, store, { mode: "full" });
@@ -29,7 +29,7 @@ describe("a checkpoint", () => {
     expect([part.removed.length, part.done, part.units.length]).toEqual([0, true, 3]);
   });
 
-  it("of changes has nothing of commands that changed nothing", () => {
+  it("commands that change nothing add no unit to an incremental checkpoint", () => {
     const driver = new Driver();
     const accept: TestCommand = {
       op: "accept",
@@ -45,24 +45,24 @@ describe("a checkpoint", () => {
     driver.run([create, { ...create, queue: 2 }, accept, reserve, confirm], 1_000);
     const store: UnitStore = new Map();
     checkpoint(driver.machine, store, { mode: "full" });
-    const vain: readonly TestCommand[] = [
+    const noOps: readonly TestCommand[] = [
       ...[accept, create, reserve, confirm],
       { op: "receive", queue: 1, limit: 1 },
       { op: "dropOutbox", queue: 1, through: 9, disposition: "accepted" },
       { op: "cancelMove", queue: 1, task: 1 },
       { op: "set", queue: 1, attributes: {}, expected: new Map([["Policy", "all"]]) },
     ];
-    const written = vain.map((command) => {
+    const written = noOps.map((command) => {
       driver.run([command]);
       const changes: UnitStore = new Map();
       checkpoint(driver.machine, changes, { mode: "changed" });
       return [command.op, ...changes.keys()];
     });
     // Every checkpoint contains the header, whose key is 0.
-    expect(written).toEqual(vain.map(({ op }) => [op, 0]));
+    expect(written).toEqual(noOps.map(({ op }) => [op, 0]));
   });
 
-  it("is read when a message has waited for a day and all that came after it are gone", () => {
+  it("a checkpoint loads when a day-old page is the last one again because all later pages were freed", () => {
     const driver = new Driver();
     const day = 24 * HOUR;
     driver.run([{ op: "create", queue: 1, attributes: {} }, send(1, 1, { delayMs: 2 * day })]);
@@ -76,13 +76,13 @@ describe("a checkpoint", () => {
     expect(both[1]?.machine.stateHash()).toBe(driver.machine.stateHash());
   });
 
-  it("that is no checkpoint gives a text", () => {
+  it("loading invalid units returns an error message", () => {
     expect(restore(new Map())).toMatch(/header/);
     expect(restore(new Map([[7, new Uint8Array(4)]]))).toMatch(/malformed/);
     expect(restore(new Map([[-1, new Uint8Array(4)]]))).toMatch(/key/);
   });
 
-  it("that says it is from beyond the last index gives a text, and no machine that stops later", () => {
+  it("a header with an out-of-range applied index is rejected at load time", () => {
     const driver = filled(1);
     const store: UnitStore = new Map();
     checkpoint(driver.machine, store, { mode: "full" });
@@ -94,7 +94,7 @@ describe("a checkpoint", () => {
   });
 });
 
-describe("a machine whose state of earlier was put back", () => {
+describe("a machine after a backup is restored", () => {
   function changed(change: (machine: QueueMachine) => void): Driver {
     const driver = lived();
     const store: UnitStore = new Map();
@@ -109,13 +109,13 @@ describe("a machine whose state of earlier was put back", () => {
     return driver;
   }
 
-  it("gives greater tokens than any before", () => {
+  it("raiseTokens makes new fencing tokens larger than any issued since the backup", () => {
     const driver = changed((machine) => machine.raiseTokens());
     const [[, token] = []] = leasesOf(driver, FULL, 1, HOUR);
     expect(token).toBe(2 ** 40 + 1);
   });
 
-  it("gives no message an id that another had which was sent since, and lost", () => {
+  it("raiseTokens prevents the reuse of sequence numbers that were assigned since the backup", () => {
     const lost = lived();
     const copy = changed((machine) => machine.raiseTokens());
     for (const queue of [PLAIN, FAIR, FULL, EMPTY]) {
@@ -126,7 +126,7 @@ describe("a machine whose state of earlier was put back", () => {
     expect(copy.machine.checkInvariants()).toBeUndefined();
   });
 
-  it("keeps every message of a page that was packed and is the last one again", () => {
+  it("raiseTokens keeps all messages of a packed page that has become the last page again", () => {
     const driver = new Driver();
     const day = 24 * HOUR;
     const waiting = { delayMs: 2 * day };
@@ -142,7 +142,7 @@ describe("a machine whose state of earlier was put back", () => {
     expect(sequences).toEqual(Array.from({ length: 35 }, (_, i) => i + 1));
   });
 
-  it("takes no receipt of a queue that was made since, and lost, for one of a new queue", () => {
+  it("a receipt for a queue created after the backup has no effect on a new queue", () => {
     const driver = new Driver();
     const copy = resumed(driver);
     copy.machine.raiseTokens();
@@ -153,12 +153,12 @@ describe("a machine whose state of earlier was put back", () => {
       return { queue, leases: leasesOf(on, queue, 1, HOUR) };
     };
     const lost = make(driver);
-    const made = make(copy);
+    const created = make(copy);
     copy.run([{ op: "tombstone", ...lost }]);
-    expect(copy.machine.describe(queueId(made.queue))?.inFlight).toBe(1);
+    expect(copy.machine.describe(queueId(created.queue))?.inFlight).toBe(1);
   });
 
-  it("leaves purged messages alone whose memory is still to be freed", () => {
+  it("endLeases ignores purged messages that have not been swept yet", () => {
     const driver = new Driver();
     driver.run([{ op: "create", queue: 1, attributes: {} }], 1_000);
     for (let i = 0; i < 5; i++) driver.run([send(1, 1_000)]);
@@ -170,12 +170,12 @@ describe("a machine whose state of earlier was put back", () => {
     expect(machine.checkInvariants()).toBeUndefined();
   });
 
-  it("has nothing in flight", () => {
+  it("endLeases leaves no message in flight", () => {
     const { machine } = changed((each) => each.endLeases());
     expect(ALL.map((id) => machine.describe(id)?.inFlight)).toEqual(ALL.map(() => 0));
   });
 
-  it("has its next deadline when the first delay ends that is left", () => {
+  it("after endLeases, nextDue is the end of the first remaining delay", () => {
     const driver = new Driver();
     const day = 24 * HOUR;
     driver.run([{ op: "create", queue: 1, attributes: {} }, send(1, 2)], day);

@@ -172,7 +172,7 @@ export function requestIdOf(id: TestRequest): RequestId {
 export function keyOf(text: string): Uint8Array {
   const key = new Uint8Array(16);
   const bytes = encodeUtf8(text);
-  if (bytes.length > 12) throw new Error("a test's id is too long");
+  if (bytes.length > 12) throw new Error("a test id must not exceed 12 bytes");
   key.set(bytes, 4);
   let word = sum32(bytes);
   word = Math.imul(word ^ (word >>> 16), 0x85eb_ca6b);
@@ -250,14 +250,14 @@ function encodeMove(
   requestId: RequestId,
 ): void {
   const taskId = new Uint8Array(TASK_ID_BYTES).fill(command.task);
-  const about = { requestId, queueId: queueId(command.queue), taskId };
+  const common = { requestId, queueId: queueId(command.queue), taskId };
   if (command.op === "cancelMove") {
-    encodeCancelMove(writer, about);
+    encodeCancelMove(writer, common);
     return;
   }
   const { destination, perSecond } = command;
   const to = destination === undefined ? undefined : queueId(destination);
-  encodeStartMove(writer, { ...about, destination: to, perSecond });
+  encodeStartMove(writer, { ...common, destination: to, perSecond });
 }
 
 /** Returns the default failure reason for a lease with this token. */

@@ -116,7 +116,7 @@ export class Driver {
       else this.bodies.set(entry, left);
     };
     this.machine.drainAddedBodies(count);
-    this.machine.drainReleasedBodies((entry, deaths) => count(entry, -deaths));
+    this.machine.drainReleasedBodies((entry, released) => count(entry, -released));
   }
 }
 
@@ -140,7 +140,8 @@ export function checkpoint(
     const part = machine.nextCheckpointUnits(options.bytes ?? 65_536);
     for (const key of part.removed) store.delete(key);
     for (const { key, bytes } of part.units) {
-      if (newerUnit(key, bytes) !== undefined) throw new Error(`unit ${key} is newer than itself`);
+      if (newerUnit(key, bytes) !== undefined)
+        throw new Error(`unit ${key} has a version that this build cannot read`);
       store.set(key, bytes);
     }
     if (part.done) break;

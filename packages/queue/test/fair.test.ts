@@ -5,7 +5,7 @@ import { PagePool } from "../src/pages/page-pool.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
 import { Driver, encodeEntry, resumed } from "./driver.ts";
 
-function empty(attributes = {}): Driver {
+function emptyQueue(attributes = {}): Driver {
   const driver = new Driver();
   driver.run([{ op: "create", queue: 1, attributes }], 1_000);
   return driver;
@@ -25,7 +25,7 @@ function receive(driver: Driver, limit: number): { sequences: number[]; leases: 
   return { sequences, leases: sequences.map((sequence, i) => [sequence, tokens[i] ?? 0]) };
 }
 
-function stands(driver: Driver): { noisyGroups: number; availableQuiet: number } {
+function fairnessOf(driver: Driver): { noisyGroups: number; availableQuiet: number } {
   const view = driver.machine.describe(queueId(1));
   return {
     noisyGroups: view?.noisyGroups ?? -1,
@@ -37,59 +37,59 @@ function run(from: number, count: number): number[] {
   return Array.from({ length: count }, (_, i) => from + i);
 }
 
-describe("a queue with message groups", () => {
-  it("serves quiet groups first while one is noisy, and the noisy one when they have nothing", () => {
-    const driver = empty();
+describe("fair queues", () => {
+  it("quiet groups are served first while one group is noisy, and the noisy group fills the rest", () => {
+    const driver = emptyQueue();
     send(driver, "noisy", 100);
     expect(receive(driver, 29).sequences).toEqual(run(1, 29));
     send(driver, "quiet", 2);
     send(driver, undefined, 2);
-    expect(stands(driver)).toEqual({ noisyGroups: 0, availableQuiet: 75 });
+    expect(fairnessOf(driver)).toEqual({ noisyGroups: 0, availableQuiet: 75 });
     // 29 in-flight messages are below the threshold, so the oldest message still comes first.
     expect(receive(driver, 1).sequences).toEqual([30]);
-    expect(stands(driver)).toEqual({ noisyGroups: 1, availableQuiet: 4 });
+    expect(fairnessOf(driver)).toEqual({ noisyGroups: 1, availableQuiet: 4 });
     expect(receive(driver, 3).sequences).toEqual([101, 102, 103]);
     expect(receive(driver, 3).sequences).toEqual([104, 31, 32]);
     expect(driver.machine.checkInvariants()).toBeUndefined();
   });
 
-  it("knows no noisy group with 10 % or less of what is in flight", () => {
-    const driver = empty();
+  it("a group with at most 10 % of the in-flight messages is not noisy", () => {
+    const driver = emptyQueue();
     send(driver, undefined, 270);
     receive(driver, 270);
     send(driver, "busy", 40);
     send(driver, "quiet", 1);
     receive(driver, 30);
-    expect(stands(driver)).toEqual({ noisyGroups: 0, availableQuiet: 11 });
+    expect(fairnessOf(driver)).toEqual({ noisyGroups: 0, availableQuiet: 11 });
     expect(receive(driver, 1).sequences).toEqual([301]);
-    expect(stands(driver)).toEqual({ noisyGroups: 1, availableQuiet: 1 });
+    expect(fairnessOf(driver)).toEqual({ noisyGroups: 1, availableQuiet: 1 });
   });
 
-  it("takes a group for quiet again when it has let go", () => {
-    const driver = empty();
+  it("a noisy group becomes quiet when its in-flight count drops below the threshold", () => {
+    const driver = emptyQueue();
     send(driver, "noisy", 60);
     const { leases } = receive(driver, 30);
     send(driver, "quiet", 1);
-    expect(stands(driver).noisyGroups).toBe(1);
+    expect(fairnessOf(driver).noisyGroups).toBe(1);
     driver.run([{ op: "tombstone", queue: 1, leases: leases.slice(0, 1) }]);
-    expect(stands(driver)).toEqual({ noisyGroups: 0, availableQuiet: 31 });
+    expect(fairnessOf(driver)).toEqual({ noisyGroups: 0, availableQuiet: 31 });
     expect(receive(driver, 1).sequences).toEqual([31]);
   });
 
-  it("does what its settings say, and nothing with 100 %", () => {
-    const driver = empty({ fairness: { inFlightMin: 2, inFlightPercent: 50 } });
+  it("custom thresholds apply, and 100 % disables fairness", () => {
+    const driver = emptyQueue({ fairness: { inFlightMin: 2, inFlightPercent: 50 } });
     send(driver, "noisy", 5);
     receive(driver, 2);
     send(driver, "quiet", 1);
-    expect(stands(driver).noisyGroups).toBe(1);
+    expect(fairnessOf(driver).noisyGroups).toBe(1);
     const off = { inFlightMin: 1, inFlightPercent: 100 };
     driver.run([{ op: "set", queue: 1, attributes: { fairness: off } }]);
-    expect(stands(driver).noisyGroups).toBe(0);
+    expect(fairnessOf(driver).noisyGroups).toBe(0);
     expect(receive(driver, 1).sequences).toEqual([3]);
   });
 
-  it("delivers what a group got back before its others, whatever came to it meanwhile", () => {
-    const driver = empty();
+  it("a group's redelivered message precedes its older message whose delay ended meanwhile", () => {
+    const driver = emptyQueue();
     const messages = [
       { size: 0, group: "a", delayMs: 5_000 },
       ...Array(2).fill({ size: 0, group: "a" }),
@@ -101,43 +101,43 @@ describe("a queue with message groups", () => {
     expect(receive(driver, 3).sequences).toEqual([2, 1, 3]);
   });
 
-  it("is the same restored, and goes on the same way", () => {
-    const driver = empty();
+  it("a restored fair queue has the same state and delivers in the same order", () => {
+    const driver = emptyQueue();
     send(driver, "noisy", 50);
     receive(driver, 40);
     send(driver, "quiet", 3);
     const other = resumed(driver);
     expect(other.machine.stateHash()).toBe(driver.machine.stateHash());
-    expect(stands(other)).toEqual({ noisyGroups: 1, availableQuiet: 3 });
+    expect(fairnessOf(other)).toEqual({ noisyGroups: 1, availableQuiet: 3 });
     expect(receive(other, 5)).toEqual(receive(driver, 5));
     expect(other.machine.chainHash).toBe(driver.machine.chainHash);
   });
 
-  it("finds a quiet message behind a large noisy backlog with few looks", () => {
-    const driver = empty();
+  it("a receive finds a quiet message behind 200,000 noisy ones with few page lookups", () => {
+    const driver = emptyQueue();
     send(driver, "noisy", 200_000);
     receive(driver, 100);
     send(driver, "quiet", 1);
     send(driver, undefined, 1);
-    const looks = vi.spyOn(PagePool.prototype, "pageOf");
+    const lookups = vi.spyOn(PagePool.prototype, "pageOf");
     expect(receive(driver, 2).sequences).toEqual([200_001, 200_002]);
     // A heap of this many messages is about 18 levels deep.
-    expect(looks.mock.calls.length).toBeLessThan(1_000);
-    looks.mockRestore();
+    expect(lookups.mock.calls.length).toBeLessThan(1_000);
+    lookups.mockRestore();
   }, 120_000);
 
-  it("serves very many groups, and has none left when their messages are gone", () => {
-    const driver = empty();
+  it("a queue serves 100,000 groups efficiently and frees them when it is purged", () => {
+    const driver = emptyQueue();
     const groups = 100_000;
     for (let from = 0; from < groups; from += 1_000) {
       const messages = run(from, 1_000).map((i) => ({ size: 0, group: `${i}` }));
       driver.run([{ op: "send", queue: 1, messages }]);
     }
-    const looks = vi.spyOn(PagePool.prototype, "pageOf");
+    const lookups = vi.spyOn(PagePool.prototype, "pageOf");
     const { leases, sequences } = receive(driver, 1_000);
     expect(sequences).toEqual(run(1, 1_000));
-    expect(looks.mock.calls.length / 1_000).toBeLessThan(1_000);
-    looks.mockRestore();
+    expect(lookups.mock.calls.length / 1_000).toBeLessThan(1_000);
+    lookups.mockRestore();
     driver.run([{ op: "tombstone", queue: 1, leases }]);
     expect(driver.machine.checkInvariants()).toBeUndefined();
     driver.run([{ op: "purge", queue: 1 }]);
@@ -147,11 +147,11 @@ describe("a queue with message groups", () => {
   }, 300_000);
 });
 
-describe("the version of an entry", () => {
+describe("entry versions for fair queues", () => {
   const version = (command: TestCommand): number | undefined =>
     readEntryHeader(encodeEntry([command], 1_000))?.version;
 
-  it("is 2 with a message group or fairness settings, and else 1", () => {
+  it("an entry has version 2 with a message group or fairness settings, and otherwise version 1", () => {
     const sent = (group: string | undefined): TestCommand => {
       return { op: "send", queue: 1, messages: [{ size: 1 }, { size: 1, group }] };
     };

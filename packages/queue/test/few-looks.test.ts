@@ -13,16 +13,16 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-test("bodies of a few entries are found without a look at every message", () => {
+test("visitLiveBodies skips pages outside the requested range of entries", () => {
   const { machine } = filled(5_000);
-  const looks = vi.spyOn(Page.prototype, "entry");
+  const spy = vi.spyOn(Page.prototype, "entry");
   const visit = vi.fn();
   machine.visitLiveBodies({ from: logIndex(50), upTo: logIndex(60) }, visit);
   expect(visit).not.toHaveBeenCalled();
-  expect(looks.mock.calls.length).toBeLessThan(100);
+  expect(spy.mock.calls.length).toBeLessThan(100);
 });
 
-test("a move task passes over messages in flight without a look at each", () => {
+test("a move task skips in-flight messages without examining each one", () => {
   const driver = filled(5_000);
   for (let i = 0; i < 5; i++) {
     driver.run([{ op: "receive", queue: 1, limit: 1_000, visibilityMs: HOUR }]);
@@ -32,22 +32,22 @@ test("a move task passes over messages in flight without a look at each", () => 
     send(1, 1),
     { op: "startMove", queue: 1, task: 1, destination: 2 },
   ]);
-  const looks = vi.spyOn(Page.prototype, "place");
+  const spy = vi.spyOn(Page.prototype, "place");
   driver.run([], driver.timeMs + 1_000);
   expect(driver.machine.available(queueId(2))).toBe(1);
-  expect(looks.mock.calls.length).toBeLessThan(100);
+  expect(spy.mock.calls.length).toBeLessThan(100);
 });
 
-test("a message that is too old has nobody look through other queues", () => {
+test("retention in one queue does not scan the pages of other queues", () => {
   const driver = filled(5_000);
   driver.run([{ op: "create", queue: 2, attributes: { retentionMs: 1_000 } }, send(2, 1)]);
-  const looks = vi.spyOn(PageList.prototype, "at");
+  const spy = vi.spyOn(PageList.prototype, "at");
   driver.run([], driver.timeMs + 3_000);
   expect(driver.machine.available(queueId(2))).toBe(0);
-  expect(looks.mock.calls.length).toBeLessThan(5);
+  expect(spy.mock.calls.length).toBeLessThan(5);
 });
 
-test("dead letters that come back to their groups find their places in one walk", () => {
+test("dead letters that return from the outbox are relinked into their groups in a single pass", () => {
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
   const deadLetter = { queueId: queueId(9), group: groupId(7), maximumReceives: 1 };
   const messages = Array.from({ length: 500 }, (_, i) => {
@@ -58,29 +58,31 @@ test("dead letters that come back to their groups find their places in one walk"
   driver.run([{ op: "sendFifo", queue: 1, messages }]);
   // They enter the outbox in sequence order, alternating between the two groups.
   const leases = leasesOf(driver, 1, 500, HOUR).sort(([a], [b]) => a - b);
-  const buried = leases.map(([sequence, token]): TestLease => [sequence, token, DEAD_LETTER_NOW]);
-  driver.run([{ op: "fail", queue: 1, leases: buried }]);
+  const deadLettered = leases.map(
+    ([sequence, token]): TestLease => [sequence, token, DEAD_LETTER_NOW],
+  );
+  driver.run([{ op: "fail", queue: 1, leases: deadLettered }]);
   expect(driver.machine.describe(queueId(1))?.outbox).toBe(500);
-  const looks = vi.spyOn(PagePool.prototype, "pageOf");
+  const spy = vi.spyOn(PagePool.prototype, "pageOf");
   driver.run([{ op: "dropOutbox", queue: 1, through: 500, disposition: "returned" }]);
-  expect(looks.mock.calls.length).toBeLessThan(10_000);
+  expect(spy.mock.calls.length).toBeLessThan(10_000);
   expect(driver.machine.available(queueId(1))).toBe(500);
   expect(driver.machine.checkInvariants()).toBeUndefined();
 });
 
-test("many messages whose delays end together are sorted once, not at every entry", () => {
+test("many messages with the same deadline are sorted once, not for every entry", () => {
   const driver = new Driver();
   driver.run([{ op: "create", queue: 1, attributes: {} }]);
   const messages = Array.from({ length: 1_000 }, () => ({ size: 0, delayMs: HOUR }));
   for (let i = 0; i < 20; i++) driver.run([{ op: "send", queue: 1, messages }]);
   driver.run([], driver.timeMs + HOUR);
-  const looks = vi.spyOn(PagePool.prototype, "pageOf");
+  const spy = vi.spyOn(PagePool.prototype, "pageOf");
   driver.run([]);
   expect(driver.machine.available(queueId(1))).toBe(2 * 1_024);
-  expect(looks.mock.calls.length).toBeLessThan(10_000);
+  expect(spy.mock.calls.length).toBeLessThan(10_000);
 });
 
-test("they end in the same order in a machine that was restored between two entries", () => {
+test("messages with the same deadline expire in the same order on a machine restored between two entries", () => {
   const driver = new Driver();
   const queues = [1, 2, 3];
   driver.run(queues.map((queue) => ({ op: "create", queue, attributes: {} })));

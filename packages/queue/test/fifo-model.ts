@@ -19,9 +19,9 @@ const WINDOW_MS = 300_000;
 
 export class FifoModel {
   readonly scope: "queue" | "messageGroup";
-  #nextTurn = 1;
+  #nextTicket = 1;
   /** For each group in the round, its ticket and the sequence number of the head that earned it. */
-  #turns = new Map<string, { readonly sequence: number; readonly turn: number }>();
+  #tickets = new Map<string, { readonly sequence: number; readonly turn: number }>();
   #sends = new Map<string, { readonly sequence: number; readonly at: number }>();
   #attempts = new Map<string, Attempt>();
 
@@ -31,17 +31,17 @@ export class FifoModel {
 
   /** Updates the round. It must be called after every change of a message. */
   follow(messages: readonly GroupedMessage[]): void {
-    const firsts = new Map<string, GroupedMessage>();
+    const heads = new Map<string, GroupedMessage>();
     for (const message of inOrder(messages)) {
-      if (!firsts.has(message.group)) firsts.set(message.group, message);
+      if (!heads.has(message.group)) heads.set(message.group, message);
     }
-    for (const [group, { sequence }] of this.#turns) {
-      const first = firsts.get(group);
-      if (first?.sequence !== sequence || first.place !== "ready") this.#turns.delete(group);
+    for (const [group, { sequence }] of this.#tickets) {
+      const first = heads.get(group);
+      if (first?.sequence !== sequence || first.place !== "ready") this.#tickets.delete(group);
     }
-    for (const [group, { sequence, place }] of firsts) {
-      if (place !== "ready" || this.#turns.has(group)) continue;
-      this.#turns.set(group, { sequence, turn: this.#nextTurn++ });
+    for (const [group, { sequence, place }] of heads) {
+      if (place !== "ready" || this.#tickets.has(group)) continue;
+      this.#tickets.set(group, { sequence, turn: this.#nextTicket++ });
     }
   }
 
@@ -49,7 +49,7 @@ export class FifoModel {
   nextGroup(): string | undefined {
     let next: string | undefined;
     let least = Number.POSITIVE_INFINITY;
-    for (const [group, { turn }] of this.#turns) {
+    for (const [group, { turn }] of this.#tickets) {
       if (turn >= least) continue;
       least = turn;
       next = group;
@@ -92,7 +92,7 @@ export class FifoModel {
   }
 
   purge(): void {
-    this.#turns = new Map();
+    this.#tickets = new Map();
     this.#sends = new Map();
     this.#attempts = new Map();
   }

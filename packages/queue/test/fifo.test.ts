@@ -30,10 +30,10 @@ function receive(driver: Driver, limit: number): { sequences: number[]; leases: 
   return { sequences, leases: sequences.map((sequence, i) => [sequence, tokens[i] ?? 0]) };
 }
 
-describe("a FIFO queue of a million groups", () => {
+describe("a FIFO queue with many groups", () => {
   const groups = 1_000_000;
 
-  it("gives each group in its turn, restored as well, and weighs little", () => {
+  it("a million groups are served round-robin, survive a restore, and take under 160 bytes each", () => {
     const driver = filled(groups, 1);
     const memory = driver.machine.memory();
     expect(memory.messages).toBe(groups);
@@ -54,7 +54,7 @@ describe("a FIFO queue of a million groups", () => {
     expect(receive(other, 1_000)).toEqual(receive(driver, 1_000));
   }, 300_000);
 
-  it("has no groups left when their messages are gone", () => {
+  it("groups and deduplication records are freed after their messages are deleted", () => {
     const driver = filled(10_000, 2);
     const before = driver.machine.memory().tableBytes;
     for (let i = 0; i < 20; i++) {
@@ -74,8 +74,8 @@ describe("a FIFO queue of a million groups", () => {
   }, 60_000);
 });
 
-describe("a receive of a FIFO queue", () => {
-  it("takes nothing while 120,000 messages are in flight, and wakes who waits when one is gone", () => {
+describe("the FIFO in-flight limit", () => {
+  it("a receive returns nothing at 120,000 in-flight messages, and long polls wake when the count drops", () => {
     const driver = filled(121_000, 1);
     let last: TestLease[] = [];
     for (let i = 0; i < 120; i++) last = receive(driver, 1_000).leases;
@@ -88,8 +88,8 @@ describe("a receive of a FIFO queue", () => {
   }, 60_000);
 });
 
-describe("the memory of sends", () => {
-  it("is cut off by chunks when its time is over, while new ids come in", () => {
+describe("FIFO deduplication records", () => {
+  it("expired deduplication records are freed chunk by chunk while new ones arrive", () => {
     const driver = filled(1, 1);
     const sendAt = (from: number, timeMs: number): void => {
       const messages = Array.from({ length: 1_000 }, (_, i) => {
@@ -115,7 +115,7 @@ describe("the memory of sends", () => {
   }, 60_000);
 });
 
-it("a receive gets one message that is larger than it asked for, and no second", () => {
+it("a FIFO receive returns one message that exceeds its byte limit, but not a second", () => {
   const driver = filled(0, 0);
   const messages = ["a", "b"].map((group) => ({ size: 2_000, group, deduplicationId: group }));
   driver.run([{ op: "sendFifo", queue: 1, messages }]);

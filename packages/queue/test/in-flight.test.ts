@@ -19,27 +19,27 @@ function counters(driver: Driver): unknown {
   return { available, inFlight, delayed };
 }
 
-describe("a bound on what is in flight", () => {
+describe("the in-flight limit of a receive", () => {
   const receive = { op: "receive", queue: 1, limit: 10, inFlightMax: 13 } as const;
 
-  it("lets a receive take what is left of it, and refuses the next one", () => {
+  it("a receive takes messages up to the in-flight limit, and the next one is rejected", () => {
     const driver = filled(40);
     driver.run([receive]);
     const [rest] = driver.run([receive]);
     expect(rest).toMatchObject({ kind: "granted", count: 3 });
-    const [refused] = driver.run([receive]);
-    expect(refused).toEqual({ kind: "refused", reason: "in-flight-limit" });
+    const [rejected] = driver.run([receive]);
+    expect(rejected).toEqual({ kind: "refused", reason: "in-flight-limit" });
     expect(counters(driver)).toEqual({ available: 27, inFlight: 13, delayed: 0 });
   });
 
-  it("does not bind a receive that does not bring it", () => {
+  it("a receive without an in-flight limit is not restricted by earlier ones", () => {
     const driver = filled(40);
     driver.run([receive, receive]);
     const [granted] = driver.run([{ op: "receive", queue: 1, limit: 20 }]);
     expect(granted).toMatchObject({ kind: "granted", count: 20 });
   });
 
-  it("makes room again when a lease ends", () => {
+  it("a receive succeeds again after leases expire", () => {
     const driver = filled(40);
     driver.run([{ ...receive, visibilityMs: 500 }, receive]);
     expect(driver.run([receive])[0]).toMatchObject({ kind: "refused" });
@@ -47,29 +47,32 @@ describe("a bound on what is in flight", () => {
     expect(driver.run([receive])[0]).toMatchObject({ kind: "granted", count: 10 });
   });
 
-  it("is not remembered for a retry that was refused: the same request may succeed later", () => {
+  it("a receive rejected at the in-flight limit can succeed later with the same request id", () => {
     const driver = filled(40);
     driver.run([{ ...receive, visibilityMs: 500 }, receive]);
-    const again: TestCommand = { ...receive, id: "a" };
-    expect(driver.run([again])[0]).toMatchObject({ kind: "refused" });
+    const retried: TestCommand = { ...receive, id: "a" };
+    expect(driver.run([retried])[0]).toMatchObject({ kind: "refused" });
     driver.run([], driver.timeMs + 500);
-    expect(driver.run([again])[0]).toMatchObject({ kind: "granted", count: 10 });
+    expect(driver.run([retried])[0]).toMatchObject({ kind: "granted", count: 10 });
   });
 });
 
-describe("a long delay", () => {
-  it.each([2 ** 31 - 1, 2 ** 31, YEAR_MS])("of %d ms ends when it ends", (delayMs) => {
-    const driver = filled(1, delayMs);
-    expect(counters(driver)).toEqual({ available: 0, inFlight: 0, delayed: 1 });
-    // From 2^31 ms on, a delay is rounded up to whole seconds.
-    const endMs = delayMs < 2 ** 31 ? delayMs : Math.ceil(delayMs / 1_000) * 1_000;
-    driver.run([], driver.timeMs + endMs - 1);
-    expect(counters(driver)).toEqual({ available: 0, inFlight: 0, delayed: 1 });
-    driver.run([], driver.timeMs + 1);
-    expect(counters(driver)).toEqual({ available: 1, inFlight: 0, delayed: 0 });
-  });
+describe("long delays", () => {
+  it.each([2 ** 31 - 1, 2 ** 31, YEAR_MS])(
+    "a delay of %d ms ends at the expected millisecond",
+    (delayMs) => {
+      const driver = filled(1, delayMs);
+      expect(counters(driver)).toEqual({ available: 0, inFlight: 0, delayed: 1 });
+      // From 2^31 ms on, a delay is rounded up to whole seconds.
+      const endMs = delayMs < 2 ** 31 ? delayMs : Math.ceil(delayMs / 1_000) * 1_000;
+      driver.run([], driver.timeMs + endMs - 1);
+      expect(counters(driver)).toEqual({ available: 0, inFlight: 0, delayed: 1 });
+      driver.run([], driver.timeMs + 1);
+      expect(counters(driver)).toEqual({ available: 1, inFlight: 0, delayed: 0 });
+    },
+  );
 
-  it("is the same after a restore", () => {
+  it("a delay of one year is preserved by a restore", () => {
     const driver = filled(3, YEAR_MS);
     const other = resumed(driver);
     expect(other.machine.stateHash()).toBe(driver.machine.stateHash());
@@ -79,14 +82,14 @@ describe("a long delay", () => {
     expect(counters(other)).toEqual({ available: 3, inFlight: 0, delayed: 0 });
   });
 
-  it("may be a queue's own", () => {
+  it("a queue can have a default delay of one year", () => {
     const driver = filled(1);
     const attributes = { delayMs: YEAR_MS, retentionMs: 2 * YEAR_MS };
     driver.run([{ op: "create", queue: 2, attributes }]);
     expect(driver.machine.describe(queueId(2))?.attributes).toMatchObject(attributes);
   });
 
-  it("of more than a year makes a command malformed", () => {
+  it("a send with a delay over one year is malformed", () => {
     const send = (delayMs: number): Uint8Array =>
       encodeCommand({ op: "send", queue: 1, messages: [{ size: 0, delayMs }] });
     expect(validateCommand(send(YEAR_MS))).toMatchObject({ ok: true, kind: "send" });
@@ -94,10 +97,10 @@ describe("a long delay", () => {
   });
 });
 
-describe("an extension of a lease that is over", () => {
+describe("extending an expired lease", () => {
   const receive = { op: "receive", queue: 1, limit: 1, visibilityMs: 500 } as const;
 
-  function over(): { driver: Driver; extend: (ms: number) => TestCommand } {
+  function withExpiredLease(): { driver: Driver; extend: (ms: number) => TestCommand } {
     const driver = filled(1);
     driver.run([receive]);
     driver.run([], driver.timeMs + 500);
@@ -108,8 +111,8 @@ describe("an extension of a lease that is over", () => {
     };
   }
 
-  it("hides the message again while nobody was given it, if it says so", () => {
-    const { driver, extend } = over();
+  it("only a reviving extension makes an expired lease's message in flight again", () => {
+    const { driver, extend } = withExpiredLease();
     const plain = { ...extend(1_000), revives: false };
     expect(driver.run([plain])[0]).toMatchObject({ results: [SETTLED.notInFlight] });
     expect(driver.run([extend(1_000)])[0]).toMatchObject({ results: [SETTLED.ok] });
@@ -118,20 +121,20 @@ describe("an extension of a lease that is over", () => {
     expect(counters(driver)).toEqual({ available: 1, inFlight: 0, delayed: 0 });
   });
 
-  it("leaves it visible when it asks for no time", () => {
-    const { driver, extend } = over();
+  it("a reviving extension of 0 ms leaves the message visible", () => {
+    const { driver, extend } = withExpiredLease();
     expect(driver.run([extend(0)])[0]).toMatchObject({ results: [SETTLED.ok] });
     expect(counters(driver)).toEqual({ available: 1, inFlight: 0, delayed: 0 });
   });
 
-  it("does nothing once another holds it", () => {
-    const { driver, extend } = over();
+  it("a reviving extension is stale once the message has been leased again", () => {
+    const { driver, extend } = withExpiredLease();
     driver.run([receive]);
     expect(driver.run([extend(1_000)])[0]).toMatchObject({ results: [SETTLED.stale] });
   });
 
-  it("counts from the receive towards the twelve hours", () => {
-    const { driver, extend } = over();
+  it("the 12-hour limit of a revived lease counts from the original receive", () => {
+    const { driver, extend } = withExpiredLease();
     expect(driver.run([extend(43_200_000)])[0]).toMatchObject({ results: [SETTLED.tooLong] });
     expect(driver.run([extend(43_199_500)])[0]).toMatchObject({ results: [SETTLED.ok] });
   });

@@ -9,7 +9,7 @@ import { filled } from "./lived.ts";
 const one = { size: 0 };
 
 /** Receives messages and returns the grant together with the machine's hashes. */
-function seen(driver: Driver, limit: number): unknown {
+function observe(driver: Driver, limit: number): unknown {
   const [grant] = driver.run([{ op: "receive", queue: 1, limit, visibilityMs: 1_000 }]);
   return [grant, driver.machine.chainHash, driver.machine.stateHash()];
 }
@@ -23,7 +23,7 @@ function twin(driver: Driver): Driver {
 
 describe("fencing tokens", () => {
   it.each([0xffff_fffe, 0x1_0000_0000, 0x1_7fff_ffff, 0x7f00_0000_0000])(
-    "of one page are exact after the counter went on by %d, across a restore",
+    "tokens within one page stay exact after the counter jumps by %d, also across a restore",
     (more) => {
       const driver = filled(40);
       const receive = { op: "receive", queue: 1, limit: 10, visibilityMs: 600_000 } as const;
@@ -47,11 +47,11 @@ describe("fencing tokens", () => {
       const [settled] = driver.run([tombstone]);
       expect(settled?.["results"]).toEqual([0, 2, 0, 2, 0]);
       expect(other.run([tombstone])).toEqual([settled]);
-      expect(seen(other, 40)).toEqual(seen(driver, 40));
+      expect(observe(other, 40)).toEqual(observe(driver, 40));
     },
   );
 
-  it("of zero low bits are tokens, and an undone one is none", () => {
+  it("a token whose low 32 bits are zero is valid, and an undone token is stale", () => {
     const driver = filled(3);
     driver.replace(withMoreTokens(driver.machine, 1, 0xffff_ffff));
     const [grant] = driver.run([{ op: "receive", queue: 1, limit: 3 }]);
@@ -70,7 +70,7 @@ describe("fencing tokens", () => {
     expect(other.run([tombstone])[0]?.["results"]).toEqual([2, 0]);
   });
 
-  it("far from the numbers of the outbox leave these as they are", () => {
+  it("outbox numbers stay exact in a page whose tokens are far larger", () => {
     const deadLetter = { queueId: queueId(9), group: groupId(7), maximumReceives: 1 };
     const driver = new Driver();
     driver.run([{ op: "create", queue: 1, attributes: { deadLetter } }], 1_000);
@@ -87,38 +87,41 @@ describe("fencing tokens", () => {
     }
     driver.run([{ op: "dropOutbox", queue: 1, through: 3, disposition: "returned" }]);
     other.run([{ op: "dropOutbox", queue: 1, through: 3, disposition: "returned" }]);
-    expect(seen(other, 8)).toEqual(seen(driver, 8));
+    expect(observe(other, 8)).toEqual(observe(driver, 8));
   });
 });
 
 describe("the time of the first receive", () => {
   const days = 86_400_000;
   it.each([
-    ["far back", -60 * days],
-    ["to its beginning", -WALL_AHEAD_MS],
-    ["far forward", 60 * days],
-    ["to its end", 0xffff_ffff_ffff - WALL_AHEAD_MS - 2_000],
-  ])("is exact when the wall clock goes %s, across a restore", (_, off) => {
-    const driver = filled(30);
-    const receive: TestCommand = { op: "receive", queue: 1, limit: 10, visibilityMs: 500 };
-    const times: number[] = [];
-    for (const wall of [WALL_AHEAD_MS, WALL_AHEAD_MS + off, WALL_AHEAD_MS - 5]) {
-      const [grant] = driver.run([receive], 1_000, 2_000 + wall);
-      expect(grant?.["firstReceived"]).toEqual(Array(10).fill(2_000 + wall));
-      times.push(...Array<number>(10).fill(2_000 + wall));
-    }
-    driver.run([], 2_000);
-    const other = twin(driver);
-    const again = { ...receive, limit: 30 } as const;
-    const [grant] = driver.run([again]);
-    expect(grant?.["firstReceived"]).toEqual(times);
-    expect(other.run([again])).toEqual([grant]);
-    expect(seen(other, 30)).toEqual(seen(driver, 30));
-  });
+    ["far backwards", -60 * days],
+    ["to zero", -WALL_AHEAD_MS],
+    ["far forwards", 60 * days],
+    ["to its maximum", 0xffff_ffff_ffff - WALL_AHEAD_MS - 2_000],
+  ])(
+    "first-receive times stay exact when the wall clock jumps %s, also across a restore",
+    (_, offsetMs) => {
+      const driver = filled(30);
+      const receive: TestCommand = { op: "receive", queue: 1, limit: 10, visibilityMs: 500 };
+      const times: number[] = [];
+      for (const wall of [WALL_AHEAD_MS, WALL_AHEAD_MS + offsetMs, WALL_AHEAD_MS - 5]) {
+        const [grant] = driver.run([receive], 1_000, 2_000 + wall);
+        expect(grant?.["firstReceived"]).toEqual(Array(10).fill(2_000 + wall));
+        times.push(...Array<number>(10).fill(2_000 + wall));
+      }
+      driver.run([], 2_000);
+      const other = twin(driver);
+      const again = { ...receive, limit: 30 } as const;
+      const [grant] = driver.run([again]);
+      expect(grant?.["firstReceived"]).toEqual(times);
+      expect(other.run([again])).toEqual([grant]);
+      expect(observe(other, 30)).toEqual(observe(driver, 30));
+    },
+  );
 });
 
-describe("a receive count", () => {
-  it("goes past 62 and 255, across restores and undos", () => {
+describe("receive counts", () => {
+  it("a receive count grows past 62 and 255, across restores and undone grants", () => {
     let driver = filled(1);
     const receive: TestCommand = { op: "receive", queue: 1, limit: 1, visibilityMs: 600_000 };
     const undo = (token: number): TestCommand => {
@@ -136,10 +139,10 @@ describe("a receive count", () => {
       expect(driver.machine.checkInvariants()).toBeUndefined();
     }
     const other = twin(driver);
-    expect(seen(other, 1)).toEqual(seen(driver, 1));
+    expect(observe(other, 1)).toEqual(observe(driver, 1));
   });
 
-  it("that is large goes with its message", () => {
+  it("a large receive count is removed from the table with its message", () => {
     const driver = filled(20);
     for (let i = 0; i < 70; i++) {
       driver.run([{ op: "receive", queue: 1, limit: 20, visibilityMs: 0 }]);

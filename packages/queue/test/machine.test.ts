@@ -18,8 +18,8 @@ function settle(op: "tombstone" | "extend" | "release", lease: TestLease): TestC
   return { op, queue: 1, leases: [lease] };
 }
 
-describe("an entry", () => {
-  it("leads to the same state whether or not its outcomes are wanted", () => {
+describe("applying an entry", () => {
+  it("retries lead to the same state whether or not their outcomes are requested", () => {
     const entries: readonly (readonly TestCommand[])[] = [
       [{ op: "create", queue: 1, attributes: {} }],
       [{ ...send(1, 1), id: "sent" }],
@@ -32,17 +32,17 @@ describe("an entry", () => {
       [{ ...send(1, 1), id: "sent" }],
       [{ op: "receive", queue: 1, limit: 1, id: "deleted" }],
     ];
-    const [told, silent] = [0, 1].map(() => new QueueMachine({ group: groupId(0) }));
+    const [withSink, withoutSink] = [0, 1].map(() => new QueueMachine({ group: groupId(0) }));
     entries.forEach((commands, at) => {
       const data = encodeEntry(commands, 1_000 + at);
-      told?.apply(logIndex(at + 1), data, { outcome: () => undefined });
-      silent?.apply(logIndex(at + 1), data, undefined);
-      expect(silent?.chainHash).toBe(told?.chainHash);
-      expect(silent?.stateHash()).toBe(told?.stateHash());
+      withSink?.apply(logIndex(at + 1), data, { outcome: () => undefined });
+      withoutSink?.apply(logIndex(at + 1), data, undefined);
+      expect(withoutSink?.chainHash).toBe(withSink?.chainHash);
+      expect(withoutSink?.stateHash()).toBe(withSink?.stateHash());
     });
   });
 
-  it("gives followers and leader the same state, with or without a sink", () => {
+  it("a follower without an outcome sink reaches the same state as the leader", () => {
     const leader = filled(10);
     const follower = new QueueMachine({ group: 0 as never });
     const entries = [
@@ -73,7 +73,7 @@ describe("an entry", () => {
     expect(follower.stateHash()).toBe(leader.machine.stateHash());
   });
 
-  it("raises the level, which begins at one, once, and its state says so", () => {
+  it("raiseLevel raises the feature level from 1 once, and the level is checkpointed", () => {
     const driver = new Driver();
     expect(driver.machine.level).toBe(1);
     const raise: readonly TestCommand[] = [{ op: "raise", level: 2 }];
@@ -85,7 +85,7 @@ describe("an entry", () => {
     expect(restored(store).level).toBe(2);
   });
 
-  it("with broken commands refuses them from the first broken one on", () => {
+  it("a malformed command and all later commands of its entry are rejected", () => {
     const driver = filled(1);
     const data = encodeEntry([send(1, 1), { op: "purge", queue: 1 }, send(1, 1)], 2_000);
     const purge = data.indexOf(10, 16 + 5 + 1 + 6 + 2 + 4 + 33);
@@ -99,7 +99,7 @@ describe("an entry", () => {
     expect(driver.machine.chainHash).toBe("c9629af89731a3e4");
   });
 
-  it("tells who watches queues that one came, went or was changed, and of nothing else", () => {
+  it("queueChanges increases when a queue is created, updated or deleted, but not for message traffic", () => {
     const driver = new Driver();
     const grows = (command: TestCommand): boolean => {
       const before = driver.machine.queueChanges;
@@ -124,7 +124,7 @@ describe("an entry", () => {
     expect(others.map(grows)).toEqual([false, false, false]);
   });
 
-  it("names the leases of a command to who decides whether it may go on", () => {
+  it("leasesOf decodes the leases of a command with any type of request id", () => {
     for (const id of [undefined, "request", { session: 1, count: 1 }]) {
       const leases: readonly TestLease[] = [
         [1, 2],
@@ -137,14 +137,14 @@ describe("an entry", () => {
     }
   });
 
-  it("of another version stops the machine", () => {
+  it("applying an entry of an unknown version throws", () => {
     const driver = filled(1);
     const data = encodeEntry([], 2_000);
     data[0] = 4;
     expect(() => driver.apply(data)).toThrow(/version/);
   });
 
-  it("of a time that no clock shows is applied at the time before", () => {
+  it("an entry with an out-of-range timestamp is applied at the previous cluster time", () => {
     const driver = filled(1);
     driver.run([], 5_000);
     const data = encodeEntry([{ op: "receive", queue: 1, limit: 1 }], 2 ** 47);
@@ -153,7 +153,7 @@ describe("an entry", () => {
     expect(driver.machine.checkInvariants()).toBeUndefined();
   });
 
-  it("may be applied without anybody waiting, and for any kind passed over", () => {
+  it("entries can be skipped or applied without a sink, but only in index order", () => {
     const driver = filled(5);
     const quiet = new QueueMachine({
       group: driver.machine.catalogueEntry(queueId(1))?.group ?? (0 as never),
@@ -169,7 +169,7 @@ describe("an entry", () => {
     expect(() => quiet.skip(logIndex(4))).toThrow(/order/);
   });
 
-  it("leaves its match vector in the state", () => {
+  it("the last match vector is kept in the state and checkpointed", () => {
     const driver = filled(1);
     const vector = [{ node: nodeId(3), incarnation: incarnation(1), boot: 2, match: logIndex(9) }];
     driver.apply(encodeEntry([], 2_000, vector));
@@ -181,15 +181,19 @@ describe("an entry", () => {
   });
 
   it.each<[string, TestCommand, TestCommand]>([
-    ["a send's delay", send(1, 1, { delayMs: 5 }), send(1, 1, { delayMs: 6 })],
-    ["a message's group", send(1, 1, { group: "a" }), send(1, 1, { group: "b" })],
-    ["a FIFO queue's group", sendFifo("a"), sendFifo("b")],
-    ["how many are sent", send(1, 1), send(1, 2)],
-    ["how many are received", receiveUpTo(1), receiveUpTo(2)],
-    ["who ends", settle("tombstone", [1, 1]), settle("tombstone", [2, 2])],
-    ["for how long", settle("extend", [1, 1, 5]), settle("extend", [1, 1, 6])],
-    ["when it is back", settle("release", [1, 1, 5]), settle("release", [1, 1, 6])],
-  ])("leaves a trace of %s in the chain, by which replicas compare themselves", (_, a, b) => {
+    ["the delay of a send", send(1, 1, { delayMs: 5 }), send(1, 1, { delayMs: 6 })],
+    [
+      "the message group in a standard queue",
+      send(1, 1, { group: "a" }),
+      send(1, 1, { group: "b" }),
+    ],
+    ["the message group in a FIFO queue", sendFifo("a"), sendFifo("b")],
+    ["the number of messages sent", send(1, 1), send(1, 2)],
+    ["the number of messages received", receiveUpTo(1), receiveUpTo(2)],
+    ["which message is acknowledged", settle("tombstone", [1, 1]), settle("tombstone", [2, 2])],
+    ["the duration of an extension", settle("extend", [1, 1, 5]), settle("extend", [1, 1, 6])],
+    ["the delay of a release", settle("release", [1, 1, 5]), settle("release", [1, 1, 6])],
+  ])("the chain hash depends on %s", (_, a, b) => {
     const hashes = [a, b].map((command) => {
       const driver = new Driver();
       const fifo = {
@@ -208,7 +212,7 @@ describe("an entry", () => {
     expect(new Set(hashes).size).toBe(2);
   });
 
-  it("says how much work it was, and whether it changed queues", () => {
+  it("apply returns the number of message operations", () => {
     const machine = new QueueMachine({ group: groupId(0) });
     const create: TestCommand = { op: "create", queue: 1, attributes: {} };
     machine.apply(logIndex(1), encodeEntry([create], 1_000), undefined);
@@ -219,9 +223,9 @@ describe("an entry", () => {
   });
 
   it.each<[string, { readonly delayMs?: number }]>([
-    ["whose delay is over", { delayMs: 60_000 }],
-    ["that are too old", {}],
-  ])("handles 1,024 messages %s, and leaves the rest for the next", (_, rest) => {
+    ["whose delay has ended", { delayMs: 60_000 }],
+    ["past their retention period", {}],
+  ])("one entry processes 1,024 messages %s and leaves the rest to the next", (_, rest) => {
     const isPending = [1_024, 1_025].map((count) => {
       const driver = new Driver();
       driver.run([{ op: "create", queue: 1, attributes: { retentionMs: 60_000 } }]);

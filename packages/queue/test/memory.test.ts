@@ -7,7 +7,7 @@ import { checkpoint, Driver, restored, resumed, type UnitStore } from "./driver.
 import { filled, HOUR, leasesOf, send } from "./lived.ts";
 
 /** Returns the total memory of the index divided by the number of messages. */
-function bytesAMessage(driver: Driver): number {
+function bytesPerMessage(driver: Driver): number {
   const { messages, spareBytes } = driver.machine.memory();
   return (bytesInUse(driver) + spareBytes) / messages;
 }
@@ -17,11 +17,11 @@ function bytesInUse(driver: Driver): number {
   return Object.values(bytes).reduce((sum, part) => sum + part, 0);
 }
 
-describe("memory", () => {
-  it("is 48 bytes a message or less, everything counted, and a look passes by some of a million", () => {
+describe("memory use", () => {
+  it("a million leased messages take at most 48 bytes each, and a peek scans only part of them", () => {
     const driver = filled(1_000_000);
     expect(driver.machine.memory().messages).toBe(1_000_000);
-    expect(bytesAMessage(driver)).toBeLessThanOrEqual(27);
+    expect(bytesPerMessage(driver)).toBeLessThanOrEqual(27);
     for (let i = 0; i < 1_000; i++) driver.run([{ op: "receive", queue: 1, limit: 1_000 }]);
     expect(driver.machine.describe(queueId(1))?.inFlight).toBe(1_000_000);
     const { planeBytes, bitmapBytes, originBytes } = driver.machine.memory();
@@ -29,18 +29,18 @@ describe("memory", () => {
     expect(planeBytes / 1_000_000).toBeLessThan(44.03);
     expect(bitmapBytes / 1_000_000).toBeLessThan(0.26);
     expect(originBytes).toBe(0);
-    expect(bytesAMessage(driver)).toBeLessThanOrEqual(48);
+    expect(bytesPerMessage(driver)).toBeLessThanOrEqual(48);
     const delayed = { order: "delayed", limit: 1 } as const;
-    const look = (after: number) => driver.machine.peek(queueId(1), { ...delayed, after });
-    const { messages, nextAfter = 0 } = look(0) ?? {};
+    const peekAfter = (after: number) => driver.machine.peek(queueId(1), { ...delayed, after });
+    const { messages, nextAfter = 0 } = peekAfter(0) ?? {};
     expect(messages).toEqual([]);
     expect(nextAfter).toBeGreaterThan(199_000);
     expect(nextAfter).toBeLessThan(200_000);
-    expect(look(nextAfter)?.nextAfter).toBeGreaterThan(nextAfter + 199_000);
-    expect(look(990_000)).toEqual({ messages: [], nextAfter: undefined });
+    expect(peekAfter(nextAfter)?.nextAfter).toBeGreaterThan(nextAfter + 199_000);
+    expect(peekAfter(990_000)).toEqual({ messages: [], nextAfter: undefined });
   }, 60_000);
 
-  it("of ten thousand small queues is small", () => {
+  it("ten thousand small queues each use the smallest page size", () => {
     const driver = new Driver();
     for (let queue = 1; queue <= 10_000; queue++) {
       driver.run([{ op: "create", queue, attributes: {} }, send(queue, 1)]);
@@ -48,7 +48,7 @@ describe("memory", () => {
     expect(driver.machine.memory().planeBytes).toBe(10_000 * 16 * 24);
   }, 60_000);
 
-  it("of one message that is left of each 512 is below 3 KB, also after a restart", () => {
+  it("a single remaining message of a 512-slot page takes under 3 KB, also after a restore", () => {
     const driver = filled(102_400);
     for (let i = 0; i < 200; i++) {
       const leases = leasesOf(driver, 1, 512, HOUR);
@@ -61,17 +61,17 @@ describe("memory", () => {
       const bytes = bytesInUse(each) - bytesInUse(new Driver());
       expect(bytes / 200).toBeLessThan(3_000);
     }
-    const back = both.map((each) => {
+    const redelivered = both.map((each) => {
       each.run([], 2 * HOUR);
       return leasesOf(each, 1, 512, HOUR);
     });
-    expect(back[0]?.map(([sequence]) => sequence)).toEqual(
+    expect(redelivered[0]?.map(([sequence]) => sequence)).toEqual(
       Array.from({ length: 200 }, (_, i) => i * 512 + 1),
     );
-    expect(back[1]).toEqual(back[0]);
+    expect(redelivered[1]).toEqual(redelivered[0]);
   }, 60_000);
 
-  it("of a queue that was deep is given back", () => {
+  it("all pages of a deep queue are freed when it is drained", () => {
     const driver = filled(100_000);
     for (let i = 0; i < 100; i++) {
       const [grant] = driver.run([{ op: "receive", queue: 1, limit: 1_000 }]);
@@ -86,8 +86,8 @@ describe("memory", () => {
   }, 60_000);
 });
 
-describe("a purge", () => {
-  it("frees memory by and by, and a running checkpoint still has what was", () => {
+describe("purging", () => {
+  it("a purge frees memory incrementally and does not affect a running checkpoint", () => {
     const driver = filled(20_000);
     driver.run([{ op: "receive", queue: 1, limit: 1_000, visibilityMs: 5_000 }]);
     const before = driver.machine.stateHash();
@@ -115,7 +115,7 @@ describe("a purge", () => {
     expect(store.size).toBe(2);
   });
 
-  it("leaves no body that is referred to, though its memory is still to be freed", () => {
+  it("purged messages are not reported as live bodies even before they are swept", () => {
     const driver = new Driver();
     driver.run([{ op: "create", queue: 1, attributes: {} }], 1_000);
     for (let i = 0; i < 5; i++) driver.run([send(1, 1_000)]);
@@ -133,7 +133,7 @@ describe("a purge", () => {
     expect(machine.sweep(1)).toBe(true);
   });
 
-  it("has four pages freed with each entry", () => {
+  it("each entry frees four purged pages", () => {
     const driver = new Driver();
     driver.run([{ op: "create", queue: 1, attributes: {} }], 1_000);
     for (let i = 0; i < 5; i++) driver.run([send(1, 1_000)]);

@@ -15,7 +15,7 @@ function comparable(outcome: PlainOutcome): PlainOutcome {
   return rest;
 }
 
-interface Given {
+interface EntryInput {
   readonly commands: readonly TestCommand[];
   readonly timeMs: number;
   readonly wallMs: number;
@@ -27,7 +27,7 @@ interface Given {
  */
 function firstDifference(
   history: readonly DrawnEntry[],
-  spoil: (given: Given) => Given = (given) => given,
+  mutate: (input: EntryInput) => EntryInput = (input) => input,
 ): string | undefined {
   const scenario = new Scenario();
   const driver = new Driver();
@@ -39,8 +39,8 @@ function firstDifference(
     const wallMs = entry === undefined ? timeMs : scenario.wallMs(entry);
     if (entry !== undefined) skipTokens(entry, scenario.queueOf(entry), { driver, model });
     const expected = model.apply(commands, timeMs, wallMs);
-    const given = spoil({ commands, timeMs, wallMs });
-    const actual = driver.run(given.commands, given.timeMs, given.wallMs).map(comparable);
+    const input = mutate({ commands, timeMs, wallMs });
+    const actual = driver.run(input.commands, input.timeMs, input.wallMs).map(comparable);
     scenario.learn(expected);
     const difference =
       differ("outcomes", actual, expected) ??
@@ -104,8 +104,8 @@ function differ(what: string, actual: unknown, expected: unknown): string | unde
   return a === e ? undefined : `${what}\n  machine ${a}\n  model   ${e}`;
 }
 
-describe("the machine against the naive model", () => {
-  it("gives equal outcomes and counters at every index", () => {
+describe("the machine compared with the reference model", () => {
+  it("the machine and the model have equal outcomes and counters after every entry", () => {
     fc.assert(
       fc.property(histories(60), (history) => {
         expect(firstDifference(history)).toBeUndefined();
@@ -115,73 +115,81 @@ describe("the machine against the naive model", () => {
   });
 
   /** Whether random histories reveal a difference when the machine's input is altered by `mutate`. */
-  function notices(spoil: (given: Given) => Given): boolean {
+  function isDetected(mutate: (input: EntryInput) => EntryInput): boolean {
     const property = fc.property(histories(60), (history) => {
-      return firstDifference(history, spoil) === undefined;
+      return firstDifference(history, mutate) === undefined;
     });
     return fc.check(property, { numRuns: runs(400), endOnFailure: true }).failed;
   }
 
-  it("notices a machine whose leases last a millisecond longer", () => {
-    expect(notices((given) => ({ ...given, timeMs: given.timeMs - 1 }))).toBe(true);
+  it("the comparison detects a clock that is off by one millisecond", () => {
+    expect(isDetected((input) => ({ ...input, timeMs: input.timeMs - 1 }))).toBe(true);
   });
 
-  it("notices an undelivered release that does not restore the count", () => {
+  it("the comparison detects an undone grant that keeps its receive count", () => {
     const keepCount = (command: TestCommand): TestCommand =>
       command.op === "undelivered" ? { ...command, op: "release" } : command;
-    expect(notices((given) => ({ ...given, commands: given.commands.map(keepCount) }))).toBe(true);
+    expect(isDetected((input) => ({ ...input, commands: input.commands.map(keepCount) }))).toBe(
+      true,
+    );
   });
 
-  it("notices a retry that is executed again", () => {
-    const forget = ({ id: _, ...command }: TestCommand): TestCommand => command as TestCommand;
-    expect(notices((given) => ({ ...given, commands: given.commands.map(forget) }))).toBe(true);
+  it("the comparison detects a retry that is executed twice", () => {
+    const dropId = ({ id: _, ...command }: TestCommand): TestCommand => command as TestCommand;
+    expect(isDetected((input) => ({ ...input, commands: input.commands.map(dropId) }))).toBe(true);
   });
 
-  it("notices a move task of another rate", () => {
-    const hasten = (command: TestCommand): TestCommand =>
+  it("the comparison detects a move task with a different rate", () => {
+    const raiseRate = (command: TestCommand): TestCommand =>
       command.op === "startMove" && command.perSecond !== undefined
         ? { ...command, perSecond: command.perSecond + 1 }
         : command;
-    expect(notices((given) => ({ ...given, commands: given.commands.map(hasten) }))).toBe(true);
+    expect(isDetected((input) => ({ ...input, commands: input.commands.map(raiseRate) }))).toBe(
+      true,
+    );
   });
 
-  it("notices a deduplication id that is forgotten", () => {
+  it("the comparison detects an ignored deduplication id", () => {
     let ids = 0;
-    const own = (command: TestCommand): TestCommand => {
+    const uniqueIds = (command: TestCommand): TestCommand => {
       if (command.op !== "sendFifo") return command;
       const messages = command.messages.map((message) => {
         return { ...message, deduplicationId: `own ${ids++}` };
       });
       return { ...command, messages };
     };
-    expect(notices((given) => ({ ...given, commands: given.commands.map(own) }))).toBe(true);
+    expect(isDetected((input) => ({ ...input, commands: input.commands.map(uniqueIds) }))).toBe(
+      true,
+    );
   });
 
-  it("notices an attempt id that is forgotten", () => {
-    const forget = (command: TestCommand): TestCommand =>
+  it("the comparison detects an ignored receive attempt id", () => {
+    const dropId = (command: TestCommand): TestCommand =>
       command.op === "receive" ? { ...command, attempt: undefined } : command;
-    expect(notices((given) => ({ ...given, commands: given.commands.map(forget) }))).toBe(true);
+    expect(isDetected((input) => ({ ...input, commands: input.commands.map(dropId) }))).toBe(true);
   });
 
-  it("notices messages of one group that are given as of another", () => {
+  it("the comparison detects messages that are assigned to the wrong group", () => {
     const mix = (command: TestCommand): TestCommand => {
       if (command.op !== "sendFifo") return command;
       const messages = command.messages.map((message) => ({ ...message, group: "group 0" }));
       return { ...command, messages };
     };
-    expect(notices((given) => ({ ...given, commands: given.commands.map(mix) }))).toBe(true);
+    expect(isDetected((input) => ({ ...input, commands: input.commands.map(mix) }))).toBe(true);
   });
 
-  it("notices a queue that is not fair", () => {
+  it("the comparison detects disabled fairness", () => {
     const off = { inFlightMin: 1, inFlightPercent: 100 };
-    const silence = (command: TestCommand): TestCommand =>
+    const disableFairness = (command: TestCommand): TestCommand =>
       command.op === "create" && command.attributes.fifo === undefined
         ? { ...command, attributes: { ...command.attributes, fairness: off } }
         : command;
-    expect(notices((given) => ({ ...given, commands: given.commands.map(silence) }))).toBe(true);
+    expect(
+      isDetected((input) => ({ ...input, commands: input.commands.map(disableFairness) })),
+    ).toBe(true);
   });
 
-  it("notices a dead letter that is delivered once more", () => {
+  it("the comparison detects one delivery too many before dead-lettering", () => {
     const raise = (command: TestCommand): TestCommand => {
       if (command.op !== "create" || command.attributes.deadLetter === undefined) return command;
       const { deadLetter } = command.attributes;
@@ -191,6 +199,6 @@ describe("the machine against the naive model", () => {
         attributes: { ...command.attributes, deadLetter: { ...deadLetter, maximumReceives } },
       };
     };
-    expect(notices((given) => ({ ...given, commands: given.commands.map(raise) }))).toBe(true);
+    expect(isDetected((input) => ({ ...input, commands: input.commands.map(raise) }))).toBe(true);
   });
 });

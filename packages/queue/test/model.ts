@@ -24,7 +24,7 @@ import {
 } from "./model-queue.ts";
 import { type Remembered, RequestsModel } from "./requests-model.ts";
 
-const refused = (reason: string): PlainOutcome => ({ kind: "refused", reason });
+const rejected = (reason: string): PlainOutcome => ({ kind: "refused", reason });
 
 export class Model {
   now = 0;
@@ -34,7 +34,7 @@ export class Model {
   readonly deleted: Set<number> = new Set();
   #retentionSecond = -1;
   readonly #requests = new RequestsModel();
-  #remember: Remembered | undefined = undefined;
+  #record: Remembered | undefined = undefined;
 
   /** Applies one entry. */
   apply(commands: readonly TestCommand[], timeMs: number, wallMs: number): PlainOutcome[] {
@@ -42,7 +42,7 @@ export class Model {
     this.now = Math.max(this.now, timeMs);
     this.wall = wallMs;
     this.#requests.advance(this.now);
-    this.#stepMoves(this.#keepHouse());
+    this.#stepMoves(this.#runHousekeeping());
     return commands.map((command) => this.#execute(command));
   }
 
@@ -112,7 +112,7 @@ export class Model {
   }
 
   /** Expires deadlines, enforces retention, and returns the remaining steps. */
-  #keepHouse(): number {
+  #runHousekeeping(): number {
     let steps = 1_024;
     for (;;) {
       const due = this.#inOrder()
@@ -124,7 +124,7 @@ export class Model {
       const first = due[0];
       if (first === undefined || steps === 0) break;
       steps -= 1;
-      if (first.message.place === "leased") this.#comeBack(first.queue, first.message);
+      if (first.message.place === "leased") this.#requeue(first.queue, first.message);
       else first.message.place = "ready";
       follow(first.queue);
     }
@@ -162,7 +162,7 @@ export class Model {
     return policy !== undefined && here >= policy.maximumReceives;
   }
 
-  #comeBack(queue: ModelQueue, message: Message): void {
+  #requeue(queue: ModelQueue, message: Message): void {
     // A FIFO queue dead-letters a message only when a receive finds it at the head of its group.
     if (queue.fifo === undefined && this.#exhausted(queue, message)) this.#move(queue, message);
     else message.place = "ready";
@@ -171,7 +171,8 @@ export class Model {
 
   #move(queue: ModelQueue, message: Message): void {
     const policy = this.#policy(queue);
-    if (policy === undefined) throw new Error("a move without a policy");
+    if (policy === undefined)
+      throw new Error("dead-lettering requires a usable dead-letter policy");
     const target = policy.group === 0 ? this.queues.get(policy.queueId) : undefined;
     if (target === undefined) {
       message.place = "outbox";
@@ -223,23 +224,23 @@ export class Model {
   }
 
   #execute(command: TestCommand): PlainOutcome {
-    this.#remember = undefined;
+    this.#record = undefined;
     const known = this.#requests.find(command.id);
-    if (known === "expired") return refused("session-expired");
+    if (known === "expired") return rejected("session-expired");
     if (known !== undefined) return this.#replay(command, known);
     const answer = this.#dispatch(command);
     if (answer["kind"] !== "refused" && command.op !== "accept") {
-      this.#requests.keep(command.id, this.#remember ?? { command, answer });
+      this.#requests.keep(command.id, this.#record ?? { command, answer });
     }
     return answer;
   }
 
   #replay(command: TestCommand, known: Remembered): PlainOutcome {
     const same = known.command.op === command.op && queueOf(known.command) === queueOf(command);
-    if (!same) return refused("request-id-reused");
+    if (!same) return rejected("request-id-reused");
     if (command.op !== "receive") return { ...known.answer, replayed: true };
     const queue = this.queues.get(command.queue);
-    if (queue === undefined) return refused("queue-not-found");
+    if (queue === undefined) return rejected("queue-not-found");
     const grant = known.grant ?? { sequences: [], first: 0, leaseMs: 0 };
     const held = grant.sequences.flatMap((sequence, i) =>
       queue.messages.filter(
@@ -279,14 +280,14 @@ export class Model {
         throw new Error("the model has no catalogue");
       default: {
         const queue = this.queues.get(command.queue);
-        return queue === undefined ? refused("queue-not-found") : this.#onQueue(queue, command);
+        return queue === undefined ? rejected("queue-not-found") : this.#onQueue(queue, command);
       }
     }
   }
 
   #create(command: Extract<TestCommand, { readonly op: "create" }>): PlainOutcome {
     const { queue: id } = command;
-    if (this.deleted.has(id)) return refused("queue-deleted");
+    if (this.deleted.has(id)) return rejected("queue-deleted");
     const changed = !this.queues.has(id);
     const { fifo } = command.attributes;
     if (changed) {
@@ -324,7 +325,7 @@ export class Model {
       case "purge": {
         const { intervalMs } = command;
         if (intervalMs !== undefined) {
-          if (this.now - queue.purgedAt < intervalMs) return refused("purged-recently");
+          if (this.now - queue.purgedAt < intervalMs) return rejected("purged-recently");
           queue.purgedAt = this.now;
         }
         const changed = queue.messages.length > 0;
@@ -357,12 +358,12 @@ export class Model {
       case "cancelMove":
         return cancelMove(queue.tasks, command.task);
       default:
-        throw new Error(`the model has no ${command.op}`);
+        throw new Error(`the model does not support ${command.op}`);
     }
   }
 
   #send(queue: ModelQueue, command: Extract<TestCommand, { readonly op: "send" }>): PlainOutcome {
-    if (queue.fifo !== undefined) return refused("wrong-kind");
+    if (queue.fifo !== undefined) return rejected("wrong-kind");
     const firstSequence = queue.nextSequence;
     for (const { size, delayMs = queue.attributes.delayMs, group = "" } of command.messages) {
       const body = { entry: this.index, size: recordBytes(size) };
@@ -380,7 +381,7 @@ export class Model {
     command: Extract<TestCommand, { readonly op: "sendFifo" }>,
   ): PlainOutcome {
     const { fifo } = queue;
-    if (fifo === undefined) return refused("wrong-kind");
+    if (fifo === undefined) return rejected("wrong-kind");
     const sequences = command.messages.map(({ size, group, deduplicationId }) => {
       const known = fifo.repeats(group, deduplicationId, this.now);
       if (known !== undefined) return known;
@@ -403,8 +404,8 @@ export class Model {
     queue: ModelQueue,
     command: Extract<TestCommand, { readonly op: "receive" }>,
   ): PlainOutcome {
-    const again = this.#repeat(queue, command);
-    if (again !== undefined) return again;
+    const repeated = this.#repeat(queue, command);
+    if (repeated !== undefined) return repeated;
     const leaseMs = command.visibilityMs ?? queue.attributes.visibilityTimeoutMs;
     const first = queue.nextToken;
     const chosen =
@@ -420,8 +421,8 @@ export class Model {
     }
     const grant = { first: count > 0 ? first : 0, count, leaseMs, replayed: false };
     const answer = granted(queue, this.now, chosen, grant);
-    if (leaseMs === 0) for (const message of chosen) this.#comeBack(queue, message);
-    this.#remember =
+    if (leaseMs === 0) for (const message of chosen) this.#requeue(queue, message);
+    this.#record =
       count > 0 ? { command, answer, grant: { sequences, first, leaseMs } } : undefined;
     return answer;
   }
@@ -454,7 +455,7 @@ export class Model {
     queue.fifo?.attempted(id, { ...attempt, at: this.now, deadline });
     const count = held.length;
     const answer = granted(queue, this.now, held, { first, count, leaseMs, replayed: true });
-    this.#remember = { command, answer, grant: { sequences: [...sequences], first, leaseMs } };
+    this.#record = { command, answer, grant: { sequences: [...sequences], first, leaseMs } };
     return answer;
   }
 
@@ -520,9 +521,9 @@ export class Model {
     const message = queue.messages.find(({ sequence }) => sequence === lease.sequence);
     if (message === undefined || message.place === "outbox") return 1;
     if (message.token !== lease.token) return 2;
-    const isOver = message.place !== "leased" || message.visibleAt <= this.now;
+    const hasLeaseEnded = message.place !== "leased" || message.visibleAt <= this.now;
     if (op === "tombstone") {
-      if (queue.fifo !== undefined && isOver) return 3;
+      if (queue.fifo !== undefined && hasLeaseEnded) return 3;
       remove(queue, message);
       return 0;
     }
@@ -535,11 +536,11 @@ export class Model {
         // The machine detaches and requeues the message even if it is already ready, which affects the round.
         message.place = "leased";
         follow(queue);
-        this.#comeBack(queue, message);
+        this.#requeue(queue, message);
       }
       return 0;
     }
-    if (isOver) return 3;
+    if (hasLeaseEnded) return 3;
     if (op === "extend" && lease.ms > 0) {
       if (this.now + lease.ms - message.grantedAt > 43_200_000) return 4;
       message.visibleAt = this.now + lease.ms;
@@ -547,10 +548,11 @@ export class Model {
     }
     if (op === "release") message.failure = "";
     if (op === "fail") message.failure = failureOf(lease.token);
-    const isBuried = op === "fail" && lease.ms === DEAD_LETTER_NOW;
-    const ms = isBuried ? 0 : lease.ms;
+    const isDeadLetterNow = op === "fail" && lease.ms === DEAD_LETTER_NOW;
+    const ms = isDeadLetterNow ? 0 : lease.ms;
     const isExhausted = queue.fifo === undefined && this.#exhausted(queue, message);
-    if (isExhausted || (isBuried && this.#policy(queue) !== undefined)) this.#move(queue, message);
+    if (isExhausted || (isDeadLetterNow && this.#policy(queue) !== undefined))
+      this.#move(queue, message);
     else {
       message.place = ms > 0 ? "delayed" : "ready";
       message.visibleAt = this.now + ms;

@@ -6,7 +6,7 @@ import { Driver, type PlainOutcome, resumed } from "./driver.ts";
 import { histories, runs, Scenario } from "./scenario.ts";
 
 /** Packs a page as soon as it is closed, and again whenever it becomes sparse. */
-const AT_ONCE = 1;
+const EAGERLY = 1;
 const NEVER = 1_024;
 
 /** Collects the observable state. `nextDue` is left out because it is only a lower bound that depends on history. */
@@ -21,13 +21,13 @@ function stateOf({ machine, bodies }: Driver, outcomes: readonly PlainOutcome[])
   };
 }
 
-it("a machine that packs its pages at once does what one does that never packs any", () => {
+it("a machine that packs pages eagerly behaves like one that never packs", () => {
   let packed = 0;
   fc.assert(
     fc.property(histories(60), fc.nat(40), (history, cut) => {
       const scenario = new Scenario();
       const never = new Driver(groupId(0), NEVER);
-      const drivers = [never, new Driver(groupId(0), AT_ONCE)];
+      const drivers = [never, new Driver(groupId(0), EAGERLY)];
       for (const each of drivers) each.run(scenario.begin(), scenario.timeMs);
       for (const [i, entry] of history.entries()) {
         // From here on, also run a machine that is restored from the packed one's checkpoint.

@@ -10,7 +10,7 @@ const QUEUE = queueId(1);
 type Kind = "plain" | "grouped" | "fifo";
 
 /** Creates a queue with a random history that leaves messages in all states. */
-function lived(kind: Kind, seed: number): Driver {
+function randomQueue(kind: Kind, seed: number): Driver {
   const random = new Prng(seed);
   const driver = new Driver();
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
@@ -82,10 +82,10 @@ function peekAll(driver: Driver, order: PeekOrder, limit: number): readonly numb
   return sequences;
 }
 
-describe.each<Kind>(["plain", "grouped", "fifo"])("a look at a %s queue", (kind) => {
-  it("shows first what the next receive gets, and changes nothing", () => {
+describe.each<Kind>(["plain", "grouped", "fifo"])("peeking at a %s queue", (kind) => {
+  it("the order 'next' predicts the next receive, and peeking changes no state", () => {
     for (let seed = 1; seed <= 15; seed++) {
-      const driver = lived(kind, seed);
+      const driver = randomQueue(kind, seed);
       const before = driver.machine.stateHash();
       const next = driver.machine.peek(QUEUE, { order: "next", after: 0, limit: 8 });
       expect(driver.machine.stateHash()).toBe(before);
@@ -94,9 +94,9 @@ describe.each<Kind>(["plain", "grouped", "fifo"])("a look at a %s queue", (kind)
     }
   });
 
-  it("shows every message once, in pages of any size", () => {
+  it("paging returns every message exactly once", () => {
     for (let seed = 1; seed <= 8; seed++) {
-      const driver = lived(kind, seed);
+      const driver = randomQueue(kind, seed);
       const all = peekAll(driver, "all", 7);
       const byState = (["ready", "delayed", "in-flight"] as const).map((order) =>
         peekAll(driver, order, 3),
@@ -110,15 +110,18 @@ describe.each<Kind>(["plain", "grouped", "fifo"])("a look at a %s queue", (kind)
   });
 });
 
-it.each<Kind>(["plain", "grouped"])("a message of a %s queue is explained by its place", (kind) => {
-  for (let seed = 1; seed <= 15; seed++) {
-    const { machine } = lived(kind, seed);
-    const secret = must(machine.secret, "a secret");
-    const next = machine.peek(QUEUE, { order: "next", after: 0, limit: 1_000 })?.messages ?? [];
-    const ahead = next.map(({ sequence }) => {
-      const id = must(messageIdBytes(messageId(secret, QUEUE, sequence)), "an id");
-      return machine.explain(QUEUE, id)?.ahead;
-    });
-    expect(ahead).toEqual([...next.keys()]);
-  }
-});
+it.each<Kind>(["plain", "grouped"])(
+  "explain reports each message's position in the receive order of a %s queue",
+  (kind) => {
+    for (let seed = 1; seed <= 15; seed++) {
+      const { machine } = randomQueue(kind, seed);
+      const secret = must(machine.secret, "a secret");
+      const next = machine.peek(QUEUE, { order: "next", after: 0, limit: 1_000 })?.messages ?? [];
+      const ahead = next.map(({ sequence }) => {
+        const id = must(messageIdBytes(messageId(secret, QUEUE, sequence)), "an id");
+        return machine.explain(QUEUE, id)?.ahead;
+      });
+      expect(ahead).toEqual([...next.keys()]);
+    }
+  },
+);

@@ -7,21 +7,21 @@ import type { TestCommand } from "./commands.ts";
 import { Driver } from "./driver.ts";
 import { filled, send } from "./lived.ts";
 
-const refused = (reason: string): unknown => [expect.objectContaining({ reason })];
+const rejected = (reason: string): unknown => [expect.objectContaining({ reason })];
 
 function sendFifo(group: string): TestCommand {
   return { op: "sendFifo", queue: 2, messages: [{ size: 0, group, deduplicationId: "1" }] };
 }
 
-describe("a limit of the machine", () => {
-  it("is 4,096 queues of other groups that one queue takes messages from", () => {
+describe("the limits of the machine", () => {
+  it("a queue accepts messages from at most 4,096 source queues", () => {
     const driver = filled(0);
     const accept = (source: number, outboxSequence: number): TestCommand => {
       const rest = { count: 0, firstReceived: 0, ageMs: 0, size: 0 };
       return { op: "accept", queue: 1, source, outboxSequence, origin: [source, 1], ...rest };
     };
     driver.run(Array.from({ length: 4_096 }, (_, i) => accept(i + 2, 1)));
-    expect(driver.run([accept(5_000, 1)])).toEqual(refused("limit-reached"));
+    expect(driver.run([accept(5_000, 1)])).toEqual(rejected("limit-reached"));
     expect(driver.run([accept(2, 1), accept(2, 2)])).toMatchObject([
       { duplicate: true },
       { duplicate: false },
@@ -30,7 +30,7 @@ describe("a limit of the machine", () => {
     expect(driver.machine.chainHash).toBe("9c5280754d00f0ac");
   });
 
-  it("is 100 move tasks at a time", () => {
+  it("at most 100 move tasks run at a time", () => {
     const driver = filled(0);
     const queues = Array.from({ length: 101 }, (_, i) => i + 2);
     driver.run(queues.map((queue) => ({ op: "create", queue, attributes: {} })));
@@ -39,24 +39,24 @@ describe("a limit of the machine", () => {
     };
     driver.run(queues.slice(0, 99).map(move));
     expect(driver.run([move(101)])).toMatchObject([{ kind: "move" }]);
-    expect(driver.run([move(102)])).toEqual(refused("limit-reached"));
+    expect(driver.run([move(102)])).toEqual(rejected("limit-reached"));
     driver.run([{ op: "cancelMove", queue: 2, task: 1 }]);
     expect(driver.run([move(102)])).toMatchObject([{ kind: "move" }]);
   });
 
-  it("is 24 KiB of texts, changed one by one", () => {
+  it("a text map cannot grow beyond 24 KiB through successive updates", () => {
     const driver = filled(0);
     const set = (name: string, kind: "extra" | "tags"): TestCommand => {
       return { op: "set", queue: 1, attributes: {}, [kind]: new Map([[name, "x".repeat(15_000)]]) };
     };
     for (const kind of ["extra", "tags"] as const) {
       expect(driver.run([set("a", kind)])).toMatchObject([{ changed: true }]);
-      expect(driver.run([set("b", kind)])).toEqual(refused("limit-reached"));
+      expect(driver.run([set("b", kind)])).toEqual(rejected("limit-reached"));
     }
   });
 
   /** The group count is mocked, because creating 16 million groups would take minutes. */
-  it("is as many message groups as there are numbers, for whatever comes to a FIFO queue", () => {
+  it("a FIFO queue without a free group number takes no sends, accepts, dead letters or moves", () => {
     const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
     const deadLetter = { queueId: queueId(1), group: groupId(0), maximumReceives: 1 };
     const driver = new Driver();
@@ -74,7 +74,7 @@ describe("a limit of the machine", () => {
     };
     const count = vi.spyOn(GroupTable.prototype, "count", "get").mockReturnValue(0xff_ffff);
     expect(driver.run([sendFifo("b"), accept])).toEqual([
-      ...[refused("limit-reached"), refused("limit-reached")].flat(),
+      ...[rejected("limit-reached"), rejected("limit-reached")].flat(),
     ]);
     // Nothing is dead-lettered into the full queue, and a move task to it fails.
     expect(driver.run([receive, receive])).toMatchObject([{ count: 1 }, { count: 1 }]);
@@ -92,9 +92,9 @@ describe("a limit of the machine", () => {
   });
 });
 
-describe("a machine", () => {
-  it("refuses what is asked of a queue that it doesn't have", () => {
-    const asked: readonly TestCommand[] = [
+describe("misdirected commands", () => {
+  it("commands for a missing queue are rejected", () => {
+    const commands: readonly TestCommand[] = [
       send(99, 1),
       { op: "sendFifo", queue: 99, messages: [{ size: 1, group: "a", deduplicationId: "1" }] },
       { op: "receive", queue: 99, limit: 1 },
@@ -110,10 +110,10 @@ describe("a machine", () => {
       },
     ];
     const missing = { kind: "refused", reason: "queue-not-found" };
-    expect(new Driver().run(asked)).toEqual(asked.map(() => missing));
+    expect(new Driver().run(commands)).toEqual(commands.map(() => missing));
   });
 
-  it("refuses what is about the catalogue outside the group that keeps it", () => {
+  it("catalogue commands are rejected outside Raft group 0", () => {
     const driver = new Driver(groupId(1));
     const commands: readonly TestCommand[] = [
       { op: "reserve", name: "orders" },
@@ -122,7 +122,7 @@ describe("a machine", () => {
       { op: "forget", queue: 1 },
     ];
     const outcomes = driver.run(commands, 1_000);
-    expect(outcomes).toEqual(commands.flatMap(() => refused("wrong-group")));
+    expect(outcomes).toEqual(commands.flatMap(() => rejected("wrong-group")));
     expect(driver.machine.chainHash).toBe("11e94d045a31d1b5");
   });
 });

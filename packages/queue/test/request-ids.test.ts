@@ -10,7 +10,7 @@ import { Driver } from "./driver.ts";
 import { FIFO, filled, lived, PLAIN, send } from "./lived.ts";
 
 describe("request ids", () => {
-  it("are remembered for less when there are too many, and the window says so", () => {
+  it("the deduplication window shrinks when the size limit is reached, and windowMs reports it", () => {
     let units = 0;
     const ledger = new RequestLedger(new UnitTracker(), () => ++units);
     expect(ledger.windowMs).toBe(60_000);
@@ -27,7 +27,7 @@ describe("request ids", () => {
     expect(ledger.find(id)?.length).toBe(30_000);
   });
 
-  it("of too many sessions: the one unused for longest is forgotten", () => {
+  it("at the session limit, the least recently used session is evicted", () => {
     const driver = filled(1);
     driver.run(Array.from({ length: SESSIONS_MAX }, () => ({ op: "openSession" as const })));
     driver.run([{ op: "purge", queue: 1, id: { session: 1, count: 1 } }]);
@@ -46,20 +46,20 @@ describe("request ids", () => {
   });
 });
 
-describe("a machine", () => {
-  it("knows requests and attempts again, and for minutes what must not be done twice", () => {
+describe("recognising retries", () => {
+  it("a request is first known to the ledger, and a send then to the archive, which can be restored", () => {
     const driver = new Driver();
     driver.run([{ op: "create", queue: 1, attributes: {} }], 1_000);
     const sent: TestCommand = { ...send(1, 1), id: "sent" };
     const received: TestCommand = { op: "receive", queue: 1, limit: 1, id: "received" };
     const { machine } = driver;
-    const about = { kind: "send", queueId: queueId(1) } as const;
+    const summary = { kind: "send", queueId: queueId(1) } as const;
     const known = (): unknown => {
       const id = requestIdOf("sent");
       return [
         machine.isKnownRequest(encodeCommand(sent)),
         id.kind === "hash" && machine.isKnownRequestHash(id.hash),
-        machine.archivedOutcome(encodeCommand(sent), about) !== undefined,
+        machine.archivedOutcome(encodeCommand(sent), summary) !== undefined,
         machine.grantOfRequest(encodeCommand(received)),
       ];
     };
@@ -69,33 +69,33 @@ describe("a machine", () => {
     expect(machine.isKnownRequest(encodeCommand(send(1, 1)))).toBe(false);
     for (let minute = 1; minute <= 4; minute++) driver.run([], 1_000 + minute * 60_000);
     expect(known()).toEqual([false, true, true, undefined]);
-    expect(machine.archivedOutcome(encodeCommand(sent), about)).toMatchObject({
+    expect(machine.archivedOutcome(encodeCommand(sent), summary)).toMatchObject({
       kind: "sent",
       firstSequence: 1,
     });
-    expect(machine.archivedOutcome(encodeCommand(send(1, 1)), about)).toBeUndefined();
+    expect(machine.archivedOutcome(encodeCommand(send(1, 1)), summary)).toBeUndefined();
     const other = new QueueMachine({ group: groupId(0) });
-    const ages = [...machine.archivedGenerations()];
-    expect(ages.length).toBeGreaterThan(0);
-    for (const age of ages) expect(other.restoreGeneration(age)).toBe(true);
-    expect(other.archivedOutcome(encodeCommand(sent), about)).toMatchObject({ kind: "sent" });
+    const generations = [...machine.archivedGenerations()];
+    expect(generations.length).toBeGreaterThan(0);
+    for (const generation of generations) expect(other.restoreGeneration(generation)).toBe(true);
+    expect(other.archivedOutcome(encodeCommand(sent), summary)).toMatchObject({ kind: "sent" });
   });
 
-  it("answers a retry at once that the next entry could make it forget", () => {
+  it("archivedOutcome covers a request that the next entry could drop from the ledger", () => {
     const driver = new Driver();
     driver.run([{ op: "create", queue: 1, attributes: {} }], 1_000);
     const sent: TestCommand = { ...send(1, 1), id: "sent" };
     driver.run([sent], 50_000);
     driver.run([], 60_000);
     driver.run([], 119_999);
-    const about = { kind: "send", queueId: queueId(1) } as const;
+    const summary = { kind: "send", queueId: queueId(1) } as const;
     // Act like a leader, which proposes the command only if it has no archived outcome.
-    const answer = driver.machine.archivedOutcome(encodeCommand(sent), about);
-    if (answer === undefined) driver.run([sent], 120_000);
+    const outcome = driver.machine.archivedOutcome(encodeCommand(sent), summary);
+    if (outcome === undefined) driver.run([sent], 120_000);
     expect(driver.machine.available(queueId(1))).toBe(1);
   });
 
-  it("knows a receive attempt of a FIFO queue for its time", () => {
+  it("a FIFO receive attempt is known for five minutes", () => {
     const driver = lived();
     const { machine } = driver;
     const knows = (attempt: string): boolean =>

@@ -42,17 +42,16 @@ export class RequestsModel {
     return session.answers.get(id.count);
   }
 
-  keep(id: TestRequest, remembered: Remembered): void {
+  keep(id: TestRequest, record: Remembered): void {
     // A receive that granted nothing is executed again when it is retried.
-    if (id === undefined || (remembered.command.op === "receive" && remembered.grant === undefined))
-      return;
+    if (id === undefined || (record.command.op === "receive" && record.grant === undefined)) return;
     if (typeof id === "string") {
-      this.#current.set(id, remembered);
+      this.#current.set(id, record);
       return;
     }
     const session = this.#sessions.get(id.session);
     if (session === undefined) return;
-    session.answers.set(id.count, remembered);
+    session.answers.set(id.count, record);
     session.highest = Math.max(session.highest, id.count);
   }
 }

@@ -183,9 +183,9 @@ function attemptOf(draw: Draw): { readonly attempt?: string } {
   return draw.b % 2 === 0 ? { attempt: `try ${draw.a % 2}` } : {};
 }
 
-type Settling = Extract<TestCommand, { readonly leases: unknown }>["op"];
+type SettleKind = Extract<TestCommand, { readonly leases: unknown }>["op"];
 
-function isSettling(drawn: TestCommand["op"]): drawn is Settling {
+function isSettleKind(drawn: TestCommand["op"]): drawn is SettleKind {
   return ["tombstone", "undelivered", "extend", "release", "fail"].includes(drawn);
 }
 
@@ -263,7 +263,7 @@ export class Scenario {
   #command(draw: Draw): TestCommand {
     const { a, b } = draw;
     const queue = this.#ids[draw.queue % this.#ids.length] ?? 1;
-    if (isSettling(draw.op)) return this.#settle(draw, draw.op);
+    if (isSettleKind(draw.op)) return this.#settle(draw, draw.op);
     switch (draw.op) {
       case "sendFifo":
       case "send": {
@@ -363,7 +363,7 @@ export class Scenario {
   }
 
   /** Usually settles recent leases of one queue, and occasionally leases that were never granted. */
-  #settle(draw: Draw, op: Settling): TestCommand {
+  #settle(draw: Draw, op: SettleKind): TestCommand {
     const { a, b } = draw;
     const times = [
       0,

@@ -38,8 +38,8 @@ export function showMs(ms: number): string {
 }
 
 /** Runs a read-only command. Returns undefined if the command is not one. */
-export function look(command: ScriptCommand, seen: Seen): string | undefined {
-  const { machine, nameOf, idOf } = seen;
+export function look(command: ScriptCommand, context: Seen): string | undefined {
+  const { machine, nameOf, idOf } = context;
   const queue = queueId(idOf(command.words[0]));
   switch (command.name) {
     case "due": {
@@ -56,9 +56,9 @@ export function look(command: ScriptCommand, seen: Seen): string | undefined {
     case "state":
       return `${machine.chainHash} ${machine.stateHash()}`;
     case "peek":
-      return showPeek(command, seen);
+      return showPeek(command, context);
     case "explain":
-      return explain(command, seen);
+      return explain(command, context);
     case "granted":
       return command.words
         .slice(1)
@@ -84,13 +84,13 @@ export function look(command: ScriptCommand, seen: Seen): string | undefined {
     case "moves":
       return (machine.moveTasks(queue) ?? []).map((task) => showTask(task)).join("\n");
     default:
-      return lookAtMany(command, seen);
+      return queryQueues(command, context);
   }
 }
 
 /** Runs the queries about queues, the catalogue and the settings. */
-function lookAtMany({ name, words, values }: ScriptCommand, seen: Seen): string | undefined {
-  const { machine, nameOf, idOf } = seen;
+function queryQueues({ name, words, values }: ScriptCommand, context: Seen): string | undefined {
+  const { machine, nameOf, idOf } = context;
   const prefix = values.get("prefix") ?? "";
   switch (name) {
     case "counters":
@@ -104,7 +104,7 @@ function lookAtMany({ name, words, values }: ScriptCommand, seen: Seen): string 
         .join("\n");
     case "queue":
       return describe(machine.describe(queueId(idOf(words[0]))));
-    case "figures":
+    case "stats":
       return machine
         .stats()
         .map(({ id, name: named, available, inFlight, delayed, ...rest }) => {
@@ -162,10 +162,10 @@ function describe(view: QueueView | undefined): string {
   return [first, JSON.stringify(attributes), ...texts].join("\n");
 }
 
-function showPeek({ words, values }: ScriptCommand, seen: Seen): string {
+function showPeek({ words, values }: ScriptCommand, context: Seen): string {
   const order = PEEK_ORDERS.find((each) => each === (values.get("order") ?? "all"));
   if (order === undefined) throw new Error("no such order");
-  const view = seen.machine.peek(queueId(seen.idOf(words[0])), {
+  const view = context.machine.peek(queueId(context.idOf(words[0])), {
     order,
     after: Number(values.get("after") ?? 0),
     limit: Number(values.get("limit") ?? 100),

@@ -103,13 +103,13 @@ export class Script {
     if (at !== undefined) this.#driver.timeMs = parseMs(at);
     const { machine } = this.#driver;
     if (command.name === "restore") return this.#restore();
-    if (command.name === "put-back") return this.#putBack();
-    const looked = look(command, {
+    if (command.name === "restore-backup") return this.#restoreBackup();
+    const result = look(command, {
       machine,
       idOf: (name) => this.#id(name),
       nameOf: (id) => this.#names[id - 1] ?? "",
     });
-    if (looked !== undefined) return looked === "" ? "(none)" : looked;
+    if (result !== undefined) return result === "" ? "(none)" : result;
     const test = this.#read(command);
     const outcomes = this.#apply(test === undefined ? [] : [test]);
     const violation = this.#findViolation(outcomes);
@@ -128,7 +128,7 @@ export class Script {
 
   #findViolation(outcomes: readonly PlainOutcome[]): string | undefined {
     const { machine } = this.#driver;
-    const violation = machine.checkInvariants() ?? this.#findMisplaced(outcomes);
+    const violation = machine.checkInvariants() ?? this.#checkBodies(outcomes);
     if (violation !== undefined) return violation;
     checkpoint(machine, this.#store, { mode: "changed" });
     // The comparison would take seconds for the few scripts with many messages.
@@ -136,41 +136,45 @@ export class Script {
     const restored = restore(this.#store);
     if (typeof restored === "string") return restored;
     const hash = machine.stateHash();
-    if (restored.stateHash() !== hash) return "the checkpoints make another state";
-    return this.#follower.stateHash() === hash ? undefined : "who wants no outcomes is elsewhere";
+    if (restored.stateHash() !== hash) return "the state restored from the checkpoints differs";
+    return this.#follower.stateHash() === hash ? undefined : "the follower's state differs";
   }
 
   /** Reports a body reference that points to no record, a wrong body count, or a grant with the wrong body. */
-  #findMisplaced(outcomes: readonly PlainOutcome[]): string | undefined {
+  #checkBodies(outcomes: readonly PlainOutcome[]): string | undefined {
     const { machine, index, bodies } = this.#driver;
-    const places = new Map<string, string>();
-    let lost: string | undefined;
+    const locations = new Map<string, string>();
+    let problem: string | undefined;
     machine.visitLiveBodies(
       { from: logIndex(1), upTo: logIndex(index) },
       (entry, offset, ...of) => {
-        places.set(of.join("#"), `${entry}/${offset}`);
-        if (this.#records.get(entry)?.has(offset) !== true) lost = `no body at ${entry}/${offset}`;
+        locations.set(of.join("#"), `${entry}/${offset}`);
+        if (this.#records.get(entry)?.has(offset) !== true)
+          problem = `no body at ${entry}/${offset}`;
       },
     );
     let counted = 0;
     for (const count of bodies.values()) counted += count;
     // Purged messages still count until they are swept.
-    if (!machine.sweep(0) && (counted !== places.size || new Set(places.values()).size !== counted))
-      return `${counted} bodies counted, ${places.size} messages`;
+    if (
+      !machine.sweep(0) &&
+      (counted !== locations.size || new Set(locations.values()).size !== counted)
+    )
+      return `${counted} bodies counted, ${locations.size} messages`;
     for (const { kind, queueId: queue, sequences, entries, offsets } of outcomes) {
       if (kind !== "granted") continue;
       (sequences as number[]).forEach((sequence, i) => {
-        const told = `${(entries as number[])[i]}/${(offsets as number[])[i]}`;
-        const place = places.get(`${queue}#${sequence}`) ?? told;
-        if (told !== place) lost = `granted ${told} in place of ${place}`;
+        const reported = `${(entries as number[])[i]}/${(offsets as number[])[i]}`;
+        const location = locations.get(`${queue}#${sequence}`) ?? reported;
+        if (reported !== location) problem = `granted ${reported} instead of ${location}`;
       });
     }
-    return lost;
+    return problem;
   }
 
   #id(name: string | undefined): number {
-    const place = this.#names.indexOf(name ?? "");
-    if (place >= 0) return place + 1;
+    const index = this.#names.indexOf(name ?? "");
+    if (index >= 0) return index + 1;
     return Number(name) || 99;
   }
 
@@ -179,16 +183,16 @@ export class Script {
     const machine = restore(this.#store);
     if (typeof machine === "string") return machine;
     this.#driver.machine = machine;
-    return machine.stateHash() === before ? "equal state" : "ANOTHER STATE";
+    return machine.stateHash() === before ? "equal state" : "STATE DIFFERS";
   }
 
-  #putBack(): string {
+  #restoreBackup(): string {
     for (const machine of [this.#driver.machine, this.#follower]) {
       machine.raiseTokens();
       machine.endLeases();
     }
     this.#driver.countBodies();
-    return this.#findViolation([]) ?? "put back";
+    return this.#findViolation([]) ?? "leases undone";
   }
 
   #read(command: ScriptCommand): TestCommand | undefined {
@@ -246,7 +250,7 @@ export class Script {
       case "fail": {
         const leases = readLeases(
           words,
-          words.includes("buried") ? DEAD_LETTER_NOW : (ms("ms") ?? 0),
+          words.includes("dead-letter") ? DEAD_LETTER_NOW : (ms("ms") ?? 0),
         );
         const revives = words.includes("revives");
         return { op: command.name, queue, leases, revives, failure: values.get("why") ?? "" };
@@ -381,7 +385,7 @@ function show(outcome: PlainOutcome): string {
   const replayed = outcome["replayed"] === true ? " (replayed)" : "";
   switch (outcome["kind"]) {
     case "refused":
-      return `refused: ${outcome["reason"]}`;
+      return `rejected: ${outcome["reason"]}`;
     case "sent": {
       const sequences = outcome["sequences"] as number[] | undefined;
       if (sequences !== undefined) return `sent ${sequences.join(" ")}${replayed}`;
@@ -402,7 +406,7 @@ function show(outcome: PlainOutcome): string {
     case "session":
       return `session ${outcome["sessionId"]}${replayed}`;
     default:
-      return outcome["duplicate"] === true ? "accepted before" : "accepted";
+      return outcome["duplicate"] === true ? "duplicate" : "accepted";
   }
 }
 
