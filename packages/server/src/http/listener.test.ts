@@ -386,7 +386,7 @@ describe("listener limits", () => {
 });
 
 describe("delivery tracking on HTTP/1.1", () => {
-  function handover(fresh: boolean): {
+  function recordingHooks(fresh: boolean): {
     outcomes: string[];
     settled: Promise<void>;
     value: DeliveryHooks;
@@ -407,7 +407,7 @@ describe("delivery tracking on HTTP/1.1", () => {
   }
 
   test("a response that was sent is reported as written", async () => {
-    const { outcomes, settled, value } = handover(true);
+    const { outcomes, settled, value } = recordingHooks(true);
     const { base } = await start(plain(async () => ({ ...text("fresh"), deliveryHooks: value })));
     expect(await (await fetch(base)).text()).toBe("fresh");
     await settled;
@@ -415,14 +415,14 @@ describe("delivery tracking on HTTP/1.1", () => {
   });
 
   test("a stale response is replaced and reported as undelivered", async () => {
-    const { outcomes, value } = handover(false);
+    const { outcomes, value } = recordingHooks(false);
     const { base } = await start(plain(async () => ({ ...text("fresh"), deliveryHooks: value })));
     expect(await (await fetch(base)).text()).toBe("stale");
     expect(outcomes).toEqual(["undelivered"]);
   });
 
   test("a disconnect aborts the request's signal, and the response is reported as undelivered", async () => {
-    const { outcomes, settled, value } = handover(true);
+    const { outcomes, settled, value } = recordingHooks(true);
     const entered = deferred();
     const { port } = await start(
       plain(async (request) => {
@@ -443,7 +443,7 @@ describe("delivery tracking on HTTP/1.1", () => {
   });
 
   test("a response that exceeds the socket buffers is reported as undelivered if the client disconnects without reading", async () => {
-    const { outcomes, settled, value } = handover(true);
+    const { outcomes, settled, value } = recordingHooks(true);
     const responded = deferred();
     const { port } = await start(
       plain(async () => {
@@ -462,7 +462,7 @@ describe("delivery tracking on HTTP/1.1", () => {
   });
 
   test("a client that does not read its response is disconnected after the write timeout", async () => {
-    const { outcomes, settled, value } = handover(true);
+    const { outcomes, settled, value } = recordingHooks(true);
     const { port } = await start(
       plain(async () => ({ ...text("x".repeat(64 * 1_048_576)), deliveryHooks: value })),
       { writeTimeoutMs: 100 },
@@ -504,7 +504,7 @@ describe("delivery tracking on HTTP/2", () => {
           written: () => outcomes.resolve("written"),
           undelivered: () => outcomes.resolve("undelivered"),
         };
-        return { ...text("answer"), deliveryHooks };
+        return { ...text("response"), deliveryHooks };
       }),
     );
     const socket = net.connect(port, "127.0.0.1");

@@ -100,14 +100,14 @@ function bufferedBytes(response: NodeResponse): number {
  */
 function trackDelivery(
   response: NodeResponse,
-  handover: NonNullable<PlainResponse["deliveryHooks"]>,
+  hooks: NonNullable<PlainResponse["deliveryHooks"]>,
 ): void {
   let settled = false;
   const settle = (written: boolean): void => {
     if (settled) return;
     settled = true;
-    if (written) handover.written();
-    else handover.undelivered();
+    if (written) hooks.written();
+    else hooks.undelivered();
   };
   response.prependListener("finish", () => settle(wasWritten(response)));
   response.prependListener("close", () => settle(false));

@@ -85,9 +85,15 @@ test("a repeated rejection is logged once per ten seconds, with a count", () => 
   const audit = new AuditLog({ node: 1, logger, wallMs: () => nowMs });
   const records: AuditRecord[] = [];
   audit.sink = (record) => records.push(record);
-  const act = { who: "shop", from: "10.0.0.1", what: "receive", on: "q", answer: "ACCESS_DENIED" };
-  for (let times = 0; times < 1_000; times++) audit.recordRejection(act);
-  audit.recordRejection({ ...act, on: "other", what: "x".repeat(10_000) });
+  const event = {
+    who: "shop",
+    from: "10.0.0.1",
+    what: "receive",
+    on: "q",
+    answer: "ACCESS_DENIED",
+  };
+  for (let times = 0; times < 1_000; times++) audit.recordRejection(event);
+  audit.recordRejection({ ...event, on: "other", what: "x".repeat(10_000) });
   audit.tick();
   expect(records).toMatchObject([{ on: "q" }, { on: "other", what: "x".repeat(200) }]);
   nowMs += 10_000;
@@ -95,7 +101,7 @@ test("a repeated rejection is logged once per ten seconds, with a count", () => 
   expect(records).toHaveLength(3);
   expect(records[2]).toMatchObject({ on: "q", times: 999 });
   for (let client = 0; client < 5_000; client++)
-    audit.recordRejection({ ...act, from: `${client}` });
+    audit.recordRejection({ ...event, from: `${client}` });
   expect(records).toHaveLength(3 + 1_000);
 });
 
@@ -105,10 +111,16 @@ test("rejections are still recorded after the clock is set back", () => {
   const audit = new AuditLog({ node: 1, logger, wallMs: () => nowMs });
   const records: AuditRecord[] = [];
   audit.sink = (record) => records.push(record);
-  const act = { who: "shop", from: "10.0.0.1", what: "receive", on: "q", answer: "ACCESS_DENIED" };
-  audit.recordRejection(act);
+  const event = {
+    who: "shop",
+    from: "10.0.0.1",
+    what: "receive",
+    on: "q",
+    answer: "ACCESS_DENIED",
+  };
+  audit.recordRejection(event);
   nowMs = Date.UTC(2026, 0);
-  audit.recordRejection(act);
+  audit.recordRejection(event);
   expect(records).toMatchObject([{ at: "2040-01-01T00:00:00.000Z" }, { on: "q" }]);
 });
 

@@ -375,8 +375,8 @@ describe("FIFO parameters on a standard queue", () => {
 
   test("MessageGroupId is stored and returned on a standard queue", async () => {
     expect(await send({ MessageGroupId: "x".repeat(128) })).toMatchObject(SENT);
-    const asked = { QueueUrl: url, AttributeNames: ["All"] };
-    const { Messages: messages } = (await sqs.call("ReceiveMessage", asked)).output;
+    const request = { QueueUrl: url, AttributeNames: ["All"] };
+    const { Messages: messages } = (await sqs.call("ReceiveMessage", request)).output;
     expect(messages).toMatchObject([{ Attributes: { MessageGroupId: "x".repeat(128) } }]);
   });
 

@@ -243,7 +243,7 @@ export function writeAttributes(
   const written: Record<string, string> = {};
   for (const name of wanted) {
     const value = attributeText(queue, name, identity);
-    if (isShown(name, value)) written[name] = value;
+    if (isReturned(name, value)) written[name] = value;
   }
   return written;
 }
@@ -260,7 +260,7 @@ function isKnown(name: string): boolean {
   return ALL_NAMES.includes(name);
 }
 
-function isShown(name: string, value: string): boolean {
+function isReturned(name: string, value: string): boolean {
   return name === "SqsManagedSseEnabled" || value !== (TEXT_DEFAULTS[name] ?? "");
 }
 
