@@ -11,7 +11,7 @@ import { CallLog } from "../../packages/server/src/observe/call-log.ts";
 import { createLogger } from "../../packages/server/src/observe/log.ts";
 import { CallMetrics } from "../../packages/server/src/observe/metrics/call-metrics.ts";
 import { Histogram } from "../../packages/server/src/observe/metrics/histogram.ts";
-import { exposeNode } from "../../packages/server/src/observe/metrics/node-metrics.ts";
+import { renderNodeMetrics } from "../../packages/server/src/observe/metrics/node-metrics.ts";
 import { MemoryCluster } from "../../packages/server/src/testing/memory-cluster.ts";
 
 const { values: flags } = parseArgs({
@@ -88,7 +88,7 @@ async function timeScrape(queuesMax: number) {
   };
   setImmediate(turn);
   const beganMs = cpuMs();
-  const bytes = await exposeNode(
+  const bytes = await renderNodeMetrics(
     {
       engine: cluster.node.engine,
       calls,
@@ -101,7 +101,7 @@ async function timeScrape(queuesMax: number) {
       conditions: () => [],
       unreadyReason: () => undefined,
       connections: () => 0,
-      longestTurnMs: () => 0,
+      longestIterationMs: () => 0,
       memoryBudgetBytes: 0,
       freeBytes: () => Promise.resolve(undefined),
     },

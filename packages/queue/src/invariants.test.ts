@@ -7,11 +7,11 @@ import {
   FIFO,
   FULL,
   HOUR,
-  LETTERS,
   leasesOf,
-  lived,
   MOVED,
+  OUTBOX,
   PLAIN,
+  populatedDriver,
   send,
 } from "../test/lived.ts";
 import { Core } from "./core.ts";
@@ -31,7 +31,7 @@ let store: UnitStore | undefined;
 function load(): Core {
   if (store === undefined) {
     store = new Map();
-    checkpoint(lived().machine, store, { mode: "full" });
+    checkpoint(populatedDriver().machine, store, { mode: "full" });
   }
   const core = new Core(groupId(0));
   const loader = new CheckpointLoader(core);
@@ -93,9 +93,9 @@ describe("machine invariants", () => {
     const core = load();
     expect(findViolation(core)).toBeUndefined();
     // Returned messages re-enter the outbox without a new lease, so outbox numbers may exceed the token counter.
-    const queue = queueOf(core, LETTERS);
+    const queue = queueOf(core, OUTBOX);
     queue.outboxFirst += 100;
-    for (const { page, slot } of all(core, LETTERS, "outbox"))
+    for (const { page, slot } of all(core, OUTBOX, "outbox"))
       page.setLease(slot, {
         token: page.token(slot) + 100,
         leaseMs: 0,
@@ -210,15 +210,15 @@ describe("queue invariants", () => {
     ["available is 27, counted 26", (core) => (queueOf(core, PLAIN).available += 1)],
     ["inFlight is 2, counted 1", (core) => (queueOf(core, PLAIN).inFlight += 1)],
     ["delayed is 2, counted 1", (core) => (queueOf(core, PLAIN).delayed += 1)],
-    ["outbox is 3, counted 2", (core) => (queueOf(core, LETTERS).outbox += 1)],
+    ["outbox is 3, counted 2", (core) => (queueOf(core, OUTBOX).outbox += 1)],
     [
       "the outbox list does not match the outbox count",
-      (core) => queueOf(core, LETTERS).outboxSequences.push(1),
+      (core) => queueOf(core, OUTBOX).outboxSequences.push(1),
     ],
-    ["message 77 is not in the outbox", (core) => (queueOf(core, LETTERS).outboxSequences[0] = 77)],
+    ["message 77 is not in the outbox", (core) => (queueOf(core, OUTBOX).outboxSequences[0] = 77)],
     [
       "message 2 has the wrong outbox number",
-      (core) => queueOf(core, LETTERS).outboxSequences.reverse(),
+      (core) => queueOf(core, OUTBOX).outboxSequences.reverse(),
     ],
     ["message 2 is not in the outbox", (core) => (queueOf(core, FIFO).outboxSequences[0] = 2)],
   ])("the queue check reports: %s", (...violation) => expectReported((core) => core, violation));
@@ -228,7 +228,7 @@ describe("queue invariants", () => {
     ["fresh", PLAIN],
     ["redelivered", PLAIN],
     ["leased", PLAIN],
-    ["outbox", LETTERS],
+    ["outbox", OUTBOX],
     ["dead", FIFO],
     ["fresh", FAIR],
   ])("the page check reports a wrong ready bit for a %s message", (state, id) => {

@@ -3,14 +3,25 @@ import { groupId, logIndex } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { keyOf } from "../test/commands.ts";
 import { Driver, WALL_AHEAD_MS } from "../test/driver.ts";
-import { ALL, EMPTY, FAIR, FIFO, FULL, LETTERS, lived, MOVED, PLAIN, send } from "../test/lived.ts";
+import {
+  ALL,
+  EMPTY,
+  FAIR,
+  FIFO,
+  FULL,
+  MOVED,
+  OUTBOX,
+  PLAIN,
+  populatedDriver,
+  send,
+} from "../test/lived.ts";
 import { fencingToken, queueId, sequence } from "./ids.ts";
 import { QueueMachine } from "./machine.ts";
 
 const MISSING_QUEUE = queueId(99);
 
 describe("the views of QueueMachine", () => {
-  const { machine } = lived();
+  const { machine } = populatedDriver();
 
   it("the queue views report counts and attributes, and nothing for a missing queue", () => {
     const counts = { available: 26, inFlight: 1, delayed: 1, outbox: 0 };
@@ -49,14 +60,14 @@ describe("the views of QueueMachine", () => {
   });
 
   it("outbox lists the messages in transit to another Raft group in order", () => {
-    expect(machine.queuesWithOutbox()).toEqual([FIFO, LETTERS]);
+    expect(machine.queuesWithOutbox()).toEqual([FIFO, OUTBOX]);
     expect(machine.outbox(MISSING_QUEUE, 5)).toEqual([]);
     const second = {
       outboxSequence: 2,
       targetQueue: 9,
       targetGroup: 7,
       sequence: 2,
-      originQueue: LETTERS,
+      originQueue: OUTBOX,
       originSequence: 2,
       receiveCount: 1,
       firstReceivedMs: WALL_AHEAD_MS + 1_000,
@@ -64,10 +75,10 @@ describe("the views of QueueMachine", () => {
       ageMs: 2_000,
       entry: 2,
     };
-    const outbox = machine.outbox(queueId(LETTERS), 5);
+    const outbox = machine.outbox(queueId(OUTBOX), 5);
     expect(outbox.map(({ outboxSequence }) => outboxSequence)).toEqual([1, 2]);
     expect(outbox[1]).toMatchObject(second);
-    expect(machine.outbox(queueId(LETTERS), 1)).toEqual(outbox.slice(0, 1));
+    expect(machine.outbox(queueId(OUTBOX), 1)).toEqual(outbox.slice(0, 1));
     const [ofGroup] = machine.outbox(queueId(FIFO), 5);
     expect([...(ofGroup?.groupKey ?? [])]).toEqual([...new Uint32Array(keyOf("d").buffer)]);
   });
@@ -81,7 +92,7 @@ describe("the views of QueueMachine", () => {
 
   it("visitLiveBodies and forEachLiveBody report exactly the referenced bodies", () => {
     // Add a page with a single live message that follows a deleted one.
-    const driver = lived();
+    const driver = populatedDriver();
     driver.run([send(EMPTY, 1)]);
     const { machine } = driver;
     const bodies = ALL.flatMap((id) => {
@@ -118,7 +129,7 @@ describe("QueueMachine", () => {
   });
 
   it("a fixed history produces the same chain hash and state hash as in earlier versions", () => {
-    const driver = lived();
+    const driver = populatedDriver();
     const accept = {
       source: 77,
       outboxSequence: 1,
@@ -129,8 +140,8 @@ describe("QueueMachine", () => {
     driver.run([
       { op: "openSession" },
       { op: "accept", queue: PLAIN, ...accept, ageMs: 7, size: 9 },
-      { op: "dropOutbox", queue: LETTERS, through: 1, disposition: "accepted" },
-      { op: "dropOutbox", queue: LETTERS, through: 2, disposition: "returned" },
+      { op: "dropOutbox", queue: OUTBOX, through: 1, disposition: "accepted" },
+      { op: "dropOutbox", queue: OUTBOX, through: 2, disposition: "returned" },
       { ...send(EMPTY, 1), id: "sent" },
       { ...send(EMPTY, 1), id: "sent" },
       { op: "receive", queue: 99, limit: 1 },

@@ -3,7 +3,18 @@ import { describe, expect, it } from "vitest";
 import { type QueueMachine, queueId } from "../src/index.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
 import { checkpoint, Driver, restore, restored, resumed, type UnitStore } from "./driver.ts";
-import { ALL, EMPTY, FAIR, FULL, filled, HOUR, leasesOf, lived, PLAIN, send } from "./lived.ts";
+import {
+  ALL,
+  EMPTY,
+  FAIR,
+  FULL,
+  filled,
+  HOUR,
+  leasesOf,
+  PLAIN,
+  populatedDriver,
+  send,
+} from "./lived.ts";
 
 describe("checkpoints", () => {
   it("no checkpoint unit exceeds 64 KiB", () => {
@@ -96,7 +107,7 @@ describe("checkpoints", () => {
 
 describe("a machine after a backup is restored", () => {
   function changed(change: (machine: QueueMachine) => void): Driver {
-    const driver = lived();
+    const driver = populatedDriver();
     const store: UnitStore = new Map();
     checkpoint(driver.machine, store, { mode: "full" });
     change(driver.machine);
@@ -116,7 +127,7 @@ describe("a machine after a backup is restored", () => {
   });
 
   it("raiseTokens prevents the reuse of sequence numbers that were assigned since the backup", () => {
-    const lost = lived();
+    const lost = populatedDriver();
     const copy = changed((machine) => machine.raiseTokens());
     for (const queue of [PLAIN, FAIR, FULL, EMPTY]) {
       const sends = [lost, copy].map((each) => each.run([send(queue, 1)])[0]?.["firstSequence"]);

@@ -30,7 +30,7 @@ export class FifoModel {
   }
 
   /** Updates the round. It must be called after every change of a message. */
-  follow(messages: readonly GroupedMessage[]): void {
+  updateRound(messages: readonly GroupedMessage[]): void {
     const heads = new Map<string, GroupedMessage>();
     for (const message of inOrder(messages)) {
       if (!heads.has(message.group)) heads.set(message.group, message);
@@ -72,7 +72,7 @@ export class FifoModel {
   }
 
   /** Returns the sequence number of the original message if this send is a duplicate. */
-  repeats(group: string, deduplicationId: string, now: number): number | undefined {
+  findDuplicate(group: string, deduplicationId: string, now: number): number | undefined {
     const sent = this.#sends.get(this.#key(group, deduplicationId));
     return sent !== undefined && sent.at + WINDOW_MS > now ? sent.sequence : undefined;
   }

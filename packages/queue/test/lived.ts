@@ -12,7 +12,7 @@ export const FIFO = 3;
 /** The source of a running move task. */
 export const MOVED = 4;
 /** Its messages are dead letters in the outbox. */
-export const LETTERS = 6;
+export const OUTBOX = 6;
 /** Its last page is full. */
 export const FULL = 7;
 /** Its last page is empty. */
@@ -54,7 +54,7 @@ function sendFifo(...groups: string[]): TestCommand {
 }
 
 /** Creates queues of every type with messages in every state. The last entry sends a message exactly on a second. */
-export function lived(driver: Driver = new Driver()): Driver {
+export function populatedDriver(driver: Driver = new Driver()): Driver {
   const deadLetter = { queueId: queueId(9), group: groupId(7), maximumReceives: 1 };
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
   const attributes = [
@@ -71,13 +71,13 @@ export function lived(driver: Driver = new Driver()): Driver {
   driver.run([
     ...[send(PLAIN, 16), send(PLAIN, 10), send(PLAIN, 1, { delayMs: HOUR })],
     ...[send(FAIR, 3, { group: "a" }), send(FAIR, 2, { group: "b" }), send(FAIR, 1)],
-    ...[sendFifo("d", "d"), send(MOVED, 5), send(LETTERS, 2), send(FULL, 16), send(EMPTY, 1)],
+    ...[sendFifo("d", "d"), send(MOVED, 5), send(OUTBOX, 2), send(FULL, 16), send(EMPTY, 1)],
     { op: "startMove", queue: MOVED, task: 1, destination: 5, perSecond: 1 },
     { op: "cancelMove", queue: MOVED, task: 1 },
     { op: "startMove", queue: MOVED, task: 2, destination: 5, perSecond: 1 },
   ]);
   leasesOf(driver, PLAIN, 4, 500);
-  leasesOf(driver, LETTERS, 2, 500);
+  leasesOf(driver, OUTBOX, 2, 500);
   leasesOf(driver, FIFO, 1, 500);
   leasesOf(driver, FAIR, 2, HOUR);
   driver.run([{ op: "tombstone", queue: EMPTY, leases: leasesOf(driver, EMPTY, 1, HOUR) }], 2_000);

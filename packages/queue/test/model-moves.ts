@@ -42,7 +42,7 @@ export function isDue(task: ModelTask, now: number): boolean {
 }
 
 /** Adds credit for the time since the last step, and fails a task that has run for too long. */
-export function earn(task: ModelTask, now: number): void {
+export function accrueCredit(task: ModelTask, now: number): void {
   const saved = task.credit + (now - task.steppedAt) * task.perSecond;
   task.credit = Math.min(saved, Math.max(1_000, 200 * task.perSecond));
   task.steppedAt = now;

@@ -55,12 +55,12 @@ export interface ModelQueue {
 
 export function remove(queue: ModelQueue, message: Message): void {
   queue.messages.splice(queue.messages.indexOf(message), 1);
-  follow(queue);
+  updateRound(queue);
 }
 
 /** Updates the round of a FIFO queue. It must be called after every change of a message. */
-export function follow(queue: ModelQueue): void {
-  queue.fifo?.follow(queue.messages);
+export function updateRound(queue: ModelQueue): void {
+  queue.fifo?.updateRound(queue.messages);
 }
 
 export function isRedelivered(message: Message): boolean {
@@ -164,7 +164,7 @@ export function dropOutbox(
       }
       message.place = "ready";
       message.token = 0;
-      follow(queue);
+      updateRound(queue);
     }
   }
   return { kind: "done", changed: dropped.length > 0, replayed: false };

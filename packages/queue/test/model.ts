@@ -8,12 +8,11 @@ import { sizeClassOf, sizeOfClass } from "../src/pages/size-class.ts";
 import { failureOf, recordBytes, type TestCommand } from "./commands.ts";
 import type { PlainOutcome } from "./driver.ts";
 import { FifoModel } from "./fifo-model.ts";
-import { cancelMove, earn, firstMovable, isDue, startMove } from "./model-moves.ts";
+import { accrueCredit, cancelMove, firstMovable, isDue, startMove } from "./model-moves.ts";
 import {
   type Counters,
   countersOf,
   dropOutbox,
-  follow,
   granted,
   inReceiveOrder,
   isRedelivered,
@@ -21,8 +20,9 @@ import {
   type ModelQueue,
   type ModelTask,
   remove,
+  updateRound,
 } from "./model-queue.ts";
-import { type Remembered, RequestsModel } from "./requests-model.ts";
+import { RequestsModel, type RetryRecord } from "./requests-model.ts";
 
 const rejected = (reason: string): PlainOutcome => ({ kind: "refused", reason });
 
@@ -34,7 +34,7 @@ export class Model {
   readonly deleted: Set<number> = new Set();
   #retentionSecond = -1;
   readonly #requests = new RequestsModel();
-  #record: Remembered | undefined = undefined;
+  #record: RetryRecord | undefined = undefined;
 
   /** Applies one entry. */
   apply(commands: readonly TestCommand[], timeMs: number, wallMs: number): PlainOutcome[] {
@@ -81,7 +81,7 @@ export class Model {
       const task = queue.tasks.find((each) => isDue(each, this.now));
       if (task === undefined) continue;
       if (left === 0) return;
-      earn(task, this.now);
+      accrueCredit(task, this.now);
       while (task.status === "running") {
         const message = firstMovable(queue, task.horizon);
         if (message === undefined) task.status = "completed";
@@ -126,7 +126,7 @@ export class Model {
       steps -= 1;
       if (first.message.place === "leased") this.#requeue(first.queue, first.message);
       else first.message.place = "ready";
-      follow(first.queue);
+      updateRound(first.queue);
     }
     const second = Math.floor(this.now / 1_000);
     if (this.#retentionSecond >= second) return steps;
@@ -166,7 +166,7 @@ export class Model {
     // A FIFO queue dead-letters a message only when a receive finds it at the head of its group.
     if (queue.fifo === undefined && this.#exhausted(queue, message)) this.#move(queue, message);
     else message.place = "ready";
-    follow(queue);
+    updateRound(queue);
   }
 
   #move(queue: ModelQueue, message: Message): void {
@@ -178,7 +178,7 @@ export class Model {
       message.place = "outbox";
       message.outboxSequence = queue.nextOutbox++;
       message.target = policy.queueId;
-      follow(queue);
+      updateRound(queue);
       return;
     }
     remove(queue, message);
@@ -220,7 +220,7 @@ export class Model {
       failure: "",
       ...rest,
     });
-    follow(queue);
+    updateRound(queue);
   }
 
   #execute(command: TestCommand): PlainOutcome {
@@ -235,7 +235,7 @@ export class Model {
     return answer;
   }
 
-  #replay(command: TestCommand, known: Remembered): PlainOutcome {
+  #replay(command: TestCommand, known: RetryRecord): PlainOutcome {
     const same = known.command.op === command.op && queueOf(known.command) === queueOf(command);
     if (!same) return rejected("request-id-reused");
     if (command.op !== "receive") return { ...known.answer, replayed: true };
@@ -383,7 +383,7 @@ export class Model {
     const { fifo } = queue;
     if (fifo === undefined) return rejected("wrong-kind");
     const sequences = command.messages.map(({ size, group, deduplicationId }) => {
-      const known = fifo.repeats(group, deduplicationId, this.now);
+      const known = fifo.findDuplicate(group, deduplicationId, this.now);
       if (known !== undefined) return known;
       const { delayMs } = queue.attributes;
       const sequence = queue.nextSequence;
@@ -481,7 +481,7 @@ export class Model {
           chosen.push(message);
           message.place = "leased";
           message.shownAgain = false;
-          follow(queue);
+          updateRound(queue);
         }
         message = behind;
       }
@@ -535,7 +535,7 @@ export class Model {
       if (message.place !== "delayed") {
         // The machine detaches and requeues the message even if it is already ready, which affects the round.
         message.place = "leased";
-        follow(queue);
+        updateRound(queue);
         this.#requeue(queue, message);
       }
       return 0;
@@ -557,7 +557,7 @@ export class Model {
       message.place = ms > 0 ? "delayed" : "ready";
       message.visibleAt = this.now + ms;
     }
-    follow(queue);
+    updateRound(queue);
     return 0;
   }
 

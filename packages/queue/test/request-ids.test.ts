@@ -7,7 +7,7 @@ import { SESSIONS_MAX } from "../src/limits.ts";
 import { UnitTracker } from "../src/snapshot/units.ts";
 import { encodeCommand, keyOf, requestIdOf, type TestCommand } from "./commands.ts";
 import { Driver } from "./driver.ts";
-import { FIFO, filled, lived, PLAIN, send } from "./lived.ts";
+import { FIFO, filled, PLAIN, populatedDriver, send } from "./lived.ts";
 
 describe("request ids", () => {
   it("the deduplication window shrinks when the size limit is reached, and windowMs reports it", () => {
@@ -96,7 +96,7 @@ describe("recognising retries", () => {
   });
 
   it("a FIFO receive attempt is known for five minutes", () => {
-    const driver = lived();
+    const driver = populatedDriver();
     const { machine } = driver;
     const knows = (attempt: string): boolean =>
       machine.isKnownAttempt(queueId(FIFO), keyOf(attempt));

@@ -3,7 +3,7 @@ import type { TestCommand, TestRequest } from "./commands.ts";
 import type { PlainOutcome } from "./driver.ts";
 
 /** What a retry needs: the command, its outcome and, for a receive, the grant. */
-export interface Remembered {
+export interface RetryRecord {
   readonly command: TestCommand;
   readonly answer: PlainOutcome;
   readonly grant?: { sequences: number[]; first: number; leaseMs: number };
@@ -11,13 +11,13 @@ export interface Remembered {
 
 interface ModelSession {
   highest: number;
-  answers: Map<number, Remembered>;
+  answers: Map<number, RetryRecord>;
 }
 
 export class RequestsModel {
   #generationStart = 0;
-  #current = new Map<string, Remembered>();
-  #previous = new Map<string, Remembered>();
+  #current = new Map<string, RetryRecord>();
+  #previous = new Map<string, RetryRecord>();
   readonly #sessions = new Map<number, ModelSession>();
   #nextSession = 1;
 
@@ -34,7 +34,7 @@ export class RequestsModel {
     return sessionId;
   }
 
-  find(id: TestRequest): Remembered | "expired" | undefined {
+  find(id: TestRequest): RetryRecord | "expired" | undefined {
     if (id === undefined) return undefined;
     if (typeof id === "string") return this.#current.get(id) ?? this.#previous.get(id);
     const session = this.#sessions.get(id.session);
@@ -42,7 +42,7 @@ export class RequestsModel {
     return session.answers.get(id.count);
   }
 
-  keep(id: TestRequest, record: Remembered): void {
+  keep(id: TestRequest, record: RetryRecord): void {
     // A receive that granted nothing is executed again when it is retried.
     if (id === undefined || (record.command.op === "receive" && record.grant === undefined)) return;
     if (typeof id === "string") {

@@ -27,7 +27,7 @@ import { encodeCommand } from "./commands.ts";
 import { WALL_AHEAD_MS } from "./driver.ts";
 
 /** What a query needs: the machine, and the mapping between the script's queue names and ids. */
-export interface Seen {
+export interface QueryContext {
   readonly machine: QueueMachine;
   readonly idOf: (name: string | undefined) => number;
   readonly nameOf: (id: number) => string;
@@ -38,7 +38,7 @@ export function showMs(ms: number): string {
 }
 
 /** Runs a read-only command. Returns undefined if the command is not one. */
-export function look(command: ScriptCommand, context: Seen): string | undefined {
+export function runQuery(command: ScriptCommand, context: QueryContext): string | undefined {
   const { machine, nameOf, idOf } = context;
   const queue = queueId(idOf(command.words[0]));
   switch (command.name) {
@@ -89,7 +89,10 @@ export function look(command: ScriptCommand, context: Seen): string | undefined 
 }
 
 /** Runs the queries about queues, the catalogue and the settings. */
-function queryQueues({ name, words, values }: ScriptCommand, context: Seen): string | undefined {
+function queryQueues(
+  { name, words, values }: ScriptCommand,
+  context: QueryContext,
+): string | undefined {
   const { machine, nameOf, idOf } = context;
   const prefix = values.get("prefix") ?? "";
   switch (name) {
@@ -162,7 +165,7 @@ function describe(view: QueueView | undefined): string {
   return [first, JSON.stringify(attributes), ...texts].join("\n");
 }
 
-function showPeek({ words, values }: ScriptCommand, context: Seen): string {
+function showPeek({ words, values }: ScriptCommand, context: QueryContext): string {
   const order = PEEK_ORDERS.find((each) => each === (values.get("order") ?? "all"));
   if (order === undefined) throw new Error("no such order");
   const view = context.machine.peek(queueId(context.idOf(words[0])), {
@@ -190,7 +193,10 @@ function showMessage(message: MessageView): string {
 }
 
 /** Explains a message, which the script identifies by its original queue and sequence number. */
-function explain({ words, values }: ScriptCommand, { machine, idOf, nameOf }: Seen): string {
+function explain(
+  { words, values }: ScriptCommand,
+  { machine, idOf, nameOf }: QueryContext,
+): string {
   const queue = queueId(idOf(words[0]));
   const origin = queueId(idOf(values.get("of") ?? words[0]));
   const text = messageId(machine.secret ?? new Uint8Array(16), origin, sequence(Number(words[1])));

@@ -47,7 +47,7 @@ import {
   type UnitStore,
   WALL_AHEAD_MS,
 } from "./driver.ts";
-import { look, showMs } from "./script-looks.ts";
+import { runQuery, showMs } from "./script-looks.ts";
 
 const UNITS: Readonly<Record<string, number>> = {
   "": 1,
@@ -104,7 +104,7 @@ export class Script {
     const { machine } = this.#driver;
     if (command.name === "restore") return this.#restore();
     if (command.name === "restore-backup") return this.#restoreBackup();
-    const result = look(command, {
+    const result = runQuery(command, {
       machine,
       idOf: (name) => this.#id(name),
       nameOf: (id) => this.#names[id - 1] ?? "",

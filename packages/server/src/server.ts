@@ -42,9 +42,9 @@ import { ZoneRegistrar } from "./members/zones.ts";
 import { CallLog } from "./observe/call-log.ts";
 import {
   Conditions,
+  DESCRIPTOR_LIMIT_ADVICE,
   DISK_FULL,
   LOG_BLOCKED,
-  MORE_DESCRIPTORS,
   UNREADY,
 } from "./observe/conditions.ts";
 import type { Logger, RootLogger } from "./observe/log.ts";
@@ -135,10 +135,10 @@ class ServerNode implements RunningServer {
     this.#callLog = new CallLog({ logger, all, monotonicMs: () => nodeClock.monotonicMs() });
     this.#encryption = new NodeTls(config, { conditions: this.#conditions, logger });
     this.#spare = new SpareDescriptors((code) => {
-      this.#conditions.meet("descriptors.short", { code, advice: MORE_DESCRIPTORS });
+      this.#conditions.record("descriptors.short", { code, advice: DESCRIPTOR_LIMIT_ADVICE });
     });
     this.#disk = new NodeDisk(config.storageDirectory, undefined, this.#spare, (ms) =>
-      this.#syncTimes.note(ms),
+      this.#syncTimes.observe(ms),
     );
     this.#startReserve = new StartReserve(config.storageDirectory);
     this.#engine = this.#makeEngine();
@@ -203,7 +203,7 @@ class ServerNode implements RunningServer {
     this.#driver.start({
       run: (now, wall) => {
         this.#engine.run(now, wall);
-        this.#commits.look(now);
+        this.#commits.sample(now);
       },
     });
     this.#engine.open(nodeClock.monotonicMs(), nodeClock.nowMs());
@@ -280,12 +280,12 @@ class ServerNode implements RunningServer {
       fatal: (reason) => this.#fatal(reason),
       refused: (refusal) => this.#onOpenRejected(refusal),
       log: (level, event, fields) => {
-        if (event === "storage.full") this.#conditions.meet("disk.tight", fields);
+        if (event === "storage.full") this.#conditions.record("disk.tight", fields);
         else logger[level](event, fields);
       },
       roleChanged: (group, state) => logger.info("raft.role", { group, ...state }),
       served: (call) => this.#callLog.served(call),
-      members: (members) => this.#peers.follow(peersOf(members, this.#config.nodeId)),
+      members: (members) => this.#peers.setPeers(peersOf(members, this.#config.nodeId)),
       checkpointing: (group, running) => checkpointChannel.publish({ group, running }),
       applied: (_group, _entry, machine) => this.#settings.applied(machine),
     };
@@ -335,7 +335,10 @@ class ServerNode implements RunningServer {
   }
 
   readonly #acceptFailed = (error: Error): void => {
-    this.#conditions.meet("accept.failed", { why: error.message, advice: MORE_DESCRIPTORS });
+    this.#conditions.record("accept.failed", {
+      why: error.message,
+      advice: DESCRIPTOR_LIMIT_ADVICE,
+    });
   };
 
   /** Chooses the faster sync mode, and warns if the disk is too slow for the election timeout. */

@@ -38,12 +38,12 @@ export type {
   RepairSource,
   RepairTarget,
 } from "./repair/repair-peers.ts";
-export { PassingUnits } from "./snapshot/passing-units.ts";
+export { UnitExtractor } from "./snapshot/passing-units.ts";
 export {
   DIGEST_BYTES,
   decodeRoot,
-  PieceList,
-  type PiecePlace,
+  SnapshotChunkList,
+  type SnapshotChunkLocation,
   type SnapshotRoot,
 } from "./snapshot/root.ts";
 export type { SnapshotInstaller, SnapshotSender } from "./snapshot/types.ts";

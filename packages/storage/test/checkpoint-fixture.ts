@@ -128,7 +128,7 @@ export class CheckpointFixture {
   }
 
   /** Adds an entry with `count` bodies to the map, located in the first WAL segment, without writing any data. */
-  bear(index: number, count = 1): void {
+  addEntry(index: number, count = 1): void {
     this.map.setLocation(index, {
       segment: 1,
       position: index * 7,

@@ -15,13 +15,13 @@ function changed(): CheckpointFixture {
   fixture.units.set(7, 10);
   fixture.units.set(1, 5_000);
   fixture.units.set(2, 100);
-  fixture.bear(5);
-  fixture.bear(3_000, 4);
+  fixture.addEntry(5);
+  fixture.addEntry(3_000, 4);
   expect(fixture.checkpoint().ok).toBe(true);
   fixture.units.set(3, 300);
   fixture.units.remove(2);
   fixture.units.set(1, 5_000, 9);
-  fixture.bear(3_002, 2);
+  fixture.addEntry(3_002, 2);
   fixture.map.died(5, 1);
   return fixture;
 }
@@ -44,7 +44,7 @@ describe("Checkpointer", () => {
           const key = random.between(0, 12);
           if (random.chance(1, 4)) fixture.units.remove(key);
           else fixture.units.set(key, random.pick([0, 1, 900, 20_000]), random.between(0, 255));
-          fixture.bear(fixture.index + random.pick([1, 1, 700]), random.between(1, 3));
+          fixture.addEntry(fixture.index + random.pick([1, 1, 700]), random.between(1, 3));
         }
         const expected = { ...fixture.expected(), index: fixture.index + 1 };
         expect(fixture.checkpoint()).toMatchObject({ ok: true, value: { index: fixture.index } });
@@ -57,7 +57,7 @@ describe("Checkpointer", () => {
 
   test("a checkpoint writes all entry map chunks even if they need several steps", () => {
     const fixture = new CheckpointFixture();
-    for (let chunk = 0; chunk < 40; chunk++) fixture.bear(chunk * 1_024 + 1);
+    for (let chunk = 0; chunk < 40; chunk++) fixture.addEntry(chunk * 1_024 + 1);
     fixture.checkpoint();
     expect(fixture.contents().entries).toHaveLength(40);
   });
@@ -121,7 +121,7 @@ describe("Checkpointer", () => {
 
   test("omitted entries are released only after the reads that may need them", () => {
     const fixture = new CheckpointFixture();
-    for (let index = 1; index <= 5_000; index++) fixture.bear(index);
+    for (let index = 1; index <= 5_000; index++) fixture.addEntry(index);
     fixture.checkpoint();
     fixture.map.advanceLog(5_000);
     for (let index = 1; index <= 4_999; index++) fixture.map.died(index, 1);
@@ -160,10 +160,10 @@ describe("Checkpointer", () => {
 
   test("a checkpoint writes only the entry map chunks that changed", () => {
     const fixture = new CheckpointFixture();
-    for (let index = 1; index <= 1_000; index++) fixture.bear(index);
+    for (let index = 1; index <= 1_000; index++) fixture.addEntry(index);
     fixture.checkpoint();
     expect(fixture.checkpointer.takeSpent()).toBeGreaterThan(20_000);
-    fixture.bear(5_000);
+    fixture.addEntry(5_000);
     fixture.checkpoint();
     expect(fixture.checkpointer.takeSpent()).toBeLessThan(1_000);
     expect(fixture.contents()).toEqual(fixture.expected());

@@ -51,7 +51,7 @@ export class Sender {
   readonly senders: SnapshotSenders;
   readonly failures: StoreFailure[] = [];
   /** The entries whose repair was requested. */
-  readonly damaged: number[] = [];
+  readonly repairRequests: number[] = [];
   isPartlyDamaged = false;
   mend: (index: number) => void = () => undefined;
   /** If set, repairs are queued here until the test runs them. */
@@ -78,11 +78,11 @@ export class Sender {
   }
 
   /** Requests a snapshot without running the disk. */
-  ask(done: StoreDone<SnapshotSender>, least = 0): void {
+  request(done: StoreDone<SnapshotSender>, least = 0): void {
     const { generation, map, source } = this.state;
     const mender = {
       mend: (index: number, mended: () => void): void => {
-        this.damaged.push(index);
+        this.repairRequests.push(index);
         const mend = (): void => {
           this.mend(index);
           mended();
@@ -98,7 +98,7 @@ export class Sender {
   }
 
   create(least = 0): StoreResult<SnapshotSender> {
-    return answerOf(this.disk, (done) => this.ask(done, least));
+    return answerOf(this.disk, (done) => this.request(done, least));
   }
 
   created(least = 0): SnapshotSender {
@@ -139,22 +139,22 @@ export class Receiver {
   /** The index of its own latest checkpoint. */
   covered = 0;
   generation = 1;
-  reserveAsked = 0;
+  reserveReleases = 0;
   /** Called when the reserve is released. Returns whether that frees space. */
-  giveUpReserve: () => boolean = () => false;
+  onReserveRelease: () => boolean = () => false;
 
   constructor(log: WalFixture = openedFixture()) {
     this.log = log;
     const giveUp = (done: (isFreed: boolean) => void): void => {
-      this.reserveAsked += 1;
-      done(this.giveUpReserve());
+      this.reserveReleases += 1;
+      done(this.onReserveRelease());
     };
     const ports = { ...portsOf(log), reserve: { giveUp } };
     this.installations = new Installations(ports, {
       generationNumber: () => this.generation,
       covered: () => this.covered,
-      holds: () => this.holdsLast,
-      quiet: () => this.isQuiet,
+      hasEntry: () => this.holdsLast,
+      isLogIdle: () => this.isQuiet,
       installed: (loaded) => {
         this.installed.push(loaded);
         this.generation = loaded.generation.number;

@@ -41,7 +41,7 @@ function received(sender: Sender, snapshot: SnapshotSender): ReceivedState {
 function requestTimes(sender: Sender, times: number): string[] {
   const answers: string[] = [];
   for (let at = 0; at < times; at++)
-    sender.ask((made) => answers.push(made.ok ? "ok" : made.failure.code));
+    sender.request((made) => answers.push(made.ok ? "ok" : made.failure.code));
   return answers;
 }
 
@@ -334,7 +334,7 @@ describe("corrupt bodies on the sender", () => {
     for (const index of [1, 3, 13]) flip(sender, index);
     sender.mend = (index) => flip(sender, index);
     const snapshot = sender.created();
-    expect(sender.damaged).toEqual([1, 3, 13]);
+    expect(sender.repairRequests).toEqual([1, 3, 13]);
     expect(received(sender, snapshot)).toEqual(intact);
     expect(sender.failures).toEqual([]);
   });
@@ -377,7 +377,7 @@ describe("corrupt bodies on the sender", () => {
     disk.run();
     answers.push(...requestTimes(sender, 1));
     disk.run();
-    expect([before, sender.damaged]).toEqual([["closed"], [1, 3, 13, 1, 3, 13]]);
+    expect([before, sender.repairRequests]).toEqual([["closed"], [1, 3, 13, 1, 3, 13]]);
     const isPreparing = held.map((mend) => {
       mend();
       return disk.pending > 0;
@@ -401,7 +401,7 @@ describe("corrupt bodies on the sender", () => {
     for (const mend of held.slice(1)) mend();
     for (const mend of held.slice(9)) mend();
     sender.disk.run();
-    expect([sender.damaged.length, answers]).toEqual([13, ["ok"]]);
+    expect([sender.repairRequests.length, answers]).toEqual([13, ["ok"]]);
   });
 
   test("an unrepairable entry is sent unchanged if only its bodies are corrupt, else as zeroes", () => {
@@ -412,7 +412,7 @@ describe("corrupt bodies on the sender", () => {
       flip(sender, 4);
       sender.isPartlyDamaged = isPartlyDamaged;
       const found = received(sender, sender.created());
-      expect(sender.damaged).toEqual([4]);
+      expect(sender.repairRequests).toEqual([4]);
       const length = sender.state.data.get(4)?.length ?? 0;
       const sent = isPartlyDamaged ? bytes.subarray(at, at + length) : new Uint8Array(length);
       expect(found).toEqual({ ...intact, data: { ...intact.data, 4: sumOf(sent) } });
@@ -428,7 +428,7 @@ describe("corrupt bodies on the sender", () => {
     expect(sender.failures).toEqual([]);
     sender.mend = (index) => flip(sender, index);
     expect(sender.read(sender.created(), last).ok).toBe(true);
-    expect(sender.damaged).toEqual([1]);
+    expect(sender.repairRequests).toEqual([1]);
   });
 });
 

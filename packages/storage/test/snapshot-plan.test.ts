@@ -8,8 +8,13 @@ import { bodySegmentRef } from "../src/bodies/segment-ledger.ts";
 import { checkUnitRecord } from "../src/checkpoint/page-format.ts";
 import { BodyPlan, type DamagedEntries } from "../src/snapshot/body-plan.ts";
 import { MapPlan } from "../src/snapshot/map-plan.ts";
-import { PassingUnits } from "../src/snapshot/passing-units.ts";
-import { decodeRoot, encodeRoot, PieceList, type SnapshotFile } from "../src/snapshot/root.ts";
+import { UnitExtractor } from "../src/snapshot/passing-units.ts";
+import {
+  decodeRoot,
+  encodeRoot,
+  SnapshotChunkList,
+  type SnapshotFile,
+} from "../src/snapshot/root.ts";
 import type { CheckpointUnit } from "../src/store-types.ts";
 import { CheckpointFixture, GROUP } from "./checkpoint-fixture.ts";
 import { answerOf, piecesOf, Sender } from "./snapshot-fixture.ts";
@@ -230,9 +235,9 @@ describe("the snapshot root", () => {
     const bytes = encodeRoot(GROUP, { meta, files, digests }, crc32);
     const root = decodeRoot(bytes, GROUP, crc32);
     expect(root).toEqual({ meta, files, digests });
-    const list = new PieceList({ meta, files, digests });
+    const list = new SnapshotChunkList({ meta, files, digests });
     expect([list.count, list.bytes]).toEqual([4, 2 * MIB + 4]);
-    expect([0, 1, 2, 3].map((number) => list.place(number))).toEqual([
+    expect([0, 1, 2, 3].map((number) => list.locate(number))).toEqual([
       { file: files[0], position: 0, length: MIB },
       { file: files[1], position: 0, length: MIB },
       { file: files[1], position: MIB, length: 1 },
@@ -258,12 +263,12 @@ describe("the snapshot root", () => {
     expect(empty).toEqual({ wrong: "lists an empty file or a file of an unknown kind" });
     const bytes = encodeRoot(GROUP, { meta, files, digests }, crc32);
     expect(decodeRoot(bytes, groupId(9), crc32)).toHaveProperty("wrong");
-    expect(decodeRoot(bytes.subarray(0, 19), GROUP, crc32)).toEqual({ wrong: "is truncated" });
+    expect(decodeRoot(bytes.subarray(0, 19), GROUP, crc32)).toEqual({ problem: "is truncated" });
     expect(decodeRoot(bytes.subarray(0, 20), GROUP, crc32)).toEqual({
-      wrong: "is corrupt (checksum mismatch)",
+      problem: "is corrupt (checksum mismatch)",
     });
     bytes[30] = 99;
-    expect(decodeRoot(bytes, GROUP, crc32)).toEqual({ wrong: "is corrupt (checksum mismatch)" });
+    expect(decodeRoot(bytes, GROUP, crc32)).toEqual({ problem: "is corrupt (checksum mismatch)" });
   });
 });
 
@@ -274,16 +279,16 @@ describe("UnitExtractor", () => {
       const snapshot = sender.created();
       const root = decodeRoot(snapshot.manifest, GROUP, crc32);
       assert("files" in root, "a root");
-      const list = new PieceList(root);
+      const list = new SnapshotChunkList(root);
       const units: CheckpointUnit[] = [];
-      const extractor = new PassingUnits(
+      const extractor = new UnitExtractor(
         crc32,
         (key) => wanted.includes(key),
         (unit) => units.push(unit),
       );
       for (let number = 0; number < list.count; number++) {
         const read = sender.read(snapshot, number);
-        if (read.ok) extractor.pass(list.place(number), read.value);
+        if (read.ok) extractor.feed(list.locate(number), read.value);
       }
       expect(units.map(({ key }) => key)).toEqual(wanted);
       for (const { key, bytes } of units)
@@ -302,7 +307,7 @@ describe("UnitExtractor", () => {
     expect(pieces, "one chunk per file").toHaveLength(root.files.length);
     const extracted = (partBytes: number, corruptFile?: number): number[] => {
       const keys: number[] = [];
-      const extractor = new PassingUnits(
+      const extractor = new UnitExtractor(
         crc32,
         () => true,
         ({ key }) => keys.push(key),
@@ -312,7 +317,7 @@ describe("UnitExtractor", () => {
         if (at === corruptFile) bytes[100] = (bytes[100] ?? 0) ^ 1;
         for (let position = 0; position < bytes.length; position += partBytes) {
           const part = bytes.subarray(position, position + partBytes);
-          extractor.pass({ file, position, length: part.length }, part);
+          extractor.feed({ file, position, length: part.length }, part);
         }
       }
       return keys;

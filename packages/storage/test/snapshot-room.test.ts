@@ -43,7 +43,7 @@ describe("the reserve during a snapshot transfer", () => {
         return error;
       };
       expect(receiver.begin(snapshot.manifest).ok).toBe(false);
-      expect(receiver.reserveAsked).toBe(times);
+      expect(receiver.reserveReleases).toBe(times);
     },
   );
 
@@ -56,7 +56,7 @@ describe("the reserve during a snapshot transfer", () => {
     const installer = receiver.begun(snapshot.manifest);
     if (error !== undefined) injectFault(receiver, "write", error);
     expect(receiver.accept(installer, 0, piece).ok).toBe(error === undefined);
-    expect(receiver.reserveAsked).toBe(times);
+    expect(receiver.reserveReleases).toBe(times);
   });
 
   test.each([
@@ -68,12 +68,12 @@ describe("the reserve during a snapshot transfer", () => {
     (error, frees, times, failures) => {
       const { receiver, installer } = complete();
       injectFault(receiver, "rename", error, "current");
-      receiver.giveUpReserve = (): boolean => {
+      receiver.onReserveRelease = (): boolean => {
         receiver.disk.fault = undefined;
         return frees;
       };
       expect(receiver.install(installer).ok).toBe(failures.length === 0);
-      expect([receiver.reserveAsked, receiver.failures]).toMatchObject([times, failures]);
+      expect([receiver.reserveReleases, receiver.failures]).toMatchObject([times, failures]);
     },
   );
 });
@@ -134,7 +134,7 @@ describe("a received snapshot", () => {
     expect(receiver.begin(later.manifest).ok).toBe(false);
     receiver.disk.fault = undefined;
     expect(receiver.begun(snapshot.manifest).missingCount).toBe(snapshot.chunkCount);
-    expect(receiver.reserveAsked).toBe(0);
+    expect(receiver.reserveReleases).toBe(0);
   });
 
   test("stopping while a later snapshot begins leaves no file open", () => {

@@ -3,7 +3,7 @@ import { crc32 } from "node:zlib";
 import { assert, logIndex, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import type { DiskError } from "../src/io/disk.ts";
-import { DIGEST_BYTES, decodeRoot, encodeRoot, PieceList } from "../src/snapshot/root.ts";
+import { DIGEST_BYTES, decodeRoot, encodeRoot, SnapshotChunkList } from "../src/snapshot/root.ts";
 import type { CheckpointMeta, StoreResult } from "../src/store-types.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
 import { FOLDER, GROUP } from "./checkpoint-fixture.ts";
@@ -86,7 +86,7 @@ describe("snapshot transfer", () => {
   test("an oversized chunk is rejected even if its digest matches the manifest", () => {
     const root = decodeRoot(new Sender().created().manifest, GROUP, crc32);
     assert("digests" in root, "a root");
-    const long = new Uint8Array(new PieceList(root).place(0).length + 1);
+    const long = new Uint8Array(new SnapshotChunkList(root).locate(0).length + 1);
     const receiver = new Receiver();
     root.digests.set(portsOf(receiver.log).digest(long).subarray(0, DIGEST_BYTES));
     const installer = receiver.begun(encodeRoot(GROUP, root, crc32));

@@ -48,7 +48,7 @@ function stateOf(...segments: readonly (readonly WalRecord[])[]): {
 function groupOf(
   id: SegmentId,
   records: readonly WalRecord[],
-  lacking: ReadonlySet<number> = new Set(),
+  corruptEntries: ReadonlySet<number> = new Set(),
 ): ScannedGroup {
   const header = {
     segment: id,
@@ -62,7 +62,7 @@ function groupOf(
     dataBytes: 0,
     directoryCrc: 0,
   };
-  return { header, position: 0, bytes: 4096, records, dataPosition: 164, lacking };
+  return { header, position: 0, bytes: 4096, records, dataPosition: 164, corruptEntries };
 }
 
 /** Summarises the log: its start and end, its term runs, and the index ranges that have placements. */

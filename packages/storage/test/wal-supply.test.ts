@@ -21,9 +21,9 @@ class Fixture {
   readonly failures: string[] = [];
   readonly supply: SegmentSupply;
   noSpace = 0;
-  owedBytes = 0;
+  reserveDeficitBytes = 0;
   /** The number of open files each time that the allocator became idle. */
-  openAtRest: number[] = [];
+  openWhenIdle: number[] = [];
 
   /** `used` lists existing segment files that the test will recycle. */
   constructor(ready: readonly ReadySegment[] = [], used: readonly ReadySegment[] = []) {
@@ -43,7 +43,7 @@ class Fixture {
     };
     const events = {
       changed: () => {
-        if (!this.supply.working) this.openAtRest.push(this.open().length);
+        if (!this.supply.working) this.openWhenIdle.push(this.open().length);
       },
       failed: ({ message }: DiskError, what: string) => this.failures.push(`${what}: ${message}`),
       noSpace: () => {
@@ -52,7 +52,7 @@ class Fixture {
     };
     const config = walConfig({ segmentBytes: BYTES, aheadSegments: 2, spareSegments: 1 });
     this.supply = new SegmentSupply(
-      { disk, events, reserveDeficitBytes: () => this.owedBytes },
+      { disk, events, reserveDeficitBytes: () => this.reserveDeficitBytes },
       config,
       {
         ready,
@@ -82,7 +82,7 @@ class Fixture {
   }
 
   /** Fails this kind of request from now on. */
-  refuse(refused: DiskRequest, code: DiskError["code"] = "io"): void {
+  injectFault(refused: DiskRequest, code: DiskError["code"] = "io"): void {
     this.disk.fault = (request) =>
       request === refused ? { code, message: `no ${refused}` } : undefined;
   }
@@ -204,7 +204,7 @@ describe("allocation on a full disk", () => {
   test("a new segment does not use the space of a released reserve", () => {
     const fixture = new Fixture();
     const { disk, supply } = fixture;
-    fixture.owedBytes = 1_000;
+    fixture.reserveDeficitBytes = 1_000;
     disk.spaceBytes = BYTES + 999;
     fixture.work();
     expect([fixture.files(), supply.full]).toEqual([{}, true]);
@@ -220,7 +220,7 @@ describe("allocation on a full disk", () => {
     "no-space from %s marks the disk as full without failing the WAL",
     (request) => {
       const fixture = new Fixture();
-      fixture.refuse(request, "no-space");
+      fixture.injectFault(request, "no-space");
       fixture.work();
       expect([fixture.supply.full, fixture.failures]).toEqual([true, []]);
       expect(fixture.files()).toEqual({});
@@ -249,7 +249,7 @@ describe("allocation on a full disk", () => {
   test("a reclaimed segment is deleted if there is no space to rename it", () => {
     const fixture = new Fixture([segment(3), segment(4)], [segment(1)]);
     fixture.supply.giveBack(segment(1));
-    fixture.refuse("rename", "no-space");
+    fixture.injectFault("rename", "no-space");
     fixture.disk.run();
     expect([fixture.files(), fixture.failures]).toEqual([{}, []]);
   });
@@ -259,7 +259,7 @@ describe("allocation on a full disk", () => {
     fixture.disk.spaceBytes = 0;
     fixture.work();
     fixture.disk.spaceBytes = BYTES;
-    fixture.refuse("freeBytes");
+    fixture.injectFault("freeBytes");
     fixture.tick(1_000);
     expect(fixture.supply.ready).toBe(1);
   });
@@ -275,7 +275,7 @@ describe("I/O errors during allocation", () => {
     ["syncDirectory", "wal/0000000005.seg"],
   ] as const)("a failed %s is reported once and stops the allocator", (request, what) => {
     const fixture = new Fixture();
-    fixture.refuse(request);
+    fixture.injectFault(request);
     fixture.work();
     expect(fixture.failures).toEqual([`${what}: no ${request}`]);
     expect(fixture.supply.working).toBe(false);
@@ -291,7 +291,7 @@ describe("I/O errors during allocation", () => {
       fixture.work();
       expect(fixture.open()).toEqual(["wal/draft"]);
       fixture.supply.giveBack(short);
-      fixture.refuse(request);
+      fixture.injectFault(request);
       fixture.disk.run();
       expect(fixture.failures).toEqual([`wal/0000000001.seg: no ${request}`]);
       expect(fixture.open()).toEqual([]);
@@ -302,7 +302,7 @@ describe("I/O errors during allocation", () => {
     const fixture = new Fixture();
     fixture.disk.fault = (request) => {
       if (request !== "allocate") return undefined;
-      fixture.refuse("remove");
+      fixture.injectFault("remove");
       return { code: "no-space", message: "full" };
     };
     fixture.work();
@@ -339,10 +339,10 @@ describe("stopping the allocator", () => {
     const fixture = new Fixture([segment(4)], [segment(1)]);
     fixture.work();
     fixture.supply.giveBack(segment(1));
-    fixture.openAtRest = [];
+    fixture.openWhenIdle = [];
     fixture.supply.stop();
     fixture.disk.run();
-    expect(fixture.openAtRest).toEqual([0]);
+    expect(fixture.openWhenIdle).toEqual([0]);
     expect(fixture.files()).toEqual({ "0000000005.seg": BYTES });
   });
 
@@ -350,7 +350,7 @@ describe("stopping the allocator", () => {
     for (const request of ["close", "remove"] as const) {
       const fixture = new Fixture([segment(4)]);
       fixture.work();
-      fixture.refuse(request);
+      fixture.injectFault(request);
       fixture.supply.stop();
       fixture.disk.run();
       expect(fixture.failures).toEqual([`wal/draft: no ${request}`]);

@@ -3,7 +3,7 @@ import { groupId, logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { TestCommand } from "../../test/commands.ts";
 import { Driver, resumed } from "../../test/driver.ts";
-import { FIFO, HOUR, lived, MOVED, PLAIN, send } from "../../test/lived.ts";
+import { FIFO, HOUR, MOVED, PLAIN, populatedDriver, send } from "../../test/lived.ts";
 import { queueId } from "../ids.ts";
 import type { QueueMachine } from "../machine.ts";
 
@@ -58,7 +58,7 @@ test.each<[string, object, (queue: number) => readonly TestCommand[]]>([
     const [a, b] = both.map(({ machine, bodies }) => [bodies, observe(machine)]);
     expect(a).toEqual(b);
   };
-  for (const each of both) lived(each);
+  for (const each of both) populatedDriver(each);
   expectSame();
   for (const each of both) {
     each.run([

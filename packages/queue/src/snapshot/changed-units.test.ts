@@ -9,11 +9,11 @@ import {
   FIFO,
   FULL,
   HOUR,
-  LETTERS,
   leasesOf,
-  lived,
   MOVED,
+  OUTBOX,
   PLAIN,
+  populatedDriver,
   send,
 } from "../../test/lived.ts";
 import { queueId } from "../ids.ts";
@@ -43,7 +43,7 @@ it("an incremental checkpoint includes added, received, moved and purged message
   const fifo = [{ size: 1, group: "new", deduplicationId: "new" }];
   const origin = { source: 77, outboxSequence: 1, origin: [77, 1] } as const;
   const accepted = { ...origin, count: 1, firstReceived: 5, ageMs: 7, size: 9 };
-  expectWritten(lived(), [
+  expectWritten(populatedDriver(), [
     ...[send(PLAIN, 1), send(PLAIN, 1, { delayMs: 5 }), send(FAIR, 1, { group: "a" })],
     ...[send(FAIR, 1, { group: "new" }), send(FULL, 1), send(EMPTY, 1)],
     { op: "sendFifo", queue: FIFO, messages: fifo },
@@ -51,8 +51,8 @@ it("an incremental checkpoint includes added, received, moved and purged message
     { op: "receive", queue: FIFO, limit: 1, attempt: "new" },
     { op: "accept", queue: PLAIN, ...accepted },
     { op: "accept", queue: FIFO, ...accepted, group: "moved" },
-    { op: "dropOutbox", queue: LETTERS, through: 1, disposition: "accepted" },
-    { op: "dropOutbox", queue: LETTERS, through: 2, disposition: "returned" },
+    { op: "dropOutbox", queue: OUTBOX, through: 1, disposition: "accepted" },
+    { op: "dropOutbox", queue: OUTBOX, through: 2, disposition: "returned" },
     ...[PLAIN, FAIR, FIFO].map((queue) => ({ op: "purge", queue }) as const),
   ]);
 });
@@ -61,7 +61,7 @@ it.each(["tombstone", "extend", "release", "undelivered", "fail"] as const)(
   "an incremental checkpoint includes the effect of %s on a lease",
   (op) => {
     for (const queue of [PLAIN, FAIR, FIFO, FULL]) {
-      const driver = lived();
+      const driver = populatedDriver();
       const leases = leasesOf(driver, queue, 2, HOUR).map(([message, token]): TestLease => {
         return [message, token, 5_000];
       });
@@ -75,7 +75,7 @@ it.each(["tombstone", "extend", "release", "undelivered", "fail"] as const)(
 
 it("an incremental checkpoint includes the effects of administrative commands", () => {
   const deadLetter = { queueId: queueId(9), group: groupId(7), maximumReceives: 2 };
-  expectWritten(lived(), [
+  expectWritten(populatedDriver(), [
     { op: "cancelMove", queue: MOVED, task: 2 },
     { op: "startMove", queue: MOVED, task: 3, destination: 5 },
     { op: "set", queue: PLAIN, attributes: { delayMs: 5, deadLetter } },
@@ -95,7 +95,7 @@ it("an incremental checkpoint includes the effects of administrative commands", 
 });
 
 it("an incremental checkpoint includes time-driven changes", () => {
-  const driver = lived();
+  const driver = populatedDriver();
   const expectRestorable = trackCheckpoints(driver.machine);
   // At these times move tasks take steps, leases and delays expire, and finally retention deletes the rest.
   for (const timeMs of [4_000, 5_000, 2 * HOUR, 100 * HOUR]) {

@@ -13,12 +13,7 @@ import type { AuditLog } from "./audit/audit-log.ts";
 import { type CatchUpGate, notCaughtUpError } from "./catch-up-gate.ts";
 import type { Authorizer } from "./guarded-broker.ts";
 import { ALL_RIGHTS, type Rights } from "./key-rights.ts";
-import {
-  hasSecret,
-  type KeyLookupSource,
-  type LoadedKey,
-  validSecrets,
-} from "./keys/loaded-key.ts";
+import { hasSecret, type KeySource, type LoadedKey, validSecrets } from "./keys/loaded-key.ts";
 import { ConnectionLimiter } from "./limits/connection-limiter.ts";
 import type { QueueQuota } from "./limits/queue-quota.ts";
 import { RateLimiter } from "./limits/rate-limiter.ts";
@@ -38,7 +33,7 @@ export interface AccessControlDeps {
   readonly auth: AuthMode;
   /** Whether the cluster has been secured, which requires a key from every caller regardless of the configuration. */
   readonly isSecured: () => boolean;
-  readonly keys: KeyLookupSource;
+  readonly keys: KeySource;
   /** Returns a queue's access policy, or undefined if it has none. */
   readonly policyOf: (queue: string) => PolicyEvaluator | undefined;
   readonly audit: AuditLog;

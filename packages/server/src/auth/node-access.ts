@@ -50,7 +50,7 @@ export class NodeAccess {
       changes,
       sealingKeys: loadSealingKeys(config.sealingKeyFile),
       onUndecryptable: (key) =>
-        conditions.meet("keys.sealed", { key, advice: UNDECRYPTABLE_ADVICE }),
+        conditions.record("keys.sealed", { key, advice: UNDECRYPTABLE_ADVICE }),
     });
     const [fileKeys, keys] = [this.#fileKeys, this.#clusterKeys];
     this.keys = new KeyAdmin({ settings, keys, fileKeys, wallMs });

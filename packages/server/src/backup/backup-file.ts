@@ -16,7 +16,12 @@ import {
   wallTime,
 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { DIGEST_BYTES, decodeRoot, PieceList, SNAPSHOT_CHUNK_BYTES_MAX } from "@kqueuey/storage";
+import {
+  DIGEST_BYTES,
+  decodeRoot,
+  SNAPSHOT_CHUNK_BYTES_MAX,
+  SnapshotChunkList,
+} from "@kqueuey/storage";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { isValidKeyFrame, KEYS_BYTES_MAX, KEYS_HEAD_BYTES, keysLength } from "./dedup-frames.ts";
 
@@ -31,7 +36,7 @@ export interface BackupHead {
   readonly madeAtMs: WallTimeMs;
   readonly manifest: Uint8Array;
   /** The snapshot chunks that the manifest lists. */
-  readonly list: PieceList;
+  readonly list: SnapshotChunkList;
   /** The total size of all chunks. */
   readonly bytes: number;
   /** The index of the last Raft log entry included in the backup. */
@@ -90,7 +95,7 @@ export class BackupReader {
     const root = decodeRoot(manifest, groupId(0), nodeCrc32);
     if ("wrong" in root)
       throw invalidBackup("its manifest cannot be read by this version of KQueuey");
-    const list = new PieceList(root);
+    const list = new SnapshotChunkList(root);
     return { madeAtMs, manifest, list, bytes: list.bytes, index: root.meta.index };
   }
 

@@ -1,6 +1,6 @@
 /** Tests that content-defined part boundaries survive the removal of records. */
 import { ByteWriter } from "@kqueuey/base";
-import type { PiecePlace } from "@kqueuey/storage";
+import type { SnapshotChunkLocation } from "@kqueuey/storage";
 import { expect, test } from "vitest";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { Chunker } from "./chunker.ts";
@@ -26,7 +26,7 @@ async function cut(records: readonly Uint8Array[]): Promise<readonly Buffer[]> {
   const file = { kind: "bodies", number: 1, length: bytes.length } as const;
   for (let position = 0; position < bytes.length; position += CHUNK_BYTES) {
     const chunk = bytes.subarray(position, position + CHUNK_BYTES);
-    const location: PiecePlace = { file, position, length: chunk.length };
+    const location: SnapshotChunkLocation = { file, position, length: chunk.length };
     await chunker.add(location, chunk);
   }
   expect(Buffer.concat(parts).equals(bytes)).toBe(true);

@@ -5,7 +5,7 @@
  * checksum, not by its position.
  */
 import { ByteReader } from "@kqueuey/base";
-import type { PiecePlace } from "@kqueuey/storage";
+import type { SnapshotChunkLocation } from "@kqueuey/storage";
 
 /** The average size of a part. `PART_BYTES_MAX` is the maximum. */
 const PART_BYTES = 16 * 1_024;
@@ -30,7 +30,7 @@ export class Chunker {
   }
 
   /** Consumes the next snapshot chunk. The chunks of all files must be passed in order. */
-  async add({ file, position, length }: PiecePlace, bytes: Uint8Array): Promise<void> {
+  async add({ file, position, length }: SnapshotChunkLocation, bytes: Uint8Array): Promise<void> {
     if (position === 0) this.#next = file.kind === "manifest" ? file.length : FILE_HEADER_BYTES;
     this.#open = joined(this.#open, bytes);
     await this.#cut();

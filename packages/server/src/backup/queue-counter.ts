@@ -1,17 +1,17 @@
 /** Counts the queues and messages in a backup, for its summary. */
 import { hasQueueCounts, type QueueCounts, readQueueCounts, SETTING_PREFIX } from "@kqueuey/queue";
-import { PassingUnits, type PiecePlace } from "@kqueuey/storage";
+import { type SnapshotChunkLocation, UnitExtractor } from "@kqueuey/storage";
 import { nodeCrc32 } from "../host/crc32.ts";
 
 export class QueueCounter {
   readonly queues: QueueCounts[] = [];
-  readonly #units = new PassingUnits(nodeCrc32, hasQueueCounts, ({ key, bytes }) => {
+  readonly #units = new UnitExtractor(nodeCrc32, hasQueueCounts, ({ key, bytes }) => {
     const counts = readQueueCounts(key, bytes);
     if (counts !== undefined && !counts.name.startsWith(SETTING_PREFIX)) this.queues.push(counts);
   });
 
-  add(location: PiecePlace, bytes: Uint8Array): void {
-    this.#units.pass(location, bytes);
+  add(location: SnapshotChunkLocation, bytes: Uint8Array): void {
+    this.#units.feed(location, bytes);
   }
 
   get messages(): number {

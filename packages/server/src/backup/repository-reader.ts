@@ -96,7 +96,7 @@ export async function* readBackup(
   const { list } = await new BackupReader(only(first.value)).head();
   let number = 0;
   let open: Uint8Array[] = [];
-  let missing = list.count === 0 ? 0 : list.place(0).length;
+  let missing = list.count === 0 ? 0 : list.locate(0).length;
   for await (const part of state) {
     let rest = part;
     // The deduplication key frames follow the snapshot chunks unchanged.
@@ -107,11 +107,11 @@ export async function* readBackup(
       missing -= taken.length;
       rest = rest.subarray(taken.length);
       if (missing > 0) continue;
-      yield encodeChunkLength(list.place(number).length);
+      yield encodeChunkLength(list.locate(number).length);
       yield* open;
       open = [];
       number += 1;
-      if (number < list.count) missing = list.place(number).length;
+      if (number < list.count) missing = list.locate(number).length;
     }
   }
 }

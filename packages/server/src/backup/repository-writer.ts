@@ -90,7 +90,7 @@ async function writeChunks(
     await pieces.add(encodeBackupHead(head.manifest, head.madeAtMs));
     let bytes = 0;
     for await (const chunk of reader.chunks(head)) {
-      const location = head.list.place(chunk.number);
+      const location = head.list.locate(chunk.number);
       counter.add(location, chunk.bytes);
       await chunker.add(location, chunk.bytes);
       bytes += chunk.bytes.length;

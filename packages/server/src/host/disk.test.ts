@@ -32,8 +32,8 @@ async function value<T>(request: (done: DiskDone<T>) => void): Promise<T> {
 describe("NodeDisk satisfies the Disk contract", () => {
   for (const { title, run } of DISK_CONTRACT) {
     test(title, async () => {
-      const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-      await run({ disk: new NodeDisk(root), turn });
+      const advance = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+      await run({ disk: new NodeDisk(root), advance });
     });
   }
 });

@@ -53,11 +53,11 @@ import {
 } from "../http/router.ts";
 import { Members } from "../members/members.ts";
 import type { CallLog } from "../observe/call-log.ts";
-import { type Conditions, MORE_DESCRIPTORS } from "../observe/conditions.ts";
+import { type Conditions, DESCRIPTOR_LIMIT_ADVICE } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
 import { CallMetrics } from "../observe/metrics/call-metrics.ts";
 import { memoryBudgetOf } from "../observe/metrics/memory-budget.ts";
-import { exposeNode, type NodeFacts } from "../observe/metrics/node-metrics.ts";
+import { type MetricSources, renderNodeMetrics } from "../observe/metrics/node-metrics.ts";
 
 type HealthSources = Parameters<typeof createHealthHandlers>[0];
 
@@ -73,7 +73,7 @@ export interface ClientPortDeps {
   readonly health: Omit<HealthSources, "nodeId">;
   /** The metric sources that belong to other components of the node. */
   readonly facts: Pick<
-    NodeFacts,
+    MetricSources,
     "version" | "syncTimes" | "commitTimes" | "isPeerUp" | "freeBytes"
   >;
   /** The client URL of this node. `leaderUrl` returns the leader's, if it is known. */
@@ -153,7 +153,7 @@ export class ClientPort {
   #exposeMetrics(queuesMax: number): Promise<Buffer> {
     const { engine, facts, health } = this.#deps;
     const { nodeId } = this.#config;
-    const all: NodeFacts = {
+    const all: MetricSources = {
       ...facts,
       engine,
       calls: this.#calls,
@@ -162,10 +162,10 @@ export class ClientPort {
       conditions: () => health.conditions?.() ?? [],
       unreadyReason: () => health.unreadyReason(),
       connections: () => this.#listener.connections,
-      longestTurnMs: () => health.longestTurn().wallMs,
+      longestIterationMs: () => health.longestTurn().wallMs,
       memoryBudgetBytes: memoryBudgetOf(this.#config),
     };
-    return exposeNode(all, queuesMax);
+    return renderNodeMetrics(all, queuesMax);
   }
 
   #makeStream(): StreamEndpoint {
@@ -191,7 +191,7 @@ export class ClientPort {
         allowsPlaintext: this.#config.tlsOptional,
         limits: { connectionsMax, bodyBytesMax },
         onFailure: (error, head) => logger.error("http.fault", { path: head.path, error }),
-        onConnectionRefused: () => conditions.meet("connections.refused", { connectionsMax }),
+        onConnectionRefused: () => conditions.record("connections.refused", { connectionsMax }),
         onAcceptError,
       },
       this.#routes(),
@@ -302,7 +302,7 @@ export class ClientPort {
     const descriptors = descriptorsMax();
     const connectionsMax = connectionsFor(wanted, descriptors);
     if (connectionsMax < wanted) {
-      const advice = MORE_DESCRIPTORS;
+      const advice = DESCRIPTOR_LIMIT_ADVICE;
       const { logger } = this.#deps;
       logger.warn("connections.limited", { connectionsMax, wanted, descriptors, advice });
     }

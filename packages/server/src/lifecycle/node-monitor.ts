@@ -84,7 +84,7 @@ export class NodeMonitor {
     const wallMs = nodeClock.nowMs();
     const { suspendedMs, steppedMs } = nodeClock.takeAnomalies();
     if (suspendedMs > 0) logger.warn("clock.suspended", { suspendedMs });
-    if (steppedMs !== 0) conditions.meet("clock.set", { steppedMs });
+    if (steppedMs !== 0) conditions.record("clock.set", { steppedMs });
     const isWrong = wallMs < WALL_MIN_MS || wallMs > WALL_MAX_MS;
     conditions.set("clock.wrong", isWrong, { now: new Date(wallMs).toISOString() });
   }

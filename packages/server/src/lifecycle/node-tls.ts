@@ -5,7 +5,7 @@ import { nodeClock } from "../host/clock.ts";
 import type { Certificate } from "../http/listener.ts";
 import type { Conditions } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
-import { EitherSockets, type PeerSockets, TlsSockets } from "../transport/peer-sockets.ts";
+import { OptionalTlsSockets, type PeerSockets, TlsSockets } from "../transport/peer-sockets.ts";
 
 /** Warn two weeks before expiry. That leaves time for a manual renewal, and automatic renewal happens much earlier. */
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
@@ -58,9 +58,9 @@ export class NodeTls {
     if (peers === undefined) return;
     this.#secure = new TlsSockets(
       () => peers.credentials,
-      ({ message: why }) => deps.conditions.meet("peers.untrusted", { why }),
+      ({ message: why }) => deps.conditions.record("peers.untrusted", { why }),
     );
-    this.sockets = config.tlsOptional ? new EitherSockets(this.#secure) : this.#secure;
+    this.sockets = config.tlsOptional ? new OptionalTlsSockets(this.#secure) : this.#secure;
   }
 
   get certificate(): Certificate | undefined {

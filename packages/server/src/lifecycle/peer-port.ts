@@ -77,7 +77,7 @@ export function createPeerPort(config: ServerConfig, deps: PeerPortDeps): Transp
       silentAfterMs: Math.max(SILENT_MIN_MS, 3 * config.electionTimeoutMs),
       nonce: nodeRandom.nextU32() * 0x1_0000 + (nodeRandom.nextU32() & 0xffff),
       incarnation: () => engine.incarnation,
-      judge: (from, incarnation) => admitPeer(engine, from, incarnation),
+      admit: (from, incarnation) => admitPeer(engine, from, incarnation),
     },
     {
       onFrame: (from, channel, frame) => engine.onFrame(from, channel, frame),
@@ -93,8 +93,8 @@ export function createPeerPort(config: ServerConfig, deps: PeerPortDeps): Transp
       onSilent: (peer, channel) => {
         if (channel === "main") log.silent(peer);
       },
-      onRefused: (refusal) => {
-        log.refused(refusal);
+      onRejected: (refusal) => {
+        log.rejected(refusal);
         if (refusal.by === "them" && refusal.verdict === "removed-node") deps.onRemoved();
       },
       onAcceptError,

@@ -19,7 +19,7 @@ function watch() {
 test("a condition that recurs 1,000 times is logged once at its start and once, with the count, at its end", () => {
   const { lines, clock, conditions } = watch();
   for (let i = 0; i < 1_000; i++) {
-    conditions.meet("connections.refused", { connectionsMax: 5 });
+    conditions.record("connections.refused", { connectionsMax: 5 });
     clock.ms += 10;
     conditions.tick();
   }

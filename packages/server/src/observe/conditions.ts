@@ -34,7 +34,8 @@ export const DISK_FULL: LogFields = {
 };
 
 /** Advice for a process that ran out of descriptors. */
-export const MORE_DESCRIPTORS = "raise the open file limit: ulimit -n, or LimitNOFILE in systemd";
+export const DESCRIPTOR_LIMIT_ADVICE =
+  "raise the open file limit: ulimit -n, or LimitNOFILE in systemd";
 
 /** The condition of a node that is not ready. It is not logged here, because the engine logs the reason itself. */
 export const UNREADY = "node.unready";
@@ -54,7 +55,7 @@ interface Condition {
   /** The number of occurrences of a recurring condition, or 0 for a continuous one. */
   times: number;
   lastMs: number;
-  toldMs: number;
+  loggedMs: number;
 }
 
 /** The set of currently active conditions. */
@@ -84,7 +85,7 @@ export class Conditions {
   }
 
   /** Records one occurrence of a recurring condition. */
-  meet(name: ConditionName, fields: LogFields = {}): void {
+  record(name: ConditionName, fields: LogFields = {}): void {
     const known = this.#active.get(name);
     if (known === undefined) {
       this.#begin(name, fields, 1);
@@ -99,8 +100,8 @@ export class Conditions {
     const nowMs = this.#monotonicMs();
     for (const [name, condition] of this.#active) {
       if (condition.times > 0 && nowMs - condition.lastMs >= QUIET_MS) this.#end(name, condition);
-      else if (nowMs - condition.toldMs >= REMIND_MS) {
-        condition.toldMs = nowMs;
+      else if (nowMs - condition.loggedMs >= REMIND_MS) {
+        condition.loggedMs = nowMs;
         this.#logger.warn(name, this.#summary(condition));
       }
     }
@@ -108,7 +109,7 @@ export class Conditions {
 
   #begin(name: ConditionName, fields: LogFields, times: number): void {
     const nowMs = this.#monotonicMs();
-    this.#active.set(name, { sinceMs: nowMs, fields, times, lastMs: nowMs, toldMs: nowMs });
+    this.#active.set(name, { sinceMs: nowMs, fields, times, lastMs: nowMs, loggedMs: nowMs });
     this.#logger.warn(name, fields);
   }
 

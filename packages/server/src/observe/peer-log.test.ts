@@ -37,10 +37,10 @@ test("each change of a peer's state is logged once, however many connections it 
 test("a repeated rejection is logged once, until its details change or the peer connects", () => {
   const { peers, lines } = logOf();
   const rejection = { peer: 2, verdict: "wrong-node", by: "them", found: 3, meant: 2 } as const;
-  for (let i = 0; i < 5; i++) peers.refused(rejection);
-  peers.refused({ ...rejection, found: 4 });
+  for (let i = 0; i < 5; i++) peers.rejected(rejection);
+  peers.rejected({ ...rejection, found: 4 });
   peers.up(2);
-  peers.refused(rejection);
+  peers.rejected(rejection);
   const advice =
     "but this node expects node 2 there: correct --peers, or the --node-id of one of them";
   expect(lines).toEqual([
@@ -54,7 +54,7 @@ test("a repeated rejection is logged once, until its details change or the peer 
 test("an address that alternates between wrong nodes is logged once per node", () => {
   const { peers, lines } = logOf();
   for (let i = 0; i < 100; i++) {
-    peers.refused({ peer: 2, verdict: "wrong-node", by: "them", found: 3 + (i % 2), meant: 2 });
+    peers.rejected({ peer: 2, verdict: "wrong-node", by: "them", found: 3 + (i % 2), meant: 2 });
   }
   expect(lines).toHaveLength(2);
 });

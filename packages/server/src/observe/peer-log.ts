@@ -1,5 +1,5 @@
 /** Logs peer connection events, with one line per change of state however often the event repeats. */
-import type { PeerRefusal } from "../transport/transport.ts";
+import type { PeerRejection } from "../transport/transport.ts";
 import type { Logger } from "./log.ts";
 
 /** The number of distinct rejections remembered per peer. A DNS name may resolve to each of the nodes in turn. */
@@ -37,7 +37,7 @@ export class PeerLog {
     this.#logger.warn("peer.silent", { peer, address: this.#addressOf(peer) });
   }
 
-  refused(rejection: PeerRefusal): void {
+  rejected(rejection: PeerRejection): void {
     const { peer, verdict, by, found, meant } = rejection;
     const logged = this.#rejections.get(peer) ?? new Set();
     const name = `${by} ${verdict} ${found} ${meant}`;
@@ -53,7 +53,10 @@ export class PeerLog {
 /**
  * Explains a rejected handshake. It states the facts, because only the operator can tell which node is misconfigured.
  */
-function explainRejection({ peer, verdict, by, found, meant }: PeerRefusal, address = "?"): string {
+function explainRejection(
+  { peer, verdict, by, found, meant }: PeerRejection,
+  address = "?",
+): string {
   const dialler = by === "us" ? `node ${peer}` : "this node";
   switch (verdict) {
     case "wrong-node":

@@ -18,7 +18,7 @@ const MAGIC = encodeUtf8("KQPEER");
 /** The encoded size of a `Hello`. */
 export const HELLO_BYTES: number = 6 + 2 + 16 + 2 + 2 + 4 + 1 + 8;
 /** The encoded size of a `HelloReply`. */
-export const ANSWER_BYTES: number = 6 + 2 + 1 + 2;
+export const HELLO_REPLY_BYTES: number = 6 + 2 + 1 + 2;
 
 /** The first message of the dialling node. */
 export interface Hello {
@@ -54,7 +54,7 @@ const VERDICTS: readonly Verdict[] = [
 ];
 
 /** The accepting node's reply to a `Hello`. */
-export interface Answer {
+export interface HelloReply {
   readonly protocol: number;
   readonly verdict: Verdict;
   readonly from: number;
@@ -98,8 +98,8 @@ export function decodeHello(bytes: Uint8Array): Hello | undefined {
 }
 
 /** Encodes a reply in `HELLO_REPLY_BYTES` bytes. */
-export function encodeAnswer(reply: Answer): Uint8Array {
-  const writer = new ByteWriter(ANSWER_BYTES);
+export function encodeHelloReply(reply: HelloReply): Uint8Array {
+  const writer = new ByteWriter(HELLO_REPLY_BYTES);
   writer.raw(MAGIC);
   writer.u16(reply.protocol);
   writer.u8(VERDICTS.indexOf(reply.verdict));
@@ -108,7 +108,7 @@ export function encodeAnswer(reply: Answer): Uint8Array {
 }
 
 /** Decodes a reply of `HELLO_REPLY_BYTES` bytes. Returns undefined if it is malformed. */
-export function decodeAnswer(bytes: Uint8Array): Answer | undefined {
+export function decodeHelloReply(bytes: Uint8Array): HelloReply | undefined {
   const reader = new ByteReader(bytes);
   if (!equalBytes(reader.raw(MAGIC.length), MAGIC)) return undefined;
   const protocol = reader.u16();

@@ -14,8 +14,8 @@ import { lookup } from "node:dns";
 import type { LookupFunction, Socket } from "node:net";
 import type { NodeId } from "@kqueuey/base";
 import type { Channel, Urgency } from "@kqueuey/replica";
-import type { Answer, Hello } from "./handshake.ts";
-import { ANSWER_BYTES, decodeAnswer, encodeHello } from "./handshake.ts";
+import type { Hello, HelloReply } from "./handshake.ts";
+import { decodeHelloReply, encodeHello, HELLO_REPLY_BYTES } from "./handshake.ts";
 import type { PeerSockets } from "./peer-sockets.ts";
 
 /** The timeout of one connection attempt, which allows for a slow network and a busy peer. */
@@ -51,7 +51,7 @@ export interface PeerLinkOptions {
   onUp(): void;
   /** Called when an established connection is lost. */
   onDown(): void;
-  onRefused(reply: Answer): void;
+  onRejected(reply: HelloReply): void;
 }
 
 type LinkState =
@@ -133,7 +133,7 @@ export class PeerLink {
    * Restarts the silence timer after this process was stalled, because data that the peer sent meanwhile is still
    * unread.
    */
-  forgive(nowMs: number): void {
+  resetSilenceTimer(nowMs: number): void {
     if (this.#state.kind === "up") this.#state = { ...this.#state, sinceMs: nowMs };
   }
 
@@ -236,7 +236,7 @@ export class PeerLink {
     socket.on("data", (chunk: Buffer) => {
       if (this.#state.kind === "greeting") {
         reply = Buffer.concat([reply, chunk]);
-        if (reply.length >= ANSWER_BYTES) this.#onReply(socket, reply);
+        if (reply.length >= HELLO_REPLY_BYTES) this.#onReply(socket, reply);
       } else {
         // After the handshake reply, the peer sends only keepalives.
         this.#keepaliveMs = performance.now();
@@ -246,10 +246,10 @@ export class PeerLink {
   }
 
   #onReply(socket: Socket, bytes: Uint8Array): void {
-    const reply = decodeAnswer(bytes.subarray(0, ANSWER_BYTES));
+    const reply = decodeHelloReply(bytes.subarray(0, HELLO_REPLY_BYTES));
     if (reply === undefined || reply.verdict !== "welcome") {
       this.#isRejected = true;
-      if (reply !== undefined) this.#options.onRefused(reply);
+      if (reply !== undefined) this.#options.onRejected(reply);
       socket.destroy();
       return;
     }

@@ -4,14 +4,14 @@ import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { nodeId } from "@kqueuey/base";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { EitherSockets, TlsSockets } from "./peer-sockets.ts";
+import { OptionalTlsSockets, TlsSockets } from "./peer-sockets.ts";
 
 const HOST = "127.0.0.1";
 
 /** Starts a peer that handles each connection with `accept`. Returns a dial function and a counter of TLS attempts. */
 async function startDialling(
   accept: (socket: Socket) => void,
-): Promise<{ readonly dial: () => Socket; readonly triesOfTls: () => number }> {
+): Promise<{ readonly dial: () => Socket; readonly tlsAttempts: () => number }> {
   const server = createServer((socket) => {
     socket.on("error", () => socket.destroy());
     onTestFinished(() => void socket.destroy());
@@ -30,7 +30,7 @@ async function startDialling(
     socket.write("hello");
     return socket;
   });
-  const sockets = new EitherSockets(secure);
+  const sockets = new OptionalTlsSockets(secure);
   return {
     dial: () => {
       const socket = sockets.dial({ to: nodeId(2), host: HOST, port, lookup });
@@ -38,12 +38,12 @@ async function startDialling(
       onTestFinished(() => void socket.destroy());
       return socket;
     },
-    triesOfTls: () => dialSpy.mock.calls.length,
+    tlsAttempts: () => dialSpy.mock.calls.length,
   };
 }
 
 test("a TLS attempt abandoned by the dialler does not cause a fallback to plaintext", async () => {
-  const { dial, triesOfTls: tlsAttempts } = await startDialling(() => undefined);
+  const { dial, tlsAttempts } = await startDialling(() => undefined);
   const slower = dial();
   await once(slower, "connect");
   slower.destroy();
@@ -53,7 +53,7 @@ test("a TLS attempt abandoned by the dialler does not cause a fallback to plaint
 });
 
 test("a peer that resets the TLS handshake is dialled in plaintext next", async () => {
-  const { dial, triesOfTls: tlsAttempts } = await startDialling((socket) => {
+  const { dial, tlsAttempts } = await startDialling((socket) => {
     socket.once("data", () => socket.resetAndDestroy());
   });
   await new Promise((closed) => dial().once("close", closed));

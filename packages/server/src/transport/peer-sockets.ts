@@ -99,7 +99,7 @@ export class TlsSockets implements PeerSockets {
 }
 
 /** Supports both TLS and plaintext, for the time during which only some nodes have certificates. */
-export class EitherSockets implements PeerSockets {
+export class OptionalTlsSockets implements PeerSockets {
   readonly #tls: TlsSockets;
   /** The nodes that did not speak TLS on the last attempt. */
   readonly #plaintextPeers = new Set<NodeId>();

@@ -116,7 +116,7 @@ async function startPair(
         onPeerUp: (_peer, channel) => events.push(`up ${channel}`),
         onPeerDown: (_peer, channel) => events.push(`down ${channel}`),
         onSilent: (_peer, channel) => events.push(`silent ${channel}`),
-        onRefused: ({ verdict }) => events.push(verdict),
+        onRejected: ({ verdict }) => events.push(verdict),
       },
     );
     opened.push(transport, wire);

@@ -9,7 +9,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { Channel, Net, Urgency } from "@kqueuey/replica";
 import { FrameReader } from "./frame-reader.ts";
 import type { Hello, Verdict } from "./handshake.ts";
-import { decodeHello, encodeAnswer, HELLO_BYTES, PEER_PROTOCOL_VERSION } from "./handshake.ts";
+import { decodeHello, encodeHelloReply, HELLO_BYTES, PEER_PROTOCOL_VERSION } from "./handshake.ts";
 import { PeerLink } from "./peer-link.ts";
 import { type PeerSockets, plainSockets } from "./peer-sockets.ts";
 
@@ -50,11 +50,11 @@ export interface TransportOptions {
   readonly nonce: number;
   incarnation(): Incarnation;
   /** Decides whether a connecting node is a member. By default, exactly the nodes in `peers` are. */
-  judge?(from: NodeId, incarnation: Incarnation): "welcome" | "unknown-node" | "removed-node";
+  admit?(from: NodeId, incarnation: Incarnation): "welcome" | "unknown-node" | "removed-node";
 }
 
 /** A handshake that was rejected, by the peer or by this node. */
-export interface PeerRefusal {
+export interface PeerRejection {
   readonly peer: number;
   readonly verdict: Verdict;
   readonly by: "us" | "them";
@@ -72,7 +72,7 @@ export interface TransportEvents {
   onPeerDown(peer: NodeId, channel: Channel): void;
   /** A connection was dropped because the peer went silent. */
   onSilent(peer: NodeId, channel: Channel): void;
-  onRefused(rejection: PeerRefusal): void;
+  onRejected(rejection: PeerRejection): void;
   /** Accepting a connection failed, for example for lack of file descriptors. Later ones may succeed. */
   onAcceptError?(error: Error): void;
 }
@@ -117,7 +117,7 @@ export class Transport implements Net {
   }
 
   /** Replaces the set of peers. It dials new or moved peers and disconnects from removed ones. */
-  follow(peers: readonly PeerAddress[]): void {
+  setPeers(peers: readonly PeerAddress[]): void {
     if (this.#closed) return;
     const before = this.#peers;
     this.#peers = peers;
@@ -230,8 +230,14 @@ export class Transport implements Net {
       }),
       onUp: () => this.#events.onPeerUp(peer.id, channel),
       onDown: () => this.#events.onPeerDown(peer.id, channel),
-      onRefused: ({ verdict, from }) =>
-        this.#events.onRefused({ peer: peer.id, verdict, by: "them", found: from, meant: peer.id }),
+      onRejected: ({ verdict, from }) =>
+        this.#events.onRejected({
+          peer: peer.id,
+          verdict,
+          by: "them",
+          found: from,
+          meant: peer.id,
+        }),
     });
   }
 
@@ -252,7 +258,7 @@ export class Transport implements Net {
       const heardMs = main?.lastHeardMs ?? 0;
       for (const channel of ["main", "bulk"] as const) {
         const link = this.#links.get(key(id, channel));
-        if (wasStalled) link?.forgive(nowMs);
+        if (wasStalled) link?.resetSilenceTimer(nowMs);
         else if (link?.dropIfSilent(sinceMs, heardMs) === true) this.#events.onSilent(id, channel);
       }
       if (main !== undefined && heardMs < sinceMs) main.socket.destroy();
@@ -291,24 +297,24 @@ export class Transport implements Net {
     if (verdict !== "welcome") {
       const { id } = this.#options;
       const { from, to } = hello;
-      this.#events.onRefused({ peer: from, verdict, by: "us", found: id, meant: to });
-      socket.end(encodeAnswer(reply));
+      this.#events.onRejected({ peer: from, verdict, by: "us", found: id, meant: to });
+      socket.end(encodeHelloReply(reply));
       return;
     }
-    socket.write(encodeAnswer(reply));
+    socket.write(encodeHelloReply(reply));
     this.#pendingHandshakes.delete(socket);
     socket.setTimeout(0);
     this.#read(socket, hello, rest);
   }
 
   #verifyHello(hello: Hello): Verdict {
-    const { id, clusterId, judge } = this.#options;
+    const { id, clusterId, admit } = this.#options;
     if (hello.protocol !== PEER_PROTOCOL_VERSION) return "wrong-protocol";
     if (!equalBytes(hello.clusterId, clusterId)) return "wrong-cluster";
     if (hello.to !== id) return "wrong-node";
     if (hello.from === id) return "duplicate-id";
     const isPeer = this.#peers.some((peer) => peer.id === hello.from);
-    const verdict = judge?.(hello.from, hello.incarnation) ?? (isPeer ? "welcome" : "unknown-node");
+    const verdict = admit?.(hello.from, hello.incarnation) ?? (isPeer ? "welcome" : "unknown-node");
     if (verdict !== "welcome") return verdict;
     const known = this.#incoming.get(key(hello.from, hello.channel));
     if (known === undefined || known.hello.nonce === hello.nonce) return "welcome";

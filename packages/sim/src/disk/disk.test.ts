@@ -45,7 +45,7 @@ describe("SimulatedDisk satisfies the Disk contract", () => {
       const { world, medium } = makeDisk();
       await run({
         disk: medium.start(),
-        turn: async () => {
+        advance: async () => {
           world.step();
         },
       });

@@ -234,14 +234,14 @@ describe("reading corrupt bodies", () => {
       return scene.shelf.add(1, at * 1_000, [body(at), body(at + 50)]);
     });
     const hurt = refs.filter((_, at) => at === 2 || at === 5);
-    for (const ref of hurt) scene.shelf.damage(ref);
+    for (const ref of hurt) scene.shelf.corrupt(ref);
     return { scene, refs, hurt };
   }
 
   test("corrupt bodies are repaired before they are returned, once per entry", () => {
     const { scene, refs, hurt } = withCorruptBodies();
     scene.onMend = (entry) => {
-      for (const ref of hurt) if (ref.entry === entry) scene.shelf.damage(ref);
+      for (const ref of hurt) if (ref.entry === entry) scene.shelf.corrupt(ref);
       scene.reader.forget();
     };
     scene.expectRead(refs);

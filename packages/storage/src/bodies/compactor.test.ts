@@ -315,14 +315,14 @@ describe("compaction of corrupt entries", () => {
     const scene = new Scene();
     const refs = filled(scene, 5, 1_000);
     const hurt = refs.filter((_, at) => at === 4 || at === 9);
-    for (const ref of hurt) scene.shelf.damage(ref);
+    for (const ref of hurt) scene.shelf.corrupt(ref);
     return { scene, refs, hurt };
   }
 
   test("corrupt entries are repaired before they are copied", () => {
     const { scene, refs, hurt } = withCorruptBodies();
     scene.onMend = (entry) => {
-      for (const ref of hurt) if (ref.entry === entry) scene.shelf.damage(ref);
+      for (const ref of hurt) if (ref.entry === entry) scene.shelf.corrupt(ref);
     };
     scene.compact(1);
     expect(scene.mended).toEqual([2, 4]);
@@ -347,7 +347,7 @@ describe("compaction of corrupt entries", () => {
     scene.shelf.last += 5_000;
     const rest = scene.shelf.add(1, 1_000);
     if (hurt === undefined) throw new Error("a body");
-    scene.shelf.damage(hurt);
+    scene.shelf.corrupt(hurt);
     scene.onMend = (entry) => {
       const place = scene.shelf.map.locate(entry);
       if (place !== undefined) scene.shelf.map.setLocation(entry, { ...place, segment: 9 });

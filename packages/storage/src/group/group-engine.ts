@@ -96,8 +96,8 @@ export class GroupEngine implements GroupStore {
     this.#snapshotReceiver = new Installations(ports, {
       generationNumber: () => this.#components.generation.number,
       covered: () => this.#components.generation.meta?.index ?? 0,
-      holds: (point) => this.#components.tail.termAt(point.index) === point.term,
-      quiet: () => this.#components.tail.waiting === 0,
+      hasEntry: (point) => this.#components.tail.termAt(point.index) === point.term,
+      isLogIdle: () => this.#components.tail.waiting === 0,
       installed: (loaded) => this.#replace(loaded),
       failed: (failure) => this.#fail(failure),
     });

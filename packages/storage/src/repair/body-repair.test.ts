@@ -31,7 +31,7 @@ class Scene {
   constructor(hasOthers = true, bodySegmentBytes = 1024 * 1024) {
     const { shelf } = this;
     const { disk, map, source, group, folder, log: wal, machine } = shelf;
-    const shared = shelf.copies((wanted) => this.others(wanted));
+    const shared = shelf.peers((wanted) => this.others(wanted));
     const copies: RepairPeers = {
       ...shared,
       fetch: (ask, done) =>
@@ -85,7 +85,7 @@ class Scene {
     const refs = [0, 1_000, 2_000].map((at) => shelf.add(1, at, [body(at), body(2), body(3)]))[1];
     const [hurt] = refs ?? [];
     if (refs === undefined || hurt === undefined) throw new Error("bodies");
-    shelf.damage(hurt);
+    shelf.corrupt(hurt);
     return { scene, refs, hurt };
   }
 
@@ -115,7 +115,9 @@ class Scene {
   }
 
   takeAsked(): string[] {
-    return this.shelf.asked.splice(0).map(({ target }) => `${target.kind} ${target.entry}`);
+    return this.shelf.repairRequests
+      .splice(0)
+      .map(({ target }) => `${target.kind} ${target.entry}`);
   }
 }
 
@@ -127,7 +129,7 @@ describe("repair of a corrupt body", () => {
     scene.others = ({ kind }) => kind === "entry";
     const place = shelf.map.locate(hurt.entry);
     expect(scene.mend(2, 2)).toBe(2);
-    expect(shelf.asked).toMatchObject([
+    expect(shelf.repairRequests).toMatchObject([
       {
         where: "WAL segment 1 at offset 1000",
         isRequired: false,
@@ -149,7 +151,7 @@ describe("repair of a corrupt body", () => {
     scene.others = ({ kind }) => kind === "body";
     expect(scene.mend(2)).toBe(1);
     expect(
-      shelf.asked.map(({ target, where, isRequired }) => ({
+      shelf.repairRequests.map(({ target, where, isRequired }) => ({
         wanted: target,
         where,
         isVital: isRequired,
@@ -167,7 +169,7 @@ describe("repair of a corrupt body", () => {
     // The next repair is written to the same file.
     const [first] = shelf.add(1, 5_000);
     if (first === undefined) throw new Error("a body");
-    shelf.damage(first);
+    shelf.corrupt(first);
     shelf.advance(logIndex(4));
     scene.mend(4);
     expect(source.bodyCount).toBe(1);
@@ -186,7 +188,7 @@ describe("repair of a corrupt body", () => {
     file[position + length - 1] = 77;
     expect(scene.areRight(refs)).toEqual([true, true, false]);
     scene.mend(2);
-    expect(shelf.asked).toMatchObject([{ where: `body segment 1 at offset ${position}` }]);
+    expect(shelf.repairRequests).toMatchObject([{ where: `body segment 1 at offset ${position}` }]);
     expect(scene.takeAsked()).toEqual(["body 2"]);
     expect(scene.areRight(refs)).toEqual([true, true, true]);
     expect(hurt.entry).toBe(2);
@@ -273,7 +275,7 @@ describe("repair of a corrupt body", () => {
     const { shelf } = scene;
     const [second] = shelf.add(1, 9_000);
     if (second === undefined) throw new Error("a body");
-    shelf.damage(second);
+    shelf.corrupt(second);
     shelf.advance(logIndex(4));
     scene.others = ({ kind }) => kind === "body";
     scene.mend(2);
@@ -288,7 +290,7 @@ describe("repair of a corrupt body", () => {
     const scene = new Scene();
     const { shelf } = scene;
     const [whole = [], hurt = []] = [shelf.add(1, 0), shelf.add(1, 1_000)];
-    for (const ref of hurt) shelf.damage(ref);
+    for (const ref of hurt) shelf.corrupt(ref);
     shelf.advance(logIndex(2));
     scene.mend(1, 2);
     expect([1, 2].map((index) => shelf.map.locate(index)?.segment)).toEqual([1, 1]);
@@ -302,7 +304,7 @@ describe("repair of a corrupt body", () => {
     const { scene, refs } = Scene.withCorruptBody();
     const { shelf } = scene;
     const more = shelf.add(1, 5_000);
-    for (const ref of more) shelf.damage(ref);
+    for (const ref of more) shelf.corrupt(ref);
     shelf.advance(logIndex(4));
     scene.others = ({ kind }) => kind === "body";
     // Two concurrent repairs write their blocks one after the other.
@@ -316,7 +318,7 @@ describe("repair of a corrupt body", () => {
     const scene = new Scene(true, 500);
     const { shelf, mender } = scene;
     const refs = [0, 1, 2, 3, 4].flatMap((at) => shelf.add(1, at * 1_000, [body(at, 200)]));
-    for (const ref of refs) shelf.damage(ref);
+    for (const ref of refs) shelf.corrupt(ref);
     shelf.advance(logIndex(5));
     scene.others = ({ kind }) => kind === "body";
     expect(scene.mend(1, 2, 3, 4, 5)).toBe(5);
@@ -374,7 +376,7 @@ describe("repair of a corrupt body", () => {
     const scene = new Scene(false);
     const { shelf, mender } = scene;
     const refs = Array.from({ length: 20 }, (_, at) => shelf.add(1, at * 1_000)).flat();
-    for (const ref of refs) shelf.damage(ref);
+    for (const ref of refs) shelf.corrupt(ref);
     scene.mend(...refs.map(({ entry }) => entry));
     scene.scans = 0;
     expect([mender.lost(), scene.scans]).toEqual([refs, 1]);
@@ -395,7 +397,7 @@ describe("repair of a corrupt body", () => {
     shelf.disk.fault = () => ({ code: "io", message: "cable out" });
     mender.mend(logIndex(2), () => undefined);
     shelf.disk.run();
-    const bodies = shelf.asked.flatMap(({ target }) =>
+    const bodies = shelf.repairRequests.flatMap(({ target }) =>
       target.kind === "body" ? [target.offset] : [],
     );
     expect(bodies).toEqual(refs.map(({ offset }) => offset));
@@ -451,7 +453,7 @@ describe("lost bodies", () => {
     if (second === undefined) throw new Error("bodies");
     scene.mend(2);
     expect(mender.lost()).toEqual([hurt]);
-    shelf.damage(second);
+    shelf.corrupt(second);
     shelf.advance(logIndex(3));
     scene.others = ({ kind }) => kind === "body";
     scene.takeAsked();
@@ -494,7 +496,7 @@ describe("lost bodies", () => {
     const scene = new Scene();
     const { shelf, mender } = scene;
     const refs = [0, 1, 2, 3, 4].flatMap((at) => shelf.add(1, at * 1_000));
-    for (const ref of refs) shelf.damage(ref);
+    for (const ref of refs) shelf.corrupt(ref);
     scene.mend(1, 2, 3, 4, 5);
     scene.takeAsked();
     for (const ref of refs.slice(0, 4)) shelf.kill(ref);
@@ -514,7 +516,7 @@ describe("lost bodies", () => {
     const { scene, refs, hurt } = Scene.withCorruptBody();
     const { shelf, mender } = scene;
     const other = shelf.add(1, 5_000);
-    for (const ref of other) shelf.damage(ref);
+    for (const ref of other) shelf.corrupt(ref);
     scene.others = ({ kind, entry }) => kind === "body" && entry === hurt.entry;
     scene.mend(2, 4);
     expect([mender.kept(hurt), mender.lost()]).toEqual([shelf.record(hurt), other]);
@@ -543,7 +545,7 @@ describe("lost bodies", () => {
     const scene = new Scene();
     const { shelf, mender } = scene;
     const refs = Array.from({ length: 9 }, (_, at) => shelf.add(1, at * 1_000)).flat();
-    for (const ref of refs) shelf.damage(ref);
+    for (const ref of refs) shelf.corrupt(ref);
     mender.tick(0);
     scene.mend(...refs.map(({ entry }) => entry));
     expect(mender.lost()).toEqual(refs);
@@ -566,7 +568,7 @@ test.each([
     for (let steps = 0; steps < 14; steps++) {
       const { scene, refs } = Scene.withCorruptBody();
       const { shelf, mender } = scene;
-      for (const ref of refs.slice(1)) shelf.damage(ref);
+      for (const ref of refs.slice(1)) shelf.corrupt(ref);
       shelf.advance(logIndex(base));
       scene.others = ({ kind }) => kind === "body";
       let completed = 0;
@@ -574,7 +576,7 @@ test.each([
         completed += 1;
       });
       for (let step = 0; step < steps; step++) shelf.disk.step();
-      const state = (): unknown => [shelf.map.locate(2)?.segment, shelf.asked.length];
+      const state = (): unknown => [shelf.map.locate(2)?.segment, shelf.repairRequests.length];
       const before = state();
       mender.stop();
       expect([completed, mender.isStopped], `after ${steps} steps`).toEqual([1, true]);

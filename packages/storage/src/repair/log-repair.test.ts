@@ -53,13 +53,13 @@ class Scene {
   }
 
   asked(): number[] {
-    return this.shelf.asked.map(({ target }) => target.entry);
+    return this.shelf.repairRequests.map(({ target }) => target.entry);
   }
 
   #ports(): GroupPorts {
     const { disk, group, log } = this.shelf;
     const copies: RepairPeers = {
-      ...this.shelf.copies((wanted) => this.others(wanted)),
+      ...this.shelf.peers((wanted) => this.others(wanted)),
       serveFrom: (lender) => {
         this.lender = lender;
       },

@@ -60,13 +60,13 @@ describe("serving an entry to a peer", () => {
     }
     expect(entry(9)).toBeUndefined();
     // A cached entry is served without reading the disk.
-    shelf.damage({ entry: logIndex(4), offset: 4 });
+    shelf.corrupt({ entry: logIndex(4), offset: 4 });
     expect(entry(4)).toEqual(shelf.data.get(4));
   });
 
   test("a corrupt entry is reported as lost unless the checkpoint covers it", () => {
     const { shelf, entry, bodyAt } = setUp();
-    for (const index of [1, 2, 3]) shelf.damage(bodyAt(index, 0));
+    for (const index of [1, 2, 3]) shelf.corrupt(bodyAt(index, 0));
     expect([1, 2, 3].map((index) => entry(index))).toEqual([undefined, undefined, "lost"]);
   });
 
@@ -84,7 +84,7 @@ describe("serving an entry to a peer", () => {
 describe("serving a body to a peer", () => {
   test("an intact body is served even if a neighbour is corrupt", () => {
     const { shelf, bodyAt, lendBody: serveBody } = setUp();
-    shelf.damage(bodyAt(1, 0));
+    shelf.corrupt(bodyAt(1, 0));
     expect(serveBody(1, 0)).toBeUndefined();
     for (const [index, at] of [
       [1, 1],
@@ -124,18 +124,20 @@ describe("EntryRepairer.salvage", () => {
   function salvage(others: boolean, harm: (shelf: Shelf, ref: BodyRef) => void, index = 3) {
     const { shelf, ports, bodyAt } = setUp();
     harm(shelf, bodyAt(index, 0));
-    const copies = shelf.copies(() => others);
+    const copies = shelf.peers(() => others);
     const answers: (Uint8Array | undefined)[] = [];
     const mender = new EntryMender({ ...ports, wal: shelf.log, copies });
     mender.salvage(logIndex(index), (data) => answers.push(data));
     shelf.disk.run();
     expect(answers.length).toBe(1);
     const isRight = answers[0] !== undefined && crc32(answers[0]) === shelf.map.locate(index)?.crc;
-    const asked = shelf.asked.map(({ isRequired }) => (isRequired ? "required" : "optional"));
+    const asked = shelf.repairRequests.map(({ isRequired }) =>
+      isRequired ? "required" : "optional",
+    );
     const isMended = shelf.areRight([bodyAt(index, 0)])[0];
     return { isThere: answers[0] !== undefined, isRight, asked, isMended };
   }
-  const corruptBody = (shelf: Shelf, ref: BodyRef): void => shelf.damage(ref);
+  const corruptBody = (shelf: Shelf, ref: BodyRef): void => shelf.corrupt(ref);
   const corruptHeader = (shelf: Shelf, ref: BodyRef): void => {
     shelf.disk.contents("wal/1")[(shelf.map.locate(ref.entry)?.position ?? 0) + 1] = 9;
   };
@@ -188,7 +190,7 @@ describe("EntryRepairer.salvage", () => {
 describe("EntryRepairer.salvage without peers", () => {
   function salvage(change: (shelf: Shelf) => void, index = 3): Uint8Array | undefined {
     const { shelf, ports, bodyAt } = setUp();
-    shelf.damage(bodyAt(3, 0));
+    shelf.corrupt(bodyAt(3, 0));
     change(shelf);
     const answers: (Uint8Array | undefined)[] = [];
     const mender = new EntryMender({ ...ports, wal: shelf.log, copies: undefined });
@@ -215,12 +217,12 @@ describe("EntryRepairer.salvage without peers", () => {
 
 test("a repair request rejects data with the wrong checksum or length", () => {
   const { shelf, ports, bodyAt } = setUp();
-  shelf.damage(bodyAt(3, 0));
-  const mender = new EntryMender({ ...ports, wal: shelf.log, copies: shelf.copies(() => true) });
+  shelf.corrupt(bodyAt(3, 0));
+  const mender = new EntryMender({ ...ports, wal: shelf.log, copies: shelf.peers(() => true) });
   mender.salvage(logIndex(3), () => undefined);
   shelf.disk.run();
   const data = shelf.data.get(3) ?? new Uint8Array();
-  const [ask] = shelf.asked;
+  const [ask] = shelf.repairRequests;
   expect([data, data.slice().fill(7), data.slice(1)].map((each) => ask?.isValid(each))).toEqual([
     true,
     false,
@@ -230,10 +232,10 @@ test("a repair request rejects data with the wrong checksum or length", () => {
 
 test("an entry that moved during the fetch is not written to its old location", () => {
   const { shelf, ports, bodyAt } = setUp();
-  shelf.damage(bodyAt(3, 0));
+  shelf.corrupt(bodyAt(3, 0));
   const place = shelf.map.locate(3);
   if (place === undefined) throw new Error("expected a location");
-  const mender = new EntryMender({ ...ports, wal: shelf.log, copies: shelf.copies(() => true) });
+  const mender = new EntryMender({ ...ports, wal: shelf.log, copies: shelf.peers(() => true) });
   const before = shelf.disk.contents("wal/1").slice();
   for (const moved of [{ segment: 2 }, { position: 5_000 }]) {
     const answers: (Uint8Array | undefined)[] = [];

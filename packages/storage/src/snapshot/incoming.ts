@@ -11,7 +11,7 @@ import { failureOf, readFileRange, runSteps, type StepDone, writeWholeFile } fro
 import { diskFailure, type StoreDone, type StoreFailure } from "../store-types.ts";
 import {
   DIGEST_BYTES,
-  PieceList,
+  SnapshotChunkList,
   type SnapshotFile,
   type SnapshotRoot,
   snapshotFileName,
@@ -35,7 +35,7 @@ interface OpenFile {
 export class IncomingSnapshot {
   readonly root: SnapshotRoot;
   readonly id: Uint8Array;
-  readonly pieces: PieceList;
+  readonly pieces: SnapshotChunkList;
   /** The number of the generation that the snapshot will become. */
   readonly generation: number;
   readonly folder: string;
@@ -58,7 +58,7 @@ export class IncomingSnapshot {
   ) {
     this.root = snapshot.root;
     this.id = snapshotId(ports, snapshot.rootBytes);
-    this.pieces = new PieceList(snapshot.root);
+    this.pieces = new SnapshotChunkList(snapshot.root);
     this.generation = generation;
     this.folder = generationFolder(ports.group, generation);
     this.#ports = ports;
@@ -119,7 +119,7 @@ export class IncomingSnapshot {
         done();
         return;
       }
-      const { file, position, length } = this.pieces.place(number);
+      const { file, position, length } = this.pieces.locate(number);
       const range = { path: this.#path(file), position, length };
       readFileRange(this.#ports.disk, range, (read) => {
         if (read.ok && this.#matches(number, read.value)) this.#markReceived(number);
@@ -147,7 +147,7 @@ export class IncomingSnapshot {
         done();
         return;
       }
-      const { file, position, length } = older.pieces.place(match);
+      const { file, position, length } = older.pieces.locate(match);
       const path = `${older.folder}/${snapshotFileName(file)}`;
       readFileRange(this.#ports.disk, { path, position, length }, (read) => {
         if (!read.ok) adopt(number + 1);
@@ -212,7 +212,7 @@ export class IncomingSnapshot {
   }
 
   #matches(number: number, bytes: Uint8Array): boolean {
-    const { length } = this.pieces.place(number);
+    const { length } = this.pieces.locate(number);
     if (bytes.length !== length) return false;
     const digest = this.#ports.digest(bytes).subarray(0, DIGEST_BYTES);
     return equalBytes(digest, this.pieces.digest(number));
@@ -232,7 +232,7 @@ export class IncomingSnapshot {
     const write = this.#writes[0];
     if (this.#writing || write === undefined) return;
     this.#writing = true;
-    const { file, position } = this.pieces.place(write.number);
+    const { file, position } = this.pieces.locate(write.number);
     const finish = (failure: StoreFailure | undefined): void => {
       this.#writing = false;
       if (this.#stopped) {

@@ -25,9 +25,9 @@ export interface InstallHost {
   /** The index of the latest checkpoint. */
   covered(): number;
   /** Whether the log contains the entry with this index and term. */
-  holds(point: { readonly index: LogIndex; readonly term: Term }): boolean;
+  hasEntry(point: { readonly index: LogIndex; readonly term: Term }): boolean;
   /** Whether no append is pending. */
-  quiet(): boolean;
+  isLogIdle(): boolean;
   /** Called when the snapshot has become the group's state. */
   installed(loaded: LoadedGeneration): void;
   failed(failure: StoreFailure): void;
@@ -89,7 +89,7 @@ export class Installations {
     const root = decodeRoot(rootBytes, this.#ports.group, this.#ports.crc32);
     if ("wrong" in root) {
       // The sender's manifest is invalid. That is not corruption on this node.
-      const { message } = damage("the snapshot's manifest", root.wrong);
+      const { message } = damage("the snapshot's manifest", root.problem);
       refuse({ code: "closed", message });
       return;
     }
@@ -123,7 +123,7 @@ export class Installations {
     if (this.#stopped) return;
     this.#discardObsolete();
     const activation = this.#activation;
-    if (activation === undefined || !this.#store.quiet()) return;
+    if (activation === undefined || !this.#store.isLogIdle()) return;
     if (activation.stage === "unsent") this.#appendMarker(activation);
     else if (activation.stage === "named") this.#switch(activation);
   }
@@ -157,7 +157,7 @@ export class Installations {
     if (this.#beginning || this.#installing !== undefined) return;
     // No transfer is using a snapshot left by an earlier process, so having its last entry in the log is enough.
     if (this.#searchWaiters?.length === 0)
-      this.#findPartialSnapshot(() => this.#discardIf((at) => this.#store.holds(at)));
+      this.#findPartialSnapshot(() => this.#discardIf((at) => this.#store.hasEntry(at)));
     // Compare with the checkpoint and not with the start of the log, which does not advance on an idle node.
     const covered = this.#store.covered();
     this.#discardIf((at) => at.index <= covered);
@@ -293,7 +293,7 @@ export class Installations {
       });
       return;
     }
-    if (this.#store.holds(incoming.root.meta)) {
+    if (this.#store.hasEntry(incoming.root.meta)) {
       // Replacing the log would discard entries that this node has acknowledged.
       refuse({ code: "closed", message: "the Raft log already has the snapshot's last entry" });
       return;

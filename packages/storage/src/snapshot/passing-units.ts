@@ -4,7 +4,7 @@ import { decodeManifest } from "../checkpoint/manifest.ts";
 import { checkUnitRecord } from "../checkpoint/page-format.ts";
 import type { UnitPlace } from "../checkpoint/unit-table.ts";
 import type { CheckpointUnit } from "../store-types.ts";
-import type { PiecePlace } from "./root.ts";
+import type { SnapshotChunkLocation } from "./root.ts";
 
 interface PartialUnit extends UnitPlace {
   readonly key: number;
@@ -12,7 +12,7 @@ interface PartialUnit extends UnitPlace {
 }
 
 /** Reassembles and verifies the wanted units without storing the snapshot. */
-export class PassingUnits {
+export class UnitExtractor {
   readonly #crc32: Crc32;
   readonly #isWanted: (key: number) => boolean;
   readonly #take: (unit: CheckpointUnit) => void;
@@ -32,7 +32,7 @@ export class PassingUnits {
   }
 
   /** Processes the next chunk. Corrupt units are skipped. */
-  pass({ file, position, length }: PiecePlace, bytes: Uint8Array): void {
+  feed({ file, position, length }: SnapshotChunkLocation, bytes: Uint8Array): void {
     if (file.kind === "manifest") {
       if (position === 0) this.#manifest = new Uint8Array(file.length);
       this.#manifest.set(bytes, position);

@@ -21,7 +21,13 @@ import { readFileRange } from "../io/files.ts";
 import { type CheckpointMeta, damage, type StoreDone, type StoreFailure } from "../store-types.ts";
 import { BodyPlan, type DamagedEntries, plannedFile } from "./body-plan.ts";
 import { MapPlan } from "./map-plan.ts";
-import { DIGEST_BYTES, encodeRoot, PieceList, piecesOf, type SnapshotFile } from "./root.ts";
+import {
+  chunkCountOf,
+  DIGEST_BYTES,
+  encodeRoot,
+  SnapshotChunkList,
+  type SnapshotFile,
+} from "./root.ts";
 import { SNAPSHOT_CHUNK_BYTES_MAX } from "./types.ts";
 
 /** Chunks of the entry map that are planned in one step. */
@@ -77,7 +83,7 @@ export class PreparedSnapshot {
   readonly #digests = new Map<SnapshotFile, Uint8Array>();
   readonly #crcs: { crc: number; blockCrc: number } = { crc: 0, blockCrc: 0 };
   #root:
-    | { readonly bytes: Uint8Array; readonly id: Uint8Array; readonly list: PieceList }
+    | { readonly bytes: Uint8Array; readonly id: Uint8Array; readonly list: SnapshotChunkList }
     | undefined;
 
   /**
@@ -127,7 +133,11 @@ export class PreparedSnapshot {
     return this.#phase === "plan";
   }
 
-  get root(): { readonly bytes: Uint8Array; readonly id: Uint8Array; readonly list: PieceList } {
+  get root(): {
+    readonly bytes: Uint8Array;
+    readonly id: Uint8Array;
+    readonly list: SnapshotChunkList;
+  } {
     return must(this.#root, "the snapshot is ready");
   }
 
@@ -149,7 +159,7 @@ export class PreparedSnapshot {
   readPiece(number: number, done: StoreDone<Uint8Array>): void {
     assert(this.ready, "chunks are read only when the snapshot is ready");
     const { list } = this.root;
-    const { file, position, length } = list.place(number);
+    const { file, position, length } = list.locate(number);
     this.#read(file, { from: position, upTo: position + length }, (read) => {
       if (!read.ok) {
         done(read);
@@ -290,7 +300,7 @@ export class PreparedSnapshot {
       this.#reading = undefined;
       return undefined;
     }
-    const digests = new Uint8Array(piecesOf(file.length) * DIGEST_BYTES);
+    const digests = new Uint8Array(chunkCountOf(file.length) * DIGEST_BYTES);
     this.#digests.set(file, digests);
     this.#reading = { file, digests, position: 0 };
     return this.#reading;
@@ -342,7 +352,7 @@ export class PreparedSnapshot {
       (a, b) => kinds.indexOf(a.kind) - kinds.indexOf(b.kind) || a.number - b.number,
     );
     let count = 0;
-    for (const file of files) count += piecesOf(file.length);
+    for (const file of files) count += chunkCountOf(file.length);
     const digests = new Uint8Array(count * DIGEST_BYTES);
     let at = 0;
     for (const file of files) {
@@ -353,7 +363,7 @@ export class PreparedSnapshot {
     const root = { meta: this.meta, files, digests };
     const bytes = encodeRoot(group, root, crc32);
     const id = new Uint8Array(digest(bytes).subarray(0, DIGEST_BYTES));
-    this.#root = { bytes, id, list: new PieceList(root) };
+    this.#root = { bytes, id, list: new SnapshotChunkList(root) };
     this.#phase = "ready";
     this.#done("ready");
   }

@@ -39,14 +39,14 @@ export interface SnapshotRoot {
 }
 
 /** The location of a chunk within a snapshot's files. */
-export interface PiecePlace {
+export interface SnapshotChunkLocation {
   readonly file: SnapshotFile;
   readonly position: number;
   readonly length: number;
 }
 
 /** The number of chunks in a file of this length. */
-export function piecesOf(length: number): number {
+export function chunkCountOf(length: number): number {
   return Math.ceil(length / SNAPSHOT_CHUNK_BYTES_MAX);
 }
 
@@ -56,7 +56,7 @@ export function snapshotFileName(file: SnapshotFile): string {
 }
 
 /** Maps chunk numbers to file ranges and digests. */
-export class PieceList {
+export class SnapshotChunkList {
   readonly #root: SnapshotRoot;
   /** The number of each file's first chunk, followed by the total chunk count. */
   readonly #firsts: number[] = [0];
@@ -65,7 +65,7 @@ export class PieceList {
     this.#root = root;
     let count = 0;
     for (const file of root.files) {
-      count += piecesOf(file.length);
+      count += chunkCountOf(file.length);
       this.#firsts.push(count);
     }
   }
@@ -83,7 +83,7 @@ export class PieceList {
     return this.#root.files.reduce((sum, file) => sum + file.length, 0);
   }
 
-  place(number: number): PiecePlace {
+  locate(number: number): SnapshotChunkLocation {
     assert(number >= 0 && number < this.count, "chunk number is in range");
     let at = 0;
     while (must(this.#firsts[at + 1], "the next file's first chunk") <= number) at += 1;
@@ -128,13 +128,13 @@ export function decodeRoot(
   bytes: Uint8Array,
   group: GroupId,
   crc32: Crc32,
-): SnapshotRoot | { readonly wrong: DecodeProblem } {
+): SnapshotRoot | { readonly problem: DecodeProblem } {
   const problem = checkFileHeader(bytes, { kind: "snapshot", group, number: 0 }, crc32);
-  if (problem !== undefined) return { wrong: problem };
+  if (problem !== undefined) return { problem };
   const end = bytes.length - 4;
-  if (end < FILE_HEADER_BYTES) return { wrong: "is truncated" };
+  if (end < FILE_HEADER_BYTES) return { problem: "is truncated" };
   if (new ByteReader(bytes, end).u32() !== crc32(bytes.subarray(0, end))) {
-    return { wrong: "is corrupt (checksum mismatch)" };
+    return { problem: "is corrupt (checksum mismatch)" };
   }
   const reader = new ByteReader(bytes, FILE_HEADER_BYTES, end);
   const meta = decodeMeta(reader);
@@ -147,14 +147,14 @@ export function decodeRoot(
     const number = reader.u32();
     const length = reader.u53();
     if (kind === undefined || length === 0)
-      return { wrong: "lists an empty file or a file of an unknown kind" };
+      return { problem: "lists an empty file or a file of an unknown kind" };
     const file = { kind, number, length };
     names.add(snapshotFileName(file));
     files.push(file);
-    pieces += piecesOf(length);
+    pieces += chunkCountOf(length);
   }
-  if (!reader.ok || reader.remaining !== pieces * DIGEST_BYTES) return { wrong: "is malformed" };
+  if (!reader.ok || reader.remaining !== pieces * DIGEST_BYTES) return { problem: "is malformed" };
   if (names.size !== files.length || !names.has("manifest"))
-    return { wrong: "lists a file twice or lacks a manifest" };
+    return { problem: "lists a file twice or lacks a manifest" };
   return { meta, files, digests: new Uint8Array(reader.raw(reader.remaining)) };
 }

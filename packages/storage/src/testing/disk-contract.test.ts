@@ -9,7 +9,7 @@ describe("MemoryDisk satisfies the Disk contract", () => {
       const disk = new MemoryDisk();
       await run({
         disk,
-        turn: async () => {
+        advance: async () => {
           disk.step();
         },
       });

@@ -16,7 +16,7 @@ import type {
 export interface DiskFixture {
   readonly disk: Disk;
   /** Lets the disk make progress on pending requests. */
-  turn(): Promise<void>;
+  advance(): Promise<void>;
 }
 
 /** One case of the contract. */
@@ -42,9 +42,9 @@ class PromiseDisk {
     assert(answers.at(0) === undefined, "a request completed synchronously");
     for (let steps = 0; answers.at(0) === undefined; steps++) {
       assert(steps < STEPS_MAX, "a request never completed");
-      await this.#fixture.turn();
+      await this.#fixture.advance();
     }
-    await this.#fixture.turn();
+    await this.#fixture.advance();
     assert(answers.at(1) === undefined, "a request completed twice");
     return must(answers.at(0), "a result");
   }

@@ -18,7 +18,7 @@ import {
 interface MemoryFile {
   length: number;
   /** The start of the file plus spare capacity. Bytes beyond the buffer are zero and take no memory. */
-  room: Uint8Array;
+  buffer: Uint8Array;
 }
 
 interface Open {
@@ -75,7 +75,7 @@ export class MemoryDisk implements Disk {
     const file = this.#files.get(path);
     assert(file !== undefined, `no file ${path}`);
     ensureCapacity(file, file.length);
-    return file.room.subarray(0, file.length);
+    return file.buffer.subarray(0, file.length);
   }
 
   open(path: string, options: OpenOptions, done: DiskDone<FileHandle>): void {
@@ -85,7 +85,7 @@ export class MemoryDisk implements Disk {
       if (options.mode === "create") {
         if (file !== undefined || this.#directories.has(path)) return failure("exists", path);
         if (!this.#directories.has(parentOf(path))) return failure("not-found", path);
-        file = { length: 0, room: new Uint8Array(0) };
+        file = { length: 0, buffer: new Uint8Array(0) };
         this.#files.set(path, file);
       }
       if (file === undefined) return failure("not-found", path);
@@ -108,7 +108,7 @@ export class MemoryDisk implements Disk {
       assert(range.from <= open.file.length, "an allocation leaves no hole");
       const grown = this.#grow(open.file, range.to);
       if (grown !== undefined) return grown;
-      open.file.room.fill(0, range.from, range.to);
+      open.file.buffer.fill(0, range.from, range.to);
       return DONE;
     });
   }
@@ -129,7 +129,7 @@ export class MemoryDisk implements Disk {
       ensureCapacity(open.file, end);
       let at = position;
       for (const chunk of chunks) {
-        open.file.room.set(chunk, at);
+        open.file.buffer.set(chunk, at);
         at += chunk.length;
       }
       return DONE;
@@ -144,7 +144,7 @@ export class MemoryDisk implements Disk {
     const open = this.#openFile(handle);
     assert(position >= 0 && length >= 0, "a read needs a position and a length");
     this.#enqueue("read", open.path, done, () => {
-      const { room: buffer, length: end } = open.file;
+      const { buffer, length: end } = open.file;
       const value = new Uint8Array(Math.max(0, Math.min(length, end - position)));
       value.set(buffer.subarray(position, position + value.length));
       return { ok: true, value };
@@ -161,7 +161,7 @@ export class MemoryDisk implements Disk {
     assert(open.writable, "a truncation needs a writable file");
     this.#enqueue("truncate", open.path, done, () => {
       open.file.length = Math.min(open.file.length, bytes);
-      open.file.room = open.file.room.slice(0, bytes);
+      open.file.buffer = open.file.buffer.slice(0, bytes);
       return DONE;
     });
   }
@@ -284,10 +284,10 @@ export class MemoryDisk implements Disk {
 
 /** Grows the buffer to at least `bytes`. Doubling keeps many small appends at about one copy per byte. */
 function ensureCapacity(file: MemoryFile, bytes: number): void {
-  if (bytes <= file.room.length) return;
-  const buffer = new Uint8Array(Math.max(bytes, 2 * file.room.length));
-  buffer.set(file.room);
-  file.room = buffer;
+  if (bytes <= file.buffer.length) return;
+  const buffer = new Uint8Array(Math.max(bytes, 2 * file.buffer.length));
+  buffer.set(file.buffer);
+  file.buffer = buffer;
 }
 
 const DONE: DiskResult<undefined> = { ok: true, value: undefined };

@@ -40,7 +40,7 @@ export class Shelf {
   /** The ranges that were read from the WAL. */
   readonly reads: SegmentRange[] = [];
   /** The repair requests that were sent to peers. */
-  readonly asked: RepairRequest[] = [];
+  readonly repairRequests: RepairRequest[] = [];
   /** The original data of every entry. */
   readonly data: Map<number, Uint8Array> = new Map();
   readonly crc32: Crc32;
@@ -115,7 +115,7 @@ export class Shelf {
   }
 
   /** Flips a bit in the record's last byte in the WAL. */
-  damage(ref: BodyRef): void {
+  corrupt(ref: BodyRef): void {
     const { segment, position } = must(this.map.locate(ref.entry), "its entry");
     const bytes = this.disk.contents(`wal/${segment}`);
     const at = position + ref.offset + this.record(ref).length - 1;
@@ -139,11 +139,11 @@ export class Shelf {
   }
 
   /** Returns fake peers that have the data that `has` accepts. They respond asynchronously. */
-  copies(has: (wanted: RepairTarget) => boolean): RepairPeers {
+  peers(has: (wanted: RepairTarget) => boolean): RepairPeers {
     return {
       serveFrom: () => undefined,
       fetch: (ask, done) => {
-        this.asked.push(ask);
+        this.repairRequests.push(ask);
         const { target } = ask;
         const data = must(this.data.get(target.entry), "an entry that was added");
         const bytes = target.kind === "entry" ? data : this.record(target);

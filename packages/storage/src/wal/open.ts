@@ -88,11 +88,11 @@ function finishOpening(
     case "damaged": {
       const groups = result.state.recovered();
       const recovered = { groups, fresh: false, tornTail: false };
-      done({ kind: "damaged", corruption: result.damage, recovered });
+      done({ kind: "damaged", corruption: result.corruption, recovered });
       return;
     }
     case "intact":
-      makeDurable(ports, { config, whole: result }, done);
+      makeDurable(ports, { config, intact: result }, done);
       return;
   }
 }
@@ -100,10 +100,10 @@ function finishOpening(
 /** Rewrites the last write group, cuts off a torn tail, deletes excess files and then starts the writer. */
 function makeDurable(
   ports: WalDeps,
-  input: { readonly config: WalConfig; readonly whole: IntactLog },
+  input: { readonly config: WalConfig; readonly intact: IntactLog },
   done: OpenDone,
 ): void {
-  const { config, whole: intact } = input;
+  const { config, intact } = input;
   const { disk } = ports;
   const { directory } = config;
   const { end, tornHead } = intact;
@@ -131,7 +131,7 @@ function makeDurable(
   steps.push((next) => disk.syncDirectory(directory, next));
   runSteps(steps, (error) => {
     if (error !== undefined) done({ kind: "failed", failure: failureOf(error, directory) });
-    else startWriter(ports, { config, whole: intact, file, ready }, done);
+    else startWriter(ports, { config, intact, file, ready }, done);
   });
 }
 
@@ -139,13 +139,13 @@ function startWriter(
   ports: WalDeps,
   input: {
     readonly config: WalConfig;
-    readonly whole: IntactLog;
+    readonly intact: IntactLog;
     readonly file: FileHandle | undefined;
     readonly ready: readonly ReadySegment[];
   },
   done: OpenDone,
 ): void {
-  const { config, whole: intact, file, ready } = input;
+  const { config, intact, file, ready } = input;
   const { state, end } = intact;
   let active: ActiveSegment | undefined;
   if (end !== undefined && file !== undefined) {

@@ -57,9 +57,9 @@ class EntryPlacements {
 
 interface GroupState {
   readonly log: GroupLog;
-  readonly places: EntryPlacements;
+  readonly placements: EntryPlacements;
   /** The log was deliberately compacted up to this point. */
-  givenUp: LogPoint;
+  compactedUpTo: LogPoint;
 }
 
 /** Accumulates the WAL's records during recovery. */
@@ -84,7 +84,7 @@ export class RecoveredState {
     let ordinal = 0;
     for (const record of group.records) {
       if (record.kind === "entry") {
-        const isWhole = !group.lacking.has(ordinal);
+        const isWhole = !group.corruptEntries.has(ordinal);
         const wrong = this.#applyEntry(segment, record, { position, isWhole });
         if (wrong !== undefined) return wrong;
         position += record.dataBytes;
@@ -100,7 +100,7 @@ export class RecoveredState {
 
   /** After the last write group, returns a message if any Raft group's log has missing entries. */
   findHole(): string | undefined {
-    for (const [group, { log, givenUp: compactedUpTo }] of this.#groups) {
+    for (const [group, { log, compactedUpTo }] of this.#groups) {
       if (log.compacted.index > compactedUpTo.index) {
         return `entries ${compactedUpTo.index + 1} to ${log.compacted.index} of Raft group ${group} are missing`;
       }
@@ -116,7 +116,7 @@ export class RecoveredState {
 
   recovered(): ReadonlyMap<GroupId, RecoveredGroup> {
     const groups = new Map<GroupId, RecoveredGroup>();
-    for (const [group, { log, places: placements }] of this.#groups) {
+    for (const [group, { log, placements }] of this.#groups) {
       groups.set(group, {
         group,
         hardState: log.hardState,
@@ -137,7 +137,7 @@ export class RecoveredState {
     data: { readonly position: number; readonly isWhole: boolean },
   ): string | undefined {
     const { group, index } = record;
-    const { log, places: placements } = this.#group(group);
+    const { log, placements } = this.#group(group);
     if (index !== log.last.index + 1 || record.term < log.last.term) {
       return `entry ${index} of Raft group ${group} follows entry ${log.last.index}`;
     }
@@ -161,7 +161,7 @@ export class RecoveredState {
         this.#group(record.group).log.hardState = record.hardState;
         return undefined;
       case "truncate": {
-        if (record.from <= this.#group(record.group).givenUp.index) {
+        if (record.from <= this.#group(record.group).compactedUpTo.index) {
           return `Raft group ${record.group} is truncated below the start of its log`;
         }
         this.#truncate(record.group, record.from);
@@ -172,8 +172,8 @@ export class RecoveredState {
         const { marker, repeated } = record;
         if (repeated && sameMarker(state.log.marker, marker)) return undefined;
         state.log.install(marker);
-        state.places.clear();
-        state.givenUp = { index: marker.index, term: marker.term };
+        state.placements.clear();
+        state.compactedUpTo = { index: marker.index, term: marker.term };
         this.segments.reset(record.group);
         return undefined;
       }
@@ -195,14 +195,14 @@ export class RecoveredState {
     const { group, compacted, last } = record;
     const state = this.#group(group);
     const { log } = state;
-    state.givenUp = compacted;
+    state.compactedUpTo = compacted;
     if (last.index < log.last.index) this.#truncate(group, last.index + 1);
     if (last.index !== log.last.index || last.term !== log.last.term) this.#reset(group, last);
     log.compactTo(compacted);
   }
 
   #truncate(group: GroupId, from: number): void {
-    const { log, places: placements, givenUp: compactedUpTo } = this.#group(group);
+    const { log, placements, compactedUpTo } = this.#group(group);
     if (from > log.compacted.index) log.truncate(from);
     else if (from - 1 === compactedUpTo.index) log.reset(compactedUpTo);
     // The entry before the truncation was in a reclaimed segment. A later extent record supplies its term.
@@ -213,7 +213,7 @@ export class RecoveredState {
 
   /** Restarts the log after `point`. Earlier placements are kept, because their bodies may still be live. */
   #reset(group: GroupId, point: LogPoint): void {
-    const { log, places: placements } = this.#group(group);
+    const { log, placements } = this.#group(group);
     log.reset(point);
     placements.truncate(point.index + 1);
     this.segments.reset(group);
@@ -224,8 +224,8 @@ export class RecoveredState {
     if (known !== undefined) return known;
     const made: GroupState = {
       log: new GroupLog(),
-      places: new EntryPlacements(),
-      givenUp: LOG_START,
+      placements: new EntryPlacements(),
+      compactedUpTo: LOG_START,
     };
     this.#groups.set(group, made);
     return made;

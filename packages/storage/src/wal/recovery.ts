@@ -62,7 +62,7 @@ export type RecoveryResult =
       /** Segments that are not needed any more. */
       readonly leftOver: readonly ListedSegment[];
     }
-  | { readonly kind: "damaged"; readonly damage: WalCorruption; readonly state: RecoveredState }
+  | { readonly kind: "damaged"; readonly corruption: WalCorruption; readonly state: RecoveredState }
   | { readonly kind: "newer"; readonly newer: NewerFormat }
   | { readonly kind: "failed"; readonly error: DiskError; readonly what: string };
 
@@ -364,7 +364,7 @@ class Recovery {
   }
 
   #finishCorrupt(segment: SegmentId, position: number, message: string): void {
-    this.#done({ kind: "damaged", damage: { segment, position, message }, state: this.#state });
+    this.#done({ kind: "damaged", corruption: { segment, position, message }, state: this.#state });
   }
 
   #newer(newer: NewerFormat): void {

@@ -37,7 +37,7 @@ export interface ScannedGroup {
   /** The position of its first entry's data. */
   readonly dataPosition: number;
   /** Ordinals of the entries whose data fails its checksum. In a durable write group this is corruption. */
-  readonly lacking: ReadonlySet<number>;
+  readonly corruptEntries: ReadonlySet<number>;
 }
 
 /**
@@ -126,9 +126,9 @@ type Phase =
   | {
       readonly kind: "data";
       readonly group: ScannedGroup;
-      readonly lacking: Set<number>;
+      readonly corruptEntries: Set<number>;
       /** Lengths and checksums of the data that follows, in order. */
-      readonly sums: readonly { readonly bytes: number; readonly crc: number }[];
+      readonly expected: readonly { readonly bytes: number; readonly crc: number }[];
       next: number;
       /** Progress within entry `next`: the bytes processed so far and their running checksum. */
       passed: number;
@@ -286,13 +286,13 @@ class GroupScan {
       bytes: groupBytes(header.directoryBytes, header.dataBytes),
       records: read.records,
       dataPosition,
-      lacking: corruptEntries,
+      corruptEntries,
     };
     this.#phase = {
       kind: "data",
       group,
-      lacking: corruptEntries,
-      sums: expected,
+      corruptEntries,
+      expected,
       next: 0,
       passed: 0,
       crc: 0,
@@ -309,22 +309,22 @@ class GroupScan {
     }
     const at = this.#needAt + bytes.length;
     for (;;) {
-      const entry = phase.sums[phase.next];
+      const entry = phase.expected[phase.next];
       if (entry === undefined) return this.#finishGroup(phase.group);
       if (phase.passed < entry.bytes) break;
-      if (phase.crc !== entry.crc) phase.lacking.add(phase.next);
+      if (phase.crc !== entry.crc) phase.corruptEntries.add(phase.next);
       phase.next += 1;
       phase.passed = 0;
       phase.crc = 0;
     }
-    const left = must(phase.sums[phase.next], "data is left").bytes - phase.passed;
+    const left = must(phase.expected[phase.next], "data is left").bytes - phase.passed;
     const inWindow = this.#windowAt + this.#window.length - at;
     this.#need(at, Math.min(left, inWindow > 0 ? inWindow : WINDOW_BYTES));
     return undefined;
   }
 
   #finishGroup(group: ScannedGroup): undefined {
-    if (group.lacking.size === 0) this.#visit(group);
+    if (group.corruptEntries.size === 0) this.#visit(group);
     else this.#unproven = group;
     this.#position += group.bytes;
     this.#phase = { kind: "header" };

@@ -2,10 +2,10 @@
 import { equalBytes, incarnation, nodeId } from "@kqueuey/base";
 import { FrameReader } from "../../../../packages/server/src/transport/frame-reader.ts";
 import {
-  decodeAnswer,
   decodeHello,
-  encodeAnswer,
+  decodeHelloReply,
   encodeHello,
+  encodeHelloReply,
   HELLO_BYTES,
 } from "../../../../packages/server/src/transport/handshake.ts";
 import { Decisions } from "../decisions.ts";
@@ -29,9 +29,9 @@ function run(input: Uint8Array): void {
     const bytes = encodeHello(hello);
     promise(equalBytes(bytes, input.subarray(0, HELLO_BYTES)), "a hello was read as another");
   }
-  const answer = decodeAnswer(input);
+  const answer = decodeHelloReply(input);
   if (answer !== undefined) {
-    const bytes = encodeAnswer(answer);
+    const bytes = encodeHelloReply(answer);
     promise(equalBytes(bytes, input.subarray(0, bytes.length)), "an answer was read as another");
   }
   const decisions = new Decisions(input);
@@ -80,7 +80,7 @@ function samples(): readonly Uint8Array[] {
   return [
     encodeHello(hello),
     encodeHello({ ...hello, channel: "main" }),
-    encodeAnswer({ protocol: 1, verdict: "duplicate-id", from: 2 }),
+    encodeHelloReply({ protocol: 1, verdict: "duplicate-id", from: 2 }),
     joined([Uint8Array.of(6), frame(1), frame(40), frame(300)]),
     joined([Uint8Array.of(200), frame(4_096), frame(2)]),
   ];

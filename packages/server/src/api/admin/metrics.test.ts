@@ -7,7 +7,7 @@ import { nodeClock } from "../../host/clock.ts";
 import { CallMetrics } from "../../observe/metrics/call-metrics.ts";
 import { METRICS } from "../../observe/metrics/catalogue.ts";
 import { Histogram } from "../../observe/metrics/histogram.ts";
-import { exposeNode } from "../../observe/metrics/node-metrics.ts";
+import { renderNodeMetrics } from "../../observe/metrics/node-metrics.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { createMetricsHandler } from "./metrics.ts";
 
@@ -21,8 +21,8 @@ async function expose(
   freeBytes: Promise<number> = Promise.resolve(1_000),
 ): Promise<string> {
   const syncTimes = new Histogram();
-  syncTimes.note(3);
-  const bytes = await exposeNode(
+  syncTimes.observe(3);
+  const bytes = await renderNodeMetrics(
     {
       engine: node.engine,
       calls,
@@ -35,7 +35,7 @@ async function expose(
       conditions: () => ["disk.full"],
       unreadyReason: () => undefined,
       connections: () => 4,
-      longestTurnMs: () => 12,
+      longestIterationMs: () => 12,
       memoryBudgetBytes: 800_000_000,
       freeBytes: () => freeBytes,
     },

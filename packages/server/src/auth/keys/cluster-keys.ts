@@ -7,7 +7,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../../broker/cluster-settings.ts";
 import { Rights } from "../key-rights.ts";
 import { KEY_PREFIX, type KeyRecord, readKeyRecord } from "./key-record.ts";
-import { type KeyLookupSource, type LoadedKey, loadSecret } from "./loaded-key.ts";
+import { type KeySource, type LoadedKey, loadSecret } from "./loaded-key.ts";
 import { SealingKey } from "./sealing-key.ts";
 
 /** The setting that holds the sealing key which the cluster generates if the operator provides none. */
@@ -38,7 +38,7 @@ export interface ClusterKeysDeps {
 }
 
 /** Looks up, decrypts and caches the cluster's access keys. */
-export class ClusterKeys implements KeyLookupSource {
+export class ClusterKeys implements KeySource {
   readonly #settings: ClusterSettings;
   readonly #onUndecryptable: (id: string) => void;
   readonly #changes: (() => number) | undefined;

@@ -9,7 +9,7 @@ import { ALL, checkRights } from "../../config/rights-syntax.ts";
 import { checkLimits, type KeyLimits } from "../limits/rate-limiter.ts";
 import type { ClusterKeys } from "./cluster-keys.ts";
 import { KEY_PREFIX, type KeyRecord, readKeyRecord } from "./key-record.ts";
-import { hasSecret, type KeyLookupSource, validSecrets } from "./loaded-key.ts";
+import { hasSecret, type KeySource, validSecrets } from "./loaded-key.ts";
 
 /**
  * The setting that exists once the cluster has been secured. All nodes then require a key, regardless of their
@@ -53,7 +53,7 @@ export interface KeyAdminDeps {
   readonly settings: ClusterSettings;
   readonly keys: ClusterKeys;
   /** The keys in this node's key file. A cluster key may not reuse one of their ids. */
-  readonly fileKeys: KeyLookupSource;
+  readonly fileKeys: KeySource;
   /** The wall clock. */
   readonly wallMs: () => number;
 }

@@ -4,10 +4,10 @@
  */
 import { type AccessKeys, readAccessKeys } from "../../config/access-keys.ts";
 import type { Logger } from "../../observe/log.ts";
-import { type KeyLookupSource, type LoadedKey, loadKey } from "./loaded-key.ts";
+import { type KeySource, type LoadedKey, loadKey } from "./loaded-key.ts";
 
 /** Looks up the access keys of the key file. */
-export class KeyFile implements KeyLookupSource {
+export class KeyFile implements KeySource {
   readonly #path: string | undefined;
   readonly #logger: Logger;
   #keys: ReadonlyMap<string, LoadedKey>;

@@ -24,7 +24,7 @@ export interface LoadedKey {
 }
 
 /** Looks up access keys by id. */
-export interface KeyLookupSource {
+export interface KeySource {
   get(id: string): LoadedKey | undefined;
 }
 

@@ -84,7 +84,7 @@ export class CallMetrics {
     };
   }
 
-  tell(exposition: Exposition): void {
+  collect(exposition: Exposition): void {
     for (const [operation, { times, failures, messages }] of this.#operations) {
       exposition.addHistogram("kqueuey_call_seconds", times, { operation });
       for (const [code, count] of failures) {
@@ -107,14 +107,14 @@ export class CallMetrics {
     call.then(
       (result) => {
         const tookMs = this.#monotonicMs() - beganMs;
-        operation?.times.note(tookMs);
+        operation?.times.observe(tookMs);
         if (log?.shouldLog(callInfo.operation, tookMs) === true)
           log.completed({ ...callInfo, tookMs });
         if (operation !== undefined) operation.messages += messages?.(result) ?? 0;
       },
       (error: unknown) => {
         const tookMs = this.#monotonicMs() - beganMs;
-        operation?.times.note(tookMs);
+        operation?.times.observe(tookMs);
         const { code } = KQueueyError.from(error);
         log?.completed({ ...callInfo, tookMs, code });
         operation?.failures.set(code, (operation.failures.get(code) ?? 0) + 1);

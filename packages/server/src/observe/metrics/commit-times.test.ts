@@ -15,24 +15,24 @@ test("an entry is timed from the iteration that appended it to the one that appl
     appliedIndex: () => log.applied,
   });
   const counted = (): number => [...commits.times.buckets()].at(-1)?.count ?? 0;
-  commits.look(at(100));
+  commits.sample(at(100));
   log.last = 8;
-  commits.look(at(110));
+  commits.sample(at(110));
   log.last = 9;
-  commits.look(at(112));
+  commits.sample(at(112));
   expect(counted()).toBe(0);
   log.applied = 9;
-  commits.look(at(114));
+  commits.sample(at(114));
   expect(counted()).toBe(1);
   expect(commits.times.sumSeconds).toBeCloseTo(0.004);
 
   // The sample is discarded if the node loses leadership.
-  commits.look(at(130));
+  commits.sample(at(130));
   log.last = 10;
-  commits.look(at(131));
+  commits.sample(at(131));
   log.isLeader = false;
-  commits.look(at(132));
+  commits.sample(at(132));
   Object.assign(log, { isLeader: true, applied: 10 });
-  commits.look(at(500));
+  commits.sample(at(500));
   expect(counted()).toBe(1);
 });

@@ -30,7 +30,7 @@ export class CommitTimes {
   }
 
   /** Call after each engine iteration, with the time at which it started. */
-  look(nowMs: MonotonicMs): void {
+  sample(nowMs: MonotonicMs): void {
     if (!this.#log.isLeader()) {
       this.#tracked = undefined;
       this.#previousLastIndex = undefined;
@@ -38,7 +38,7 @@ export class CommitTimes {
     }
     if (this.#tracked !== undefined) {
       if (this.#log.appliedIndex() < this.#tracked.index) return;
-      this.times.note(nowMs - this.#tracked.sinceMs);
+      this.times.observe(nowMs - this.#tracked.sinceMs);
       this.#tracked = undefined;
       this.#nextMs = nowMs + SAMPLE_INTERVAL_MS;
     }

@@ -9,7 +9,7 @@ export class Histogram {
   readonly #counts = new Float64Array(BOUNDS_MS.length + 1);
   #sumMs = 0;
 
-  note(ms: number): void {
+  observe(ms: number): void {
     let at = 0;
     while (at < BOUNDS_MS.length && ms > (BOUNDS_MS[at] ?? 0)) at += 1;
     this.#counts[at] = (this.#counts[at] ?? 0) + 1;

@@ -6,11 +6,11 @@ import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { memoryLimits } from "../../host/memory.ts";
 import { CONDITION_NAMES, LOG_BLOCKED, UNREADY } from "../conditions.ts";
 import type { CallMetrics } from "./call-metrics.ts";
-import { Exposition, escaped } from "./exposition.ts";
+import { Exposition, escapeLabelValue } from "./exposition.ts";
 import type { Histogram } from "./histogram.ts";
 
 /** The components from which the metrics are read. */
-export interface NodeFacts {
+export interface MetricSources {
   readonly engine: NodeEngine;
   readonly calls: CallMetrics;
   readonly version: string;
@@ -25,7 +25,7 @@ export interface NodeFacts {
   conditions(): readonly string[];
   unreadyReason(): string | undefined;
   connections(): number;
-  longestTurnMs(): number;
+  longestIterationMs(): number;
   /** The estimated memory use of a busy node with this configuration. */
   readonly memoryBudgetBytes: number;
   /** Resolves with undefined if the free space cannot be read. */
@@ -36,7 +36,10 @@ const STATES = ["available", "inFlight", "delayed"] as const;
 const LABELS = { available: "available", inFlight: "in_flight", delayed: "delayed" } as const;
 
 /** Renders the response to a scrape. Per-queue metrics cover only the `queuesMax` queues with the most messages. */
-export async function exposeNode(sources: NodeFacts, queuesMax: number): Promise<Buffer> {
+export async function renderNodeMetrics(
+  sources: MetricSources,
+  queuesMax: number,
+): Promise<Buffer> {
   const freeBytes = await withDiskTimeout(sources.freeBytes());
   const exposition = new Exposition();
   exposition.add("kqueuey_build_info", 1, {
@@ -48,14 +51,14 @@ export async function exposeNode(sources: NodeFacts, queuesMax: number): Promise
   for (const condition of [...CONDITION_NAMES, LOG_BLOCKED, UNREADY]) {
     exposition.add("kqueuey_condition", active.has(condition) ? 1 : 0, { condition });
   }
-  sources.calls.tell(exposition);
+  sources.calls.collect(exposition);
   await addGroupMetrics(exposition, sources, queuesMax);
   exposition.add("kqueuey_log_syncs_total", sources.engine.log.syncs);
   exposition.addHistogram("kqueuey_log_sync_seconds", sources.syncTimes);
   exposition.addHistogram("kqueuey_commit_seconds", sources.commitTimes);
   if (freeBytes !== undefined) exposition.add("kqueuey_disk_free_bytes", freeBytes);
   exposition.add("kqueuey_connections", sources.connections());
-  exposition.add("kqueuey_longest_turn_seconds", sources.longestTurnMs() / 1_000);
+  exposition.add("kqueuey_longest_turn_seconds", sources.longestIterationMs() / 1_000);
   exposition.add("kqueuey_memory_budget_bytes", sources.memoryBudgetBytes);
   addProcessMetrics(exposition);
   return exposition.bytes();
@@ -74,7 +77,7 @@ async function withDiskTimeout<T>(promise: Promise<T>): Promise<T | undefined> {
 
 async function addGroupMetrics(
   exposition: Exposition,
-  sources: NodeFacts,
+  sources: MetricSources,
   queuesMax: number,
 ): Promise<void> {
   const replica = sources.engine.replica(CATALOGUE);
@@ -120,7 +123,7 @@ async function addGroupMetrics(
 /** Returns the message counts of every queue, and adds the totals and the paused queues to the exposition. */
 async function readLoads(
   exposition: Exposition,
-  { engine }: NodeFacts,
+  { engine }: MetricSources,
   machine: Pick<QueueMachine, "loads" | "queueIds">,
 ): Promise<readonly QueueLoad[]> {
   // A queue recreated between two batches would be reported twice, so new queues wait for the next scrape.
@@ -166,7 +169,7 @@ function addQueueMetrics(
   const messages: string[] = [];
   const ages: string[] = [];
   for (const load of loads) {
-    const queue = `{queue="${escaped(load.name)}"`;
+    const queue = `{queue="${escapeLabelValue(load.name)}"`;
     for (const state of STATES) {
       messages.push(`kqueuey_queue_messages${queue},state="${LABELS[state]}"} ${load[state]}`);
     }
