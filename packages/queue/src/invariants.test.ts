@@ -13,7 +13,7 @@ import {
   PLAIN,
   populatedDriver,
   send,
-} from "../test/lived.ts";
+} from "../test/fixtures.ts";
 import { Core } from "./core.ts";
 import type { Key } from "./dedup/key-index.ts";
 import { findViolation } from "./invariants.ts";

@@ -14,7 +14,7 @@ import {
   PLAIN,
   populatedDriver,
   send,
-} from "../test/lived.ts";
+} from "../test/fixtures.ts";
 import { fencingToken, queueId, sequence } from "./ids.ts";
 import { QueueMachine } from "./machine.ts";
 

@@ -14,7 +14,7 @@ import {
   PLAIN,
   populatedDriver,
   send,
-} from "./lived.ts";
+} from "./fixtures.ts";
 
 describe("checkpoints", () => {
   it("no checkpoint unit exceeds 64 KiB", () => {

@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { queueId } from "../src/index.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
 import { Driver, resumed, WALL_AHEAD_MS, withMoreTokens } from "./driver.ts";
-import { filled } from "./lived.ts";
+import { filled } from "./fixtures.ts";
 
 const one = { size: 0 };
 

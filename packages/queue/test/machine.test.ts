@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { leasesOf, QueueMachine, queueId } from "../src/index.ts";
 import { encodeCommand, type TestCommand, type TestLease } from "./commands.ts";
 import { checkpoint, Driver, encodeEntry, restored, type UnitStore } from "./driver.ts";
-import { filled, send } from "./lived.ts";
+import { filled, send } from "./fixtures.ts";
 
 function sendFifo(group: string): TestCommand {
   return { op: "sendFifo", queue: 2, messages: [{ size: 0, group, deduplicationId: "1" }] };

@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { queueId } from "../src/index.ts";
 import type { TestLease } from "./commands.ts";
 import { checkpoint, Driver, restored, resumed, type UnitStore } from "./driver.ts";
-import { filled, HOUR, leasesOf, send } from "./lived.ts";
+import { filled, HOUR, leasesOf, send } from "./fixtures.ts";
 
 /** Returns the total memory of the index divided by the number of messages. */
 function bytesPerMessage(driver: Driver): number {

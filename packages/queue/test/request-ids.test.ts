@@ -7,7 +7,7 @@ import { SESSIONS_MAX } from "../src/limits.ts";
 import { UnitTracker } from "../src/snapshot/units.ts";
 import { encodeCommand, keyOf, requestIdOf, type TestCommand } from "./commands.ts";
 import { Driver } from "./driver.ts";
-import { FIFO, filled, PLAIN, populatedDriver, send } from "./lived.ts";
+import { FIFO, filled, PLAIN, populatedDriver, send } from "./fixtures.ts";
 
 describe("request ids", () => {
   it("the deduplication window shrinks when the size limit is reached, and windowMs reports it", () => {

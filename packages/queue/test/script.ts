@@ -47,7 +47,7 @@ import {
   type UnitStore,
   WALL_AHEAD_MS,
 } from "./driver.ts";
-import { runQuery, showMs } from "./script-looks.ts";
+import { runQuery, showMs } from "./script-queries.ts";
 
 const UNITS: Readonly<Record<string, number>> = {
   "": 1,

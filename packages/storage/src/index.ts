@@ -38,16 +38,16 @@ export type {
   RepairSource,
   RepairTarget,
 } from "./repair/repair-peers.ts";
-export { UnitExtractor } from "./snapshot/passing-units.ts";
 export {
   DIGEST_BYTES,
   decodeRoot,
   SnapshotChunkList,
   type SnapshotChunkLocation,
   type SnapshotRoot,
-} from "./snapshot/root.ts";
+} from "./snapshot/snapshot-root.ts";
 export type { SnapshotInstaller, SnapshotSender } from "./snapshot/types.ts";
 export { SNAPSHOT_CHUNK_BYTES_MAX } from "./snapshot/types.ts";
+export { UnitExtractor } from "./snapshot/unit-extractor.ts";
 export type {
   Appended,
   AppendRequest,

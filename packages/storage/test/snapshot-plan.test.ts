@@ -8,13 +8,13 @@ import { bodySegmentRef } from "../src/bodies/segment-ledger.ts";
 import { checkUnitRecord } from "../src/checkpoint/page-format.ts";
 import { BodyPlan, type DamagedEntries } from "../src/snapshot/body-plan.ts";
 import { MapPlan } from "../src/snapshot/map-plan.ts";
-import { UnitExtractor } from "../src/snapshot/passing-units.ts";
 import {
   decodeRoot,
   encodeRoot,
   SnapshotChunkList,
   type SnapshotFile,
-} from "../src/snapshot/root.ts";
+} from "../src/snapshot/snapshot-root.ts";
+import { UnitExtractor } from "../src/snapshot/unit-extractor.ts";
 import type { CheckpointUnit } from "../src/store-types.ts";
 import { CheckpointFixture, GROUP } from "./checkpoint-fixture.ts";
 import { answerOf, piecesOf, Sender } from "./snapshot-fixture.ts";

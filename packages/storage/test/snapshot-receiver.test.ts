@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { assert, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import { decodeRoot, snapshotFileName } from "../src/snapshot/root.ts";
+import { decodeRoot, snapshotFileName } from "../src/snapshot/snapshot-root.ts";
 import type { SnapshotInstaller, SnapshotSender } from "../src/snapshot/types.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
 import { GROUP } from "./checkpoint-fixture.ts";

@@ -3,7 +3,12 @@ import { crc32 } from "node:zlib";
 import { assert, logIndex, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import type { DiskError } from "../src/io/disk.ts";
-import { DIGEST_BYTES, decodeRoot, encodeRoot, SnapshotChunkList } from "../src/snapshot/root.ts";
+import {
+  DIGEST_BYTES,
+  decodeRoot,
+  encodeRoot,
+  SnapshotChunkList,
+} from "../src/snapshot/snapshot-root.ts";
 import type { CheckpointMeta, StoreResult } from "../src/store-types.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
 import { FOLDER, GROUP } from "./checkpoint-fixture.ts";

@@ -3,7 +3,7 @@ import { crc32 } from "node:zlib";
 import { logIndex } from "@kqueuey/base";
 import type { GroupStoreLimits } from "../src/group/group-deps.ts";
 import type { BodyRef } from "../src/store-types.ts";
-import { body } from "../src/testing/shelf.ts";
+import { body } from "../src/testing/body-fixture.ts";
 import { ToyNode } from "../src/testing/toy-node.ts";
 
 export const KIB = 1024;

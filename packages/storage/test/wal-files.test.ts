@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { MemoryDisk } from "../src/testing/memory-disk.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
 import { walConfig } from "../src/wal/config.ts";
-import { rewrite, SegmentFiles } from "../src/wal/files.ts";
+import { rewrite, SegmentFiles } from "../src/wal/segment-files.ts";
 import { segmentPath } from "../src/wal/segments.ts";
 import type { SegmentId } from "../src/wal/types.ts";
 

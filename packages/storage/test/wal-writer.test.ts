@@ -4,9 +4,9 @@ import { groupId, incarnation, logIndex, term } from "@kqueuey/base";
 import { describe, expect, test, vi } from "vitest";
 import { openFilesOf } from "../src/testing/open-files.ts";
 import { walConfig } from "../src/wal/config.ts";
-import { GroupBuilder } from "../src/wal/group-builder.ts";
 import { Placements } from "../src/wal/placements.ts";
 import type { SegmentId } from "../src/wal/types.ts";
+import { GroupBuilder } from "../src/wal/write-group-builder.ts";
 import {
   entries,
   GROUP,

@@ -3,7 +3,7 @@ import { groupId, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { TestCommand } from "../../test/commands.ts";
 import { Driver } from "../../test/driver.ts";
-import { send } from "../../test/lived.ts";
+import { send } from "../../test/fixtures.ts";
 import { messageId } from "../commands/message-id.ts";
 import { messageIdBytes } from "../commands/message-id-inverse.ts";
 import { Core } from "../core.ts";

@@ -3,7 +3,7 @@ import { groupId, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { TestCommand } from "../../test/commands.ts";
 import { Driver } from "../../test/driver.ts";
-import { send } from "../../test/lived.ts";
+import { send } from "../../test/fixtures.ts";
 import { Core } from "../core.ts";
 import { queueId } from "../ids.ts";
 import { joinTenant } from "../order/fair.ts";

@@ -3,7 +3,7 @@ import { groupId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { TestCommand } from "../../test/commands.ts";
 import { Driver } from "../../test/driver.ts";
-import { HOUR, leasesOf, send } from "../../test/lived.ts";
+import { HOUR, leasesOf, send } from "../../test/fixtures.ts";
 import { queueId } from "../ids.ts";
 import type { QueueMachine } from "../machine.ts";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { TestCommand } from "../../test/commands.ts";
 import { Driver } from "../../test/driver.ts";
-import { send } from "../../test/lived.ts";
+import { send } from "../../test/fixtures.ts";
 import { queueId } from "../ids.ts";
 import type { QueueMachine } from "../machine.ts";
 

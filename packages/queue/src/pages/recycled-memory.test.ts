@@ -3,7 +3,7 @@ import { groupId, logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { TestCommand } from "../../test/commands.ts";
 import { Driver, resumed } from "../../test/driver.ts";
-import { FIFO, HOUR, MOVED, PLAIN, populatedDriver, send } from "../../test/lived.ts";
+import { FIFO, HOUR, MOVED, PLAIN, populatedDriver, send } from "../../test/fixtures.ts";
 import { queueId } from "../ids.ts";
 import type { QueueMachine } from "../machine.ts";
 

@@ -15,7 +15,7 @@ import {
   PLAIN,
   populatedDriver,
   send,
-} from "../../test/lived.ts";
+} from "../../test/fixtures.ts";
 import { queueId } from "../ids.ts";
 import type { QueueMachine } from "../machine.ts";
 

@@ -9,7 +9,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     promise: "an acknowledged entry is durable on a majority",
     patches: [
       {
-        file: "storage/src/wal/wal.ts",
+        file: "storage/src/wal/wal-writer.ts",
         find: '    const dsync = this.#config.syncMode === "dsync";\n',
         replace: "    const dsync = false;\n",
       },
@@ -131,7 +131,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         replace: "const covered = true;",
       },
       {
-        file: "storage/src/wal/wal.ts",
+        file: "storage/src/wal/wal-writer.ts",
         find: "last > (this.#covered.get(group) ?? 0);",
         replace: "last < 0;",
       },
@@ -153,36 +153,36 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         replace: "if (bodyEntries < 8) this.#giveBack(segment.id);",
       },
       {
-        file: "storage/src/wal/wal.ts",
+        file: "storage/src/wal/wal-writer.ts",
         find: "    this.#segments.remove(segment.id);\n",
         replace: "",
       },
       {
-        file: "storage/src/wal/wal.ts",
+        file: "storage/src/wal/wal-writer.ts",
         find: '      if (segment.state === "active") continue;',
         replace: '      if (segment.state !== "sealed") continue;',
       },
       {
-        file: "storage/src/wal/wal.ts",
+        file: "storage/src/wal/wal-writer.ts",
         find: `    assert(segment.state !== "reclaiming" || segment.pins > 0, "the segment was given back");
     segment.pins += 1;
     this.#reads += 1;`,
         replace: "    segment.pins += 1;\n    this.#reads += 1;",
       },
       {
-        file: "storage/src/wal/wal.ts",
+        file: "storage/src/wal/wal-writer.ts",
         find: 'if (segment.pins === 0 && segment.state === "reclaiming") this.#reclaims.push(segment);',
         replace: "",
       },
       {
-        file: "storage/src/wal/supply.ts",
+        file: "storage/src/wal/segment-allocator.ts",
         find: "      this.#lastId = id;\n",
         replace: `      this.#lastId = id;
       this.#config.reused ??= new Map();
       this.#config.reused.set(path, to);\n`,
       },
       {
-        file: "storage/src/wal/files.ts",
+        file: "storage/src/wal/segment-files.ts",
         find: "    const path = segmentPath(this.#config.directory, segment);",
         replace: `    let path = segmentPath(this.#config.directory, segment);
     while (this.#config.reused?.has(path)) path = this.#config.reused.get(path);`,

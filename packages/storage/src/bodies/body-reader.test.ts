@@ -3,7 +3,7 @@ import { crc32 } from "node:zlib";
 import { equalBytes, type LogIndex, logIndex, Prng, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { type BodyRef, LOST_BODY, type StoreResult } from "../store-types.ts";
-import { body, Shelf } from "../testing/shelf.ts";
+import { body, Shelf } from "../testing/body-fixture.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
 import { BodyReader } from "./body-reader.ts";
 import { EntryCache } from "./entry-cache.ts";

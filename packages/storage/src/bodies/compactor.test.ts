@@ -4,7 +4,7 @@ import { type LogIndex, logIndex, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { FILE_HEADER_BYTES } from "../io/file-header.ts";
 import type { BodyRef, StoreFailure } from "../store-types.ts";
-import { body, Shelf } from "../testing/shelf.ts";
+import { body, Shelf } from "../testing/body-fixture.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
 import { blockTableBytes } from "./body-block.ts";
 import { Compactor } from "./compactor.ts";

@@ -2,7 +2,7 @@
 import { crc32 } from "node:zlib";
 import { logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { body } from "../testing/shelf.ts";
+import { body } from "../testing/body-fixture.ts";
 import { encodeToyEntry, TOY_FRAMING } from "../testing/toy-machine.ts";
 import { encodeBlockTable } from "./body-block.ts";
 import { findRecord } from "./record-finder.ts";

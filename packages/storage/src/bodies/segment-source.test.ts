@@ -5,8 +5,8 @@ import { describe, expect, test } from "vitest";
 import { encodeFileHeader, FILE_HEADER_BYTES } from "../io/file-header.ts";
 import { writeWholeFile } from "../io/files.ts";
 import type { StoreResult } from "../store-types.ts";
+import { body, Shelf } from "../testing/body-fixture.ts";
 import { openFilesOf } from "../testing/open-files.ts";
-import { body, Shelf } from "../testing/shelf.ts";
 import { bodySegmentRef } from "./segment-ledger.ts";
 import type { SegmentBytes } from "./segment-source.ts";
 

@@ -12,7 +12,7 @@ import {
 } from "../../test/store-fixture.ts";
 import type { RepairPeers } from "../repair/repair-peers.ts";
 import type { BodyRef, StoreResult } from "../store-types.ts";
-import { body } from "../testing/shelf.ts";
+import { body } from "../testing/body-fixture.ts";
 import { ToyNode } from "../testing/toy-node.ts";
 
 describe("GroupEngine", () => {

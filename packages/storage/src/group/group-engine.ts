@@ -24,8 +24,8 @@ import { type LoadedGeneration, loadUnits } from "../checkpoint/load-generation.
 import { UnusedLog } from "../checkpoint/sparse-log-detector.ts";
 import { BodyMender } from "../repair/body-repair.ts";
 import { makeLender } from "../repair/repair-source.ts";
-import { Installations } from "../snapshot/installations.ts";
-import { SnapshotSenders } from "../snapshot/senders.ts";
+import { SnapshotSenders } from "../snapshot/snapshot-provider.ts";
+import { Installations } from "../snapshot/snapshot-receiver.ts";
 import type { SnapshotInstaller, SnapshotSender } from "../snapshot/types.ts";
 import type {
   Appended,

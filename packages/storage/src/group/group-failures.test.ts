@@ -3,8 +3,8 @@ import { incarnation, logIndex, monotonic, nodeId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { areReadable, beginCheckpoint, sparse, started } from "../../test/store-fixture.ts";
 import type { CheckpointMeta, StoreResult } from "../store-types.ts";
+import { body } from "../testing/body-fixture.ts";
 import { openFilesOf } from "../testing/open-files.ts";
-import { body } from "../testing/shelf.ts";
 import type { ToyNode } from "../testing/toy-node.ts";
 
 describe("a group's store on a full disk", () => {

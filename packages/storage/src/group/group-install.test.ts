@@ -5,8 +5,8 @@ import { describe, expect, test } from "vitest";
 import type { RepairPeers } from "../repair/repair-peers.ts";
 import type { SnapshotInstaller, SnapshotSender } from "../snapshot/types.ts";
 import type { BodyRef, CheckpointMeta, StoreResult } from "../store-types.ts";
+import { body } from "../testing/body-fixture.ts";
 import { openFilesOf } from "../testing/open-files.ts";
-import { body } from "../testing/shelf.ts";
 import { ToyNode } from "../testing/toy-node.ts";
 import type { GroupStoreLimits } from "./group-deps.ts";
 

@@ -5,8 +5,8 @@ import type { HardState } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
 import type { RepairPeers, RepairRequest } from "../repair/repair-peers.ts";
 import { type BodyRef, LOST_BODY } from "../store-types.ts";
+import { body } from "../testing/body-fixture.ts";
 import type { FaultPlan } from "../testing/memory-disk.ts";
-import { body } from "../testing/shelf.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
 import { ToyNode } from "../testing/toy-node.ts";
 

@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import type { RepairPeers } from "../repair/repair-peers.ts";
 import type { SnapshotSender } from "../snapshot/types.ts";
 import type { BodyRef, StoreResult } from "../store-types.ts";
-import { body } from "../testing/shelf.ts";
+import { body } from "../testing/body-fixture.ts";
 import { ToyNode } from "../testing/toy-node.ts";
 
 const KIB = 1024;

@@ -5,7 +5,7 @@ import type { Entry, HardState } from "@kqueuey/raft";
 import { describe, expect, test, vi } from "vitest";
 import { EntryCache } from "../bodies/entry-cache.ts";
 import type { Appended, AppendRequest, StoreFailure, StoreResult } from "../store-types.ts";
-import { Shelf } from "../testing/shelf.ts";
+import { Shelf } from "../testing/body-fixture.ts";
 import { Placements, type SegmentId } from "../wal/placements.ts";
 import type { WalAdmission, WalAppend, WalAppended, WalDone } from "../wal/types.ts";
 import { type LogStart, LogTail } from "./log-tail.ts";

@@ -4,7 +4,7 @@ import { logIndex, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { bodySegmentRef, IN_MEMORY, isBodySegment } from "../bodies/segment-ledger.ts";
 import type { BodyRef } from "../store-types.ts";
-import { body, Shelf } from "../testing/shelf.ts";
+import { body, Shelf } from "../testing/body-fixture.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
 import { BodyMender, type BodyMenderPorts } from "./body-repair.ts";
 import type { RepairPeers, RepairResponse, RepairTarget } from "./repair-peers.ts";

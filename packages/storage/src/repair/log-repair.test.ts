@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { bodySegmentRef } from "../bodies/segment-ledger.ts";
 import { DEFAULT_LIMITS, type GroupPorts, Pacer } from "../group/group-deps.ts";
 import type { StoreResult } from "../store-types.ts";
-import { body, Shelf } from "../testing/shelf.ts";
+import { body, Shelf } from "../testing/body-fixture.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
 import { LOG_START } from "../wal/group-log.ts";
 import type { Wal } from "../wal/types.ts";

@@ -6,7 +6,7 @@ import { EntryCache } from "../bodies/entry-cache.ts";
 import type { EntryPlace } from "../bodies/entry-map.ts";
 import { bodySegmentRef } from "../bodies/segment-ledger.ts";
 import type { BodyRef } from "../store-types.ts";
-import { body, Shelf } from "../testing/shelf.ts";
+import { body, Shelf } from "../testing/body-fixture.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
 import { entryKindCode } from "../wal/placements.ts";
 import { EntryMender } from "./entry-repair.ts";

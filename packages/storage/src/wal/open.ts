@@ -7,11 +7,11 @@ import type { DirectoryEntry, Disk, DiskDone, DiskError, FileHandle } from "../i
 import { walConfig } from "./config.ts";
 import { BLOCK_BYTES } from "./format.ts";
 import { type LogEnd, type RecoveryResult, recoverLog } from "./recovery.ts";
+import { DRAFT_NAME, type ReadySegment } from "./segment-allocator.ts";
 import { type Segment, segmentPath } from "./segments.ts";
-import type { ActiveSegment } from "./start.ts";
-import { DRAFT_NAME, type ReadySegment } from "./supply.ts";
 import type { OpenWalResult, QuarantineWal, WalConfig, WalDeps, WalFailure } from "./types.ts";
-import { WalWriter } from "./wal.ts";
+import { WalWriter } from "./wal-writer.ts";
+import type { ActiveSegment } from "./writer-state.ts";
 
 type IntactLog = Extract<RecoveryResult, { kind: "intact" }>;
 type OpenDone = (result: OpenWalResult) => void;

@@ -1,7 +1,7 @@
 /** The queues and messages of the reference model, with the operations that involve only one queue. */
-import type { QueueAttributes } from "../src/index.ts";
-import type { TestCommand } from "./commands.ts";
-import type { PlainOutcome } from "./driver.ts";
+import type { QueueAttributes } from "../../src/index.ts";
+import type { TestCommand } from "../commands.ts";
+import type { PlainOutcome } from "../driver.ts";
 import type { FifoModel } from "./fifo-model.ts";
 
 export interface Message {

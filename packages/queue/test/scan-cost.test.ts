@@ -7,7 +7,7 @@ import { PageList } from "../src/pages/page-list.ts";
 import { PagePool } from "../src/pages/page-pool.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
 import { Driver, resumed } from "./driver.ts";
-import { filled, HOUR, leasesOf, send } from "./lived.ts";
+import { filled, HOUR, leasesOf, send } from "./fixtures.ts";
 
 afterEach(() => {
   vi.restoreAllMocks();

@@ -1,7 +1,7 @@
 /** The move task part of the reference model: starting and cancelling tasks, their schedule and their rate limit. */
-import type { TestCommand } from "./commands.ts";
-import type { PlainOutcome } from "./driver.ts";
-import type { Message, ModelQueue, ModelTask } from "./model-queue.ts";
+import type { TestCommand } from "../commands.ts";
+import type { PlainOutcome } from "../driver.ts";
+import type { Message, ModelQueue, ModelTask } from "./queue-model.ts";
 
 export function startMove(
   queue: { readonly nextSequence: number; readonly tasks: ModelTask[] },

@@ -5,7 +5,7 @@ import { queueId } from "../src/index.ts";
 import { GroupTable } from "../src/order/group-table.ts";
 import type { TestCommand } from "./commands.ts";
 import { Driver } from "./driver.ts";
-import { filled, send } from "./lived.ts";
+import { filled, send } from "./fixtures.ts";
 
 const rejected = (reason: string): unknown => [expect.objectContaining({ reason })];
 

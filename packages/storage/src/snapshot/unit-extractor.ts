@@ -4,7 +4,7 @@ import { decodeManifest } from "../checkpoint/manifest.ts";
 import { checkUnitRecord } from "../checkpoint/page-format.ts";
 import type { UnitPlace } from "../checkpoint/unit-table.ts";
 import type { CheckpointUnit } from "../store-types.ts";
-import type { SnapshotChunkLocation } from "./root.ts";
+import type { SnapshotChunkLocation } from "./snapshot-root.ts";
 
 interface PartialUnit extends UnitPlace {
   readonly key: number;

@@ -27,7 +27,7 @@ import {
   encodeRoot,
   SnapshotChunkList,
   type SnapshotFile,
-} from "./root.ts";
+} from "./snapshot-root.ts";
 import { SNAPSHOT_CHUNK_BYTES_MAX } from "./types.ts";
 
 /** Chunks of the entry map that are planned in one step. */

@@ -7,7 +7,7 @@ import { type LogIndex, logIndex, must } from "@kqueuey/base";
 import type { GroupPorts } from "../group/group-deps.ts";
 import type { BodyMender } from "../repair/body-repair.ts";
 import type { StoreDone, StoreFailure } from "../store-types.ts";
-import { LET_GO, PreparedSnapshot, type SnapshotState } from "./prepared.ts";
+import { LET_GO, PreparedSnapshot, type SnapshotState } from "./prepared-snapshot.ts";
 import type { SnapshotSender } from "./types.ts";
 
 /** Maximum number of requests that may wait for one preparation. */

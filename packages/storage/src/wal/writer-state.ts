@@ -3,8 +3,8 @@ import type { GroupId } from "@kqueuey/base";
 import type { FileHandle } from "../io/disk.ts";
 import type { SegmentSalt } from "./format.ts";
 import type { GroupLog } from "./group-log.ts";
+import type { ReadySegment } from "./segment-allocator.ts";
 import type { Segment, SegmentTable } from "./segments.ts";
-import type { ReadySegment } from "./supply.ts";
 
 /** The segment that is being written. */
 export interface ActiveSegment {

@@ -1,7 +1,6 @@
 /** Tests that recovery tells WAL corruption, which no crash can explain, from torn writes. */
 import { crc32 } from "node:zlib";
 import { describe, expect, test } from "vitest";
-import { BLOCK_BYTES, HEADER_BYTES } from "../src/wal/format.ts";
 import {
   entries,
   GROUP,
@@ -10,7 +9,8 @@ import {
   SEGMENT_BYTES,
   segmentOf,
   type WalFixture,
-} from "./wal-fixture.ts";
+} from "../../../../test/wal-fixture.ts";
+import { BLOCK_BYTES, HEADER_BYTES } from "../../../wal/format.ts";
 
 /** Modifies the header at `at` and recomputes its checksum. */
 function forge(bytes: Uint8Array, at: number, change: (header: DataView) => void): void {

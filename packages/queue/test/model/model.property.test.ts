@@ -4,10 +4,10 @@
  */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { TestCommand } from "./commands.ts";
-import { Driver, type PlainOutcome, withMoreTokens } from "./driver.ts";
+import type { TestCommand } from "../commands.ts";
+import { Driver, type PlainOutcome, withMoreTokens } from "../driver.ts";
+import { type DrawnEntry, histories, runs, Scenario } from "../scenario.ts";
 import { Model } from "./model.ts";
-import { type DrawnEntry, histories, runs, Scenario } from "./scenario.ts";
 
 /** Removes the body offsets, which the model does not track. */
 function comparable(outcome: PlainOutcome): PlainOutcome {

@@ -1,6 +1,6 @@
 /** The request ledger of the reference model: two generations of one minute each, and sessions. */
-import type { TestCommand, TestRequest } from "./commands.ts";
-import type { PlainOutcome } from "./driver.ts";
+import type { TestCommand, TestRequest } from "../commands.ts";
+import type { PlainOutcome } from "../driver.ts";
 
 /** What a retry needs: the command, its outcome and, for a receive, the grant. */
 export interface RetryRecord {

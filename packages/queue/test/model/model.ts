@@ -2,13 +2,13 @@
  * The reference model of the state machine, written with plain arrays and loops. The machine must produce the same
  * outcomes. The model has only messages and rules: no pages, timing wheel, bitmaps or encodings.
  */
-import type { QueueAttributes } from "../src/index.ts";
-import { DEAD_LETTER_NOW, DEFAULT_ATTRIBUTES } from "../src/index.ts";
-import { sizeClassOf, sizeOfClass } from "../src/pages/size-class.ts";
-import { failureOf, recordBytes, type TestCommand } from "./commands.ts";
-import type { PlainOutcome } from "./driver.ts";
+import type { QueueAttributes } from "../../src/index.ts";
+import { DEAD_LETTER_NOW, DEFAULT_ATTRIBUTES } from "../../src/index.ts";
+import { sizeClassOf, sizeOfClass } from "../../src/pages/size-class.ts";
+import { failureOf, recordBytes, type TestCommand } from "../commands.ts";
+import type { PlainOutcome } from "../driver.ts";
 import { FifoModel } from "./fifo-model.ts";
-import { accrueCredit, cancelMove, firstMovable, isDue, startMove } from "./model-moves.ts";
+import { accrueCredit, cancelMove, firstMovable, isDue, startMove } from "./move-model.ts";
 import {
   type Counters,
   countersOf,
@@ -21,8 +21,8 @@ import {
   type ModelTask,
   remove,
   updateRound,
-} from "./model-queue.ts";
-import { RequestsModel, type RetryRecord } from "./requests-model.ts";
+} from "./queue-model.ts";
+import { RequestsModel, type RetryRecord } from "./request-model.ts";
 
 const rejected = (reason: string): PlainOutcome => ({ kind: "refused", reason });
 

@@ -15,7 +15,7 @@ import {
   type SnapshotFile,
   type SnapshotRoot,
   snapshotFileName,
-} from "./root.ts";
+} from "./snapshot-root.ts";
 
 /** Maximum number of chunks that may be queued for writing. */
 const WAITING_MAX = 64;

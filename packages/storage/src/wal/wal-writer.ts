@@ -21,11 +21,9 @@ import {
 } from "@kqueuey/base";
 import type { DiskError, DiskResult } from "../io/disk.ts";
 import { entryBytesMax } from "./config.ts";
-import { rewrite, SegmentFiles } from "./files.ts";
 import { BLOCK_BYTES } from "./format.ts";
-import { GroupBuilder } from "./group-builder.ts";
 import { GroupLog, LOG_START } from "./group-log.ts";
-import { Pending } from "./pending.ts";
+import { Pending } from "./pending-append.ts";
 import {
   EXTENT_RECORD_BYTES,
   encodeExtent,
@@ -35,9 +33,9 @@ import {
   encodeSealed,
   RECLAIMED_RECORD_BYTES,
 } from "./records.ts";
+import { SegmentSupply } from "./segment-allocator.ts";
+import { rewrite, SegmentFiles } from "./segment-files.ts";
 import { Segment, type SegmentTable, segmentPath } from "./segments.ts";
-import type { ActiveSegment, WalStart } from "./start.ts";
-import { SegmentSupply } from "./supply.ts";
 import type {
   LogPoint,
   SegmentId,
@@ -55,6 +53,8 @@ import type {
   WalResult,
   WalStats,
 } from "./types.ts";
+import { GroupBuilder } from "./write-group-builder.ts";
+import type { ActiveSegment, WalStart } from "./writer-state.ts";
 
 type State =
   | { readonly kind: "open" }

@@ -14,8 +14,8 @@ import { writeCurrent } from "../group/group-open.ts";
 import { numberInName } from "../io/file-header.ts";
 import { readWholeFile, type StepDone } from "../io/files.ts";
 import { type CheckpointMeta, damage, type StoreDone, type StoreFailure } from "../store-types.ts";
-import { IncomingSnapshot, snapshotId } from "./incoming.ts";
-import { decodeRoot, type SnapshotRoot } from "./root.ts";
+import { IncomingSnapshot, snapshotId } from "./incoming-snapshot.ts";
+import { decodeRoot, type SnapshotRoot } from "./snapshot-root.ts";
 import type { SnapshotInstaller } from "./types.ts";
 
 /** The group's store, as the snapshot receiver needs it. */
