@@ -1,7 +1,7 @@
 /** The catalogue of planted bugs, assembled from one file per subject. */
 import type { PlantedBug } from "./bug.ts";
 import { CONSENSUS_BUGS } from "./catalogue/consensus.ts";
-import { DAMAGE_BUGS } from "./catalogue/disk-faults.ts";
+import { DISK_FAULT_BUGS } from "./catalogue/disk-faults.ts";
 import { FAIR_BUGS } from "./catalogue/fair.ts";
 import { FIFO_BUGS } from "./catalogue/fifo.ts";
 import { MOVE_BUGS } from "./catalogue/moves.ts";
@@ -21,7 +21,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...FAIR_BUGS,
   ...RARE_BUGS,
   ...STORAGE_BUGS,
-  ...DAMAGE_BUGS,
+  ...DISK_FAULT_BUGS,
   ...TIME_BUGS,
   ...REPEATED_FAILURE_BUGS,
 ];

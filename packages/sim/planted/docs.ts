@@ -1,14 +1,14 @@
 /** Generates the table of planted bugs in docs/internals/simulation.md from measured results. */
 import { readFile, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
-import type { Catch } from "./hunt.ts";
+import type { HuntResult } from "./hunt.ts";
 
 const PAGE = fileURLToPath(new URL("../../../docs/internals/simulation.md", import.meta.url));
 const BEGIN = "<!-- planted bugs: written by `npm run sim:planted -- --write-docs` -->";
 const END = "<!-- end of planted bugs -->";
 
 /** Replaces the table on the page. Every bug must have been caught. */
-export async function writeTable(caught: readonly Catch[]): Promise<void> {
+export async function writeTable(caught: readonly HuntResult[]): Promise<void> {
   const page = await readFile(PAGE, "utf8");
   const [before, rest] = split(page, BEGIN);
   const [, after] = split(rest, END);
@@ -16,7 +16,7 @@ export async function writeTable(caught: readonly Catch[]): Promise<void> {
   await writeFile(PAGE, `${before}${BEGIN}\n\n${table.join("\n")}\n\n${END}${after}`);
 }
 
-function rowOf({ bug, outcome }: Catch): string {
+function rowOf({ bug, outcome }: HuntResult): string {
   if (outcome.kind !== "caught") throw new Error(`${bug.name} was not caught`);
   return `| \`${bug.name}\` | \`${outcome.by}\` | ${outcome.seed} of at most ${bug.seedsMax} |`;
 }

@@ -28,7 +28,7 @@ export type Outcome =
   | { readonly kind: "stale"; readonly what: string };
 
 /** A bug with its outcome and the duration of the search. */
-export interface Catch {
+export interface HuntResult {
   readonly bug: PlantedBug;
   readonly outcome: Outcome;
   readonly seconds: number;
@@ -43,11 +43,14 @@ export interface HuntOptions {
   /** Overrides each bug's own limit. */
   readonly seedsMax: number | undefined;
   /** Called with the result of each bug as soon as it is known. */
-  readonly done: (caught: Catch) => void;
+  readonly done: (caught: HuntResult) => void;
 }
 
 /** Searches for all bugs and returns the results in the same order. */
-export async function hunt(bugs: readonly PlantedBug[], options: HuntOptions): Promise<Catch[]> {
+export async function hunt(
+  bugs: readonly PlantedBug[],
+  options: HuntOptions,
+): Promise<HuntResult[]> {
   const folder = await mkdtemp(join(tmpdir(), "planted-bugs-"));
   try {
     const all = new Hunt(folder, options);
@@ -79,8 +82,8 @@ class Hunt {
     this.#baselineBundle = bundle([], path).then(() => path);
   }
 
-  async run(bugs: readonly PlantedBug[]): Promise<Catch[]> {
-    const results = new Map<PlantedBug, Catch>();
+  async run(bugs: readonly PlantedBug[]): Promise<HuntResult[]> {
+    const results = new Map<PlantedBug, HuntResult>();
     const queue = [...bugs];
     const work = async (): Promise<void> => {
       for (;;) {

@@ -7,7 +7,7 @@ import { exitWithUsageError, integerFlag, readFlags } from "../../../scripts/fla
 import type { PlantedBug } from "./bug.ts";
 import { PLANTED_BUGS } from "./catalogue.ts";
 import { writeTable } from "./docs.ts";
-import { type Catch, hunt } from "./hunt.ts";
+import { type HuntResult, hunt } from "./hunt.ts";
 
 const HELP = `npm run sim:planted -- [flags]
 
@@ -54,7 +54,7 @@ function chosen(): readonly PlantedBug[] {
   });
 }
 
-function describe({ bug, outcome, seconds }: Catch): string {
+function describe({ bug, outcome, seconds }: HuntResult): string {
   const name = bug.name.padEnd(46);
   const time = `${seconds.toFixed(1)} s`.padStart(8);
   switch (outcome.kind) {

@@ -10,8 +10,8 @@ import type { Trial, Verdict } from "./trial-messages.ts";
 
 function runTrial({ plan, scenario }: Trial): Verdict {
   try {
-    const direction = scenario === undefined ? undefined : SCENARIOS[scenario];
-    const { violations, faults, acknowledged } = execute(plan, direction);
+    const script = scenario === undefined ? undefined : SCENARIOS[scenario];
+    const { violations, faults, acknowledged } = execute(plan, script);
     return { faults, acknowledged, violations: oneEach(violations) };
   } catch (error) {
     // An assertion in the product failed, which would stop a real process.

@@ -3,7 +3,7 @@
  * with one kind of fault at a steady pace. They change only the plan, so the unmodified code runs the same trials.
  */
 import { TRUE_CLOCK } from "../src/cluster/clocks.ts";
-import type { Strike } from "../src/nemesis/fault.ts";
+import type { Fault } from "../src/nemesis/fault.ts";
 import type { Plan } from "../src/plan.ts";
 import {
   type FairPlan,
@@ -17,7 +17,7 @@ const KIB = 1024;
 const VISIBILITY_TIMEOUT_MS = 600;
 
 /** Returns a fault-free plan with a simple workload and WAL segments that fit large entries. */
-export function quiet(plan: Plan, nodes = 3): Plan {
+export function faultFree(plan: Plan, nodes = 3): Plan {
   return {
     ...plan,
     nodes,
@@ -31,7 +31,7 @@ export function quiet(plan: Plan, nodes = 3): Plan {
     },
     sizes: { ...plan.sizes, walSegmentBytes: 1024 * KIB },
     workload: { ...plainWorkload(VISIBILITY_TIMEOUT_MS), pauseMs: 40 },
-    strikes: [],
+    faults: [],
     lastingMinority: [],
   };
 }
@@ -45,7 +45,7 @@ export function slowDisks(plan: Plan): Plan {
 }
 
 /** Uses a queue that dead-letters its messages after two receives. */
-export function fragile(plan: Plan): Plan {
+export function withDeadLetterQueue(plan: Plan): Plan {
   const [orders] = plainWorkload(VISIBILITY_TIMEOUT_MS).queues;
   if (orders === undefined) return plan;
   const fragileOrders = { ...orders, maximumReceives: 2, deadLetterQueue: 1 };
@@ -53,7 +53,7 @@ export function fragile(plan: Plan): Plan {
 }
 
 /** Turns all queues into FIFO queues. */
-export function inOrder(plan: Plan, fifo: Partial<FifoPlan> = {}): Plan {
+export function withFifoQueues(plan: Plan, fifo: Partial<FifoPlan> = {}): Plan {
   const defaults = { deduplicationScope: "queue", groups: 3, repeatedIds: 0, attempts: 0 } as const;
   const queues = plan.workload.queues.map((queue) => ({
     ...queue,
@@ -86,7 +86,7 @@ export function shortLeases(plan: Plan): Plan {
 }
 
 /** Uses a retention period of one second. */
-export function fleeting(plan: Plan): Plan {
+export function withShortRetention(plan: Plan): Plan {
   const queues = plan.workload.queues.map((queue) => ({ ...queue, retentionMs: 1_000 }));
   return withLoad(plan, { queues });
 }
@@ -113,15 +113,15 @@ export function withSmallFiles(plan: Plan): Plan {
 }
 
 /** Repeats the given faults every `everyMs` for `faultyMs`. */
-export function withStrikes(
+export function withFaults(
   plan: Plan,
   pace: { readonly everyMs: number; readonly faultyMs: number },
-  strikesAt: (atMs: number) => readonly Strike[],
+  faultsAt: (atMs: number) => readonly Fault[],
 ): Plan {
-  const strikes: Strike[] = [];
+  const faults: Fault[] = [];
   for (let atMs = pace.everyMs; atMs < pace.faultyMs; atMs += pace.everyMs) {
-    strikes.push(...strikesAt(atMs));
+    faults.push(...faultsAt(atMs));
   }
-  strikes.sort((a, b) => a.atMs - b.atMs);
-  return { ...plan, faultyMs: pace.faultyMs, strikes };
+  faults.sort((a, b) => a.atMs - b.atMs);
+  return { ...plan, faultyMs: pace.faultyMs, faults };
 }

@@ -10,7 +10,7 @@ import { Campaign, type CampaignResult, type Trial, trialsOfSeeds } from "./camp
 import { type CampaignOptions, HELP, parseOptions, UsageError } from "./campaign/options.ts";
 import { planOfCode } from "./campaign/plan-code.ts";
 import { PlanError, readPlan } from "./campaign/plan-file.ts";
-import { Screen } from "./campaign/progress-printer.ts";
+import { ProgressPrinter } from "./campaign/progress-printer.ts";
 import { readRegressions } from "./campaign/regressions.ts";
 import { describeTally } from "./report/progress.ts";
 
@@ -40,19 +40,19 @@ async function main(): Promise<number> {
 async function runCampaign(options: CampaignOptions): Promise<number> {
   const { trials, total, title } = trialsOf(options);
   const commit = currentCommit();
-  const say = options.json ? console.error : console.log;
-  const screen = new Screen(say, options.json ? process.stderr : process.stdout);
-  screen.say(`${title}, ${options.workers} threads, commit ${commit}`);
+  const print = options.json ? console.error : console.log;
+  const printer = new ProgressPrinter(print, options.json ? process.stderr : process.stdout);
+  printer.print(`${title}, ${options.workers} threads, commit ${commit}`);
   const campaign = new Campaign(options, {
-    say: (line) => screen.say(line),
-    show: (line) => screen.show(line),
+    print: (line) => printer.print(line),
+    showProgress: (line) => printer.showProgress(line),
     commit,
     folder: join(ROOT, ".kqueuey", "sim"),
   });
   const result = await campaign.run(trials, total);
   for (const line of describeTally(result.tally, result.elapsedMs, result.processorMs))
-    screen.say(line);
-  screen.say(describeVerdict(result));
+    printer.print(line);
+  printer.print(describeVerdict(result));
   if (options.json) console.log(JSON.stringify({ commit, ...result }, undefined, 2));
   return result.failures.length > 0 ? EXIT.violation : EXIT.ok;
 }

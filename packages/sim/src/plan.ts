@@ -6,9 +6,9 @@ import type { Prng } from "@kqueuey/base";
 import type { ClockPlan } from "./cluster/clocks.ts";
 import type { NetworkFaults } from "./cluster/network.ts";
 import type { LatencyMs } from "./disk/disk-faults.ts";
-import { drawStrikes } from "./nemesis/draw.ts";
-import { drawMore } from "./nemesis/draw-compound.ts";
-import type { Strike } from "./nemesis/fault.ts";
+import { drawFaults } from "./nemesis/draw.ts";
+import { drawCompoundFaults } from "./nemesis/draw-compound.ts";
+import type { Fault } from "./nemesis/fault.ts";
 import { stream } from "./random-streams.ts";
 import { drawFairQueues } from "./workload/fair-plan.ts";
 import { drawFifoQueues } from "./workload/fifo-plan.ts";
@@ -45,7 +45,7 @@ export interface Plan {
   readonly sizes: SizePlan;
   readonly workload: WorkloadPlan;
   /** In time order. */
-  readonly strikes: readonly Strike[];
+  readonly faults: readonly Fault[];
   /** Nodes that stay down after the fault phase until the others have drained all queues without them. */
   readonly lastingMinority: readonly number[];
   /** Whether every start of every node has the bootstrap flag, as if it had been left in a service definition. */
@@ -58,7 +58,7 @@ export interface PlanSize {
   /** Restricts the queue types, to reproduce seeds recorded before the later types existed. */
   readonly only?: "standard" | "fifo";
   /** Omits compound and cluster-wide faults, to reproduce seeds recorded before they existed. */
-  readonly singly?: boolean;
+  readonly withoutCompoundFaults?: boolean;
 }
 
 const KIB = 1024;
@@ -79,16 +79,18 @@ export function planOf(seed: number, size: PlanSize): Plan {
     disk: drawDisk(random),
     sizes: withoutCache(seed, drawSizes(random), size.only),
     workload: withOptionalWorkloads(seed, standard, size.only),
-    strikes: drawStrikes(stream(seed, "strikes"), { nodes, faultyMs: size.faultyMs }),
+    faults: drawFaults(stream(seed, "strikes"), { nodes, faultyMs: size.faultyMs }),
     lastingMinority: drawMinority(random, nodes),
   };
-  return size.only === undefined && size.singly !== true ? withCompoundFaults(plan) : plan;
+  return size.only === undefined && size.withoutCompoundFaults !== true
+    ? withCompoundFaults(plan)
+    : plan;
 }
 
 /** Adds compound faults and, in some seeds, a leftover bootstrap flag. */
 function withCompoundFaults(plan: Plan): Plan {
   const hasBootstrapFlag = stream(plan.seed, "old flag").chance(1, 4);
-  const more = drawMore(plan.seed, plan, plan.strikes);
+  const more = drawCompoundFaults(plan.seed, plan, plan.faults);
   return { ...plan, ...more, ...(hasBootstrapFlag ? { bootstrap: true } : {}) };
 }
 

@@ -6,11 +6,11 @@ import type { NodeId } from "@kqueuey/base";
 import type { Checker, Violation } from "./checkers/checker.ts";
 import { allCheckers } from "./checkers/index.ts";
 import { SimCluster } from "./cluster/cluster.ts";
-import type { Strike } from "./nemesis/fault.ts";
+import type { Fault } from "./nemesis/fault.ts";
 import { Nemesis } from "./nemesis/nemesis.ts";
 import type { Plan } from "./plan.ts";
 import { stream } from "./random-streams.ts";
-import { Watch } from "./report/violation-tracer.ts";
+import { ViolationTracer } from "./report/violation-tracer.ts";
 import { Workload } from "./workload/workload.ts";
 
 /** The violations, statistics and trace of a run. */
@@ -35,28 +35,24 @@ const FIRST_LEADER_LIMIT_MS = 30_000;
 /** A file that is no longer needed must be closed within this time. */
 const CLOSE_LIMIT_MS = 5_000;
 /** After these faults, the cluster cannot be expected to know how long an outage lasted. */
-const TIME_LOSING_FAULTS: ReadonlySet<Strike["kind"]> = new Set([
+const TIME_LOSING_FAULTS: ReadonlySet<Fault["kind"]> = new Set([
   "clock-jump",
   "wipe",
   "old-disk",
-  "disks-in-turn",
-  "damage",
-  "stray-write",
+  "rolling-disk-replacement",
+  "corruption",
+  "misdirected-write",
 ]);
 
 /**
  * A scripted scenario that replaces the fault phase. It drives the cluster into a specific state and returns the
  * violations that it observed and that no checker can see.
  */
-export type Direction = (cluster: SimCluster) => readonly Violation[];
+export type Scenario = (cluster: SimCluster) => readonly Violation[];
 
 /** Runs a plan deterministically to its end. `older` lists the nodes that start as an older version. */
-export function execute(
-  plan: Plan,
-  direction?: Direction,
-  older: readonly NodeId[] = [],
-): RunResult {
-  return new Run(plan, older).execute(direction);
+export function execute(plan: Plan, scenario?: Scenario, older: readonly NodeId[] = []): RunResult {
+  return new Run(plan, older).execute(scenario);
 }
 
 class Run {
@@ -69,9 +65,9 @@ class Run {
   constructor(plan: Plan, older: readonly NodeId[]) {
     this.#plan = plan;
     this.#checkers = allCheckers({
-      keepsTime: !plan.strikes.some(({ kind }) => TIME_LOSING_FAULTS.has(kind)),
+      keepsTime: !plan.faults.some(({ kind }) => TIME_LOSING_FAULTS.has(kind)),
     });
-    const watch = new Watch(this.#checkers, (id, what) => this.#cluster.log(id, what));
+    const tracer = new ViolationTracer(this.#checkers, (id, what) => this.#cluster.log(id, what));
     this.#cluster = new SimCluster({
       seed: stream(plan.seed, "cluster").nextU32(),
       nodes: plan.nodes,
@@ -80,29 +76,29 @@ class Run {
       diskFaults: plan.disk,
       ...plan.sizes,
       bootstrap: plan.bootstrap === true,
-      observers: [...this.#checkers, watch],
+      observers: [...this.#checkers, tracer],
     });
     for (const id of older) this.#cluster.older.add(id);
     this.#nemesis = new Nemesis(this.#cluster, plan.network);
     this.#workload = new Workload(this.#cluster, plan.workload);
   }
 
-  execute(direction: Direction | undefined): RunResult {
+  execute(scenario: Scenario | undefined): RunResult {
     const cluster = this.#cluster;
     cluster.startAll();
     cluster.awaitLeader(FIRST_LEADER_LIMIT_MS);
     this.#workload.createQueues();
     this.#workload.start();
-    this.#nemesis.begin(this.#plan.strikes);
-    const seen = direction?.(cluster) ?? [];
-    if (direction === undefined) cluster.world.runFor(this.#plan.faultyMs);
+    this.#nemesis.begin(this.#plan.faults);
+    const seen = scenario?.(cluster) ?? [];
+    if (scenario === undefined) cluster.world.runFor(this.#plan.faultyMs);
     const drained = this.#heal();
     return {
       plan: this.#plan,
-      violations: [...seen, ...this.#judge(drained)],
+      violations: [...seen, ...this.#check(drained)],
       acknowledged: this.#workload.acknowledged,
       tombstones: this.#workload.tombstones,
-      faults: this.#nemesis.struck,
+      faults: this.#nemesis.injected,
       virtualMs: cluster.world.nowMs,
       steps: cluster.world.steps,
       trace: cluster.trace,
@@ -121,28 +117,29 @@ class Run {
     return world.runUntil(() => this.#isSettled(), limitMs) && drained;
   }
 
-  #judge(drained: boolean): Violation[] {
+  #check(drained: boolean): Violation[] {
     const cluster = this.#cluster;
     const { history } = this.#workload;
     const violations: Violation[] = [];
-    const broken = (promise: string, what: string): void => {
+    const report = (promise: string, what: string): void => {
       violations.push({ checker: "run", promise, what });
     };
-    if (!drained) broken("the cluster makes progress once a majority is up", this.#describeRest());
-    for (const { node, reason } of cluster.deaths) {
-      broken("no node exits with a fatal error", `node ${node}: ${reason}`);
+    if (!drained)
+      report("the cluster makes progress once a majority is up", this.#describePending());
+    for (const { node, reason } of cluster.fatalExits) {
+      report("no node exits with a fatal error", `node ${node}: ${reason}`);
     }
     // No plan gives a majority stale disks, so this event is a false alarm that tells operators to stop everything.
     const alarm = cluster.trace.find((line) => line.includes(" log.forgotten "));
-    if (alarm !== undefined) broken("no leader reports the loss of acknowledged entries", alarm);
+    if (alarm !== undefined) report("no leader reports the loss of acknowledged entries", alarm);
     const leftOpen = drained ? this.#filesLeftOpen() : "";
-    if (leftOpen !== "") broken("no file handles are leaked", leftOpen);
+    if (leftOpen !== "") report("no file handles are leaked", leftOpen);
     const states = new Set(cluster.ids.map((id) => this.#stateOf(id)));
-    if (drained && states.size > 1) broken("all replicas converge", [...states].join(" / "));
+    if (drained && states.size > 1) report("all replicas converge", [...states].join(" / "));
     for (const id of cluster.ids) {
       const what = cluster.replica(id)?.machine.checkInvariants();
       if (what !== undefined)
-        broken("the invariants of the state machine hold", `node ${id}: ${what}`);
+        report("the invariants of the state machine hold", `node ${id}: ${what}`);
     }
     violations.push(...this.#nemesis.violations);
     for (const checker of this.#checkers) {
@@ -186,7 +183,7 @@ class Run {
     const cluster = this.#cluster;
     const leader = cluster.leader();
     const replica = leader === undefined ? undefined : cluster.replica(leader);
-    if (replica === undefined || !this.#nemesis.isCured || !this.#isDrained()) return false;
+    if (replica === undefined || !this.#nemesis.isHealed || !this.#isDrained()) return false;
     const { membership, membershipCommitted, lastIndex } = replica.raft.status();
     const voters = membership.members.filter((each) => each.role === "voter").length;
     if (voters < cluster.ids.length || membership.outgoing.length > 0) return false;
@@ -195,14 +192,14 @@ class Run {
     return cluster.ids.every((id) => cluster.replica(id)?.machine.appliedIndex === applied);
   }
 
-  #describeRest(): string {
+  #describePending(): string {
     const cluster = this.#cluster;
     const leader = cluster.leader();
     const machine = leader === undefined ? undefined : cluster.replica(leader)?.machine;
     const states = cluster.ids.map((id) => `${id}=${this.#stateOf(id)}`).join(" ");
     return (
-      `leader ${leader ?? "none"}, ${this.#workload.describeRest(machine)}, ${states}, ` +
-      `${this.#nemesis.patients} awaiting readmission`
+      `leader ${leader ?? "none"}, ${this.#workload.describePending(machine)}, ${states}, ` +
+      `${this.#nemesis.recoveries} awaiting readmission`
     );
   }
 }

@@ -1,6 +1,6 @@
 /** Planted bugs in Raft: votes, quorums and commits. */
 import type { PlantedBug } from "../bug.ts";
-import { PACE, quiet, slowDisks, withLoad, withStrikes } from "../tuning.ts";
+import { faultFree, PACE, slowDisks, withFaults, withLoad } from "../tuning.ts";
 
 const MIB = 1_048_576;
 
@@ -18,8 +18,8 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["membership", "log-matching", "no-acknowledged-send-lost"],
     plan: (plan) =>
-      withStrikes(slowDisks(quiet(plan)), PACE, (atMs) => [
-        { kind: "power-cut", atMs, lastsMs: 200 },
+      withFaults(slowDisks(faultFree(plan)), PACE, (atMs) => [
+        { kind: "power-cut", atMs, durationMs: 200 },
       ]),
     seedsMax: 15,
   },
@@ -35,7 +35,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["one-leader-per-term", "probation"],
     scenario: "two-candidates",
-    plan: (plan) => quiet(plan),
+    plan: (plan) => faultFree(plan),
     seedsMax: 10,
   },
   {
@@ -50,7 +50,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["log-matching", "membership"],
     scenario: "figure-8",
-    plan: (plan) => quiet(plan, 5),
+    plan: (plan) => faultFree(plan, 5),
     seedsMax: 5,
     gate: true,
   },
@@ -64,12 +64,12 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
         replace: "campaign(core, false);",
       },
     ],
-    caughtBy: ["undisturbed"],
+    caughtBy: ["no-disruption"],
     plan: (plan) =>
-      withStrikes(quiet(plan), { everyMs: 200, faultyMs: 10_500 }, (atMs) =>
+      withFaults(faultFree(plan), { everyMs: 200, faultyMs: 10_500 }, (atMs) =>
         atMs > 200
           ? []
-          : [{ kind: "isolate", atMs, victim: "follower", ways: "both", lastsMs: 10_000 }],
+          : [{ kind: "isolate", atMs, victim: "follower", ways: "both", durationMs: 10_000 }],
       ),
     seedsMax: 5,
     gate: true,
@@ -93,15 +93,15 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["log-matching", "membership"],
     plan: (plan) =>
-      withStrikes(quiet(plan), { everyMs: 2_000, faultyMs: 6_500 }, (atMs) => [
-        { kind: "isolate", atMs, victim: "follower", ways: "both", lastsMs: 400 },
+      withFaults(faultFree(plan), { everyMs: 2_000, faultyMs: 6_500 }, (atMs) => [
+        { kind: "isolate", atMs, victim: "follower", ways: "both", durationMs: 400 },
         {
           kind: "crash",
           atMs: atMs + 405,
           victim: "leader",
           power: true,
           effect: 0,
-          lastsMs: 1_200,
+          durationMs: 1_200,
         },
       ]),
     seedsMax: 5,
@@ -117,7 +117,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["one-leader-per-term", "probation"],
-    plan: (plan) => quiet(plan),
+    plan: (plan) => faultFree(plan),
     scenario: "two-candidates",
     seedsMax: 5,
     gate: true,
@@ -148,8 +148,8 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["probation", "log-matching"],
-    scenario: "forgotten-majority",
-    plan: (plan) => quiet(plan, 5),
+    scenario: "wiped-majority",
+    plan: (plan) => faultFree(plan, 5),
     seedsMax: 5,
   },
   {
@@ -168,8 +168,8 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["probation", "log-matching"],
-    scenario: "forgotten-majority",
-    plan: (plan) => ({ ...quiet(plan, 5), faultyMs: 1_000 }),
+    scenario: "wiped-majority",
+    plan: (plan) => ({ ...faultFree(plan, 5), faultyMs: 1_000 }),
     seedsMax: 5,
   },
   {
@@ -188,9 +188,9 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["log-matching", "membership"],
-    scenario: "removed-unheard",
+    scenario: "removed-unaware",
     plan: (plan) => {
-      const base = quiet(plan, 5);
+      const base = faultFree(plan, 5);
       // Avoid log truncation, so that the log still holds the original membership.
       const sizes = { ...base.sizes, checkpointEveryBytes: MIB, retainedBytesMax: MIB };
       return { ...base, faultyMs: 1_000, sizes };
@@ -207,12 +207,12 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
         replace: "",
       },
     ],
-    caughtBy: ["current-reads", "attribute-linearizability"],
+    caughtBy: ["linearizable-reads", "attribute-linearizability"],
     plan: (plan) =>
-      withStrikes(
-        withLoad(quiet(plan), { readers: 3, otherPauseMs: 20 }),
+      withFaults(
+        withLoad(faultFree(plan), { readers: 3, otherPauseMs: 20 }),
         { everyMs: 2_500, faultyMs: 8_000 },
-        (atMs) => [{ kind: "isolate", atMs, victim: "leader", ways: "both", lastsMs: 2_000 }],
+        (atMs) => [{ kind: "isolate", atMs, victim: "leader", ways: "both", durationMs: 2_000 }],
       ),
     seedsMax: 10,
   },
@@ -228,7 +228,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["membership", "log-matching"],
     scenario: "half-of-a-joint-change",
-    plan: (plan) => quiet(plan, 5),
+    plan: (plan) => faultFree(plan, 5),
     seedsMax: 5,
     gate: true,
   },
@@ -244,7 +244,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["membership"],
     scenario: "learners-only",
-    plan: (plan) => quiet(plan, 5),
+    plan: (plan) => faultFree(plan, 5),
     seedsMax: 5,
   },
   {
@@ -259,8 +259,8 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["nemesis"],
     plan: (plan) =>
-      withStrikes(quiet(plan), { everyMs: 1_500, faultyMs: 5_000 }, (atMs) => [
-        { kind: "old-disk", atMs, node: 2, agoMs: 1_000, lastsMs: 100 },
+      withFaults(faultFree(plan), { everyMs: 1_500, faultyMs: 5_000 }, (atMs) => [
+        { kind: "old-disk", atMs, node: 2, agoMs: 1_000, durationMs: 100 },
       ]),
     seedsMax: 10,
   },
@@ -281,8 +281,8 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["log-matching"],
     plan: (plan) =>
-      withStrikes(quiet(plan), { everyMs: 3_000, faultyMs: 9_000 }, (atMs) => [
-        { kind: "isolate", atMs, victim: "leader", ways: "both", lastsMs: 2_500 },
+      withFaults(faultFree(plan), { everyMs: 3_000, faultyMs: 9_000 }, (atMs) => [
+        { kind: "isolate", atMs, victim: "leader", ways: "both", durationMs: 2_500 },
       ]),
     seedsMax: 5,
   },
@@ -298,15 +298,15 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["membership", "log-matching"],
     plan: (plan) =>
-      withStrikes(quiet(plan), { everyMs: 800, faultyMs: 6_000 }, (atMs) => [
+      withFaults(faultFree(plan), { everyMs: 800, faultyMs: 6_000 }, (atMs) => [
         {
-          kind: "weather",
+          kind: "degraded-network",
           atMs,
           delayMsMax: 40,
           lossPer10k: 0,
           duplicatePer10k: 2_000,
           reorder: true,
-          lastsMs: 700,
+          durationMs: 700,
         },
         {
           kind: "crash",
@@ -314,7 +314,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
           victim: "leader",
           power: false,
           effect: 0,
-          lastsMs: 300,
+          durationMs: 300,
         },
       ]),
     seedsMax: 5,
@@ -336,7 +336,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["log-matching", "state-equality", "run"],
-    plan: (plan) => quiet(plan),
+    plan: (plan) => faultFree(plan),
     scenario: "replaced-suffix",
     seedsMax: 5,
   },

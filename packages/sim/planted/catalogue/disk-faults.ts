@@ -1,9 +1,9 @@
 /** Planted bugs in the handling of corrupt, full and stale disks, and of data from another cluster. */
 import type { PlantedBug } from "../bug.ts";
-import { quiet } from "../tuning.ts";
+import { faultFree } from "../tuning.ts";
 
 /** The planted bugs in the handling of disk faults. */
-export const DAMAGE_BUGS: readonly PlantedBug[] = [
+export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
   {
     name: "a-damaged-body-is-passed-on",
     promise: "only messages that were sent are delivered",
@@ -15,8 +15,8 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario"],
-    plan: (plan) => quiet(plan),
-    scenario: "damaged-on-its-way",
+    plan: (plan) => faultFree(plan),
+    scenario: "corrupt-entry-replicated",
     seedsMax: 1,
   },
   {
@@ -30,8 +30,8 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario"],
-    plan: (plan) => quiet(plan),
-    scenario: "late-answer",
+    plan: (plan) => faultFree(plan),
+    scenario: "late-repair-response",
     seedsMax: 1,
   },
   {
@@ -45,7 +45,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario"],
-    plan: (plan) => quiet(plan),
+    plan: (plan) => faultFree(plan),
     scenario: "full-then-drained",
     seedsMax: 1,
   },
@@ -60,7 +60,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario"],
-    plan: (plan) => quiet(plan),
+    plan: (plan) => faultFree(plan),
     scenario: "uneven-disks",
     seedsMax: 1,
   },
@@ -75,7 +75,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario"],
-    plan: (plan) => quiet(plan),
+    plan: (plan) => faultFree(plan),
     scenario: "uneven-disks",
     seedsMax: 1,
   },
@@ -90,7 +90,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario"],
-    plan: (plan) => quiet(plan),
+    plan: (plan) => faultFree(plan),
     scenario: "uneven-disks",
     seedsMax: 1,
   },
@@ -106,7 +106,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario"],
-    plan: (plan) => quiet(plan),
+    plan: (plan) => faultFree(plan),
     scenario: "one-of-three-alone",
     seedsMax: 1,
   },
@@ -121,8 +121,8 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario"],
-    plan: (plan) => quiet(plan),
-    scenario: "odd-leader",
+    plan: (plan) => faultFree(plan),
+    scenario: "diverged-leader",
     seedsMax: 1,
   },
   {
@@ -141,8 +141,8 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario"],
-    plan: (plan) => quiet(plan),
-    scenario: "old-copies-in-turn",
+    plan: (plan) => faultFree(plan),
+    scenario: "rolling-stale-disks",
     seedsMax: 5,
   },
 ];

@@ -2,26 +2,26 @@
 import type { Plan } from "../../src/plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import {
-  fragile,
+  faultFree,
   PACE,
-  quiet,
+  withDeadLetterQueue,
+  withFaults,
   withGroups,
   withLoad,
   withRates,
   withSmallFiles,
-  withStrikes,
 } from "../tuning.ts";
 
 /** Builds a backlog: few workers take small batches and occasionally abandon or release them. */
 function withBacklog(plan: Plan): Plan {
-  const load = withLoad(quiet(plan), { sendMax: 12, receiveMax: 4, workers: 2 });
+  const load = withLoad(faultFree(plan), { sendMax: 12, receiveMax: 4, workers: 2 });
   return withGroups(withRates(load, { abandon: 1_500, release: 1_500 }));
 }
 
 /** Adds small checkpoints and repeated power cuts on all nodes. */
 function restarting(plan: Plan): Plan {
-  return withStrikes(withSmallFiles(plan), PACE, (atMs) => [
-    { kind: "power-cut", atMs, lastsMs: 100 },
+  return withFaults(withSmallFiles(plan), PACE, (atMs) => [
+    { kind: "power-cut", atMs, durationMs: 100 },
   ]);
 }
 
@@ -168,7 +168,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     caughtBy: ["quiet-first"],
     plan: (plan) =>
       withGroups(
-        withLoad(fragile(withRates(quiet(plan), { abandon: 5_000 })), {
+        withLoad(withDeadLetterQueue(withRates(faultFree(plan), { abandon: 5_000 })), {
           sendMax: 12,
           receiveMax: 4,
         }),
@@ -189,7 +189,9 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["quiet-first"],
     plan: (plan) =>
-      withGroups(withLoad(fragile(withBacklog(plan)), { movers: 2, otherPauseMs: 200 })),
+      withGroups(
+        withLoad(withDeadLetterQueue(withBacklog(plan)), { movers: 2, otherPauseMs: 200 }),
+      ),
     seedsMax: 5,
   },
 ];

@@ -2,34 +2,34 @@
 import type { Plan } from "../../src/plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import {
-  fragile,
-  inOrder,
+  faultFree,
   PACE,
-  quiet,
+  withDeadLetterQueue,
+  withFaults,
+  withFifoQueues,
   withLoad,
   withRates,
   withSmallFiles,
-  withStrikes,
 } from "../tuning.ts";
 
 /** Uses workers that take small batches and occasionally abandon or release them. */
 function withUnreliableWorkers(plan: Plan): Plan {
-  const load = withLoad(quiet(plan), { receiveMax: 3 });
-  return inOrder(withRates(load, { abandon: 2_000, release: 3_000 }));
+  const load = withLoad(faultFree(plan), { receiveMax: 3 });
+  return withFifoQueues(withRates(load, { abandon: 2_000, release: 3_000 }));
 }
 
 /** Adds small checkpoints and repeated power cuts on all nodes. */
 function restarting(plan: Plan): Plan {
-  return withStrikes(withSmallFiles(plan), PACE, (atMs) => [
-    { kind: "power-cut", atMs, lastsMs: 100 },
+  return withFaults(withSmallFiles(plan), PACE, (atMs) => [
+    { kind: "power-cut", atMs, durationMs: 100 },
   ]);
 }
 
 /** Uses a light load and a run that is long enough for deduplication ids to expire. */
 function long(plan: Plan): Plan {
   const load = { senders: 1, workers: 1, sendMax: 1, pauseMs: 12_000, waitMsMax: 20_000 };
-  const base = withRates(withLoad(quiet(plan), load), { release: 0, late: 0 });
-  return { ...inOrder(base, { repeatedIds: 5_000 }), faultyMs: 660_000 };
+  const base = withRates(withLoad(faultFree(plan), load), { release: 0, late: 0 });
+  return { ...withFifoQueues(base, { repeatedIds: 5_000 }), faultyMs: 660_000 };
 }
 
 /** The planted bugs in FIFO queues. */
@@ -111,7 +111,8 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["counters"],
-    plan: (plan) => inOrder(fragile(withRates(quiet(plan), { abandon: 4_000 }))),
+    plan: (plan) =>
+      withFifoQueues(withDeadLetterQueue(withRates(faultFree(plan), { abandon: 4_000 }))),
     seedsMax: 5,
   },
   {
@@ -127,8 +128,8 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["audited-moves", "counters"],
     plan: (plan) =>
-      inOrder(
-        withLoad(fragile(withRates(quiet(plan), { abandon: 4_000 })), {
+      withFifoQueues(
+        withLoad(withDeadLetterQueue(withRates(faultFree(plan), { abandon: 4_000 })), {
           movers: 2,
           otherPauseMs: 200,
         }),
@@ -146,8 +147,8 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
           "      readKey(records, offset, key);\n      if (this.#content !== FIFO_UNIT.deduplications) this.#index.set(",
       },
     ],
-    caughtBy: ["deduplication", "answers"],
-    plan: (plan) => restarting(inOrder(quiet(plan), { repeatedIds: 5_000 })),
+    caughtBy: ["deduplication", "responses"],
+    plan: (plan) => restarting(withFifoQueues(faultFree(plan), { repeatedIds: 5_000 })),
     seedsMax: 5,
     gate: true,
   },
@@ -162,7 +163,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["deduplication"],
-    plan: (plan) => inOrder(quiet(plan), { repeatedIds: 5_000 }),
+    plan: (plan) => withFifoQueues(faultFree(plan), { repeatedIds: 5_000 }),
     seedsMax: 5,
   },
   {
@@ -181,7 +182,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
   }`,
       },
     ],
-    caughtBy: ["answers", "counters"],
+    caughtBy: ["responses", "counters"],
     plan: long,
     seedsMax: 5,
   },
@@ -196,9 +197,9 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
           '  if (queue.attributes.fifo?.deduplicationScope === "messageGroup" && call.at < 0) narrowToGroup();',
       },
     ],
-    caughtBy: ["answers", "counters"],
+    caughtBy: ["responses", "counters"],
     plan: (plan) =>
-      inOrder(quiet(plan), { deduplicationScope: "messageGroup", repeatedIds: 5_000 }),
+      withFifoQueues(faultFree(plan), { deduplicationScope: "messageGroup", repeatedIds: 5_000 }),
     seedsMax: 5,
   },
   {
@@ -211,8 +212,8 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
         replace: "  if (deadline >= 0) return undefined;",
       },
     ],
-    caughtBy: ["attempts"],
-    plan: (plan) => inOrder(quiet(plan), { groups: 12, attempts: 5_000 }),
+    caughtBy: ["receive-attempts"],
+    plan: (plan) => withFifoQueues(faultFree(plan), { groups: 12, attempts: 5_000 }),
     seedsMax: 5,
   },
   {
@@ -226,8 +227,8 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
           "      readKey(records, offset, key);\n      if (this.#content !== FIFO_UNIT.attempts) this.#index.set(",
       },
     ],
-    caughtBy: ["attempts", "answers", "counters"],
-    plan: (plan) => restarting(inOrder(quiet(plan), { groups: 12, attempts: 8_000 })),
+    caughtBy: ["receive-attempts", "responses", "counters"],
+    plan: (plan) => restarting(withFifoQueues(faultFree(plan), { groups: 12, attempts: 8_000 })),
     seedsMax: 10,
   },
 ];

@@ -2,25 +2,25 @@
 import type { Plan } from "../../src/plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import {
-  fragile,
+  faultFree,
   PACE,
-  quiet,
+  withDeadLetterQueue,
+  withFaults,
   withLoad,
   withRates,
   withSmallFiles,
-  withStrikes,
 } from "../tuning.ts";
 
 /** Produces many dead letters and adds clients that start move tasks. */
 function moving(plan: Plan): Plan {
-  const busy = fragile(withRates(quiet(plan), { abandon: 4_000 }));
+  const busy = withDeadLetterQueue(withRates(faultFree(plan), { abandon: 4_000 }));
   return withLoad(busy, { movers: 2, otherPauseMs: 200 });
 }
 
 /** Like `moving`, with followers that repeatedly restart from small checkpoints. */
 function restarting(plan: Plan): Plan {
-  return withStrikes(withSmallFiles(moving(plan)), PACE, (atMs) => [
-    { kind: "crash", atMs, victim: "follower", power: false, effect: 0, lastsMs: 50 },
+  return withFaults(withSmallFiles(moving(plan)), PACE, (atMs) => [
+    { kind: "crash", atMs, victim: "follower", power: false, effect: 0, durationMs: 50 },
   ]);
 }
 
@@ -53,7 +53,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
         replace: "import { putReady, takeOut } from",
       },
     ],
-    caughtBy: ["audited-moves", "counters", "fate"],
+    caughtBy: ["audited-moves", "counters", "message-fate"],
     plan: moving,
     seedsMax: 5,
   },
@@ -68,7 +68,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
           "  forget(core, page, slot);\n  if (arrival.origin.source !== 0) arrive(core, target, body, arrival);",
       },
     ],
-    caughtBy: ["counters", "fate"],
+    caughtBy: ["counters", "message-fate"],
     plan: moving,
     seedsMax: 5,
   },

@@ -1,14 +1,14 @@
 /** Planted bugs in the queue state machine: grants, leases, counters, dead letters and their snapshots. */
 import type { PlantedBug } from "../bug.ts";
 import {
-  fleeting,
-  fragile,
+  faultFree,
   PACE,
-  quiet,
+  withDeadLetterQueue,
+  withFaults,
   withLoad,
   withRates,
+  withShortRetention,
   withSmallFiles,
-  withStrikes,
 } from "../tuning.ts";
 
 /** The planted bugs in standard queues. */
@@ -23,8 +23,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
         replace: "for (let i = 0; i < Math.min(count, 7); i++) {",
       },
     ],
-    caughtBy: ["no-acknowledged-send-lost", "fate", "counters"],
-    plan: (plan) => withLoad(quiet(plan), { sendMax: 20 }),
+    caughtBy: ["no-acknowledged-send-lost", "message-fate", "counters"],
+    plan: (plan) => withLoad(faultFree(plan), { sendMax: 20 }),
     seedsMax: 5,
   },
   {
@@ -38,8 +38,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
           'if (lease.kind !== "tombstone" && !hasToken(page, slot, lease.token)) return SETTLED.stale;',
       },
     ],
-    caughtBy: ["stale-receipt", "answers"],
-    plan: (plan) => withRates(quiet(plan), { late: 3_000 }),
+    caughtBy: ["stale-receipt", "responses"],
+    plan: (plan) => withRates(faultFree(plan), { late: 3_000 }),
     seedsMax: 5,
     gate: true,
   },
@@ -59,7 +59,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["one-lease-at-a-time", "no-early-redelivery"],
-    plan: (plan) => withRates(quiet(plan), { late: 3_000, abandon: 2_000 }),
+    plan: (plan) => withRates(faultFree(plan), { late: 3_000, abandon: 2_000 }),
     seedsMax: 5,
     gate: true,
   },
@@ -81,10 +81,10 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     }`,
       },
     ],
-    caughtBy: ["receive-count", "answers"],
+    caughtBy: ["receive-count", "responses"],
     plan: (plan) =>
-      withStrikes(withSmallFiles(withRates(quiet(plan), { abandon: 4_000 })), PACE, (atMs) => [
-        { kind: "power-cut", atMs, lastsMs: 100 },
+      withFaults(withSmallFiles(withRates(faultFree(plan), { abandon: 4_000 })), PACE, (atMs) => [
+        { kind: "power-cut", atMs, durationMs: 100 },
       ]),
     seedsMax: 5,
   },
@@ -98,8 +98,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
         replace: "const count = page.receiveCount(slot);",
       },
     ],
-    caughtBy: ["receive-count", "answers"],
-    plan: (plan) => withRates(quiet(plan), { hangUp: 3_000 }),
+    caughtBy: ["receive-count", "responses"],
+    plan: (plan) => withRates(faultFree(plan), { hangUp: 3_000 }),
     seedsMax: 5,
   },
   {
@@ -114,8 +114,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["state-equality"],
     plan: (plan) =>
-      withStrikes(withSmallFiles(withRates(quiet(plan), { abandon: 4_000 })), PACE, (atMs) => [
-        { kind: "crash", atMs, victim: "follower", power: false, effect: 0, lastsMs: 50 },
+      withFaults(withSmallFiles(withRates(faultFree(plan), { abandon: 4_000 })), PACE, (atMs) => [
+        { kind: "crash", atMs, victim: "follower", power: false, effect: 0, durationMs: 50 },
       ]),
     seedsMax: 5,
   },
@@ -131,8 +131,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["sent-at-most-once"],
     plan: (plan) =>
-      withStrikes(withSmallFiles(withRates(quiet(plan), { repeat: 3_000 })), PACE, (atMs) => [
-        { kind: "power-cut", atMs, lastsMs: 100 },
+      withFaults(withSmallFiles(withRates(faultFree(plan), { repeat: 3_000 })), PACE, (atMs) => [
+        { kind: "power-cut", atMs, durationMs: 100 },
       ]),
     seedsMax: 5,
     gate: true,
@@ -149,7 +149,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["sent-at-most-once"],
-    plan: (plan) => withRates(quiet(plan), { repeat: 3_000 }),
+    plan: (plan) => withRates(faultFree(plan), { repeat: 3_000 }),
     seedsMax: 5,
   },
   {
@@ -163,7 +163,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["dead-letter-once", "audited-dead-letters", "counters"],
-    plan: (plan) => fragile(withRates(quiet(plan), { abandon: 4_000 })),
+    plan: (plan) => withDeadLetterQueue(withRates(faultFree(plan), { abandon: 4_000 })),
     seedsMax: 10,
   },
   {
@@ -177,7 +177,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["dead-letter-once", "audited-dead-letters", "counters"],
-    plan: (plan) => fragile(withRates(quiet(plan), { abandon: 4_000 })),
+    plan: (plan) => withDeadLetterQueue(withRates(faultFree(plan), { abandon: 4_000 })),
     seedsMax: 10,
   },
   {
@@ -192,7 +192,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["counters"],
-    plan: (plan) => withRates(quiet(plan), { abandon: 5_000 }),
+    plan: (plan) => withRates(faultFree(plan), { abandon: 5_000 }),
     seedsMax: 5,
     gate: true,
   },
@@ -206,8 +206,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
         replace: "  if (core.retentionDue <= second && second < 0) {",
       },
     ],
-    caughtBy: ["fate", "counters"],
-    plan: (plan) => fleeting(withRates(quiet(plan), { abandon: 5_000 })),
+    caughtBy: ["message-fate", "counters"],
+    plan: (plan) => withShortRetention(withRates(faultFree(plan), { abandon: 5_000 })),
     seedsMax: 5,
   },
   {
@@ -221,7 +221,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["delays", "audited-delays"],
-    plan: (plan) => withRates(quiet(plan), { delayed: 4_000 }),
+    plan: (plan) => withRates(faultFree(plan), { delayed: 4_000 }),
     seedsMax: 5,
   },
   {
@@ -234,8 +234,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
         replace: "  if (queue.inFlight > 0) return;\n  for (const page of queue.pages.takeAll()) {",
       },
     ],
-    caughtBy: ["fate", "counters"],
-    plan: (plan) => withLoad(quiet(plan), { administrators: 2, purge: 3_000 }),
+    caughtBy: ["message-fate", "counters"],
+    plan: (plan) => withLoad(faultFree(plan), { administrators: 2, purge: 3_000 }),
     seedsMax: 5,
   },
   {
@@ -253,10 +253,10 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
         replace: "if (place !== PLACE.outbox && page.token(slot) >= queue.nextToken + 50)",
       },
     ],
-    caughtBy: ["stale-receipt", "answers"],
+    caughtBy: ["stale-receipt", "responses"],
     plan: (plan) =>
-      withStrikes(withSmallFiles(quiet(plan)), PACE, (atMs) => [
-        { kind: "power-cut", atMs, lastsMs: 100 },
+      withFaults(withSmallFiles(faultFree(plan)), PACE, (atMs) => [
+        { kind: "power-cut", atMs, durationMs: 100 },
       ]),
     seedsMax: 5,
   },
@@ -272,7 +272,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["one-lease-at-a-time", "no-early-redelivery", "counters"],
-    plan: (plan) => withRates(quiet(plan), { extend: 3_000, abandon: 3_000, forged: 6_000 }),
+    plan: (plan) => withRates(faultFree(plan), { extend: 3_000, abandon: 3_000, forged: 6_000 }),
     seedsMax: 5,
   },
 ];

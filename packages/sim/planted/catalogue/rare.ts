@@ -1,6 +1,6 @@
 /** Planted bugs in rarely used features: in-flight limits, revived leases, reused names and preconditions. */
 import type { PlantedBug } from "../bug.ts";
-import { inOrder, quiet, withLoad, withRare, withRates } from "../tuning.ts";
+import { faultFree, withFifoQueues, withLoad, withRare, withRates } from "../tuning.ts";
 
 /** The planted bugs in rarely used features. */
 export const RARE_BUGS: readonly PlantedBug[] = [
@@ -15,7 +15,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["counters"],
-    plan: (plan) => withRare(quiet(plan), { bounded: 8_000, inFlightMax: 3 }),
+    plan: (plan) => withRare(faultFree(plan), { bounded: 8_000, inFlightMax: 3 }),
     seedsMax: 5,
   },
   {
@@ -28,8 +28,8 @@ export const RARE_BUGS: readonly PlantedBug[] = [
         replace: "  if (room <= 1) {",
       },
     ],
-    caughtBy: ["answers", "counters"],
-    plan: (plan) => withRare(quiet(plan), { bounded: 8_000, inFlightMax: 3 }),
+    caughtBy: ["responses", "counters"],
+    plan: (plan) => withRare(faultFree(plan), { bounded: 8_000, inFlightMax: 3 }),
     seedsMax: 5,
   },
   {
@@ -44,7 +44,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["counters"],
-    plan: (plan) => withRare(quiet(plan), { revive: 5_000 }),
+    plan: (plan) => withRare(faultFree(plan), { revive: 5_000 }),
     seedsMax: 5,
   },
   {
@@ -57,9 +57,9 @@ export const RARE_BUGS: readonly PlantedBug[] = [
         replace: "  return page.queue.fifo === undefined && page.place(slot) !== PLACE.outbox;",
       },
     ],
-    caughtBy: ["answers", "counters"],
+    caughtBy: ["responses", "counters"],
     plan: (plan) =>
-      withRare(withRates(quiet(plan), { release: 4_000, forged: 6_000 }), { revive: 1_000 }),
+      withRare(withRates(faultFree(plan), { release: 4_000, forged: 6_000 }), { revive: 1_000 }),
     seedsMax: 5,
   },
   {
@@ -72,8 +72,9 @@ export const RARE_BUGS: readonly PlantedBug[] = [
         replace: "  return page.place(slot) !== PLACE.delayed;",
       },
     ],
-    caughtBy: ["answers", "counters"],
-    plan: (plan) => inOrder(withLoad(withRare(quiet(plan), { revive: 5_000 }), { workers: 2 })),
+    caughtBy: ["responses", "counters"],
+    plan: (plan) =>
+      withFifoQueues(withLoad(withRare(faultFree(plan), { revive: 5_000 }), { workers: 2 })),
     seedsMax: 5,
   },
   {
@@ -86,9 +87,9 @@ export const RARE_BUGS: readonly PlantedBug[] = [
         replace: "    this.#byName.get(record.name);",
       },
     ],
-    caughtBy: ["answers", "current-reads"],
+    caughtBy: ["responses", "linearizable-reads"],
     plan: (plan) =>
-      withLoad(withRare(quiet(plan), { otherKinds: 5_000 }), {
+      withLoad(withRare(faultFree(plan), { otherKinds: 5_000 }), {
         administrators: 2,
         otherPauseMs: 20,
         readers: 1,
@@ -105,9 +106,12 @@ export const RARE_BUGS: readonly PlantedBug[] = [
         replace: "  if (intervalMs !== undefined && had) queue.purgedAtMs = core.now;",
       },
     ],
-    caughtBy: ["answers", "counters"],
+    caughtBy: ["responses", "counters"],
     plan: (plan) =>
-      withLoad(withRare(quiet(plan), { conditions: 8_000 }), { administrators: 2, purge: 5_000 }),
+      withLoad(withRare(faultFree(plan), { conditions: 8_000 }), {
+        administrators: 2,
+        purge: 5_000,
+      }),
     seedsMax: 15,
   },
   {
@@ -120,8 +124,9 @@ export const RARE_BUGS: readonly PlantedBug[] = [
         replace: "if (text !== undefined && !queue.extra.has(name)) return false;",
       },
     ],
-    caughtBy: ["answers"],
-    plan: (plan) => withLoad(withRare(quiet(plan), { conditions: 8_000 }), { administrators: 2 }),
+    caughtBy: ["responses"],
+    plan: (plan) =>
+      withLoad(withRare(faultFree(plan), { conditions: 8_000 }), { administrators: 2 }),
     seedsMax: 5,
   },
 ];

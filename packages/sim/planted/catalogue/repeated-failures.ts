@@ -1,6 +1,6 @@
 /** Planted bugs that appear only after many repeated failures. */
 import type { PlantedBug } from "../bug.ts";
-import { quiet } from "../tuning.ts";
+import { faultFree } from "../tuning.ts";
 
 export const REPEATED_FAILURE_BUGS: readonly PlantedBug[] = [
   {
@@ -15,9 +15,9 @@ export const REPEATED_FAILURE_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["run"],
     plan: (plan) => ({
-      ...quiet(plan),
-      strikes: [
-        { kind: "many-starts", atMs: 500, victim: "follower", starts: 1_000_000, lastsMs: 100 },
+      ...faultFree(plan),
+      faults: [
+        { kind: "many-starts", atMs: 500, victim: "follower", starts: 1_000_000, durationMs: 100 },
       ],
     }),
     seedsMax: 5,

@@ -2,7 +2,7 @@
  * Planted bugs in the replica layer between Raft and the queue: cluster time, applying entries and delivering leases.
  */
 import type { PlantedBug } from "../bug.ts";
-import { PACE, quiet, shortLeases, withLoad, withSmallFiles, withStrikes } from "../tuning.ts";
+import { faultFree, PACE, shortLeases, withFaults, withLoad, withSmallFiles } from "../tuning.ts";
 
 /** The planted bugs in the replica layer. */
 export const REPLICA_BUGS: readonly PlantedBug[] = [
@@ -19,7 +19,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["cluster-time"],
     plan: (plan) =>
-      withStrikes(quiet(plan), { everyMs: 700, faultyMs: 4_000 }, (atMs) => [
+      withFaults(faultFree(plan), { everyMs: 700, faultyMs: 4_000 }, (atMs) => [
         { kind: "clock-jump", atMs, victim: "leader", byMs: 20_000 },
       ]),
     seedsMax: 5,
@@ -47,16 +47,16 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["cluster-time"],
     plan: (plan) =>
-      withStrikes(quiet(plan), { everyMs: 3_500, faultyMs: 11_000 }, (atMs) => [
-        { kind: "pause", atMs, victim: 1, lastsMs: 1_000 },
-        { kind: "pause", atMs: atMs + 1_010, victim: 2, lastsMs: 1_000 },
+      withFaults(faultFree(plan), { everyMs: 3_500, faultyMs: 11_000 }, (atMs) => [
+        { kind: "pause", atMs, victim: 1, durationMs: 1_000 },
+        { kind: "pause", atMs: atMs + 1_010, victim: 2, durationMs: 1_000 },
         {
           kind: "crash",
           atMs: atMs + 2_020,
           victim: "leader",
           power: false,
           effect: 0,
-          lastsMs: 900,
+          durationMs: 900,
         },
       ]),
     seedsMax: 5,
@@ -88,8 +88,8 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["log-matching", "state-equality"],
     plan: (plan) =>
-      withStrikes(withSmallFiles(quiet(plan)), PACE, (atMs) => [
-        { kind: "crash", atMs, victim: "follower", power: false, effect: 0, lastsMs: 50 },
+      withFaults(withSmallFiles(faultFree(plan)), PACE, (atMs) => [
+        { kind: "crash", atMs, victim: "follower", power: false, effect: 0, durationMs: 50 },
       ]),
     seedsMax: 5,
   },
@@ -127,8 +127,8 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["one-lease-at-a-time", "no-early-redelivery", "counters"],
     plan: (plan) =>
-      withStrikes(quiet(plan), PACE, (atMs) => [
-        { kind: "crash", atMs, victim: "leader", power: false, effect: 0, lastsMs: 100 },
+      withFaults(faultFree(plan), PACE, (atMs) => [
+        { kind: "crash", atMs, victim: "leader", power: false, effect: 0, durationMs: 100 },
       ]),
     seedsMax: 5,
   },
@@ -145,8 +145,8 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["membership", "log-matching"],
     plan: (plan) =>
-      withStrikes(quiet(plan, 5), PACE, (atMs) => [
-        { kind: "isolate", atMs, victim: "leader", ways: "both", lastsMs: 800 },
+      withFaults(faultFree(plan, 5), PACE, (atMs) => [
+        { kind: "isolate", atMs, victim: "leader", ways: "both", durationMs: 800 },
       ]),
     seedsMax: 5,
   },
@@ -162,8 +162,8 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["live-lease"],
     plan: (plan) =>
-      withStrikes(shortLeases(withLoad(quiet(plan), { workers: 6 })), PACE, (atMs) => [
-        { kind: "stall", atMs, victim: "leader", before: "answer", lastsMs: 500 },
+      withFaults(shortLeases(withLoad(faultFree(plan), { workers: 6 })), PACE, (atMs) => [
+        { kind: "stall", atMs, victim: "leader", before: "response", durationMs: 500 },
       ]),
     seedsMax: 5,
     gate: true,
@@ -179,7 +179,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario"],
-    plan: (plan) => ({ ...quiet(plan), nodes: 3 }),
+    plan: (plan) => ({ ...faultFree(plan), nodes: 3 }),
     scenario: "older-nodes",
     seedsMax: 3,
   },

@@ -1,6 +1,6 @@
 /** Planted bugs in storage: the WAL, checkpoints, bodies and snapshots. */
 import type { PlantedBug } from "../bug.ts";
-import { PACE, quiet, slowDisks, withRates, withSmallFiles, withStrikes } from "../tuning.ts";
+import { faultFree, PACE, slowDisks, withFaults, withRates, withSmallFiles } from "../tuning.ts";
 
 /** The planted bugs in the storage engine. */
 export const STORAGE_BUGS: readonly PlantedBug[] = [
@@ -21,8 +21,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["membership", "log-matching", "no-acknowledged-send-lost", "run"],
     plan: (plan) =>
-      withStrikes(withSmallFiles(quiet(plan)), PACE, (atMs) => [
-        { kind: "power-cut", atMs, lastsMs: 100 },
+      withFaults(withSmallFiles(faultFree(plan)), PACE, (atMs) => [
+        { kind: "power-cut", atMs, durationMs: 100 },
       ]),
     seedsMax: 5,
     gate: true,
@@ -38,8 +38,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario"],
-    plan: (plan) => withSmallFiles(quiet(plan)),
-    scenario: "slow-then-unplugged",
+    plan: (plan) => withSmallFiles(faultFree(plan)),
+    scenario: "slow-disk-then-power-loss",
     seedsMax: 5,
   },
   {
@@ -53,7 +53,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["run"],
-    plan: (plan) => withSmallFiles(quiet(plan)),
+    plan: (plan) => withSmallFiles(faultFree(plan)),
     seedsMax: 5,
   },
   {
@@ -68,8 +68,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["run"],
     plan: (plan) =>
-      withStrikes(withSmallFiles(quiet(plan)), PACE, (atMs) => [
-        { kind: "power-cut", atMs, lastsMs: 100 },
+      withFaults(withSmallFiles(faultFree(plan)), PACE, (atMs) => [
+        { kind: "power-cut", atMs, durationMs: 100 },
       ]),
     seedsMax: 5,
   },
@@ -84,8 +84,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario"],
-    scenario: "damaged-middle",
-    plan: (plan) => quiet(plan),
+    scenario: "corrupt-wal-middle",
+    plan: (plan) => faultFree(plan),
     seedsMax: 10,
   },
   {
@@ -99,8 +99,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario"],
-    scenario: "damaged-then-unplugged",
-    plan: (plan) => withSmallFiles(quiet(plan)),
+    scenario: "corruption-then-power-loss",
+    plan: (plan) => withSmallFiles(faultFree(plan)),
     seedsMax: 5,
   },
   {
@@ -115,8 +115,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["run"],
     plan: (plan) =>
-      withStrikes(withSmallFiles(quiet(plan)), PACE, (atMs) => [
-        { kind: "power-cut", atMs, lastsMs: 100 },
+      withFaults(withSmallFiles(faultFree(plan)), PACE, (atMs) => [
+        { kind: "power-cut", atMs, durationMs: 100 },
       ]),
     seedsMax: 5,
     gate: true,
@@ -138,8 +138,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["run", "log-matching"],
     plan: (plan) =>
-      withStrikes(withSmallFiles(quiet(plan)), PACE, (atMs) => [
-        { kind: "power-cut", atMs, lastsMs: 100 },
+      withFaults(withSmallFiles(faultFree(plan)), PACE, (atMs) => [
+        { kind: "power-cut", atMs, durationMs: 100 },
       ]),
     seedsMax: 5,
   },
@@ -193,9 +193,9 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         replace: "verify: () => true,",
       },
     ],
-    caughtBy: ["nothing-invented", "run"],
+    caughtBy: ["no-phantom-messages", "run"],
     plan: (plan) => ({
-      ...withSmallFiles(withRates(quiet(plan), { abandon: 4_000 })),
+      ...withSmallFiles(withRates(faultFree(plan), { abandon: 4_000 })),
       faultyMs: 5_000,
     }),
     seedsMax: 20,
@@ -217,8 +217,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["log-matching", "run"],
     plan: (plan) =>
-      withStrikes(withSmallFiles(quiet(plan)), PACE, (atMs) => [
-        { kind: "power-cut", atMs, lastsMs: 100 },
+      withFaults(withSmallFiles(faultFree(plan)), PACE, (atMs) => [
+        { kind: "power-cut", atMs, durationMs: 100 },
       ]),
     seedsMax: 15,
   },
@@ -239,8 +239,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario", "log-matching", "membership"],
-    plan: (plan) => slowDisks(quiet(plan)),
-    scenario: "killed-then-unplugged",
+    plan: (plan) => slowDisks(faultFree(plan)),
+    scenario: "crash-then-power-loss",
     seedsMax: 10,
   },
   {
@@ -256,8 +256,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["run"],
     plan: (plan) =>
-      withStrikes(withSmallFiles(quiet(plan)), PACE, (atMs) => [
-        { kind: "power-cut", atMs, lastsMs: 100 },
+      withFaults(withSmallFiles(faultFree(plan)), PACE, (atMs) => [
+        { kind: "power-cut", atMs, durationMs: 100 },
       ]),
     seedsMax: 10,
   },

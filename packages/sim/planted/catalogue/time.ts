@@ -1,6 +1,6 @@
 /** Planted bugs in time and retries: ownership of grants, cluster time across outages, and request deduplication. */
 import type { PlantedBug } from "../bug.ts";
-import { quiet, withLoad, withRates, withStrikes } from "../tuning.ts";
+import { faultFree, withFaults, withLoad, withRates } from "../tuning.ts";
 
 /** The planted bugs in time and retries. */
 export const TIME_BUGS: readonly PlantedBug[] = [
@@ -17,14 +17,14 @@ export const TIME_BUGS: readonly PlantedBug[] = [
     caughtBy: ["no-early-redelivery", "one-lease-at-a-time"],
     // Nodes stall for longer than the client timeout but less than a lease, and most leases run to their deadline.
     plan: (plan) => {
-      const base = withRates(quiet(plan), { abandon: 6_000 });
+      const base = withRates(faultFree(plan), { abandon: 6_000 });
       const orders = base.workload.queues.map((queue) => ({
         ...queue,
         visibilityTimeoutMs: 8_000,
       }));
       const load = { queues: orders, workers: 8, receiveMax: 1, waitMsMax: 0 };
-      return withStrikes(withLoad(base, load), { everyMs: 400, faultyMs: 8_000 }, (atMs) => [
-        { kind: "stall", atMs, victim: "follower", before: "answer", lastsMs: 2_000 },
+      return withFaults(withLoad(base, load), { everyMs: 400, faultyMs: 8_000 }, (atMs) => [
+        { kind: "stall", atMs, victim: "follower", before: "response", durationMs: 2_000 },
       ]);
     },
     seedsMax: 10,
@@ -40,8 +40,8 @@ export const TIME_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario"],
-    plan: (plan) => quiet(plan),
-    scenario: "night",
+    plan: (plan) => faultFree(plan),
+    scenario: "long-outage",
     seedsMax: 5,
     gate: true,
   },
@@ -56,8 +56,8 @@ export const TIME_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario", "cluster-time"],
-    plan: (plan) => quiet(plan),
-    scenario: "night",
+    plan: (plan) => faultFree(plan),
+    scenario: "long-outage",
     seedsMax: 5,
   },
   {
@@ -71,7 +71,7 @@ export const TIME_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["scenario"],
-    plan: (plan) => quiet(plan),
+    plan: (plan) => faultFree(plan),
     scenario: "same-id",
     seedsMax: 1,
   },

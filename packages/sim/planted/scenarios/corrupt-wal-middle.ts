@@ -4,25 +4,25 @@
 import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import type { SimCluster } from "../../src/cluster/cluster.ts";
-import type { Direction } from "../../src/run.ts";
-import { followersOf, NOTHING_SEEN, statusOf } from "./operations.ts";
+import type { Scenario } from "../../src/run.ts";
+import { followersOf, NO_VIOLATIONS, statusOf } from "./operations.ts";
 
 const BLOCK_BYTES = 4_096;
 
 /** Reports a node that silently truncates its WAL at the corruption. */
-export const damagedMiddle: Direction = (cluster) => {
+export const corruptWalMiddle: Scenario = (cluster) => {
   const { world } = cluster;
   const leader = cluster.awaitLeader(10_000);
   const [victim] = followersOf(cluster, leader);
-  if (victim === undefined) return NOTHING_SEEN;
+  if (victim === undefined) return NO_VIOLATIONS;
   world.runFor(1_500);
   cluster.crash(victim, "process");
-  if (!corruptWal(cluster, victim)) return NOTHING_SEEN;
+  if (!corruptWal(cluster, victim)) return NO_VIOLATIONS;
   cluster.start(victim);
   world.runUntil(() => statusOf(cluster, victim) !== undefined, 3_000);
   // Whether the other nodes would notice later is a separate property.
   const isReported = statusOf(cluster, victim)?.probation !== false;
-  return isReported ? NOTHING_SEEN : [silentTruncation(victim)];
+  return isReported ? NO_VIOLATIONS : [silentTruncation(victim)];
 };
 
 /** Flips a bit in a write group in the middle of the newest segment. */

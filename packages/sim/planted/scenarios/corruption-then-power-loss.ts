@@ -3,16 +3,16 @@ import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import type { SimCluster } from "../../src/cluster/cluster.ts";
 import type { DiskImage } from "../../src/disk/disk.ts";
-import type { Direction } from "../../src/run.ts";
-import { followersOf, NOTHING_SEEN, statusOf } from "./operations.ts";
+import type { Scenario } from "../../src/run.ts";
+import { followersOf, NO_VIOLATIONS, statusOf } from "./operations.ts";
 
 /** The scenario tries a power loss before each of this many effects of the startup. */
 const EFFECTS = 90;
 
 /** Reports a node that loses entries without entering probation. */
-export const damagedThenUnplugged: Direction = (cluster) => {
+export const corruptionThenPowerLoss: Scenario = (cluster) => {
   const [victim] = followersOf(cluster, cluster.awaitLeader(10_000));
-  if (victim === undefined) return NOTHING_SEEN;
+  if (victim === undefined) return NO_VIOLATIONS;
   const disk = cluster.disk(victim);
   const manifests = (): string[] =>
     disk
@@ -25,12 +25,12 @@ export const damagedThenUnplugged: Direction = (cluster) => {
   for (const path of manifests()) disk.overwrite(path, 16, new Uint8Array(64));
   const image = disk.image();
   // Isolate the node so that its peers cannot influence its recovery.
-  const mend = cluster.network.isolate(victim, cluster.ids);
-  let seen: readonly Violation[] = NOTHING_SEEN;
+  const heal = cluster.network.isolate(victim, cluster.ids);
+  let seen: readonly Violation[] = NO_VIOLATIONS;
   for (let effect = 1; effect <= EFFECTS && seen.length === 0; effect++) {
     seen = startTwice(cluster, { id: victim, image, effect, durable });
   }
-  mend();
+  heal();
   return seen;
 };
 
@@ -54,7 +54,7 @@ function startTwice(
   cluster.start(id);
   cluster.world.runUntil(() => statusOf(cluster, id) !== undefined, 1_000);
   const status = statusOf(cluster, id);
-  if (status?.probation !== false || status.lastIndex >= durable) return NOTHING_SEEN;
+  if (status?.probation !== false || status.lastIndex >= durable) return NO_VIOLATIONS;
   const promise = "a node with lost state is not trusted";
   const what = `node ${id} lost power before effect ${effect} of its startup and trusts a log of ${status.lastIndex} entries out of ${durable}`;
   return [{ checker: "scenario", promise, what }];

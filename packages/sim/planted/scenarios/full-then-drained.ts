@@ -3,8 +3,8 @@
  * written.
  */
 import type { Violation } from "../../src/checkers/checker.ts";
-import { HurtCluster } from "../../test/harness/corruptible-cluster.ts";
-import { broken, NOTHING_SEEN } from "./operations.ts";
+import { CorruptibleCluster } from "../../test/harness/corruptible-cluster.ts";
+import { NO_VIOLATIONS, violationOf } from "./operations.ts";
 
 const SEGMENT_BYTES = 64 * 1024;
 const NAMES = Array.from({ length: 400 }, (_, i) => `message-${i}`);
@@ -13,27 +13,27 @@ const PROMISE = "a full disk accepts sends again once space is freed";
 
 /** Reports a cluster that stays full after a drain. */
 export function fullThenDrained(): readonly Violation[] {
-  const hurt = new HurtCluster({
+  const fixture = new CorruptibleCluster({
     cacheBytesMax: 0,
     walSegmentBytes: SEGMENT_BYTES,
     // So high that log volume alone never triggers a checkpoint.
     checkpointEveryBytes: 64 * 1024 * 1024,
   });
-  const { cluster } = hurt;
-  hurt.send(NAMES);
+  const { cluster } = fixture;
+  fixture.send(NAMES);
   for (const id of cluster.ids) {
     const disk = cluster.disk(id);
     const used = disk.files().reduce((sum, { bytes }) => sum + bytes, 0);
     disk.faults.capacityBytes = used + SEGMENT_BYTES / 2;
   }
-  hurt.sendUntilFull();
+  fixture.sendUntilFull();
   try {
     // Draining needs more log space than is free.
-    hurt.drain();
+    fixture.drain();
     cluster.world.runFor(5_000);
-    if (hurt.sendUntilFull() > 0) return NOTHING_SEEN;
+    if (fixture.sendUntilFull() > 0) return NO_VIOLATIONS;
   } catch (error) {
-    return broken(PROMISE, String(error).slice(0, 100));
+    return violationOf(PROMISE, String(error).slice(0, 100));
   }
-  return broken(PROMISE, "the drained queue still rejects sends");
+  return violationOf(PROMISE, "the drained queue still rejects sends");
 }

@@ -2,8 +2,8 @@
 import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import type { SimCluster } from "../../src/cluster/cluster.ts";
-import type { Direction } from "../../src/run.ts";
-import { followersOf, NOTHING_SEEN, statusOf } from "./operations.ts";
+import type { Scenario } from "../../src/run.ts";
+import { followersOf, NO_VIOLATIONS, statusOf } from "./operations.ts";
 
 const SLOW_ROUNDS = 8;
 const KILLED_ROUNDS = 30;
@@ -12,7 +12,7 @@ const KILLED_ROUNDS = 30;
  * The leader's disk is occasionally slow, and the leader repeatedly loses power. A checkpoint that got ahead of the WAL
  * would look like corruption.
  */
-export const slowThenUnplugged: Direction = (cluster) => {
+export const slowDiskThenPowerLoss: Scenario = (cluster) => {
   for (let round = 0; round < SLOW_ROUNDS; round++) {
     const leader = cluster.awaitLeader(10_000);
     const { faults } = cluster.disk(leader);
@@ -26,17 +26,17 @@ export const slowThenUnplugged: Direction = (cluster) => {
     if (seen.length > 0) return seen;
     cluster.world.runFor(300);
   }
-  return NOTHING_SEEN;
+  return NO_VIOLATIONS;
 };
 
 /**
  * A follower is killed, recovers its last write from the page cache, and then loses power. Recovery must have made the
  * data that it read durable.
  */
-export const killedThenUnplugged: Direction = (cluster) => {
+export const crashThenPowerLoss: Scenario = (cluster) => {
   for (let round = 0; round < KILLED_ROUNDS; round++) {
     const [victim] = followersOf(cluster, cluster.awaitLeader(10_000));
-    if (victim === undefined) return NOTHING_SEEN;
+    if (victim === undefined) return NO_VIOLATIONS;
     cluster.world.runFor(cluster.random.between(30, 120));
     cluster.crash(victim, "process");
     const first = startAndCheck(cluster, victim);
@@ -45,7 +45,7 @@ export const killedThenUnplugged: Direction = (cluster) => {
     const second = startAndCheck(cluster, victim);
     if (second.length > 0) return second;
   }
-  return NOTHING_SEEN;
+  return NO_VIOLATIONS;
 };
 
 /** Starts the node and reports a violation if it enters probation. */

@@ -2,7 +2,7 @@
 import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import { GROUP, type SimCluster } from "../../src/cluster/cluster.ts";
-import { followersOf, NOTHING_SEEN } from "./operations.ts";
+import { followersOf, NO_VIOLATIONS } from "./operations.ts";
 
 const OFF_MS = 30_000;
 const HOUR_MS = 3_600_000;
@@ -12,7 +12,7 @@ const SETTLING_MS = 1_500;
 const TOLERANCE_MS = 500;
 
 /** Reports cluster time that does not account for the true length of the outage. */
-export function night(cluster: SimCluster): readonly Violation[] {
+export function longOutage(cluster: SimCluster): readonly Violation[] {
   const { world } = cluster;
   world.runFor(2_000);
   const before = readClocks(cluster);
@@ -26,7 +26,7 @@ export function night(cluster: SimCluster): readonly Violation[] {
   const after = readClocks(cluster);
   const passedMs = after.clusterMs - before.clusterMs;
   const offMs = passedMs - (after.trueMs - before.trueMs);
-  if (Math.abs(offMs) <= TOLERANCE_MS) return NOTHING_SEEN;
+  if (Math.abs(offMs) <= TOLERANCE_MS) return NO_VIOLATIONS;
   const what = `cluster time is ${Math.round(offMs)} ms off after an outage of ${OFF_MS} ms`;
   return [
     { checker: "scenario", promise: "cluster time advances by the length of an outage", what },

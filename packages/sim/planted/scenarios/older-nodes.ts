@@ -6,8 +6,8 @@ import { ByteWriter, type NodeId, nodeId, Prng } from "@kqueuey/base";
 import { encodeRaiseLevel, NO_REQUEST_ID } from "@kqueuey/queue";
 import type { Violation } from "../../src/checkers/checker.ts";
 import { GROUP, SimCluster } from "../../src/cluster/cluster.ts";
-import type { Direction } from "../../src/run.ts";
-import { broken } from "./operations.ts";
+import type { Scenario } from "../../src/run.ts";
+import { violationOf } from "./operations.ts";
 
 const LIMIT_MS = 60_000;
 
@@ -24,11 +24,11 @@ export function olderNodes(on: SimCluster): readonly Violation[] {
   const older = olderOf(seed);
   for (const id of older) cluster.older.add(id);
   cluster.startAll();
-  return updateInTurn(seed, older)(cluster);
+  return rollingUpgrade(seed, older)(cluster);
 }
 
 /** Upgrades the older nodes in sequence and reports a feature level that rises too early or never. */
-export function updateInTurn(seed: number, older: readonly NodeId[]): Direction {
+export function rollingUpgrade(seed: number, older: readonly NodeId[]): Scenario {
   const random = new Prng(seed);
   return (cluster) => {
     const { world } = cluster;
@@ -39,7 +39,7 @@ export function updateInTurn(seed: number, older: readonly NodeId[]): Direction 
       const level = levelOf(cluster);
       if (level > 1) {
         const what = `the feature level is ${level} while node ${id} runs the older version`;
-        seen.push(...broken("nothing is written that a member cannot read", what));
+        seen.push(...violationOf("nothing is written that a member cannot read", what));
       }
       cluster.crash(id, random.chance(1, 2) ? "power" : "process");
       cluster.older.delete(id);
@@ -48,7 +48,7 @@ export function updateInTurn(seed: number, older: readonly NodeId[]): Direction 
     }
     if (!world.runUntil(() => levelOf(cluster) === 2, LIMIT_MS)) {
       seen.push(
-        ...broken(
+        ...violationOf(
           "the feature level can be raised",
           "all nodes are upgraded, but the feature level did not rise",
         ),

@@ -6,10 +6,10 @@ import type { Violation } from "../../src/checkers/checker.ts";
 import { GROUP, type SimCluster } from "../../src/cluster/cluster.ts";
 import { crc32, digest16 } from "../../src/digests.ts";
 
-export const NOTHING_SEEN: readonly never[] = [];
+export const NO_VIOLATIONS: readonly never[] = [];
 
 /** Builds the result of a scenario that observed a violation that no checker can see. */
-export function broken(promise: string, what: string): readonly Violation[] {
+export function violationOf(promise: string, what: string): readonly Violation[] {
   return [{ checker: "scenario", promise, what }];
 }
 
@@ -29,19 +29,19 @@ export function leads(cluster: SimCluster, id: NodeId): boolean {
 }
 
 /** Partitions two sets of nodes from each other. The returned function heals the partition. */
-export function part(
+export function partition(
   cluster: SimCluster,
   one: readonly NodeId[],
   other: readonly NodeId[],
 ): () => void {
-  const mends = one.map((id) => cluster.network.isolate(id, other));
+  const heals = one.map((id) => cluster.network.isolate(id, other));
   return () => {
-    for (const mend of mends) mend();
+    for (const heal of heals) heal();
   };
 }
 
 /** Appends an entry of about `bytes` if the node is leader, by sending to a queue that does not exist. */
-export function proposeBallast(cluster: SimCluster, id: NodeId, bytes: number): void {
+export function proposeFiller(cluster: SimCluster, id: NodeId, bytes: number): void {
   const body = new Uint8Array(bytes);
   const message = {
     sentAtMs: wallTime(1),

@@ -4,8 +4,8 @@
  */
 import type { NodeId } from "@kqueuey/base";
 import type { SimCluster } from "../../src/cluster/cluster.ts";
-import type { Direction } from "../../src/run.ts";
-import { followersOf, leads, NOTHING_SEEN, part, statusOf } from "./operations.ts";
+import type { Scenario } from "../../src/run.ts";
+import { followersOf, leads, NO_VIOLATIONS, partition, statusOf } from "./operations.ts";
 
 /** Shorter than any election timeout. */
 const SLOW_SYNC_MS = 500;
@@ -13,7 +13,7 @@ const SLOW_SYNC_MS = 500;
 const ELECTIONS_MAX = 12;
 
 /** Forces elections until two candidates race in one term. */
-export const twoCandidates: Direction = (cluster) => {
+export const twoCandidates: Scenario = (cluster) => {
   for (let election = 0; election < ELECTIONS_MAX; election++) {
     const voter = cluster.awaitLeader(10_000);
     const [fast, slow] = followersOf(cluster, voter);
@@ -21,7 +21,7 @@ export const twoCandidates: Direction = (cluster) => {
     cluster.world.runFor(200);
     if (race(cluster, { voter, fast, slow })) break;
   }
-  return NOTHING_SEEN;
+  return NO_VIOLATIONS;
 };
 
 interface Racers {
@@ -35,19 +35,19 @@ function race(cluster: SimCluster, { voter, fast, slow }: Racers): boolean {
   const { world } = cluster;
   const { faults } = cluster.disk(slow);
   const normalMs = faults.syncLatencyMs;
-  const mend = part(cluster, [fast], [slow]);
+  const heal = partition(cluster, [fast], [slow]);
   faults.syncLatencyMs = { from: SLOW_SYNC_MS, to: SLOW_SYNC_MS };
   restart(cluster, voter);
   world.runUntil(() => leads(cluster, fast) || leads(cluster, slow), 5_000);
   const isRace = leads(cluster, fast) && statusOf(cluster, slow)?.role === "candidate";
   if (isRace) {
     // Cut the voter off from the first candidate, so that only its persisted vote can stop a second vote.
-    part(cluster, [fast], [voter]);
+    partition(cluster, [fast], [voter]);
     restart(cluster, voter);
     world.runFor(2_000);
   }
   faults.syncLatencyMs = normalMs;
-  mend();
+  heal();
   return isRace;
 }
 

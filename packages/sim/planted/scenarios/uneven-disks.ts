@@ -4,7 +4,7 @@
  */
 import type { Violation } from "../../src/checkers/checker.ts";
 import { UnevenDisks } from "../../test/harness/uneven-disks.ts";
-import { broken, NOTHING_SEEN } from "./operations.ts";
+import { NO_VIOLATIONS, violationOf } from "./operations.ts";
 
 const PROMISE = "a full disk accepts sends again once space is freed";
 
@@ -13,16 +13,18 @@ export function unevenDisks(): readonly Violation[] {
   try {
     const most = new UnevenDisks(1);
     most.fill(most.followers);
-    most.hurt.sendUntilFull();
-    most.hurt.drain();
+    most.fixture.sendUntilFull();
+    most.fixture.drain();
 
     const one = new UnevenDisks(1);
     const full = one.leader;
     one.fill([full]);
     one.sendMany();
-    one.hurt.drain();
-    return one.comesBack(full) ? NOTHING_SEEN : broken(PROMISE, `node ${full} did not catch up`);
+    one.fixture.drain();
+    return one.recovers(full)
+      ? NO_VIOLATIONS
+      : violationOf(PROMISE, `node ${full} did not catch up`);
   } catch (error) {
-    return broken(PROMISE, String(error).slice(0, 100));
+    return violationOf(PROMISE, String(error).slice(0, 100));
   }
 }

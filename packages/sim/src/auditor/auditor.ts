@@ -17,9 +17,9 @@ import {
 import { FairRules, fairnessOf } from "./fair-rules.ts";
 import { FifoRules } from "./fifo-rules.ts";
 import { Fifo, Queue } from "./model.ts";
-import { Moves, type Task } from "./move-tasks.ts";
+import { MoveTasks, type Task } from "./move-tasks.ts";
 import { type AuditedOutcome, done, refused } from "./outcome.ts";
-import { Ledger } from "./request-table.ts";
+import { RequestTable } from "./request-table.ts";
 import { type Moment, Rules } from "./rules.ts";
 
 /** The effect of one log entry according to the model. */
@@ -88,7 +88,7 @@ type QueueCommand = Extract<
 /** Applies log entries to the reference model and records the outcome of every request. */
 export class Auditor {
   readonly rules: Rules = new Rules();
-  readonly moves: Moves = new Moves(this.rules);
+  readonly moves: MoveTasks = new MoveTasks(this.rules);
   readonly #fifoRules = new FifoRules(this.rules);
   readonly fairRules: FairRules = new FairRules(this.rules);
   readonly catalogue: AuditedCatalogue = new AuditedCatalogue();
@@ -97,12 +97,12 @@ export class Auditor {
   /** The occurrences of each request id in log order: the execution, then its replays. */
   readonly executions: Map<string, Execution[]> = new Map();
   /** Descriptions of entries that could not be decoded. Such an entry must never be in the log. */
-  readonly complaints: string[] = [];
+  readonly decodeErrors: string[] = [];
   readonly #indexes: AuditedIndex[] = [];
-  readonly #ledger = new Ledger();
+  readonly #requests = new RequestTable();
   readonly #deleted = new Set<number>();
   /** The number of queues that have had each name. */
-  readonly #lives = new Map<string, number>();
+  readonly #generations = new Map<string, number>();
   #isInitialised = false;
   #level = 1;
   #now = 0;
@@ -143,13 +143,13 @@ export class Auditor {
   #auditCommands(entry: Entry): void {
     const read = readEntry(entry.data);
     if (typeof read === "string") {
-      this.complaints.push(`index ${entry.index}: ${read}`);
+      this.decodeErrors.push(`index ${entry.index}: ${read}`);
       return;
     }
     this.#now = Math.max(this.#now, read.clusterTimeMs);
     const at = { index: entry.index, now: this.#now };
-    this.#ledger.advance(this.#now);
-    this.moves.passTime(this.rules.passTime(at), at);
+    this.#requests.advance(this.#now);
+    this.moves.advanceTime(this.rules.advanceTime(at), at);
     for (const command of read.commands) this.#execute(command, at);
   }
 
@@ -159,7 +159,7 @@ export class Auditor {
       this.#dispatch(command, at);
       return;
     }
-    const previous = this.#ledger.find(requestKey, counted);
+    const previous = this.#requests.find(requestKey, counted);
     if (previous === "expired") {
       const outcome = refused("session-expired");
       this.#recordExecution(requestKey, { index: at.index, outcome, replayed: true });
@@ -169,7 +169,7 @@ export class Auditor {
       const outcome = this.#dispatch(command, at);
       const isRetryable =
         outcome.kind === "refused" || (outcome.kind === "granted" && outcome.grants.length === 0);
-      if (!isRetryable) this.#ledger.remember(requestKey, counted, { kind, queueId, outcome });
+      if (!isRetryable) this.#requests.remember(requestKey, counted, { kind, queueId, outcome });
       this.#recordExecution(requestKey, { index: at.index, outcome, replayed: false });
       return;
     }
@@ -205,7 +205,7 @@ export class Auditor {
         return done(isRaised);
       }
       case "openSession":
-        this.#ledger.openSession();
+        this.#requests.openSession();
         return done(true);
       case "createQueue":
         return this.#create(command);
@@ -304,9 +304,9 @@ export class Auditor {
     );
     const { deduplicationScope: scope } = command.attributes;
     const fifo = scope === undefined ? undefined : new Fifo(scope);
-    const lives = (this.#lives.get(command.name) ?? 0) + 1;
-    this.#lives.set(command.name, lives);
-    const name = labelOf({ name: command.name, lives });
+    const generation = (this.#generations.get(command.name) ?? 0) + 1;
+    this.#generations.set(command.name, generation);
+    const name = labelOf({ name: command.name, generation });
     const queue = new Queue(id, name, changed(initial, command.attributes), fifo);
     this.rules.queues.set(id, queue);
     this.queuesByName.set(name, queue);

@@ -63,7 +63,7 @@ export interface AuditedLease {
   /** For an extension: whether it also applies to an expired lease. */
   readonly revives: boolean;
   /** For a failure: whether the message is dead-lettered instead of retried. */
-  readonly isBuried?: boolean;
+  readonly isDeadLetter?: boolean;
   /** For a failure: the error text that the next consumer sees. */
   readonly failure?: string;
 }
@@ -401,8 +401,8 @@ function readFailures(reader: ByteReader): AuditedLease[] {
   const leases: AuditedLease[] = [];
   for (let left = reader.u16(); left > 0 && reader.ok; left--) {
     const [sequence, token, ms] = [reader.u48(), reader.u48(), reader.u32()];
-    const isBuried = ms === DEAD_LETTER_DELAY;
-    const lease = { sequence, token, ms: isBuried ? 0 : ms, revives: false, isBuried };
+    const isDeadLetter = ms === DEAD_LETTER_DELAY;
+    const lease = { sequence, token, ms: isDeadLetter ? 0 : ms, revives: false, isDeadLetter };
     leases.push({ ...lease, failure: reader.text() });
   }
   return leases;

@@ -3,8 +3,8 @@
  * noisy groups and the delivery order from all messages of the queue.
  */
 import type { FairnessCounts } from "../history/event.ts";
-import { type Grant, isRedelivered, type Message, type Queue, setPlace } from "./model.ts";
-import { type Asked, type Moment, type Rules, roundedBytes } from "./rules.ts";
+import { type Grant, isRedelivered, type Message, type Queue, setState } from "./model.ts";
+import { type Moment, type ReceiveParams, type Rules, roundedBytes } from "./rules.ts";
 
 /** The default fairness settings. */
 const DEFAULT_FAIRNESS = { inFlightMin: 30, inFlightPercent: 10 } as const;
@@ -29,7 +29,7 @@ export class FairRules {
 
   receive(
     queue: Queue,
-    options: Pick<Asked, "limit" | "maxBytes" | "leaseMs">,
+    options: Pick<ReceiveParams, "limit" | "maxBytes" | "leaseMs">,
     at: Moment,
   ): readonly Grant[] {
     this.#rules.touched.add(queue);
@@ -38,7 +38,7 @@ export class FairRules {
       (noisy.has(message.group) ? 2 : 0) + (isRedelivered(message) ? 0 : 1);
     // `live` is ordered by sequence number and the sort is stable, so each rank stays in that order.
     const ready = [...queue.live.values()]
-      .filter(({ place }) => place === "ready")
+      .filter(({ state }) => state === "ready")
       .sort((a, b) => rankOf(a) - rankOf(b));
     const isExhausted = (message: Message): boolean =>
       isRedelivered(message) && this.#rules.isExhausted(message);
@@ -47,7 +47,7 @@ export class FairRules {
     let bytesLeft = options.maxBytes;
     for (const message of ready) {
       if (isExhausted(message)) {
-        this.#rules.bury(message, at);
+        this.#rules.deadLetter(message, at);
         continue;
       }
       const bytes = roundedBytes(message.bytes);
@@ -55,7 +55,7 @@ export class FairRules {
       if (isFull) break;
       bytesLeft -= bytes;
       chosen.push(message);
-      setPlace(message, "leased");
+      setState(message, "leased");
     }
     const grants = this.#rules.grant(chosen, options.leaseMs, at);
     if (grants.length > 0) this.choices.push({ noisy, ready: deliverable, grants });
@@ -68,8 +68,8 @@ function noisyGroupsOf(queue: Queue): Set<string> {
   const { inFlightMin, inFlightPercent } = queue.attributes.fairness ?? DEFAULT_FAIRNESS;
   const inFlightByGroup = new Map<string, number>();
   let inFlight = 0;
-  for (const { place, group } of queue.live.values()) {
-    if (place !== "leased") continue;
+  for (const { state, group } of queue.live.values()) {
+    if (state !== "leased") continue;
     inFlight += 1;
     if (group !== "") inFlightByGroup.set(group, (inFlightByGroup.get(group) ?? 0) + 1);
   }
@@ -84,8 +84,8 @@ export function fairnessOf(queue: Queue): FairnessCounts {
   if (!queue.hasGroups) return { noisyGroups: 0, availableQuiet: queue.counters.available };
   const noisy = noisyGroupsOf(queue);
   let availableQuiet = 0;
-  for (const { place, group } of queue.live.values()) {
-    if (place === "ready" && !noisy.has(group)) availableQuiet += 1;
+  for (const { state, group } of queue.live.values()) {
+    if (state === "ready" && !noisy.has(group)) availableQuiet += 1;
   }
   return { noisyGroups: noisy.size, availableQuiet };
 }

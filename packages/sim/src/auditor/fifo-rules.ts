@@ -11,9 +11,9 @@ import {
   isRedelivered,
   type Message,
   type Queue,
-  setPlace,
+  setState,
 } from "./model.ts";
-import { type Asked, type Moment, type Rules, roundedBytes } from "./rules.ts";
+import { type Moment, type ReceiveParams, type Rules, roundedBytes } from "./rules.ts";
 
 /** How long deduplication ids and receive attempts are remembered. */
 const WINDOW_MS = 300_000;
@@ -54,10 +54,10 @@ export class FifoRules {
     };
     const message = this.#rules.append(queue, arrival, at);
     if (delayedUntil > at.now) this.#rules.hold(message, "delayed", delayedUntil);
-    else setPlace(message, "ready");
+    else setState(message, "ready");
   }
 
-  receive(queue: Queue, fifo: Fifo, options: Asked, at: Moment): readonly Grant[] {
+  receive(queue: Queue, fifo: Fifo, options: ReceiveParams, at: Moment): readonly Grant[] {
     const { attempt, leaseMs } = options;
     const again = attempt === undefined ? undefined : this.#grantAgain(fifo, attempt, at);
     if (again !== undefined) return again;
@@ -71,16 +71,16 @@ export class FifoRules {
   }
 
   /** Visits the groups in round-robin order and takes the ready messages at the head of each. */
-  #choose(fifo: Fifo, options: Asked, at: Moment): Message[] {
+  #choose(fifo: Fifo, options: ReceiveParams, at: Moment): Message[] {
     const chosen: Message[] = [];
     let bytesLeft = options.maxBytes;
     for (;;) {
       const group = fifo.groups.next();
       if (group === undefined || chosen.length === options.limit) return chosen;
       for (const message of group) {
-        if (message.place !== "ready") break;
+        if (message.state !== "ready") break;
         if (isRedelivered(message) && this.#rules.isExhausted(message)) {
-          this.#rules.bury(message, at);
+          this.#rules.deadLetter(message, at);
           continue;
         }
         const bytes = roundedBytes(message.bytes);
@@ -88,7 +88,7 @@ export class FifoRules {
         if (isFull) return chosen;
         bytesLeft -= bytes;
         chosen.push(message);
-        setPlace(message, "leased");
+        setState(message, "leased");
       }
     }
   }
@@ -104,7 +104,7 @@ export class FifoRules {
     const until = at.now + leaseMs;
     for (const { message, deadlines } of grants) {
       this.#rules.touched.add(message.queue);
-      message.isShownAgain = true;
+      message.isRegranted = true;
       deadlines.push(until);
       this.#rules.hold(message, "leased", until);
     }
@@ -116,7 +116,7 @@ export class FifoRules {
   changeDelay(queue: Queue, byMs: number, at: Moment): void {
     if (byMs === 0) return;
     for (const message of queue.live.values()) {
-      if (message.place !== "delayed" || isRedelivered(message)) continue;
+      if (message.state !== "delayed" || isRedelivered(message)) continue;
       message.delayedUntil = Math.max(at.now, message.visibleAt + byMs);
       this.#rules.hold(message, "delayed", message.delayedUntil);
     }
@@ -124,5 +124,5 @@ export class FifoRules {
 }
 
 function isUntouched({ message, token }: Grant, deadline: number): boolean {
-  return message.place === "leased" && message.token === token && message.visibleAt === deadline;
+  return message.state === "leased" && message.token === token && message.visibleAt === deadline;
 }

@@ -7,11 +7,11 @@ export interface Grouped {
   readonly sequence: number;
   /** The name of the message group. */
   readonly group: string;
-  readonly place: "ready" | "delayed" | "leased" | "gone";
+  readonly state: "ready" | "delayed" | "leased" | "gone";
 }
 
 /** Keeps the messages of each group in order and serves groups round-robin. */
-export class Groups<M extends Grouped> {
+export class MessageGroups<M extends Grouped> {
   /** The messages of each group, keyed by sequence number, which is also the insertion order. */
   readonly #groups = new Map<string, Map<number, M>>();
   /** The groups whose head message is ready, in the order in which they became ready. */
@@ -31,13 +31,13 @@ export class Groups<M extends Grouped> {
     // A group with a new head message goes to the back of the rotation.
     if (firstOf(group) === message) this.#rotation.delete(name);
     group.delete(sequence);
-    this.follow(name);
+    this.updateRotation(name);
     if (group.size === 0) this.#groups.delete(name);
   }
 
   /** Updates the rotation after a message of the group has changed state. */
-  follow(name: string): void {
-    if (firstOf(this.#groups.get(name))?.place === "ready") this.#rotation.add(name);
+  updateRotation(name: string): void {
+    if (firstOf(this.#groups.get(name))?.state === "ready") this.#rotation.add(name);
     else this.#rotation.delete(name);
   }
 

@@ -4,10 +4,10 @@
 import { Heap } from "@kqueuey/base";
 import type { FairnessCounts, MessageId } from "../history/event.ts";
 import type { DeadLetterPolicy, DeduplicationScope, FairnessSettings } from "./entry-reader.ts";
-import { Groups } from "./message-groups.ts";
+import { MessageGroups } from "./message-groups.ts";
 
 /** The state of a message in its queue. "gone" is final. */
-export type Place = "ready" | "delayed" | "leased" | "gone";
+export type MessageState = "ready" | "delayed" | "leased" | "gone";
 
 /** The reason why a message left its queue. */
 export type Fate = "tombstoned" | "expired" | "purged" | "deleted" | "dead-lettered" | "moved";
@@ -48,7 +48,7 @@ export interface Message {
   /** The message group, or "" if it has none. */
   readonly group: string;
   /** Cluster times at which the message entered and left this queue. */
-  readonly cameAtMs: number;
+  readonly arrivedAtMs: number;
   leftAtMs: number;
   /** The second of cluster time from which retention is counted. */
   readonly enqueuedSecond: number;
@@ -60,7 +60,7 @@ export interface Message {
   failure: string;
   /** Cluster time before which it must not be granted for the first time. */
   delayedUntil: number;
-  place: Place;
+  state: MessageState;
   /** Cluster time at which the current delay or lease expires. */
   visibleAt: number;
   /** Fencing token of the latest grant, or 0 if no grant is valid. */
@@ -68,7 +68,7 @@ export interface Message {
   count: number;
   grant: Grant | undefined;
   /** A retried FIFO receive attempt was given this lease again, so it can no longer be undone as undelivered. */
-  isShownAgain: boolean;
+  isRegranted: boolean;
   fate: Fate | undefined;
   /** Index of the log entry that removed the message from the queue. */
   leftAt: number;
@@ -110,7 +110,7 @@ export interface Attempt {
 /** The additional state of a FIFO queue: message groups, deduplication ids and receive attempts. */
 export class Fifo {
   readonly scope: DeduplicationScope;
-  readonly groups: Groups<Message> = new Groups();
+  readonly groups: MessageGroups<Message> = new MessageGroups();
   /** The message most recently stored under each deduplication id, keyed within the id's scope. */
   readonly sends: Map<string, { readonly id: MessageId; readonly atMs: number }> = new Map();
   readonly attempts: Map<string, Attempt> = new Map();
@@ -176,20 +176,20 @@ export function isRedelivered(message: Message): boolean {
 }
 
 /** Changes the state of a message and updates the queue's counters. */
-export function setPlace(message: Message, place: Place): void {
+export function setState(message: Message, state: MessageState): void {
   const { counters } = message.queue;
-  count(counters, message.place, -1);
-  count(counters, place, 1);
-  message.place = place;
+  count(counters, message.state, -1);
+  count(counters, state, 1);
+  message.state = state;
   const { fifo, fresh, redelivered } = message.queue;
-  if (fifo !== undefined) fifo.groups.follow(message.group);
-  else if (place === "ready") (isRedelivered(message) ? redelivered : fresh).push(message);
+  if (fifo !== undefined) fifo.groups.updateRotation(message.group);
+  else if (state === "ready") (isRedelivered(message) ? redelivered : fresh).push(message);
 }
 
-function count(counters: QueueCounters, place: Place, by: number): void {
-  if (place === "ready") counters.available += by;
-  else if (place === "leased") counters.inFlight += by;
-  else if (place === "delayed") counters.delayed += by;
+function count(counters: QueueCounters, state: MessageState, by: number): void {
+  if (state === "ready") counters.available += by;
+  else if (state === "leased") counters.inFlight += by;
+  else if (state === "delayed") counters.delayed += by;
 }
 
 /** Ends the message's current lease, if it has an active one. */
@@ -209,8 +209,8 @@ export function reviveLease({ grant }: Message): void {
 
 /** Removes the message from its queue permanently. */
 export function leave(message: Message, fate: Fate, at: { index: number; now: number }): void {
-  if (message.place === "leased") endLease(message, fate, at.now);
-  setPlace(message, "gone");
+  if (message.state === "leased") endLease(message, fate, at.now);
+  setState(message, "gone");
   message.fate = fate;
   message.leftAt = at.index;
   message.leftAtMs = at.now;

@@ -61,7 +61,7 @@ export function nextStepOf(task: Task): number {
 }
 
 /** Starts, cancels and advances move tasks. */
-export class Moves {
+export class MoveTasks {
   /** The tasks of each existing source queue, oldest first. */
   readonly tasks: Map<Queue, Task[]> = new Map();
   /** The tasks that the current entry changed. */
@@ -112,7 +112,7 @@ export class Moves {
   }
 
   /** Advances the tasks that are due, in source queue order, and moves at most `steps` messages. */
-  passTime(steps: number, at: Moment): void {
+  advanceTime(steps: number, at: Moment): void {
     let left = steps;
     for (const task of this.#running()) {
       const dueAt = nextStepOf(task);

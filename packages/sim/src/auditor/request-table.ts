@@ -11,20 +11,20 @@ const SESSION_WINDOW = 64;
 
 interface Session {
   highest: number;
-  readonly outcomes: Map<number, Remembered>;
+  readonly outcomes: Map<number, StoredOutcome>;
 }
 
 /** The stored outcome of a request. */
-export interface Remembered {
+export interface StoredOutcome {
   readonly kind: AuditedCommand["kind"];
   readonly queueId: number;
   readonly outcome: AuditedOutcome;
 }
 
 /** Stores the outcomes of recent requests so that retries can be replayed. */
-export class Ledger {
-  #current = new Map<string, Remembered>();
-  #previous = new Map<string, Remembered>();
+export class RequestTable {
+  #current = new Map<string, StoredOutcome>();
+  #previous = new Map<string, StoredOutcome>();
   #began = 0;
   readonly #sessions = new Map<number, Session>();
   #opened = 0;
@@ -42,7 +42,7 @@ export class Ledger {
   }
 
   /** Returns "expired" if the outcome of the request can no longer be determined. */
-  find(key: string, counted: Counted | undefined): Remembered | "expired" | undefined {
+  find(key: string, counted: Counted | undefined): StoredOutcome | "expired" | undefined {
     if (counted === undefined) return this.#current.get(key) ?? this.#previous.get(key);
     const session = this.#sessions.get(counted.session);
     if (session === undefined || counted.count <= session.highest - SESSION_WINDOW) {
@@ -51,7 +51,7 @@ export class Ledger {
     return session.outcomes.get(counted.count);
   }
 
-  remember(key: string, counted: Counted | undefined, stored: Remembered): void {
+  remember(key: string, counted: Counted | undefined, stored: StoredOutcome): void {
     if (counted === undefined) {
       this.#current.set(key, stored);
       return;

@@ -14,7 +14,7 @@ import {
   type Message,
   type Queue,
   reviveLease,
-  setPlace,
+  setState,
 } from "./model.ts";
 
 /** Longest time from a grant to the end of its lease. */
@@ -47,7 +47,7 @@ type Arrival = Pick<
 >;
 
 /** The parameters of a receive. */
-export interface Asked {
+export interface ReceiveParams {
   readonly limit: number;
   readonly maxBytes: number;
   readonly leaseMs: number;
@@ -93,7 +93,7 @@ export class Rules {
       };
       const message = this.append(queue, arrival, at);
       if (delayMs > 0) this.hold(message, "delayed", at.now + delayMs);
-      else setPlace(message, "ready");
+      else setState(message, "ready");
       return message.id;
     });
   }
@@ -108,7 +108,7 @@ export class Rules {
       group,
       entry,
       offset,
-      cameAtMs: at.now,
+      arrivedAtMs: at.now,
       leftAtMs: Number.POSITIVE_INFINITY,
       enqueuedSecond,
       source,
@@ -118,11 +118,11 @@ export class Rules {
       queue,
       sequence: queue.nextSequence,
       countOnArrival: count,
-      place: "gone",
+      state: "gone",
       visibleAt: 0,
       token: 0,
       grant: undefined,
-      isShownAgain: false,
+      isRegranted: false,
       fate: undefined,
       leftAt: 0,
     };
@@ -135,15 +135,15 @@ export class Rules {
     return message;
   }
 
-  hold(message: Message, place: "delayed" | "leased", untilMs: number): void {
+  hold(message: Message, state: "delayed" | "leased", untilMs: number): void {
     message.visibleAt = untilMs;
-    setPlace(message, place);
+    setState(message, state);
     this.#timers.push({ atMs: untilMs, message });
   }
 
   receive(
     queue: Queue,
-    options: Pick<Asked, "limit" | "maxBytes" | "leaseMs">,
+    options: Pick<ReceiveParams, "limit" | "maxBytes" | "leaseMs">,
     at: Moment,
   ): Grant[] {
     this.touched.add(queue);
@@ -156,7 +156,7 @@ export class Rules {
         const message = firstReady(ready, redelivered);
         if (message === undefined) break;
         if (redelivered && this.isExhausted(message)) {
-          this.bury(message, at);
+          this.deadLetter(message, at);
           continue;
         }
         const bytes = roundedBytes(message.bytes);
@@ -164,7 +164,7 @@ export class Rules {
         if (isFull) return this.grant(chosen, options.leaseMs, at);
         bytesLeft -= bytes;
         chosen.push(message);
-        setPlace(message, "leased");
+        setState(message, "leased");
         ready.pop();
       }
     }
@@ -191,7 +191,7 @@ export class Rules {
       };
       queue.grants.push(grant);
       message.grant = grant;
-      message.isShownAgain = false;
+      message.isRegranted = false;
       if (leaseMs > 0) this.#timers.push({ atMs: message.visibleAt, message });
       return grant;
     });
@@ -212,7 +212,7 @@ export class Rules {
         leave(message, "tombstoned", at);
         return "ok";
       case "undelivered":
-        if (message.isShownAgain) return "stale";
+        if (message.isRegranted) return "stale";
         return this.#undo(message, at);
       case "extend":
       case "release":
@@ -239,7 +239,7 @@ export class Rules {
 
   /** Reactivates an expired lease, provided that the message has not been granted to another consumer. */
   #revive(message: Message, ms: number, at: Moment): Settled {
-    const isWaiting = message.queue.fifo === undefined && message.place !== "delayed";
+    const isWaiting = message.queue.fifo === undefined && message.state !== "delayed";
     if (!isWaiting) return "not-in-flight";
     if (ms === 0) return "ok";
     const settled = this.#extend(message, ms, at);
@@ -247,21 +247,21 @@ export class Rules {
     return settled;
   }
 
-  #fail(message: Message, { failure = "", isBuried, ms }: AuditedLease, at: Moment): Settled {
+  #fail(message: Message, { failure = "", isDeadLetter, ms }: AuditedLease, at: Moment): Settled {
     message.failure = failure;
-    if (isBuried !== true || this.#policyOf(message.queue) === undefined) {
+    if (isDeadLetter !== true || this.#policyOf(message.queue) === undefined) {
       return this.#release(message, ms, at);
     }
     endLease(message, "released", at.now);
-    this.bury(message, at);
+    this.deadLetter(message, at);
     return "ok";
   }
 
   #release(message: Message, ms: number, at: Moment): Settled {
     endLease(message, "released", at.now);
-    if (this.#deadLettersImmediately(message)) this.bury(message, at);
+    if (this.#deadLettersImmediately(message)) this.deadLetter(message, at);
     else if (ms > 0) this.hold(message, "delayed", at.now + ms);
-    else setPlace(message, "ready");
+    else setState(message, "ready");
     return "ok";
   }
 
@@ -269,20 +269,20 @@ export class Rules {
   #undo(message: Message, at: Moment): Settled {
     message.count -= 1;
     message.token = 0;
-    if (message.place === "delayed") {
+    if (message.state === "delayed") {
       endLease(message, "undelivered", at.now);
       return "ok";
     }
     // If the lease has already expired, the message becomes ready again, which requeues its group in the rotation.
-    if (message.place === "ready") setPlace(message, "gone");
+    if (message.state === "ready") setState(message, "gone");
     this.#requeue(message, "undelivered", at);
     return "ok";
   }
 
   #requeue(message: Message, end: "deadline" | "undelivered", at: Moment): void {
-    if (message.place === "leased") endLease(message, end, at.now);
-    if (this.#deadLettersImmediately(message)) this.bury(message, at);
-    else setPlace(message, "ready");
+    if (message.state === "leased") endLease(message, end, at.now);
+    if (this.#deadLettersImmediately(message)) this.deadLetter(message, at);
+    else setState(message, "ready");
   }
 
   #policyOf(queue: Queue): DeadLetterPolicy | undefined {
@@ -303,7 +303,7 @@ export class Rules {
   }
 
   /** Dead-letters the message: it leaves one queue and enters the other in the same entry. */
-  bury(message: Message, at: Moment): void {
+  deadLetter(message: Message, at: Moment): void {
     const policy = this.#policyOf(message.queue);
     const target = policy === undefined ? undefined : this.queues.get(policy.queueId);
     assert(target !== undefined, "a dead letter must have a target queue");
@@ -312,7 +312,7 @@ export class Rules {
     const deadLetter = { ...message, source: message.queue.id };
     // In a FIFO queue, retention restarts on arrival.
     const now = target.fifo === undefined ? {} : { enqueuedSecond: Math.floor(at.now / 1_000) };
-    setPlace(this.append(target, { ...deadLetter, ...now }, at), "ready");
+    setState(this.append(target, { ...deadLetter, ...now }, at), "ready");
   }
 
   /** Returns the oldest message that could be received. */
@@ -330,7 +330,7 @@ export class Rules {
     this.touched.add(message.queue);
     const enqueuedSecond = Math.floor(at.now / 1_000);
     const moved = { ...message, source: 0, count: 0, failure: "", enqueuedSecond };
-    setPlace(this.append(target, moved, at), "ready");
+    setState(this.append(target, moved, at), "ready");
   }
 
   purge(queue: Queue, fate: "purged" | "deleted", at: Moment): boolean {
@@ -347,7 +347,7 @@ export class Rules {
    * Processes due expirations: leases and delays in (time, queue, sequence) order, then retention in (queue, sequence)
    * order. Returns the number of steps that remain for this entry.
    */
-  passTime(at: Moment): number {
+  advanceTime(at: Moment): number {
     let steps = TIME_STEPS_MAX;
     for (;;) {
       const timer = this.#timers.peek();
@@ -355,13 +355,13 @@ export class Rules {
       const { message } = timer;
       const isCurrent =
         message.visibleAt === timer.atMs &&
-        (message.place === "leased" || message.place === "delayed");
+        (message.state === "leased" || message.state === "delayed");
       if (isCurrent) {
         if (steps === 0) return 0;
         steps -= 1;
         this.touched.add(message.queue);
-        if (message.place === "leased") this.#requeue(message, "deadline", at);
-        else setPlace(message, "ready");
+        if (message.state === "leased") this.#requeue(message, "deadline", at);
+        else setState(message, "ready");
       }
       this.#timers.pop();
     }
@@ -395,7 +395,7 @@ export function isSameKind(one: Queue, other: Queue): boolean {
 }
 
 function isExpired(message: Message, at: Moment): boolean {
-  return message.place !== "leased" || message.visibleAt <= at.now;
+  return message.state !== "leased" || message.visibleAt <= at.now;
 }
 
 /** Returns the first message that is still ready and of the given class, dropping stale heap items before it. */
@@ -403,7 +403,7 @@ function firstReady(ready: Heap<Message>, redelivered: boolean): Message | undef
   for (;;) {
     const message = ready.peek();
     if (message === undefined) return undefined;
-    if (message.place === "ready" && isRedelivered(message) === redelivered) return message;
+    if (message.state === "ready" && isRedelivered(message) === redelivered) return message;
     ready.pop();
   }
 }

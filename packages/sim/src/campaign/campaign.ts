@@ -24,9 +24,9 @@ export interface Trial {
 /** The output callbacks and environment of a campaign. */
 export interface CampaignPorts {
   /** Prints a line of output. */
-  say(line: string): void;
+  print(line: string): void;
   /** Shows a progress line, which the next call may overwrite. */
-  show(line: string): void;
+  showProgress(line: string): void;
   readonly commit: string;
   /** The directory to which shrunk plans are written. */
   readonly folder: string;
@@ -68,7 +68,7 @@ export class Campaign {
       jobLimitMs: JOB_LIMIT_MS,
       workerPath: worker.path,
     });
-    const timer = setInterval(() => this.#show(total), SHOW_EVERY_MS);
+    const timer = setInterval(() => this.#showProgress(total), SHOW_EVERY_MS);
     try {
       await Promise.all(Array.from({ length: pool.threads }, () => this.#work(pool, trials)));
       const elapsedMs = performance.now() - this.#began;
@@ -92,14 +92,14 @@ export class Campaign {
       const trial = next.value;
       const outcome = await pool.run({ plan: trial.plan, twice, trace });
       this.#count(outcome);
-      if (trace) for (const line of outcome.trace) this.#ports.say(line);
+      if (trace) for (const line of outcome.trace) this.#ports.print(line);
       if (outcome.violations.length > 0) this.#fail({ ...trial, violations: outcome.violations });
     }
   }
 
   #fail(failure: Failure): void {
     this.#failures.push(failure);
-    for (const line of describeFailure(failure, this.#ports.commit)) this.#ports.say(line);
+    for (const line of describeFailure(failure, this.#ports.commit)) this.#ports.print(line);
   }
 
   #count(outcome: Outcome): void {
@@ -116,7 +116,7 @@ export class Campaign {
     };
   }
 
-  #show(total: number | undefined): void {
+  #showProgress(total: number | undefined): void {
     const elapsedMs = performance.now() - this.#began;
     const { source } = this.#options;
     const forMs = source.kind === "seeds" ? source.forMs : undefined;
@@ -125,7 +125,7 @@ export class Campaign {
     const byTime = forMs === undefined ? undefined : forMs - elapsedMs;
     const left = Math.min(byCount ?? byTime ?? Number.NaN, byTime ?? byCount ?? Number.NaN);
     const known = Number.isFinite(left) ? Math.max(0, left) : undefined;
-    this.#ports.show(describeProgress(this.#tally, elapsedMs, known));
+    this.#ports.showProgress(describeProgress(this.#tally, elapsedMs, known));
   }
 
   /** Shrinks one failure per checker and property, because failures that share both usually share a cause. */
@@ -140,9 +140,9 @@ export class Campaign {
     }
     const shrunk: Shrunk[] = [];
     for (const failure of kinds.values()) {
-      this.#ports.show(`shrinking ${failure.name}`);
-      const { say, folder } = this.#ports;
-      shrunk.push(await shrinkFailure(failure, pool, { shrinkMs, twice, say, folder }));
+      this.#ports.showProgress(`shrinking ${failure.name}`);
+      const { print, folder } = this.#ports;
+      shrunk.push(await shrinkFailure(failure, pool, { shrinkMs, twice, print, folder }));
     }
     return shrunk;
   }

@@ -30,7 +30,7 @@ export interface Outcome {
 }
 
 /** Builds the outcome of a job that threw, hung or crashed its thread. */
-export function lostOutcome(violation: Violation, ms: number): Outcome {
+export function failedOutcome(violation: Violation, ms: number): Outcome {
   const none = { acknowledged: 0, tombstones: 0, faults: 0, virtualMs: 0, steps: 0 };
   return { ...none, violations: [violation], ms, runs: 1, trace: [] };
 }

@@ -35,6 +35,6 @@ export function planOfCode(text: string): Plan | undefined {
 
 /** The faults come first because deflate uses only the end of a long dictionary. */
 function dictionaryOf(seed: number): Buffer {
-  const { strikes, ...rest } = planOf(seed, { faultyMs: FAULTY_MS });
-  return Buffer.from(JSON.stringify({ strikes, ...rest }));
+  const { faults, ...rest } = planOf(seed, { faultyMs: FAULTY_MS });
+  return Buffer.from(JSON.stringify({ faults, ...rest }));
 }

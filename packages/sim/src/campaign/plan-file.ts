@@ -24,13 +24,13 @@ export function readPlan(text: string): Plan {
 
 /** Validates a parsed JSON value as a plan. Throws `PlanError`. */
 export function decodePlan(value: unknown): Plan {
-  const { strikes: _, ...sample } = planOf(1, { faultyMs: 1_000 });
+  const { faults: _, ...sample } = planOf(1, { faultyMs: 1_000 });
   const { movers: __, rare: ___, ...workload } = sample.workload;
   checkShape(value, { ...sample, workload }, "plan");
-  const strikes = field(value, "faults");
-  if (!Array.isArray(strikes)) throw new PlanError("plan.faults must be a list");
-  for (const strike of strikes) {
-    if (typeof field(strike, "kind") !== "string" || typeof field(strike, "atMs") !== "number") {
+  const faults = field(value, "faults");
+  if (!Array.isArray(faults)) throw new PlanError("plan.faults must be a list");
+  for (const fault of faults) {
+    if (typeof field(fault, "kind") !== "string" || typeof field(fault, "atMs") !== "number") {
       throw new PlanError("each item of plan.faults must have a kind and an atMs");
     }
   }

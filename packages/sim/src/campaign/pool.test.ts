@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { planOf } from "../plan.ts";
-import { lostOutcome } from "./job.ts";
+import { failedOutcome } from "./job.ts";
 import { Pool } from "./pool.ts";
 
 /** Creates a pool whose worker runs `script` for each job. */
@@ -23,7 +23,7 @@ function poolOf(script: string): Pool {
 }
 
 test("a job that hangs or exits its thread fails, and the next job runs on a new thread", async () => {
-  const fine = lostOutcome({ checker: "none", promise: "none", what: "completed" }, 1);
+  const fine = failedOutcome({ checker: "none", promise: "none", what: "completed" }, 1);
   const pool = poolOf(`
     if (plan.seed === 1) for (;;);
     if (plan.seed === 2) process.exit(5);

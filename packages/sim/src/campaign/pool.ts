@@ -6,7 +6,7 @@ import process from "node:process";
 import { setFlagsFromString } from "node:v8";
 import { Worker } from "node:worker_threads";
 import type { FirstFailing } from "../shrink/ddmin.ts";
-import { type Job, lostOutcome, type Outcome } from "./job.ts";
+import { failedOutcome, type Job, type Outcome } from "./job.ts";
 
 /** The settings of a worker pool. */
 export interface PoolOptions {
@@ -96,7 +96,7 @@ export class Pool {
       };
       const failJob = (checker: string, promise: string, what: string): void => {
         this.#busy.delete(worker);
-        settle(lostOutcome({ checker, promise, what }, performance.now() - began));
+        settle(failedOutcome({ checker, promise, what }, performance.now() - began));
         void worker.terminate();
       };
       const crashed = "the simulator does not crash";

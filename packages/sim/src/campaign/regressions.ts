@@ -32,7 +32,7 @@ function sizeOf(
   faultyMs: number,
   has: { readonly fifo: boolean; readonly fair: boolean },
 ): PlanSize {
-  if (has.fair) return { faultyMs, singly: true };
+  if (has.fair) return { faultyMs, withoutCompoundFaults: true };
   return { faultyMs, only: has.fifo ? "fifo" : "standard" };
 }
 

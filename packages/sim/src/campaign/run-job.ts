@@ -1,7 +1,7 @@
 /** Executes one job of a campaign, including the optional determinism check. */
 import type { Violation } from "../checkers/checker.ts";
 import { execute, type RunResult } from "../run.ts";
-import { type Job, lostOutcome, type Outcome } from "./job.ts";
+import { failedOutcome, type Job, type Outcome } from "./job.ts";
 
 export function runJob(job: Job): Outcome {
   const began = performance.now();
@@ -17,7 +17,7 @@ export function runJob(job: Job): Outcome {
   } catch (error) {
     const what = error instanceof Error ? (error.stack ?? error.message) : String(error);
     const promise = "no assertion in the code fails";
-    return lostOutcome({ checker: "assertion", promise, what }, performance.now() - began);
+    return failedOutcome({ checker: "assertion", promise, what }, performance.now() - began);
   }
 }
 

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import type { Plan } from "../plan.ts";
 import { describeShrunk, type Failure } from "../report/failure.ts";
-import { tellStory } from "../report/summary.ts";
+import { summariseTrace } from "../report/summary.ts";
 import { renderTimeline } from "../report/timeline.ts";
 import { failsLike, shrink } from "../shrink/shrink.ts";
 import type { Job } from "./job.ts";
@@ -25,7 +25,7 @@ export interface ShrinkOptions {
   readonly shrinkMs: number;
   readonly twice: boolean;
   readonly folder: string;
-  say(line: string): void;
+  print(line: string): void;
 }
 
 /** The number of summary lines to print. The full trace is written to a file. */
@@ -35,7 +35,7 @@ const LINES_SHOWN = 40;
 export async function shrinkFailure(
   failure: Failure,
   pool: Pool,
-  { shrinkMs, twice, folder, say }: ShrinkOptions,
+  { shrinkMs, twice, folder, print }: ShrinkOptions,
 ): Promise<Shrunk> {
   const [first] = failure.violations;
   const untilMs = performance.now() + shrinkMs;
@@ -54,19 +54,19 @@ export async function shrinkFailure(
   writeFileSync(`${base}.trace.txt`, `${renderTimeline(last.trace).join("\n")}\n`);
   const path = relative(process.cwd(), `${base}.json`);
   const replay = `npm run sim -- --plan ${codeOfPlan(plan)}${twice ? " --twice" : ""}`;
-  say(`${failure.name}, shrunk:`);
-  for (const line of describeShrunk(failure.plan, plan)) say(line);
+  print(`${failure.name}, shrunk:`);
+  for (const line of describeShrunk(failure.plan, plan)) print(line);
   for (const { checker, promise, what } of last.violations.slice(0, 3)) {
-    say(`  violated: ${promise}`);
-    say(`    found by ${checker}: ${what.slice(0, 600)}`);
+    print(`  violated: ${promise}`);
+    print(`    found by ${checker}: ${what.slice(0, 600)}`);
   }
   if (!failsAgain)
-    say(
+    print(
       "  the failure did not reproduce: a thread kept state from an earlier run, or was too slow",
     );
-  say("  summary:");
-  for (const line of tellStory(last.trace, LINES_SHOWN)) say(`  ${line}`);
-  say(`  replay: ${replay}`);
-  say(`  plan: ${path}, full trace: ${relative(process.cwd(), `${base}.trace.txt`)}`);
+  print("  summary:");
+  for (const line of summariseTrace(last.trace, LINES_SHOWN)) print(`  ${line}`);
+  print(`  replay: ${replay}`);
+  print(`  plan: ${path}, full trace: ${relative(process.cwd(), `${base}.trace.txt`)}`);
   return { name: failure.name, plan, path, replay };
 }

@@ -6,7 +6,7 @@
  */
 import type { AttributeValues } from "../history/event.ts";
 import type { History } from "../history/history.ts";
-import type { HistoryJudge } from "./history-checker.ts";
+import type { HistoryCheck } from "./history-checker.ts";
 
 interface Zone {
   readonly value: number;
@@ -27,14 +27,14 @@ interface Register {
 }
 
 /** Checks each attribute of each queue as a separate register. */
-export const attributeLinearizability: HistoryJudge = {
+export const attributeLinearizability: HistoryCheck = {
   name: "attribute-linearizability",
   promise: "reads of attributes are linearizable",
-  judge: (history, broken) => {
+  check: (history, report) => {
     for (const [name, register] of registersOf(history)) {
       if (register.isAmbiguous) continue;
       const what = register.error ?? conflictOf([...register.zones.values()]);
-      if (what !== undefined) broken(`${name}: ${what}`);
+      if (what !== undefined) report(`${name}: ${what}`);
     }
   },
 };
@@ -51,23 +51,23 @@ function registersOf(history: History): Map<string, Register> {
     return register;
   };
   const calls = history.calls();
-  for (const { invoked, answered } of calls) {
+  for (const { invoked, completed } of calls) {
     const { operation } = invoked;
     if (operation.kind !== "set" && operation.kind !== "create") continue;
-    if (answered?.answer.kind === "refused" || invoked.repeats !== undefined) continue;
-    const certain = answered?.answer.kind === "done";
-    const end = certain ? answered.atMs : Number.POSITIVE_INFINITY;
+    if (completed?.response.kind === "refused" || invoked.repeats !== undefined) continue;
+    const certain = completed?.response.kind === "done";
+    const end = certain ? completed.atMs : Number.POSITIVE_INFINITY;
     // Creating a queue takes several steps, and any of them may be the one that takes effect.
     const write = { begin: invoked.atMs, end, certain, again: operation.kind === "create" };
     for (const [attribute, value] of numbersOf(operation.attributes)) {
       noteWrite(of(operation.queue, attribute), value, write);
     }
   }
-  for (const { invoked, answered } of calls) {
+  for (const { invoked, completed } of calls) {
     const { operation } = invoked;
-    if (operation.kind !== "describe" || answered?.answer.kind !== "described") continue;
-    for (const [attribute, value] of numbersOf(answered.answer.attributes)) {
-      noteRead(of(operation.queue, attribute), value, { begin: invoked.atMs, end: answered.atMs });
+    if (operation.kind !== "describe" || completed?.response.kind !== "described") continue;
+    for (const [attribute, value] of numbersOf(completed.response.attributes)) {
+      noteRead(of(operation.queue, attribute), value, { begin: invoked.atMs, end: completed.atMs });
     }
   }
   return registers;

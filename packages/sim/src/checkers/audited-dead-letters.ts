@@ -8,13 +8,13 @@ import type { Message } from "../auditor/model.ts";
 import type { MessageId } from "../history/event.ts";
 import { messagesOf } from "../history/messages.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** Compares deliveries with the log index at which each message was dead-lettered. */
 export class AuditedDeadLetters implements Checker {
   readonly name = "audited-dead-letters";
   readonly promise = "a message is dead-lettered exactly once, atomically";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
 
   constructor(auditor: Auditor) {
@@ -22,7 +22,7 @@ export class AuditedDeadLetters implements Checker {
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   ended(end: RunEnd): void {
@@ -35,7 +35,7 @@ export class AuditedDeadLetters implements Checker {
         redriven.add(message.id);
       }
       if (message.fate !== "dead-lettered") continue;
-      if (moved.has(message.id)) this.#verdicts.broken(`${message.body}: dead-lettered twice`);
+      if (moved.has(message.id)) this.#violations.report(`${message.body}: dead-lettered twice`);
       moved.set(message.id, message);
     }
     for (const id of redriven) moved.delete(id);
@@ -45,12 +45,14 @@ export class AuditedDeadLetters implements Checker {
         const left = moved.get(messageId);
         if (grant === undefined || left === undefined) continue;
         if (left.queue.name === queue && grant.index > left.leftAt) {
-          this.#verdicts.broken(
+          this.#violations.report(
             `${message.body}: left ${queue} at index ${left.leftAt}, but was granted from it at index ${grant.index}`,
           );
         }
         if (left.queue.name !== queue && grant.index < left.leftAt) {
-          this.#verdicts.broken(`${message.body}: granted from ${queue} before it was moved there`);
+          this.#violations.report(
+            `${message.body}: granted from ${queue} before it was moved there`,
+          );
         }
       }
     }

@@ -2,13 +2,13 @@
 import type { Auditor } from "../auditor/auditor.ts";
 import { messagesOf } from "../history/messages.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** Reports a message that is granted before its delay expires, or that stays delayed afterwards. */
 export class AuditedDelays implements Checker {
   readonly name = "audited-delays";
   readonly promise = "a delayed message becomes available when its delay expires, and not before";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
 
   constructor(auditor: Auditor) {
@@ -16,7 +16,7 @@ export class AuditedDelays implements Checker {
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   ended(end: RunEnd): void {
@@ -26,15 +26,15 @@ export class AuditedDelays implements Checker {
         if (grantedAt === undefined || grant === undefined) continue;
         const { notBefore } = grant;
         if (grantedAt >= notBefore) continue;
-        this.#verdicts.broken(
+        this.#violations.report(
           `${message.body}: delayed until ${notBefore}, but granted at ${grantedAt}`,
         );
       }
     }
     for (const message of this.#auditor.rules.messages) {
-      if (message.place !== "delayed" || !end.drained) continue;
+      if (message.state !== "delayed" || !end.drained) continue;
       if (message.visibleAt > this.#auditor.now) continue;
-      this.#verdicts.broken(
+      this.#violations.report(
         `${message.body}: delayed until ${message.visibleAt}, but still not available`,
       );
     }

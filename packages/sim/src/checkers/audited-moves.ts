@@ -9,13 +9,13 @@ import type { Auditor, TaskAfter } from "../auditor/auditor.ts";
 import { LATE_MS, nextStepOf, type Task } from "../auditor/move-tasks.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { oneLeaderBetween } from "./one-leader-between.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** Compares each replica's move tasks with the model and checks their pace. */
 export class AuditedMoves implements Checker {
   readonly name = "audited-moves";
   readonly promise = "a move task moves each message once, at its rate";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
 
   constructor(auditor: Auditor) {
@@ -23,7 +23,7 @@ export class AuditedMoves implements Checker {
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   applied(node: { readonly id: NodeId }, entry: Entry, machine: QueueMachine): void {
@@ -41,12 +41,12 @@ export class AuditedMoves implements Checker {
         }
         const kept = replica.machine.moveTasks(queueId(source.id))?.length;
         if (kept === tasks.length) continue;
-        this.#verdicts.broken(
+        this.#violations.report(
           `node ${id} has ${kept} move tasks of ${source.name}, which differs from the model`,
         );
       }
     }
-    for (const task of this.#auditor.moves.all) this.#judgePace(task, end.drained);
+    for (const task of this.#auditor.moves.all) this.#checkPace(task, end.drained);
   }
 
   #compare(node: NodeId, machine: QueueMachine, expected: TaskAfter): void {
@@ -55,23 +55,23 @@ export class AuditedMoves implements Checker {
     const status = task?.failure === "none" ? task.status : `${task?.status} ${task?.failure}`;
     const { moved, toMove } = expected;
     if (status === expected.status && task?.moved === moved && task.toMove === toMove) return;
-    this.#verdicts.broken(
+    this.#violations.report(
       `at index ${machine.appliedIndex} node ${node} reports a task of queue ${expected.source} as ` +
         `${status}, moved ${task?.moved} of ${task?.toMove}; expected ${expected.status}, ${moved} of ` +
         `${toMove}`,
     );
   }
 
-  #judgePace(task: Task, drained: boolean): void {
+  #checkPace(task: Task, drained: boolean): void {
     for (const { dueAt, takenAt } of task.late) {
       if (!oneLeaderBetween(this.#auditor, dueAt, takenAt)) continue;
-      this.#verdicts.broken(
+      this.#violations.report(
         `a move step of ${task.source.name} was due at ${dueAt}, but ran at ${takenAt}`,
       );
     }
     const isFinished = task.status !== "running" || task.source.isDeleted;
     if (isFinished || !drained || this.#auditor.now <= nextStepOf(task) + LATE_MS) return;
-    this.#verdicts.broken(
+    this.#violations.report(
       `a move task of ${task.source.name} has been due since ${nextStepOf(task)}`,
     );
   }

@@ -5,20 +5,20 @@ import type { Violation } from "./checker.ts";
 import { deadLetterOnce } from "./dead-letter-once.ts";
 import { deduplication } from "./deduplication.ts";
 import { delays } from "./delays.ts";
-import type { HistoryJudge } from "./history-checker.ts";
+import type { HistoryCheck } from "./history-checker.ts";
 import { noAcknowledgedSendLost } from "./no-acknowledged-send-lost.ts";
 import { noEarlyRedelivery } from "./no-early-redelivery.ts";
-import { nothingInvented } from "./no-phantom-messages.ts";
+import { noPhantomMessages } from "./no-phantom-messages.ts";
 import { receiveCount } from "./receive-count.ts";
 import { sentAtMostOnce } from "./sent-at-most-once.ts";
 import { staleReceipt } from "./stale-receipt.ts";
 import { tombstoneFinal } from "./tombstone-final.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** The checks that need nothing but the client history. */
-export const HISTORY_JUDGES: readonly HistoryJudge[] = [
+export const HISTORY_CHECKS: readonly HistoryCheck[] = [
   noAcknowledgedSendLost,
-  nothingInvented,
+  noPhantomMessages,
   sentAtMostOnce,
   deduplication,
   noEarlyRedelivery,
@@ -35,10 +35,10 @@ export function judgeHistory(
   history: History,
   end: { readonly drained: boolean } = { drained: true },
 ): Violation[] {
-  const judges = HISTORY_JUDGES.filter((judge) => end.drained || judge.onlyWhenDrained !== true);
-  return judges.flatMap((judge) => {
-    const verdicts = new Verdicts(judge.name, judge.promise);
-    judge.judge(history, (what) => verdicts.broken(what));
-    return verdicts.list;
+  const checks = HISTORY_CHECKS.filter((check) => end.drained || check.onlyWhenDrained !== true);
+  return checks.flatMap((check) => {
+    const violations = new ViolationList(check.name, check.promise);
+    check.check(history, (what) => violations.report(what));
+    return violations.list;
   });
 }

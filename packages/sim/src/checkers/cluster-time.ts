@@ -7,7 +7,7 @@ import type { NodeId } from "@kqueuey/base";
 import { readEntryHeader } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import type { Checker, NodeView, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** The maximum difference between the clock rates of two machines. */
 const DRIFT = 0.001;
@@ -24,24 +24,24 @@ const SILENCE_MS = 200;
 export class ClusterTime implements Checker {
   readonly name = "cluster-time";
   readonly promise = "a lease expires early by at most the drift between two clocks";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   #nowMs = 0;
   #index = 0;
   /** The largest `cluster time - true time` so far, and when it was observed. */
   #offset: { readonly ms: number; readonly atMs: number } | undefined;
   /** The same offset for the newest entry. */
   #last: { readonly ms: number; readonly atMs: number } | undefined;
-  #isKept: boolean;
+  #keepsTime: boolean;
   /** When the first entry of the run was applied. */
   #beganMs: number | undefined;
 
   /** `isKept` is true if no fault touches the wall clocks or disks, which carry cluster time across an outage. */
-  constructor(isKept: boolean) {
-    this.#isKept = isKept;
+  constructor(keepsTime: boolean) {
+    this.#keepsTime = keepsTime;
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   stepped(_node: NodeView, nowMs: number): void {
@@ -54,13 +54,13 @@ export class ClusterTime implements Checker {
     const header = entry.kind === "commands" ? readEntryHeader(entry.data) : undefined;
     if (header === undefined) return;
     const ms = header.clusterTimeMs - this.#nowMs;
-    this.#noteOutage();
+    this.#detectOutage();
     this.#last = { ms, atMs: this.#nowMs };
     const known = this.#offset;
     if (known !== undefined) {
       const aheadMs = ms - known.ms - (this.#nowMs - known.atMs) * DRIFT;
       if (aheadMs > TOLERANCE_MS) {
-        this.#verdicts.broken(
+        this.#violations.report(
           `the timestamp of entry ${entry.index}, applied on node ${node.id}, is ${Math.round(aheadMs)} ms ahead of true time`,
         );
       }
@@ -69,19 +69,19 @@ export class ClusterTime implements Checker {
   }
 
   /** An outage that begins before the time was first persisted cannot be compensated for. */
-  #noteOutage(): void {
+  #detectOutage(): void {
     this.#beganMs ??= this.#nowMs;
     const lastMs = this.#last?.atMs ?? this.#nowMs;
     const isOutage = this.#nowMs - lastMs > SILENCE_MS;
-    if (isOutage && lastMs - this.#beganMs < KNOWN_AFTER_MS) this.#isKept = false;
+    if (isOutage && lastMs - this.#beganMs < KNOWN_AFTER_MS) this.#keepsTime = false;
   }
 
   ended({ drained }: RunEnd): void {
     const [most, last] = [this.#offset, this.#last];
-    if (!this.#isKept || !drained || most === undefined || last === undefined) return;
+    if (!this.#keepsTime || !drained || most === undefined || last === undefined) return;
     const behindMs = most.ms - last.ms - (last.atMs - most.atMs) * DRIFT;
     if (behindMs <= BEHIND_MS) return;
-    this.#verdicts.broken(
+    this.#violations.report(
       `cluster time is ${Math.round(behindMs)} ms behind at the end of the run`,
     );
   }

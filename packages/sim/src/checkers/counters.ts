@@ -4,13 +4,13 @@ import { type QueueMachine, queueId } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** Compares the available, in-flight and delayed counts with the model. */
 export class Counters implements Checker {
   readonly name = "counters";
   readonly promise = "a queue's counters are correct after every entry";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
 
   constructor(auditor: Auditor) {
@@ -18,7 +18,7 @@ export class Counters implements Checker {
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   applied(node: { readonly id: NodeId }, entry: Entry, machine: QueueMachine): void {
@@ -47,7 +47,7 @@ export class Counters implements Checker {
       view.inFlight === expected.inFlight &&
       view.delayed === expected.delayed;
     if (isSame) return;
-    this.#verdicts.broken(
+    this.#violations.report(
       `at index ${machine.appliedIndex} node ${node} has ${view?.available} available, ` +
         `${view?.inFlight} in flight, ${view?.delayed} delayed in queue ${expected.id}; expected ` +
         `${expected.available}, ${expected.inFlight}, ${expected.delayed}`,

@@ -4,8 +4,8 @@
  */
 import type { MessageId } from "../history/event.ts";
 import type { History } from "../history/history.ts";
-import { messagesOf, type Sending } from "../history/messages.ts";
-import type { HistoryJudge } from "./history-checker.ts";
+import { messagesOf, type SendRecord } from "../history/messages.ts";
+import type { HistoryCheck } from "./history-checker.ts";
 
 const WINDOW_MS = 300_000;
 /** Cluster time runs ahead of the clients' clock only by clock drift. */
@@ -19,22 +19,22 @@ interface Stored {
 }
 
 /** Reports two messages stored under one deduplication id within the window. */
-export const deduplication: HistoryJudge = {
+export const deduplication: HistoryCheck = {
   name: "deduplication",
   promise: "a deduplication id stores at most one message in five minutes",
-  judge: (history, broken) => {
+  check: (history, report) => {
     const resets = resetsOf(history);
-    for (const [name, sendings] of sendingsOf(history)) {
-      const stored = storedOf(history, sendings);
+    for (const [name, sends] of sendsOf(history)) {
+      const stored = storedOf(history, sends);
       for (let i = 1; i < stored.length; i++) {
         const [first, second] = [stored[i - 1], stored[i]];
         if (first === undefined || second === undefined) continue;
         // The call invoked first was not necessarily stored first, so use the span that covers both.
         const between = { from: first.from, until: Math.max(first.until, second.until) };
         if (between.until - between.from >= WINDOW_MS - SLACK_MS) continue;
-        const queue = sendings[0]?.sending.queue ?? "";
+        const queue = sends[0]?.send.queue ?? "";
         if (mayHaveReset(resets.get(queue) ?? [], between)) continue;
-        broken(
+        report(
           `${name} stored ${first.id} after ${first.from} and ${second.id} by ${second.until}`,
         );
       }
@@ -44,27 +44,27 @@ export const deduplication: HistoryJudge = {
 
 interface SendWithBody {
   readonly body: string;
-  readonly sending: Sending;
+  readonly send: SendRecord;
 }
 
 /** Groups the sends by queue and deduplication id. */
-function sendingsOf(history: History): Map<string, SendWithBody[]> {
+function sendsOf(history: History): Map<string, SendWithBody[]> {
   const all = new Map<string, SendWithBody[]>();
-  for (const { body, sendings } of messagesOf(history).values()) {
-    for (const sending of sendings) {
-      const { deduplicationId } = sending.message;
+  for (const { body, sends } of messagesOf(history).values()) {
+    for (const send of sends) {
+      const { deduplicationId } = send.message;
       if (deduplicationId === undefined) continue;
-      const name = `${sending.queue} ${deduplicationId}`;
+      const name = `${send.queue} ${deduplicationId}`;
       const known = all.get(name);
-      if (known === undefined) all.set(name, [{ body, sending }]);
-      else known.push({ body, sending });
+      if (known === undefined) all.set(name, [{ body, send }]);
+      else known.push({ body, send });
     }
   }
   return all;
 }
 
 /** Returns the messages that are known to be stored, in order. */
-function storedOf(history: History, sendings: readonly SendWithBody[]): Stored[] {
+function storedOf(history: History, sends: readonly SendWithBody[]): Stored[] {
   const messages = messagesOf(history);
   const stored = new Map<MessageId, Stored>();
   const record = (id: MessageId, from: number, until: number): void => {
@@ -76,14 +76,14 @@ function storedOf(history: History, sendings: readonly SendWithBody[]): Stored[]
     });
   };
   // A message reported as a duplicate may have been stored by any send whose outcome is unknown.
-  const indeterminate = sendings.filter(({ sending }) => sending.outcome === "unknown");
-  const earliest = Math.min(...indeterminate.map(({ sending }) => sending.invokedAt));
-  for (const { body, sending } of sendings) {
-    const { messageId, answeredAt, invokedAt } = sending;
+  const indeterminate = sends.filter(({ send }) => send.outcome === "unknown");
+  const earliest = Math.min(...indeterminate.map(({ send }) => send.invokedAt));
+  for (const { body, send } of sends) {
+    const { messageId, completedAt, invokedAt } = send;
     const from = Math.min(invokedAt, earliest);
-    if (messageId !== undefined) record(messageId, from, answeredAt);
+    if (messageId !== undefined) record(messageId, from, completedAt);
     for (const delivery of messages.get(body)?.deliveries ?? []) {
-      record(delivery.messageId, from, delivery.answeredAt);
+      record(delivery.messageId, from, delivery.completedAt);
     }
   }
   return [...stored.values()].sort((a, b) => a.from - b.from || a.until - b.until);
@@ -97,11 +97,11 @@ interface Span {
 /** Returns, per queue, the time spans of purges and deletions, which clear its deduplication ids. */
 function resetsOf(history: History): Map<string, Span[]> {
   const spans = new Map<string, Span[]>();
-  for (const { invoked, answered } of history.calls()) {
+  for (const { invoked, completed } of history.calls()) {
     const { operation } = invoked;
     if (operation.kind !== "purge" && operation.kind !== "delete") continue;
-    const isCertain = answered !== undefined && answered.answer.kind !== "unknown";
-    const until = isCertain ? answered.atMs : Number.POSITIVE_INFINITY;
+    const isCertain = completed !== undefined && completed.response.kind !== "unknown";
+    const until = isCertain ? completed.atMs : Number.POSITIVE_INFINITY;
     const span = { from: invoked.atMs, until };
     spans.set(operation.queue, [...(spans.get(operation.queue) ?? []), span]);
   }

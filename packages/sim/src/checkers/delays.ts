@@ -1,28 +1,28 @@
 /** Checks from the history that a message is not delivered before its delay has elapsed since the send. */
 import type { History } from "../history/history.ts";
 import { messagesOf } from "../history/messages.ts";
-import type { HistoryJudge } from "./history-checker.ts";
+import type { HistoryCheck } from "./history-checker.ts";
 
 /** Tolerance for drift of the leader's clock and for rounding to milliseconds. */
 const EARLY_RATIO = 0.001;
 const EARLY_MS = 5;
 
 /** Reports a message that is delivered before its own delay has elapsed. */
-export const delays: HistoryJudge = {
+export const delays: HistoryCheck = {
   name: "delays",
   promise: "a delayed message is not delivered before its delay expires",
-  judge: (history: History, broken) => {
+  check: (history: History, report) => {
     for (const message of messagesOf(history).values()) {
       const [first] = message.deliveries;
       // The queue's default delay can change, so `audited-delays` checks that one.
-      const requested = message.sendings.map((sending) => sending.message.delayMs ?? 0);
+      const requested = message.sends.map((send) => send.message.delayMs ?? 0);
       if (first === undefined || requested.length === 0) continue;
       const delayMs = Math.min(...requested);
-      const sentAt = Math.min(...message.sendings.map((sending) => sending.invokedAt));
+      const sentAt = Math.min(...message.sends.map((send) => send.invokedAt));
       const earliest = sentAt + delayMs * (1 - EARLY_RATIO) - EARLY_MS;
-      if (first.answeredAt >= earliest) continue;
-      broken(
-        `${message.body}: sent at ${sentAt} with a delay of ${delayMs} ms, but delivered at ${first.answeredAt}`,
+      if (first.completedAt >= earliest) continue;
+      report(
+        `${message.body}: sent at ${sentAt} with a delay of ${delayMs} ms, but delivered at ${first.completedAt}`,
       );
     }
   },

@@ -6,8 +6,8 @@ import type { GrantedMessage } from "../history/event.ts";
 import type { History } from "../history/history.ts";
 
 /** A message as a client received it, with its record in the model. */
-export interface ToldGrant {
-  readonly told: GrantedMessage;
+export interface ObservedGrant {
+  readonly observed: GrantedMessage;
   readonly grantedAt: number;
   readonly message: Message;
   /** The model's grant with the same token, if that grant is for this message. */
@@ -15,36 +15,36 @@ export interface ToldGrant {
 }
 
 /** The messages of one response, in order. Replayed responses are omitted because they carry no grant time. */
-export interface FifoAnswer {
+export interface FifoResponse {
   readonly call: number;
-  readonly grants: readonly ToldGrant[];
+  readonly grants: readonly ObservedGrant[];
 }
 
 /** Collects the non-empty responses to receives from FIFO queues. */
-export function fifoAnswersOf(auditor: Auditor, history: History): FifoAnswer[] {
+export function fifoResponsesOf(auditor: Auditor, history: History): FifoResponse[] {
   const stored = messagesByName(auditor);
-  const answers: FifoAnswer[] = [];
-  for (const { invoked, answered } of history.calls()) {
+  const responses: FifoResponse[] = [];
+  for (const { invoked, completed } of history.calls()) {
     const { operation } = invoked;
-    if (operation.kind !== "receive" || answered?.answer.kind !== "granted") continue;
+    if (operation.kind !== "receive" || completed?.response.kind !== "granted") continue;
     const queue = auditor.queuesByName.get(operation.queue);
     if (queue?.fifo === undefined) continue;
-    const grants: ToldGrant[] = [];
-    for (const told of answered.answer.messages) {
-      const { grantedAt } = told;
+    const grants: ObservedGrant[] = [];
+    for (const observed of completed.response.messages) {
+      const { grantedAt } = observed;
       if (grantedAt === undefined) continue;
       // A message that was moved out and back has several records for the same queue.
       const message = stored
-        .get(nameOf(operation.queue, told))
-        ?.findLast(({ cameAtMs }) => cameAtMs <= grantedAt);
+        .get(nameOf(operation.queue, observed))
+        ?.findLast(({ arrivedAtMs }) => arrivedAtMs <= grantedAt);
       if (message === undefined) continue;
-      const grant = queue.grants[told.token - 1];
+      const grant = queue.grants[observed.token - 1];
       const isSame = grant?.message === message;
-      grants.push({ told, grantedAt, message, grant: isSame ? grant : undefined });
+      grants.push({ observed, grantedAt, message, grant: isSame ? grant : undefined });
     }
-    if (grants.length > 0) answers.push({ call: invoked.call, grants });
+    if (grants.length > 0) responses.push({ call: invoked.call, grants });
   }
-  return answers;
+  return responses;
 }
 
 function messagesByName(auditor: Auditor): Map<string, Message[]> {

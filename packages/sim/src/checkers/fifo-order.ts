@@ -6,8 +6,13 @@
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Message } from "../auditor/model.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { type FifoAnswer, fifoAnswersOf, groupNameOf, type ToldGrant } from "./fifo-grants.ts";
-import { Verdicts } from "./violation-list.ts";
+import {
+  type FifoResponse,
+  fifoResponsesOf,
+  groupNameOf,
+  type ObservedGrant,
+} from "./fifo-grants.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** All messages that a group has ever had, in order. */
 interface GroupHistory {
@@ -21,7 +26,7 @@ interface GroupHistory {
 export class FifoOrder implements Checker {
   readonly name = "fifo-order";
   readonly promise = "the messages of a group are delivered in the order in which they were sent";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
 
   constructor(auditor: Auditor) {
@@ -29,26 +34,26 @@ export class FifoOrder implements Checker {
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   ended(end: RunEnd): void {
     const groups = groupsOf(this.#auditor.rules.messages);
-    for (const answer of fifoAnswersOf(this.#auditor, end.history)) {
-      this.#judge(answer, groups);
+    for (const response of fifoResponsesOf(this.#auditor, end.history)) {
+      this.#check(response, groups);
     }
   }
 
-  #judge({ call, grants }: FifoAnswer, groups: ReadonlyMap<string, GroupHistory>): void {
+  #check({ call, grants }: FifoResponse, groups: ReadonlyMap<string, GroupHistory>): void {
     const given = new Set<Message>();
-    for (const told of grants) {
-      const group = groups.get(groupNameOf(told.message));
-      const before = group === undefined ? undefined : stillBefore(told, group, given);
-      given.add(told.message);
+    for (const observed of grants) {
+      const group = groups.get(groupNameOf(observed.message));
+      const before = group === undefined ? undefined : stillBefore(observed, group, given);
+      given.add(observed.message);
       if (before === undefined) continue;
-      const { body, queue } = told.message;
-      this.#verdicts.broken(
-        `call ${call}: ${body} was delivered from ${queue.name} at ${told.grantedAt}, but the earlier ` +
+      const { body, queue } = observed.message;
+      this.#violations.report(
+        `call ${call}: ${body} was delivered from ${queue.name} at ${observed.grantedAt}, but the earlier ` +
           `${before.body} was in the queue until ${before.leftAtMs}`,
       );
     }
@@ -57,7 +62,7 @@ export class FifoOrder implements Checker {
 
 /** Finds an earlier message of the group that is still in the queue and not in the same response. */
 function stillBefore(
-  { message, grantedAt }: ToldGrant,
+  { message, grantedAt }: ObservedGrant,
   { messages, positions, clearFrom }: GroupHistory,
   given: ReadonlySet<Message>,
 ): Message | undefined {

@@ -5,8 +5,8 @@
  */
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { fifoAnswersOf, groupNameOf, type ToldGrant } from "./fifo-grants.ts";
-import { Verdicts } from "./violation-list.ts";
+import { fifoResponsesOf, groupNameOf, type ObservedGrant } from "./fifo-grants.ts";
+import { ViolationList } from "./violation-list.ts";
 
 interface Lease {
   readonly body: string;
@@ -21,7 +21,7 @@ interface Lease {
 export class GroupLock implements Checker {
   readonly name = "group-lock";
   readonly promise = "an in-flight message blocks the later messages of its group";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
 
   constructor(auditor: Auditor) {
@@ -29,23 +29,23 @@ export class GroupLock implements Checker {
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   ended(end: RunEnd): void {
     const groups = new Map<string, Lease[]>();
-    for (const { call, grants } of fifoAnswersOf(this.#auditor, end.history)) {
-      for (const told of grants) {
-        const name = groupNameOf(told.message);
+    for (const { call, grants } of fifoResponsesOf(this.#auditor, end.history)) {
+      for (const observed of grants) {
+        const name = groupNameOf(observed.message);
         const leases = groups.get(name);
-        if (leases === undefined) groups.set(name, [leaseOf(call, told)]);
-        else leases.push(leaseOf(call, told));
+        if (leases === undefined) groups.set(name, [leaseOf(call, observed)]);
+        else leases.push(leaseOf(call, observed));
       }
     }
-    for (const leases of groups.values()) this.#judge(leases);
+    for (const leases of groups.values()) this.#check(leases);
   }
 
-  #judge(leases: readonly Lease[]): void {
+  #check(leases: readonly Lease[]): void {
     let live: Lease[] = [];
     for (const lease of [...leases].sort((a, b) => a.token - b.token)) {
       live = live.filter(({ until }) => until > lease.from);
@@ -53,7 +53,7 @@ export class GroupLock implements Checker {
         ({ call, sequence }) => call !== lease.call && sequence < lease.sequence,
       );
       if (before !== undefined) {
-        this.#verdicts.broken(
+        this.#violations.report(
           `${lease.body} was delivered with token ${lease.token} at ${lease.from}, while ${before.body} ` +
             `was leased with token ${before.token} until ${before.until}`,
         );
@@ -63,13 +63,13 @@ export class GroupLock implements Checker {
   }
 }
 
-function leaseOf(call: number, { told, grantedAt, message, grant }: ToldGrant): Lease {
-  const deadline = Math.max(told.deadline ?? grantedAt, ...(grant?.deadlines ?? []));
+function leaseOf(call: number, { observed, grantedAt, message, grant }: ObservedGrant): Lease {
+  const deadline = Math.max(observed.deadline ?? grantedAt, ...(grant?.deadlines ?? []));
   const endedAt = Math.min(message.leftAtMs, grant?.endedAt ?? Number.POSITIVE_INFINITY);
   return {
     body: message.body,
     call,
-    token: told.token,
+    token: observed.token,
     sequence: message.sequence,
     from: grantedAt,
     until: Math.min(deadline, endedAt),

@@ -2,45 +2,45 @@
 import type { History } from "../history/history.ts";
 import { type MessageHistory, messagesOf } from "../history/messages.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** Checks one property of a complete history. */
-export interface HistoryJudge {
+export interface HistoryCheck {
   readonly name: string;
   readonly promise: string;
   /** Set if the check draws conclusions from missing deliveries, which is valid only after all queues were drained. */
   readonly onlyWhenDrained?: true;
-  judge(history: History, broken: (what: string) => void): void;
+  check(history: History, report: (what: string) => void): void;
 }
 
 /** Checks each message independently and returns a description of the violation, if any. */
-export interface MessageJudge {
+export interface MessageCheck {
   readonly name: string;
   readonly promise: string;
-  judgeMessage(message: MessageHistory): string | undefined;
+  checkMessage(message: MessageHistory): string | undefined;
 }
 
 /** Applies a per-message check to every message of a history. */
-export function eachMessage(judge: MessageJudge): HistoryJudge {
+export function eachMessage(check: MessageCheck): HistoryCheck {
   return {
-    name: judge.name,
-    promise: judge.promise,
-    judge: (history, broken) => {
+    name: check.name,
+    promise: check.promise,
+    check: (history, report) => {
       for (const message of messagesOf(history).values()) {
-        const what = judge.judgeMessage(message);
-        if (what !== undefined) broken(`${message.body}: ${what}`);
+        const what = check.checkMessage(message);
+        if (what !== undefined) report(`${message.body}: ${what}`);
       }
     },
   };
 }
 
 /** Like `eachMessage`, for properties that move tasks invalidate. It checks nothing if a task may have run. */
-export function unlessMoved(judge: MessageJudge): HistoryJudge {
-  const each = eachMessage(judge);
+export function unlessMoved(check: MessageCheck): HistoryCheck {
+  const each = eachMessage(check);
   return {
     ...each,
-    judge: (history, broken) => {
-      if (!mayHaveMoved(history)) each.judge(history, broken);
+    check: (history, report) => {
+      if (!mayHaveMoved(history)) each.check(history, report);
     },
   };
 }
@@ -57,22 +57,22 @@ export function mayHaveMoved(history: History): boolean {
 export class HistoryChecker implements Checker {
   readonly name: string;
   readonly promise: string;
-  readonly #judge: HistoryJudge;
-  readonly #verdicts: Verdicts;
+  readonly #check: HistoryCheck;
+  readonly #violations: ViolationList;
 
-  constructor(judge: HistoryJudge) {
-    this.name = judge.name;
-    this.promise = judge.promise;
-    this.#judge = judge;
-    this.#verdicts = new Verdicts(judge.name, judge.promise);
+  constructor(check: HistoryCheck) {
+    this.name = check.name;
+    this.promise = check.promise;
+    this.#check = check;
+    this.#violations = new ViolationList(check.name, check.promise);
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   ended(end: RunEnd): void {
-    if (this.#judge.onlyWhenDrained === true && !end.drained) return;
-    this.#judge.judge(end.history, (what) => this.#verdicts.broken(what));
+    if (this.#check.onlyWhenDrained === true && !end.drained) return;
+    this.#check.check(end.history, (what) => this.#violations.report(what));
   }
 }

@@ -3,28 +3,28 @@ import { Auditor } from "../auditor/auditor.ts";
 import { AuditedDeadLetters } from "./audited-dead-letters.ts";
 import { AuditedDelays } from "./audited-delays.ts";
 import { AuditedMoves } from "./audited-moves.ts";
-import { HISTORY_JUDGES } from "./check-history.ts";
+import { HISTORY_CHECKS } from "./check-history.ts";
 import type { Checker } from "./checker.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { Counters } from "./counters.ts";
 import { FifoOrder } from "./fifo-order.ts";
 import { GroupLock } from "./group-lock.ts";
 import { HistoryChecker } from "./history-checker.ts";
-import { LeaseEnds } from "./lease-expiry.ts";
-import { CurrentReads } from "./linearizable-reads.ts";
+import { LeaseExpiry } from "./lease-expiry.ts";
+import { LinearizableReads } from "./linearizable-reads.ts";
 import { liveLease } from "./live-lease.ts";
 import { LogMatching } from "./log-matching.ts";
 import { Membership } from "./membership.ts";
-import { Fate } from "./message-fate.ts";
-import { Undisturbed } from "./no-disruption.ts";
+import { MessageFate } from "./message-fate.ts";
+import { NoDisruption } from "./no-disruption.ts";
 import { OneLeaderPerTerm } from "./one-leader-per-term.ts";
 import { OneLeaseAtATime } from "./one-lease-at-a-time.ts";
 import { Probation } from "./probation.ts";
 import { QuietFirst } from "./quiet-first.ts";
-import { Attempts } from "./receive-attempts.ts";
-import { Answers } from "./responses.ts";
+import { ReceiveAttempts } from "./receive-attempts.ts";
+import { Responses } from "./responses.ts";
 import { StateEquality } from "./state-equality.ts";
-import { StatusWatch } from "./status-sampler.ts";
+import { StatusSampler } from "./status-sampler.ts";
 
 /** What the checkers need to know about the run in advance. */
 export interface CheckerOptions {
@@ -39,25 +39,25 @@ export function allCheckers({ keepsTime }: CheckerOptions): Checker[] {
     // This checker must be first: it feeds the auditor, whose model the others compare with.
     new LogMatching(auditor),
     new OneLeaderPerTerm(),
-    new Undisturbed(),
+    new NoDisruption(),
     new ClusterTime(keepsTime),
     new StateEquality(),
     new Counters(auditor),
-    new StatusWatch(new Probation(), auditor),
-    new StatusWatch(new Membership(), auditor),
-    new Answers(auditor),
-    new Fate(auditor),
+    new StatusSampler(new Probation(), auditor),
+    new StatusSampler(new Membership(), auditor),
+    new Responses(auditor),
+    new MessageFate(auditor),
     new OneLeaseAtATime(auditor),
-    new LeaseEnds(auditor),
+    new LeaseExpiry(auditor),
     new AuditedDelays(auditor),
     new AuditedDeadLetters(auditor),
     new AuditedMoves(auditor),
     new FifoOrder(auditor),
     new GroupLock(auditor),
     new QuietFirst(auditor),
-    new Attempts(auditor),
-    new CurrentReads(auditor),
+    new ReceiveAttempts(auditor),
+    new LinearizableReads(auditor),
     new HistoryChecker(liveLease),
-    ...HISTORY_JUDGES.map((judge) => new HistoryChecker(judge)),
+    ...HISTORY_CHECKS.map((check) => new HistoryChecker(check)),
   ];
 }

@@ -7,16 +7,16 @@ import type { Auditor } from "../auditor/auditor.ts";
 import type { Grant } from "../auditor/model.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { oneLeaderBetween } from "./one-leader-between.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** The bound in ms of cluster time. A leader that has lost its quorum steps down within it. */
 const BOUND_MS = 5_000;
 
 /** Reports leases whose expiry was processed late or never. */
-export class LeaseEnds implements Checker {
-  readonly name = "lease-ends";
+export class LeaseExpiry implements Checker {
+  readonly name = "lease-expiry";
   readonly promise = "a message is requeued within a bound after its deadline";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
 
   constructor(auditor: Auditor) {
@@ -24,21 +24,21 @@ export class LeaseEnds implements Checker {
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   ended(end: RunEnd): void {
     for (const queue of this.#auditor.queuesByName.values()) {
-      for (const grant of queue.grants) this.#judge(grant, end.drained);
+      for (const grant of queue.grants) this.#check(grant, end.drained);
     }
   }
 
-  #judge(grant: Grant, drained: boolean): void {
+  #check(grant: Grant, drained: boolean): void {
     const deadline = grant.deadlines.at(-1) ?? 0;
     const name = `${grant.message.body} with token ${grant.token}`;
     if (grant.end === undefined) {
       if (drained && this.#auditor.now > deadline + BOUND_MS) {
-        this.#verdicts.broken(
+        this.#violations.report(
           `${name}: the lease expired at ${deadline}, but the message was never requeued`,
         );
       }
@@ -47,7 +47,7 @@ export class LeaseEnds implements Checker {
     const endedAt = grant.endedAt ?? 0;
     if (grant.end !== "deadline" || endedAt <= deadline + BOUND_MS) return;
     if (!oneLeaderBetween(this.#auditor, deadline, endedAt)) return;
-    this.#verdicts.broken(
+    this.#violations.report(
       `${name}: the lease expired at ${deadline}, but the message was requeued at ${endedAt}`,
     );
   }

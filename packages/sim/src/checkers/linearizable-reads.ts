@@ -13,13 +13,13 @@ import type {
 } from "../history/event.ts";
 import type { Call } from "../history/history.ts";
 import type { Checker, NodeView, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** Compares each read with the states of the model during the call. */
-export class CurrentReads implements Checker {
-  readonly name = "current-reads";
+export class LinearizableReads implements Checker {
+  readonly name = "linearizable-reads";
   readonly promise = "reads of counters, attributes and names are linearizable";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
   /** Parallel ascending arrays that record when the model reached each index. */
   readonly #times: number[] = [];
@@ -30,7 +30,7 @@ export class CurrentReads implements Checker {
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   stepped(_node: NodeView, nowMs: number): void {
@@ -41,29 +41,29 @@ export class CurrentReads implements Checker {
   }
 
   ended(end: RunEnd): void {
-    for (const call of end.history.calls()) this.#judge(call);
+    for (const call of end.history.calls()) this.#check(call);
   }
 
-  #judge(call: Call): void {
-    const { invoked, answered } = call;
+  #check(call: Call): void {
+    const { invoked, completed } = call;
     const { operation } = invoked;
-    if (answered === undefined) return;
-    const { answer } = answered;
-    if (operation.kind === "find" && answer.kind === "found") {
-      this.#judgeName(call, operation.queue, answer.exists);
-    } else if (operation.kind === "list" && answer.kind === "listed") {
-      const listed = new Set(answer.queues);
-      for (const name of listed) this.#judgeName(call, name, true);
+    if (completed === undefined) return;
+    const { response } = completed;
+    if (operation.kind === "find" && response.kind === "found") {
+      this.#checkName(call, operation.queue, response.exists);
+    } else if (operation.kind === "list" && response.kind === "listed") {
+      const listed = new Set(response.queues);
+      for (const name of listed) this.#checkName(call, name, true);
       for (const name of this.#auditor.catalogue.changes.keys()) {
         const isOmitted = name.startsWith(operation.prefix) && !listed.has(name);
-        if (isOmitted) this.#judgeName(call, name, false);
+        if (isOmitted) this.#checkName(call, name, false);
       }
-    } else if (operation.kind === "describe" && answer.kind === "described") {
-      this.#judgeState(call, operation.queue, answer);
+    } else if (operation.kind === "describe" && response.kind === "described") {
+      this.#checkState(call, operation.queue, response);
     }
   }
 
-  #judgeName(call: Call, name: string, exists: boolean): void {
+  #checkName(call: Call, name: string, exists: boolean): void {
     const { floor, ceiling } = this.#windowOf(call);
     const changes = this.#auditor.catalogue.changes.get(name) ?? [];
     // Consider the state at the floor and every change up to the ceiling.
@@ -73,31 +73,31 @@ export class CurrentReads implements Checker {
       else if (index <= ceiling && isActive === exists) return;
     }
     if (before === exists) return;
-    this.#verdicts.broken(
+    this.#violations.report(
       `call ${call.invoked.call}: ${name} was reported as ${exists ? "existing" : "missing"}, ` +
         `which was never true between indexes ${floor} and ${ceiling}`,
     );
   }
 
-  #windowOf({ invoked, answered }: Call): { readonly floor: number; readonly ceiling: number } {
+  #windowOf({ invoked, completed }: Call): { readonly floor: number; readonly ceiling: number } {
     const floor = this.#indexBefore(invoked.atMs);
-    return { floor, ceiling: Math.max(floor, this.#indexBefore((answered?.atMs ?? 0) + 1)) };
+    return { floor, ceiling: Math.max(floor, this.#indexBefore((completed?.atMs ?? 0) + 1)) };
   }
 
-  #judgeState(
+  #checkState(
     call: Call,
     name: string,
-    told: Extract<Answer, { readonly kind: "described" }>,
+    observed: Extract<Answer, { readonly kind: "described" }>,
   ): void {
     const queue = this.#auditor.queuesByName.get(name);
     const { floor, ceiling } = this.#windowOf(call);
-    if (queue !== undefined && wasReadable(queue, { floor, ceiling, ...told })) return;
-    const { counters, fairness } = told;
+    if (queue !== undefined && wasReadable(queue, { floor, ceiling, ...observed })) return;
+    const { counters, fairness } = observed;
     const groups =
       fairness === undefined
         ? ""
         : `${fairness.noisyGroups} noisy groups, ${fairness.availableQuiet} available in quiet groups, `;
-    this.#verdicts.broken(
+    this.#violations.report(
       `call ${call.invoked.call} on ${name} returned ${counters.available} available, ` +
         `${counters.inFlight} in flight, ${counters.delayed} delayed, ${groups}which was never true ` +
         `between indexes ${floor} and ${ceiling}`,

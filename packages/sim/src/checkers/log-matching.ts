@@ -10,13 +10,13 @@ import { BODY_RECORD_PREFIX_BYTES, bodyRecordLength, bodyRecordsOf } from "@kque
 import type { Entry } from "@kqueuey/raft";
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Checker, NodeView, Violation } from "./checker.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** Compares every applied entry with the first one applied at its index. */
 export class LogMatching implements Checker {
   readonly name = "log-matching";
   readonly promise = "all replicas apply the same log, and every leader has all committed entries";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
   /** The last index that each node's current process applied. */
   readonly #applied = new Map<NodeId, number>();
@@ -27,7 +27,7 @@ export class LogMatching implements Checker {
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   started(id: NodeId): void {
@@ -38,7 +38,7 @@ export class LogMatching implements Checker {
   applied(node: { readonly id: NodeId }, entry: Entry): void {
     const before = this.#applied.get(node.id);
     if (before !== undefined && entry.index <= before) {
-      this.#verdicts.broken(`node ${node.id} applied index ${entry.index} after ${before}`);
+      this.#violations.report(`node ${node.id} applied index ${entry.index} after ${before}`);
     }
     this.#applied.set(node.id, entry.index);
     const known = this.#auditor.at(entry.index);
@@ -49,14 +49,14 @@ export class LogMatching implements Checker {
   #define(id: NodeId, entry: Entry): void {
     const next = this.#auditor.index + 1;
     if (entry.index !== next) {
-      this.#verdicts.broken(
+      this.#violations.report(
         `node ${id} applied index ${entry.index}, but the next index was ${next}`,
       );
       return;
     }
     this.#auditor.audit(entry);
-    const error = this.#auditor.complaints.pop();
-    if (error !== undefined) this.#verdicts.broken(error);
+    const error = this.#auditor.decodeErrors.pop();
+    if (error !== undefined) this.#violations.report(error);
   }
 
   #compare(id: NodeId, entry: Entry, known: Entry): void {
@@ -64,7 +64,7 @@ export class LogMatching implements Checker {
     if (isOfKind && equalBytes(entry.data, known.data)) return;
     if (isOfKind && equalBytes(withoutContents(entry, known), withoutContents(known, known)))
       return;
-    this.#verdicts.broken(
+    this.#violations.report(
       `node ${id} applied a different entry at index ${entry.index}: ${entry.kind} of term ` +
         `${entry.term} instead of ${known.kind} of term ${known.term}`,
     );
@@ -78,7 +78,7 @@ export class LogMatching implements Checker {
     const { lastIndex } = node.replica.raft.status();
     const last = this.#auditor.at(this.#auditor.index);
     if (last === undefined || last.term > term || lastIndex >= this.#auditor.index) return;
-    this.#verdicts.broken(
+    this.#violations.report(
       `node ${node.id} leads term ${term} with ${lastIndex} entries, but ${this.#auditor.index} were applied`,
     );
   }

@@ -7,8 +7,8 @@ import type { NodeId } from "@kqueuey/base";
 import type { Entry, Membership as Group, Member, RaftStatus } from "@kqueuey/raft";
 import { decodeMembership } from "@kqueuey/raft";
 import type { Violation } from "./checker.ts";
-import type { Sight, StatusJudge } from "./status-sampler.ts";
-import { Verdicts } from "./violation-list.ts";
+import type { StatusCheck, StatusSample } from "./status-sampler.ts";
+import { ViolationList } from "./violation-list.ts";
 
 interface LeaderState {
   readonly term: number;
@@ -18,17 +18,17 @@ interface LeaderState {
 }
 
 /** Checks each leader's commit index and each applied membership. */
-export class Membership implements StatusJudge {
+export class Membership implements StatusCheck {
   readonly name = "membership";
   readonly promise =
     "committed entries are durable on a quorum of voters, including during membership changes";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #leaders = new Map<NodeId, LeaderState>();
   /** Every applied membership, in ascending index order. */
   readonly #applied: { readonly index: number; readonly group: Group }[] = [];
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   /** Records a membership entry the first time that any node applies it. */
@@ -37,22 +37,22 @@ export class Membership implements StatusJudge {
     if (entry.kind !== "membership" || entry.index <= (last?.index ?? 0)) return;
     const group = decodeMembership(entry.data);
     if (group === undefined) {
-      this.#verdicts.broken(`the entry at index ${entry.index} is not a valid membership`);
+      this.#violations.report(`the entry at index ${entry.index} is not a valid membership`);
       return;
     }
-    if (last !== undefined) this.#judgeStep(last.group, group, entry.index);
+    if (last !== undefined) this.#checkStep(last.group, group, entry.index);
     this.#applied.push({ index: entry.index, group });
   }
 
-  #judgeStep(before: Group, after: Group, index: number): void {
+  #checkStep(before: Group, after: Group, index: number): void {
     if (after.lastIncarnation < before.lastIncarnation) {
-      this.#verdicts.broken(`the membership at index ${index} reuses incarnation numbers`);
+      this.#violations.report(`the membership at index ${index} reuses incarnation numbers`);
     }
     for (const member of after.members) {
       const known = before.members.find((each) => each.id === member.id);
       if (known === undefined || known.incarnation === member.incarnation) continue;
       if (member.role !== "voter" && member.incarnation > known.incarnation) continue;
-      this.#verdicts.broken(
+      this.#violations.report(
         `the membership at index ${index} makes node ${member.id} a voter directly with new incarnation ${member.incarnation}`,
       );
     }
@@ -61,13 +61,13 @@ export class Membership implements StatusJudge {
     const leaves = old.filter((each) => !has(next, each)).length;
     const isJoint = after.outgoing.length > 0;
     if (isJoint || before.outgoing.length > 0 || joins + leaves <= 1) return;
-    this.#verdicts.broken(
+    this.#violations.report(
       `the membership at index ${index} adds ${joins} voters and removes ${leaves} in one step`,
     );
   }
 
-  saw(sight: Sight, others: () => readonly Sight[]): void {
-    const { id, status } = sight;
+  checkSample(sample: StatusSample, others: () => readonly StatusSample[]): void {
+    const { id, status } = sample;
     if (status.role !== "leader") {
       this.#leaders.delete(id);
       return;
@@ -78,24 +78,24 @@ export class Membership implements StatusJudge {
     this.#leaders.set(id, { term, commit, membership, isCommitted });
     if (before === undefined) return;
     if (isOther(before.membership, membership) && !before.isCommitted && commit === before.commit) {
-      this.#verdicts.broken(
+      this.#violations.report(
         `node ${id} of term ${term} changed the membership before the previous change was committed`,
       );
     }
     if (commit === before.commit) return;
-    const nodes = [sight, ...others()];
+    const nodes = [sample, ...others()];
     // Between two samples the commit index may have advanced before the membership changed, possibly several times.
     const between = this.#applied.filter((each) => each.index > before.commit);
     const groups = [membership, before.membership, ...between.map((each) => each.group)];
     if (groups.some((group) => isOnMajorities(group, commit, nodes))) return;
     const durable = nodes.map((each) => describe(each.id, each.status)).join(", ");
-    this.#verdicts.broken(
+    this.#violations.report(
       `node ${id} of term ${term} committed index ${commit}, but the durable indexes are ${durable}`,
     );
   }
 }
 
-function isOnMajorities(group: Group, index: number, nodes: readonly Sight[]): boolean {
+function isOnMajorities(group: Group, index: number, nodes: readonly StatusSample[]): boolean {
   return [votersOf(group), group.outgoing].every((voters) => {
     if (voters.length === 0) return true;
     const have = voters.filter((voter) => {

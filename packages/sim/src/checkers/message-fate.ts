@@ -7,15 +7,15 @@
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Message } from "../auditor/model.ts";
 import type { MessageId } from "../history/event.ts";
-import { messagesOf, repeats, type Sending } from "../history/messages.ts";
+import { messagesOf, repeats, type SendRecord } from "../history/messages.ts";
 import type { Checker, NodeView, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** Accounts for every acknowledged message at the end of a run. */
-export class Fate implements Checker {
-  readonly name = "fate";
+export class MessageFate implements Checker {
+  readonly name = "message-fate";
   readonly promise = "an acknowledged message ends in exactly one state";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
 
   constructor(auditor: Auditor) {
@@ -23,32 +23,34 @@ export class Fate implements Checker {
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   ended(end: RunEnd): void {
     const records = this.#recordsById();
     const messages = messagesOf(end.history);
     for (const message of messages.values()) {
-      for (const sending of message.sendings) {
-        const { outcome, messageId, answeredAt } = sending;
+      for (const send of message.sends) {
+        const { outcome, messageId, completedAt } = send;
         if (outcome !== "acknowledged" || messageId === undefined) continue;
         const stored = records.get(messageId) ?? [];
         if (stored.length === 0) {
-          this.#verdicts.broken(
-            `${message.body}: acknowledged at ${answeredAt}, but not in the log`,
+          this.#violations.report(
+            `${message.body}: acknowledged at ${completedAt}, but not in the log`,
           );
           continue;
         }
         const isOther = ({ body }: Message): boolean =>
-          body !== message.body && !isDuplicate(sending, messages.get(body)?.sendings ?? []);
+          body !== message.body && !isDuplicate(send, messages.get(body)?.sends ?? []);
         if (stored.some(isOther)) {
-          this.#verdicts.broken(`${message.body}: acknowledged with the id of ${stored[0]?.body}`);
+          this.#violations.report(
+            `${message.body}: acknowledged with the id of ${stored[0]?.body}`,
+          );
         }
       }
     }
     this.#checkRecords(records);
-    for (const node of end.nodes) this.#judgeBodies(node);
+    for (const node of end.nodes) this.#checkBodies(node);
   }
 
   /** Maps each message id to its record in every queue that has held it. */
@@ -66,12 +68,12 @@ export class Fate implements Checker {
     for (const stored of records.values()) {
       const here = stored.filter((each) => each.fate !== "dead-lettered" && each.fate !== "moved");
       if (here.length === 1) continue;
-      const where = stored.map((each) => `${each.queue.name}: ${each.fate ?? each.place}`);
-      this.#verdicts.broken(`${stored[0]?.body}: ${where.join(", ")}`);
+      const where = stored.map((each) => `${each.queue.name}: ${each.fate ?? each.state}`);
+      this.#violations.report(`${stored[0]?.body}: ${where.join(", ")}`);
     }
   }
 
-  #judgeBodies({ id, replica }: NodeView): void {
+  #checkBodies({ id, replica }: NodeView): void {
     const { machine } = replica;
     if (machine.appliedIndex !== this.#auditor.index) return;
     const live = new Map<number, number>();
@@ -83,7 +85,7 @@ export class Fate implements Checker {
     });
     for (const [entry, missing] of live) {
       if (missing === 0) continue;
-      this.#verdicts.broken(
+      this.#violations.report(
         `node ${id} has ${-missing} more live bodies in entry ${entry} than the model`,
       );
     }
@@ -91,6 +93,6 @@ export class Fate implements Checker {
 }
 
 /** Whether the send is a duplicate of one of the others. */
-function isDuplicate(sending: Sending, others: readonly Sending[]): boolean {
-  return others.some((other) => repeats(sending, other));
+function isDuplicate(send: SendRecord, others: readonly SendRecord[]): boolean {
+  return others.some((other) => repeats(send, other));
 }

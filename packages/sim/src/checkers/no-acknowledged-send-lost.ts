@@ -4,14 +4,14 @@
  */
 import type { History } from "../history/history.ts";
 import { messagesOf } from "../history/messages.ts";
-import { type HistoryJudge, mayHaveMoved } from "./history-checker.ts";
+import { type HistoryCheck, mayHaveMoved } from "./history-checker.ts";
 
 /** Reports an acknowledged message that was never delivered. */
-export const noAcknowledgedSendLost: HistoryJudge = {
+export const noAcknowledgedSendLost: HistoryCheck = {
   name: "no-acknowledged-send-lost",
   promise: "an acknowledged send is never lost",
   onlyWhenDrained: true,
-  judge: (history, broken) => {
+  check: (history, report) => {
     const excused = queuesThatLoseMessages(history);
     // A move task may have moved any message into such a queue.
     if (excused.size > 0 && mayHaveMoved(history)) return;
@@ -21,11 +21,11 @@ export const noAcknowledgedSendLost: HistoryJudge = {
       messages.flatMap(({ deliveries }) => deliveries.map(({ messageId }) => messageId)),
     );
     for (const message of messages) {
-      const sent = message.sendings.find((sending) => sending.outcome === "acknowledged");
+      const sent = message.sends.find((send) => send.outcome === "acknowledged");
       if (sent === undefined || message.deliveries.length > 0) continue;
-      if (message.showings.length > 0 || excused.has(sent.queue)) continue;
+      if (message.receiptUses.length > 0 || excused.has(sent.queue)) continue;
       if (sent.messageId !== undefined && seen.has(sent.messageId)) continue;
-      broken(`${message.body}: acknowledged at ${sent.answeredAt}, but never delivered`);
+      report(`${message.body}: acknowledged at ${sent.completedAt}, but never delivered`);
     }
   },
 };

@@ -5,7 +5,7 @@
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Checker, NodeView, Violation } from "./checker.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /**
  * The maximum number of consecutive campaigns that no other node notices. A few are legitimate, because links can fail
@@ -21,15 +21,15 @@ interface Campaigns {
 }
 
 /** Counts each node's consecutive unnoticed campaigns. */
-export class Undisturbed implements Checker {
-  readonly name = "undisturbed";
+export class NoDisruption implements Checker {
+  readonly name = "no-disruption";
   readonly promise = "a partitioned node rejoins without disrupting the cluster";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #campaigns = new Map<NodeId, Campaigns>();
   readonly #terms = new Map<NodeId, number>();
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   stepped(node: NodeView): void {
@@ -51,7 +51,7 @@ export class Undisturbed implements Checker {
     known.term = term;
     known.unnoticed += 1;
     if (known.unnoticed === UNNOTICED_MAX + 1) {
-      this.#verdicts.broken(
+      this.#violations.report(
         `node ${id} campaigned in ${known.unnoticed} consecutive terms, up to term ${term}, that no other node entered`,
       );
     }

@@ -10,21 +10,21 @@ import {
   mayHaveEnded,
   queuesOf,
 } from "../history/messages.ts";
-import { eachMessage, type HistoryJudge } from "./history-checker.ts";
+import { eachMessage, type HistoryCheck } from "./history-checker.ts";
 
 /** How early a lease may expire by the clients' clock, because of clock drift and rounding to milliseconds. */
 const EARLY_RATIO = 0.001;
 const EARLY_MS = 5;
 
 /** Compares each grant of a message with the previous one. */
-export const noEarlyRedelivery: HistoryJudge = eachMessage({
+export const noEarlyRedelivery: HistoryCheck = eachMessage({
   name: "no-early-redelivery",
   promise: "no redelivery before the deadline unless released",
-  judgeMessage: (message) => {
+  checkMessage: (message) => {
     for (const queue of queuesOf(message)) {
       const grants = grantsOf(message, queue);
       for (let i = 1; i < grants.length; i++) {
-        const what = judgePair(message, grants[i - 1], grants[i]);
+        const what = checkPair(message, grants[i - 1], grants[i]);
         if (what !== undefined) return what;
       }
     }
@@ -32,7 +32,7 @@ export const noEarlyRedelivery: HistoryJudge = eachMessage({
   },
 });
 
-function judgePair(
+function checkPair(
   message: MessageHistory,
   before: Delivery | undefined,
   after: Delivery | undefined,
@@ -45,6 +45,6 @@ function judgePair(
   }
   if (before.remainingMs === undefined) return undefined;
   const endsAt = before.invokedAt + before.remainingMs * (1 - EARLY_RATIO) - EARLY_MS;
-  if (after.answeredAt >= endsAt) return undefined;
-  return `token ${after.token} was delivered ${Math.round(endsAt - after.answeredAt)} ms before token ${before.token} expired`;
+  if (after.completedAt >= endsAt) return undefined;
+  return `token ${after.token} was delivered ${Math.round(endsAt - after.completedAt)} ms before token ${before.token} expired`;
 }

@@ -1,18 +1,18 @@
 /** Checks from the history that every delivered message was sent earlier, with exactly that body. */
-import { eachMessage, type HistoryJudge } from "./history-checker.ts";
+import { eachMessage, type HistoryCheck } from "./history-checker.ts";
 
 /** Reports a delivery that has no matching send. */
-export const nothingInvented: HistoryJudge = eachMessage({
-  name: "nothing-invented",
+export const noPhantomMessages: HistoryCheck = eachMessage({
+  name: "no-phantom-messages",
   promise: "only messages that were sent are delivered",
-  judgeMessage: (message) => {
+  checkMessage: (message) => {
     const [delivery] = message.deliveries;
     if (delivery === undefined) return undefined;
-    const sent = message.sendings.filter((sending) => sending.outcome !== "refused");
+    const sent = message.sends.filter((send) => send.outcome !== "refused");
     if (sent.length === 0) return `delivered from ${delivery.queue}, but never sent`;
-    const begun = Math.min(...sent.map((sending) => sending.invokedAt));
-    return delivery.answeredAt < begun
-      ? `delivered at ${delivery.answeredAt}, before it was sent`
+    const begun = Math.min(...sent.map((send) => send.invokedAt));
+    return delivery.completedAt < begun
+      ? `delivered at ${delivery.completedAt}, before it was sent`
       : undefined;
   },
 });

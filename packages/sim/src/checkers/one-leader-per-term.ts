@@ -1,17 +1,17 @@
 /** Checks Election Safety (Raft paper, figure 3): each term has at most one leader. */
 import type { NodeId } from "@kqueuey/base";
 import type { Checker, NodeView, Violation } from "./checker.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** Records the leader of each term. */
 export class OneLeaderPerTerm implements Checker {
   readonly name = "one-leader-per-term";
   readonly promise = "each term has at most one leader";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #leaders = new Map<number, NodeId>();
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   stepped(node: NodeView): void {
@@ -20,7 +20,7 @@ export class OneLeaderPerTerm implements Checker {
     const known = this.#leaders.get(term);
     if (known === undefined) this.#leaders.set(term, node.id);
     else if (known !== node.id) {
-      this.#verdicts.broken(`nodes ${known} and ${node.id} are both leaders of term ${term}`);
+      this.#violations.report(`nodes ${known} and ${node.id} are both leaders of term ${term}`);
     }
   }
 }

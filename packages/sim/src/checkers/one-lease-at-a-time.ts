@@ -7,7 +7,7 @@ import type { Auditor } from "../auditor/auditor.ts";
 import type { Grant } from "../auditor/model.ts";
 import { messagesOf } from "../history/messages.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 interface Lease {
   readonly token: number;
@@ -19,7 +19,7 @@ interface Lease {
 export class OneLeaseAtATime implements Checker {
   readonly name = "one-lease-at-a-time";
   readonly promise = "a message has at most one active lease, in cluster time";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
 
   constructor(auditor: Auditor) {
@@ -27,7 +27,7 @@ export class OneLeaseAtATime implements Checker {
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   ended(end: RunEnd): void {
@@ -40,7 +40,7 @@ export class OneLeaseAtATime implements Checker {
         leases.set(`${queue} ${token}`, { token, from: grantedAt, until });
       }
       const what = overlapOf([...leases.values()]);
-      if (what !== undefined) this.#verdicts.broken(`${message.body}: ${what}`);
+      if (what !== undefined) this.#violations.report(`${message.body}: ${what}`);
     }
   }
 }

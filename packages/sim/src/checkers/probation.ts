@@ -4,8 +4,8 @@
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "./checker.ts";
-import type { Sight, StatusJudge } from "./status-sampler.ts";
-import { Verdicts } from "./violation-list.ts";
+import type { StatusCheck, StatusSample } from "./status-sampler.ts";
+import { ViolationList } from "./violation-list.ts";
 
 interface NodeRecord {
   process: number;
@@ -24,20 +24,20 @@ interface NodeRecord {
 }
 
 /** Tracks each node's votes, incarnation and probation across restarts. */
-export class Probation implements StatusJudge {
+export class Probation implements StatusCheck {
   readonly name = "probation";
   readonly promise = "a node with lost state neither votes nor leads until it is readmitted";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #records = new Map<NodeId, NodeRecord>();
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
-  saw({ id, process, status }: Sight): void {
+  checkSample({ id, process, status }: StatusSample): void {
     const { term, vote, incarnation, probation } = status;
     if (probation && status.role !== "follower") {
-      this.#verdicts.broken(`node ${id} is ${status.role} of term ${term} while in probation`);
+      this.#violations.report(`node ${id} is ${status.role} of term ${term} while in probation`);
     }
     const known = this.#records.get(id);
     if (known === undefined) {
@@ -49,11 +49,11 @@ export class Probation implements StatusJudge {
     }
     const hasOldDisk =
       process !== known.process && (term < known.term || status.bootLastIndex < known.durable);
-    if (!hasOldDisk) this.#judgeVote(known, { id, process, status });
+    if (!hasOldDisk) this.#checkVote(known, { id, process, status });
     // A new process that uses an earlier incarnation was started on an old disk, and cannot detect that.
     const isOldDisk = process !== known.process && incarnation !== known.incarnation;
     if (known.isInProbation && !probation && incarnation <= known.highest && !isOldDisk) {
-      this.#verdicts.broken(
+      this.#violations.report(
         `node ${id} left probation with incarnation ${incarnation}, but it had already used ${known.highest}`,
       );
     }
@@ -74,17 +74,17 @@ export class Probation implements StatusJudge {
     Object.assign(known, now, { isRolledBack });
   }
 
-  #judgeVote(known: NodeRecord, { id, process, status }: Sight): void {
+  #checkVote(known: NodeRecord, { id, process, status }: StatusSample): void {
     const { term, vote, incarnation, probation } = status;
     // A new process knows only the durable vote, and a new term starts without a vote.
     const last = process === known.process ? known : known.kept;
     const before = last.term === term ? last.vote : 0;
     if (probation && process === known.process && vote !== before) {
-      this.#verdicts.broken(`node ${id} voted for ${vote} in term ${term} while in probation`);
+      this.#violations.report(`node ${id} voted for ${vote} in term ${term} while in probation`);
     }
     if (known.incarnation !== incarnation || known.isRolledBack) return;
     if (before === 0 || vote === before) return;
-    this.#verdicts.broken(
+    this.#violations.report(
       `node ${id} voted for ${before} in term ${term}, but its vote is now ${vote}`,
     );
   }

@@ -11,13 +11,13 @@ import { type Choice, fairnessOf } from "../auditor/fair-rules.ts";
 import type { Grant } from "../auditor/model.ts";
 import type { FairnessCounts, GrantedMessage } from "../history/event.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** Checks the delivery order and counters of queues with message groups. */
 export class QuietFirst implements Checker {
   readonly name = "quiet-first";
   readonly promise = "messages of quiet groups are delivered before those of noisy groups";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
 
   constructor(auditor: Auditor) {
@@ -25,7 +25,7 @@ export class QuietFirst implements Checker {
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   applied(node: { readonly id: NodeId }, entry: Entry, machine: QueueMachine): void {
@@ -41,7 +41,7 @@ export class QuietFirst implements Checker {
         this.#compare(id, replica.machine, { id: queue.id, ...fairnessOf(queue) });
       }
     }
-    this.#judgeAnswers(end);
+    this.#checkResponses(end);
   }
 
   #compare(
@@ -52,29 +52,29 @@ export class QuietFirst implements Checker {
     const view = machine.describe(queueId(expected.id));
     const { noisyGroups, availableQuiet } = expected;
     if (view?.noisyGroups === noisyGroups && view.availableQuiet === availableQuiet) return;
-    this.#verdicts.broken(
+    this.#violations.report(
       `at index ${machine.appliedIndex} node ${node} has ${view?.noisyGroups} noisy groups in queue ` +
         `${expected.id} and ${view?.availableQuiet} available in quiet groups; expected ` +
         `${noisyGroups}, ${availableQuiet}`,
     );
   }
 
-  #judgeAnswers(end: RunEnd): void {
+  #checkResponses(end: RunEnd): void {
     const choices = new Map<Grant, Choice>();
     for (const choice of this.#auditor.fairRules.choices) {
       for (const grant of choice.grants) choices.set(grant, choice);
     }
-    for (const { invoked, answered } of end.history.calls()) {
+    for (const { invoked, completed } of end.history.calls()) {
       const { operation, call } = invoked;
-      if (operation.kind !== "receive" || answered?.answer.kind !== "granted") continue;
+      if (operation.kind !== "receive" || completed?.response.kind !== "granted") continue;
       const queue = this.#auditor.queuesByName.get(operation.queue);
       let last = -1;
-      for (const told of answered.answer.messages) {
-        const grant = queue?.grants[told.token - 1];
+      for (const observed of completed.response.messages) {
+        const grant = queue?.grants[observed.token - 1];
         const choice = grant === undefined ? undefined : choices.get(grant);
         if (choice === undefined) continue;
-        const position = choice.ready.findIndex(({ id }) => id === told.messageId);
-        this.#judge(`call ${call}`, told, { choice, position, last });
+        const position = choice.ready.findIndex(({ id }) => id === observed.messageId);
+        this.#check(`call ${call}`, observed, { choice, position, last });
         last = position;
       }
     }
@@ -83,24 +83,24 @@ export class QuietFirst implements Checker {
   /**
    * `position` is the message's index among the ready messages, and `last` is that of its predecessor in the response.
    */
-  #judge(
+  #check(
     name: string,
-    told: GrantedMessage,
+    observed: GrantedMessage,
     of: { readonly choice: Choice; readonly position: number; readonly last: number },
   ): void {
     const { choice, position, last } = of;
     const { ready, noisy, grants } = choice;
     const message = ready[position];
     if (message === undefined) {
-      this.#verdicts.broken(`${name}: ${told.body} was delivered but was not ready`);
+      this.#violations.report(`${name}: ${observed.body} was delivered but was not ready`);
       return;
     }
     if (position > last && position < grants.length) return;
     // In the correct order, the last granted message would have been delivered instead of this one.
     const before = ready[position > last ? grants.length - 1 : last];
     const kind = noisy.has(message.group) ? "of a noisy group" : "of a quiet group";
-    this.#verdicts.broken(
-      `${name}: ${told.body}, ${kind}, was delivered before ${before?.body}, which should have come first`,
+    this.#violations.report(
+      `${name}: ${observed.body}, ${kind}, was delivered before ${before?.body}, which should have come first`,
     );
   }
 }

@@ -9,7 +9,7 @@ import type { GrantedMessage } from "../history/event.ts";
 import type { Call, History } from "../history/history.ts";
 import { messagesOf } from "../history/messages.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** One call of an attempt, as recorded in the log and as seen by its client. */
 interface AttemptCall {
@@ -17,14 +17,14 @@ interface AttemptCall {
   readonly index: number;
   readonly grants: readonly Grant[];
   /** Empty if the client received no response. */
-  readonly told: readonly GrantedMessage[];
+  readonly observed: readonly GrantedMessage[];
 }
 
 /** Compares consecutive calls that share an attempt id. */
-export class Attempts implements Checker {
-  readonly name = "attempts";
+export class ReceiveAttempts implements Checker {
+  readonly name = "receive-attempts";
   readonly promise = "a retried receive attempt returns the same messages and receipts";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
 
   constructor(auditor: Auditor) {
@@ -32,7 +32,7 @@ export class Attempts implements Checker {
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   ended(end: RunEnd): void {
@@ -66,13 +66,13 @@ export class Attempts implements Checker {
     return attempts;
   }
 
-  #attemptCallOf({ invoked, answered }: Call): AttemptCall | undefined {
+  #attemptCallOf({ invoked, completed }: Call): AttemptCall | undefined {
     const executions = this.#auditor.executions.get(invoked.requestKey ?? "") ?? [];
     const execution = executions.find(isGrant);
     if (execution?.outcome.kind !== "granted") return undefined;
-    const told = answered?.answer.kind === "granted" ? answered.answer.messages : [];
+    const observed = completed?.response.kind === "granted" ? completed.response.messages : [];
     const { grants } = execution.outcome;
-    return { call: invoked.call, index: execution.index, grants, told };
+    return { call: invoked.call, index: execution.index, grants, observed };
   }
 
   /** Whether every lease of `before` was still active and unchanged when `after` was executed. */
@@ -87,10 +87,10 @@ export class Attempts implements Checker {
 
   #compare(name: string, before: AttemptCall, after: AttemptCall): void {
     const tokens = new Set(before.grants.map(({ token }) => token));
-    const other = after.told.find(({ token }) => !tokens.has(token));
+    const other = after.observed.find(({ token }) => !tokens.has(token));
     if (other === undefined) return;
     const first = before.grants.map(({ message, token }) => `${message.body} with token ${token}`);
-    this.#verdicts.broken(
+    this.#violations.report(
       `${name}: call ${before.call} was granted ${first.join(", ")}, but call ${after.call} ` +
         `returned ${other.body} with token ${other.token}`,
     );
@@ -104,8 +104,8 @@ function isGrant({ outcome }: Execution): boolean {
 /** Returns the leases that any client extended or tried to extend. */
 function extendedTokens(history: History): Set<string> {
   const tokens = new Set<string>();
-  for (const { showings } of messagesOf(history).values()) {
-    for (const { action, queue, token } of showings) {
+  for (const { receiptUses } of messagesOf(history).values()) {
+    for (const { action, queue, token } of receiptUses) {
       if (action === "extend") tokens.add(`${queue} ${token}`);
     }
   }

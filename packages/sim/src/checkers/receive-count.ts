@@ -3,13 +3,13 @@
  * a move task may have reset the count.
  */
 import { grantsOf, type MessageHistory, queuesOf } from "../history/messages.ts";
-import { type HistoryJudge, unlessMoved } from "./history-checker.ts";
+import { type HistoryCheck, unlessMoved } from "./history-checker.ts";
 
 /** Reports a grant whose receive count is not above that of the previous grant. */
-export const receiveCount: HistoryJudge = unlessMoved({
+export const receiveCount: HistoryCheck = unlessMoved({
   name: "receive-count",
   promise: "the receive count is the number of delivered grants",
-  judgeMessage: (message) => {
+  checkMessage: (message) => {
     for (const queue of queuesOf(message)) {
       let before = 0;
       for (const grant of grantsOf(message, queue)) {
@@ -25,11 +25,11 @@ export const receiveCount: HistoryJudge = unlessMoved({
 
 /** Whether the consumer may have returned the grant as undelivered, which restores the count. */
 function wasUndone(message: MessageHistory, queue: string, token: number): boolean {
-  return message.showings.some(
-    (shown) =>
-      shown.action === "undelivered" &&
-      shown.queue === queue &&
-      shown.token === token &&
-      (shown.result === "ok" || shown.result === "unknown"),
+  return message.receiptUses.some(
+    (use) =>
+      use.action === "undelivered" &&
+      use.queue === queue &&
+      use.token === token &&
+      (use.result === "ok" || use.result === "unknown"),
   );
 }

@@ -7,7 +7,7 @@ import type { AuditedOutcome } from "../auditor/outcome.ts";
 import type { Answer, GrantedMessage, Invoked, Operation } from "../history/event.ts";
 import type { Call } from "../history/history.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** The rejections that depend on replicated state: in-flight messages, string attributes and the last purge. */
 const CHECKED_REJECTIONS: ReadonlySet<string> = new Set([
@@ -17,10 +17,10 @@ const CHECKED_REJECTIONS: ReadonlySet<string> = new Set([
 ]);
 
 /** Compares the responses in the history with the model. */
-export class Answers implements Checker {
-  readonly name = "answers";
+export class Responses implements Checker {
+  readonly name = "responses";
   readonly promise = "client responses match the log";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
   /** The executions of FIFO receives, keyed by queue and attempt id. */
   readonly #attempts = new Map<string, Execution[]>();
@@ -30,20 +30,20 @@ export class Answers implements Checker {
   }
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   ended(end: RunEnd): void {
     const calls = end.history.calls();
-    for (const { invoked } of calls) this.#noteAttempt(invoked);
+    for (const { invoked } of calls) this.#recordAttempt(invoked);
     for (const call of calls) {
-      const what = this.#judge(call);
-      if (what !== undefined) this.#verdicts.broken(`call ${call.invoked.call}: ${what}`);
+      const what = this.#check(call);
+      if (what !== undefined) this.#violations.report(`call ${call.invoked.call}: ${what}`);
     }
   }
 
   /** While two calls with the same attempt id are in flight, either may return the grants of the other. */
-  #noteAttempt({ operation, requestKey }: Invoked): void {
+  #recordAttempt({ operation, requestKey }: Invoked): void {
     if (operation.kind !== "receive" || requestKey === undefined) return;
     const name = attemptOf(operation);
     const executions = this.#auditor.executions.get(requestKey);
@@ -51,27 +51,27 @@ export class Answers implements Checker {
     this.#attempts.set(name, [...(this.#attempts.get(name) ?? []), ...executions]);
   }
 
-  #judge({ invoked, answered }: Call): string | undefined {
+  #check({ invoked, completed }: Call): string | undefined {
     const { requestKey } = invoked;
-    if (requestKey === undefined || answered === undefined) return undefined;
-    const { answer } = answered;
+    if (requestKey === undefined || completed === undefined) return undefined;
+    const { response } = completed;
     const attempt = attemptOf(invoked.operation);
     const own = this.#auditor.executions.get(requestKey) ?? [];
     const executions = attempt === undefined ? own : (this.#attempts.get(attempt) ?? []);
-    switch (answer.kind) {
+    switch (response.kind) {
       case "sent":
       case "settled":
       case "done":
       case "task":
-        if (executions.some((each) => isSame(each.outcome, answer))) return undefined;
-        return `the response was ${describe(answer)}, but the log has ${describeAll(executions)}`;
+        if (executions.some((each) => isSame(each.outcome, response))) return undefined;
+        return `the response was ${describe(response)}, but the log has ${describeAll(executions)}`;
       case "granted":
-        return this.#judgeGrant(answer.messages, executions);
+        return this.#checkGrant(response.messages, executions);
       case "refused":
         // The model knows nothing about requests that were rejected before they reached the log.
-        if (!CHECKED_REJECTIONS.has(answer.reason)) return undefined;
-        if (executions.some((each) => isRejection(each, answer.reason))) return undefined;
-        return `the response was ${describe(answer)}, but the log has ${describeAll(executions)}`;
+        if (!CHECKED_REJECTIONS.has(response.reason)) return undefined;
+        if (executions.some((each) => isRejection(each, response.reason))) return undefined;
+        return `the response was ${describe(response)}, but the log has ${describeAll(executions)}`;
       case "unknown":
       case "described":
       case "found":
@@ -80,32 +80,32 @@ export class Answers implements Checker {
     }
   }
 
-  #judgeGrant(
+  #checkGrant(
     messages: readonly GrantedMessage[],
     executions: readonly Execution[],
   ): string | undefined {
     const granted = executions.flatMap(({ outcome }) =>
       outcome.kind === "granted" ? outcome.grants : [],
     );
-    for (const told of messages) {
-      const grant = granted.find((each) => each.token === told.token);
+    for (const observed of messages) {
+      const grant = granted.find((each) => each.token === observed.token);
       if (grant === undefined)
-        return `${told.body} was granted with token ${told.token}, which is not in the log`;
+        return `${observed.body} was granted with token ${observed.token}, which is not in the log`;
       const { message } = grant;
-      if (message.id !== told.messageId || message.body !== told.body) {
-        return `the response has ${told.body} (${told.messageId}) instead of ${message.body} (${message.id})`;
+      if (message.id !== observed.messageId || message.body !== observed.body) {
+        return `the response has ${observed.body} (${observed.messageId}) instead of ${message.body} (${message.id})`;
       }
-      if (grant.receiveCount !== told.receiveCount) {
-        return `${told.body} has receive count ${grant.receiveCount}, but the response says ${told.receiveCount}`;
+      if (grant.receiveCount !== observed.receiveCount) {
+        return `${observed.body} has receive count ${grant.receiveCount}, but the response says ${observed.receiveCount}`;
       }
-      if (grant.failure !== (told.failure ?? "")) {
-        return `${told.body} has last error "${grant.failure}", but the response says "${told.failure ?? ""}"`;
+      if (grant.failure !== (observed.failure ?? "")) {
+        return `${observed.body} has last error "${grant.failure}", but the response says "${observed.failure ?? ""}"`;
       }
-      if (told.deadline !== undefined && !grant.deadlines.includes(told.deadline)) {
-        return `${told.body} is leased until ${grant.deadlines.join(", ")}, but the response says ${told.deadline}`;
+      if (observed.deadline !== undefined && !grant.deadlines.includes(observed.deadline)) {
+        return `${observed.body} is leased until ${grant.deadlines.join(", ")}, but the response says ${observed.deadline}`;
       }
-      if (told.grantedAt !== undefined && told.grantedAt !== grant.grantedAt) {
-        return `${told.body} was granted at ${grant.grantedAt}, but the response says ${told.grantedAt}`;
+      if (observed.grantedAt !== undefined && observed.grantedAt !== grant.grantedAt) {
+        return `${observed.body} was granted at ${grant.grantedAt}, but the response says ${observed.grantedAt}`;
       }
     }
     return undefined;
@@ -117,16 +117,16 @@ function attemptOf(operation: Operation): string | undefined {
   return `${operation.queue} ${operation.attempt}`;
 }
 
-function isSame(outcome: AuditedOutcome, answer: Answer): boolean {
-  switch (answer.kind) {
+function isSame(outcome: AuditedOutcome, response: Answer): boolean {
+  switch (response.kind) {
     case "sent":
-      return outcome.kind === "sent" && isEqual(outcome.messageIds, answer.messageIds);
+      return outcome.kind === "sent" && isEqual(outcome.messageIds, response.messageIds);
     case "settled":
-      return outcome.kind === "settled" && isEqual(outcome.results, answer.results);
+      return outcome.kind === "settled" && isEqual(outcome.results, response.results);
     case "done":
-      return outcome.kind === "done" && outcome.changed === answer.changed;
+      return outcome.kind === "done" && outcome.changed === response.changed;
     case "task":
-      return outcome.kind === "task" && outcome.moved === answer.moved;
+      return outcome.kind === "task" && outcome.moved === response.moved;
     case "granted":
     case "refused":
     case "unknown":
@@ -145,24 +145,24 @@ function isEqual<T>(one: readonly T[], other: readonly T[]): boolean {
   return one.length === other.length && one.every((each, i) => each === other[i]);
 }
 
-function describe(answer: Answer | AuditedOutcome): string {
-  switch (answer.kind) {
+function describe(response: Answer | AuditedOutcome): string {
+  switch (response.kind) {
     case "sent":
-      return `sent as ${answer.messageIds.join(" ")}`;
+      return `sent as ${response.messageIds.join(" ")}`;
     case "settled":
-      return `settled ${answer.results.join(" ")}`;
+      return `settled ${response.results.join(" ")}`;
     case "done":
-      return `done, ${answer.changed ? "changed" : "nothing to do"}`;
+      return `done, ${response.changed ? "changed" : "nothing to do"}`;
     case "task":
-      return `a task, moved ${answer.moved}`;
+      return `a task, moved ${response.moved}`;
     case "refused":
-      return `rejected: ${answer.reason}`;
+      return `rejected: ${response.reason}`;
     case "granted":
     case "unknown":
     case "described":
     case "found":
     case "listed":
-      return answer.kind;
+      return response.kind;
   }
 }
 

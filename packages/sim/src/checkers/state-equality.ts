@@ -7,7 +7,7 @@ import type { NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./violation-list.ts";
+import { ViolationList } from "./violation-list.ts";
 
 /** The interval, in entries, between full-state comparisons. They are expensive because they encode the whole state. */
 const WHOLE_EVERY = 128;
@@ -21,12 +21,12 @@ interface Known {
 export class StateEquality implements Checker {
   readonly name = "state-equality";
   readonly promise = "replicas at the same index have the same state";
-  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #violations = new ViolationList(this.name, this.promise);
   /** The first hash seen at each index. */
   readonly #hashes: (Known | undefined)[] = [];
 
   get violations(): readonly Violation[] {
-    return this.#verdicts.list;
+    return this.#violations.list;
   }
 
   applied(node: { readonly id: NodeId }, entry: Entry, machine: QueueMachine): void {
@@ -36,7 +36,7 @@ export class StateEquality implements Checker {
     if (known === undefined) {
       this.#hashes[entry.index] = { hash, node: node.id };
     } else if (known.hash !== hash) {
-      this.#verdicts.broken(
+      this.#violations.report(
         `at index ${entry.index} node ${node.id} has hash ${hash}, but node ${known.node} has ${known.hash}`,
       );
     }
@@ -50,7 +50,7 @@ export class StateEquality implements Checker {
       const known = states.get(index);
       if (known === undefined) states.set(index, { hash, node: id });
       else if (known.hash !== hash) {
-        this.#verdicts.broken(
+        this.#violations.report(
           `at index ${index} the states of nodes ${id} and ${known.node} differ`,
         );
       }

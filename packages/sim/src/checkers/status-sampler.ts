@@ -8,7 +8,7 @@ import type { Auditor } from "../auditor/auditor.ts";
 import type { Checker, NodeView, RunEnd, Violation } from "./checker.ts";
 
 /** One sample of a node's Raft status. */
-export interface Sight {
+export interface StatusSample {
   readonly id: NodeId;
   /** The ordinal of the current process on the node. */
   readonly process: number;
@@ -16,7 +16,7 @@ export interface Sight {
 }
 
 /** Checks a property of sampled Raft statuses. */
-export interface StatusJudge {
+export interface StatusCheck {
   readonly name: string;
   readonly promise: string;
   readonly violations: readonly Violation[];
@@ -24,7 +24,7 @@ export interface StatusJudge {
    * Checks one sample. `others` samples the other nodes, or returns their final status if they are down. It also
    * includes each node's last admitted process, whose acknowledgements may still count after the disk was lost.
    */
-  saw(sight: Sight, others: () => readonly Sight[]): void;
+  checkSample(sample: StatusSample, others: () => readonly StatusSample[]): void;
   applied?(node: { readonly id: NodeId }, entry: Entry): void;
 }
 
@@ -40,26 +40,26 @@ interface Watched {
 }
 
 /** Adapts a status check to the `Checker` interface. */
-export class StatusWatch implements Checker {
+export class StatusSampler implements Checker {
   readonly name: string;
   readonly promise: string;
-  readonly #judge: StatusJudge;
+  readonly #check: StatusCheck;
   readonly #auditor: Auditor;
   readonly #watched = new Map<NodeId, Watched>();
 
-  constructor(judge: StatusJudge, auditor: Auditor) {
-    this.name = judge.name;
-    this.promise = judge.promise;
-    this.#judge = judge;
+  constructor(check: StatusCheck, auditor: Auditor) {
+    this.name = check.name;
+    this.promise = check.promise;
+    this.#check = check;
     this.#auditor = auditor;
   }
 
   get violations(): readonly Violation[] {
-    return this.#judge.violations;
+    return this.#check.violations;
   }
 
   applied(node: { readonly id: NodeId }, entry: Entry): void {
-    this.#judge.applied?.(node, entry);
+    this.#check.applied?.(node, entry);
   }
 
   stepped(view: NodeView): void {
@@ -87,13 +87,13 @@ export class StatusWatch implements Checker {
   }
 
   #sample(view: NodeView): void {
-    this.#judge.saw(sightOf(view), () =>
+    this.#check.checkSample(sampleOf(view), () =>
       [...this.#watched.values()]
         .filter((each) => each.view.id !== view.id)
         .flatMap(({ view: present, former }) =>
           former === undefined ? [present] : [present, former],
         )
-        .map(sightOf),
+        .map(sampleOf),
     );
   }
 }
@@ -103,6 +103,6 @@ function isAdmitted({ replica }: NodeView): boolean {
   return !probation && incarnation > 0;
 }
 
-function sightOf({ id, process, replica }: NodeView): Sight {
+function sampleOf({ id, process, replica }: NodeView): StatusSample {
   return { id, process, status: replica.raft.status() };
 }

@@ -1,19 +1,19 @@
 /** Checks from the history that a message is never delivered again after a successful tombstone. */
-import { eachMessage, type HistoryJudge } from "./history-checker.ts";
+import { eachMessage, type HistoryCheck } from "./history-checker.ts";
 
 /** Reports a grant that follows a successful tombstone. */
-export const tombstoneFinal: HistoryJudge = eachMessage({
+export const tombstoneFinal: HistoryCheck = eachMessage({
   name: "tombstone-final",
   promise: "a successful tombstone is final",
-  judgeMessage: (message) => {
-    for (const shown of message.showings) {
-      if (shown.action !== "tombstone" || shown.result !== "ok") continue;
+  checkMessage: (message) => {
+    for (const use of message.receiptUses) {
+      if (use.action !== "tombstone" || use.result !== "ok") continue;
       for (const delivery of message.deliveries) {
-        const isLater = delivery.queue === shown.queue && delivery.token > shown.token;
+        const isLater = delivery.queue === use.queue && delivery.token > use.token;
         if (isLater)
-          return `tombstoned with token ${shown.token}, but granted again with token ${delivery.token}`;
-        if (delivery.invokedAt > shown.answeredAt) {
-          return `tombstoned by ${shown.answeredAt}, but delivered to a receive invoked at ${delivery.invokedAt}`;
+          return `tombstoned with token ${use.token}, but granted again with token ${delivery.token}`;
+        if (delivery.invokedAt > use.completedAt) {
+          return `tombstoned by ${use.completedAt}, but delivered to a receive invoked at ${delivery.invokedAt}`;
         }
       }
     }

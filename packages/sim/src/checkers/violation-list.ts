@@ -4,7 +4,7 @@ import type { Violation } from "./checker.ts";
 const VIOLATIONS_MAX = 5;
 
 /** A bounded list of violations of one property. */
-export class Verdicts {
+export class ViolationList {
   readonly #checker: string;
   readonly #promise: string;
   readonly list: Violation[] = [];
@@ -14,7 +14,7 @@ export class Verdicts {
     this.#promise = promise;
   }
 
-  broken(what: string): void {
+  report(what: string): void {
     if (this.list.length === VIOLATIONS_MAX) return;
     this.list.push({ checker: this.#checker, promise: this.#promise, what });
   }

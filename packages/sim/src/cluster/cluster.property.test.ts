@@ -44,7 +44,7 @@ function settle({ cluster, workload }: Fixture): void {
   };
   expect(cluster.world.runUntil(drained, 120_000)).toBe(true);
   expect(judgeHistory(workload.history)).toEqual([]);
-  expect(cluster.deaths).toEqual([]);
+  expect(cluster.fatalExits).toEqual([]);
   const hashes = cluster.ids.map((id) => cluster.replica(id)?.machine.chainHash);
   expect(new Set(hashes).size).toBe(1);
   for (const id of cluster.ids)
@@ -122,7 +122,7 @@ describe("SimCluster under load", () => {
     // Corrupt the first record of every page file. At least one holds data that no later checkpoint rewrote.
     for (const path of pages()) cluster.disk(victim).overwrite(path, 16, new Uint8Array(64));
     let exits = 0;
-    cluster.onDeath = ({ node }) => {
+    cluster.onFatalExit = ({ node }) => {
       exits += 1;
       cluster.world.schedule(100, () => cluster.start(node));
       return node === victim;

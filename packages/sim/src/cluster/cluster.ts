@@ -13,7 +13,7 @@ import type { DiskFaults } from "../disk/disk-faults.ts";
 import { World } from "../world.ts";
 import { type ClockPlan, NodeClocks, TRUE_CLOCK } from "./clocks.ts";
 import { type NetworkFaults, SimNetwork } from "./network.ts";
-import { type EngineDoor, NodeProcess } from "./node-process.ts";
+import { type EngineEndpoint, NodeProcess } from "./node-process.ts";
 
 /** The configuration of a simulated cluster. */
 export interface ClusterOptions {
@@ -57,7 +57,7 @@ interface SimNode {
 }
 
 /** A node process that stopped by itself with a fatal error. */
-export interface Death {
+export interface FatalExit {
   readonly node: NodeId;
   readonly reason: string;
   readonly atMs: number;
@@ -71,9 +71,9 @@ export class SimCluster {
   readonly network: SimNetwork;
   readonly random: Prng;
   /** Fatal errors that no injected fault explains. */
-  readonly deaths: Death[] = [];
+  readonly fatalExits: FatalExit[] = [];
   /** Called when a node stops by itself. Returns true if an injected fault explains it. */
-  onDeath: ((death: Death) => boolean) | undefined;
+  onFatalExit: ((exit: FatalExit) => boolean) | undefined;
   /** One line per event, for reading and for comparing runs. */
   readonly trace: string[] = [];
   readonly #options: ClusterOptions;
@@ -123,7 +123,7 @@ export class SimCluster {
   }
 
   /** Adds a machine with an empty disk and no process, which will join the existing cluster. */
-  enlist(): NodeId {
+  addMachine(): NodeId {
     const id = nodeId(Math.max(...this.#nodes.keys()) + 1);
     this.#addNode(id);
     return id;
@@ -161,7 +161,7 @@ export class SimCluster {
       config: this.#configOf(id),
       events: this.#eventsOf(node),
       stepped: () => this.#notifyStepped(node),
-      cameToItsEnd: (kind) => {
+      reachedCrashPoint: (kind) => {
         if (node.process === process) this.crash(id, kind);
       },
     });
@@ -233,8 +233,8 @@ export class SimCluster {
   }
 
   /** Returns the client endpoint of the node's engine, or undefined while the node is down. */
-  engine(id: NodeId): EngineDoor | undefined {
-    return this.#node(id).process?.door;
+  engine(id: NodeId): EngineEndpoint | undefined {
+    return this.#node(id).process?.endpoint;
   }
 
   replica(id: NodeId): Replica | undefined {
@@ -329,8 +329,8 @@ export class SimCluster {
   #eventsOf(node: SimNode): NodeEvents {
     const { id } = node;
     return {
-      fatal: (reason) => this.#died(node, reason),
-      refused: (refusal) => this.#died(node, `refused: ${refusal.kind}`),
+      fatal: (reason) => this.#onFatal(node, reason),
+      refused: (refusal) => this.#onFatal(node, `refused: ${refusal.kind}`),
       log: (_level, event, fields) => this.log(id, `${event} ${JSON.stringify(fields)}`),
       roleChanged: (_group, state) =>
         this.log(id, `${state.role} of term ${state.term}, leader ${state.leader}`),
@@ -347,13 +347,13 @@ export class SimCluster {
     for (const observer of this.#steppers) observer.stepped?.(view, this.world.nowMs);
   }
 
-  #died(node: SimNode, reason: string): void {
+  #onFatal(node: SimNode, reason: string): void {
     if (node.process === undefined) return;
     this.log(node.id, `died: ${reason}`);
     const injected = node.disk.injected - node.injectedBefore;
-    const death = { node: node.id, reason, atMs: this.world.nowMs, injected };
+    const exit = { node: node.id, reason, atMs: this.world.nowMs, injected };
     this.#end(node, "process");
-    if (this.onDeath?.(death) !== true) this.deaths.push(death);
+    if (this.onFatalExit?.(exit) !== true) this.fatalExits.push(exit);
   }
 
   /** A power loss is silent: no peer sees its connection close. */

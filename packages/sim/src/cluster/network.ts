@@ -22,7 +22,7 @@ export interface NetworkFaults {
 }
 
 /** A healthy network with a short delay. */
-export const CALM_NETWORK: NetworkFaults = {
+export const HEALTHY_NETWORK: NetworkFaults = {
   delayMs: { from: 1, to: 2 },
   lossPer10k: 0,
   duplicatePer10k: 0,
@@ -67,7 +67,7 @@ interface Connection {
 
 /** Delivers frames between nodes under virtual time. */
 export class SimNetwork {
-  faults: NetworkFaults = CALM_NETWORK;
+  faults: NetworkFaults = HEALTHY_NETWORK;
   /** The total number of frames delivered. */
   delivered = 0;
   readonly #world: World;
@@ -124,13 +124,13 @@ export class SimNetwork {
 
   /** Cuts both directions between a node and each node in `others`. */
   isolate(id: NodeId, others: readonly NodeId[]): () => void {
-    const mends: (() => void)[] = [];
+    const undos: (() => void)[] = [];
     for (const other of others) {
       if (other === id) continue;
-      mends.push(this.cut(id, other), this.cut(other, id));
+      undos.push(this.cut(id, other), this.cut(other, id));
     }
     return () => {
-      for (const mend of mends) mend();
+      for (const undo of undos) undo();
     };
   }
 

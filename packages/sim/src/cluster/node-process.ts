@@ -34,14 +34,14 @@ export interface ProcessHost {
   /** Called after each step of the engine. */
   stepped(): void;
   /** Called when the process reaches its scheduled crash point. The host must then crash it immediately. */
-  cameToItsEnd(kind: CrashKind): void;
+  reachedCrashPoint(kind: CrashKind): void;
 }
 
 /**
  * The client endpoint of a node's engine. Responses of a crashed process are dropped, and those of a paused one are
  * held.
  */
-export interface EngineDoor {
+export interface EngineEndpoint {
   call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): number;
   cancel(handle: number): void;
   replica(group: GroupId): Replica | undefined;
@@ -71,7 +71,7 @@ interface ArmedCrash {
 export class NodeProcess {
   readonly id: NodeId;
   readonly engine: NodeEngine;
-  readonly door: EngineDoor;
+  readonly endpoint: EngineEndpoint;
   readonly #host: ProcessHost;
   #state: State = { kind: "running" };
   #scheduled = false;
@@ -83,7 +83,7 @@ export class NodeProcess {
   /** The length of the stall between the next clock reading and its use. */
   #stallMs = 0;
   /** The length of the stall right after the next response. */
-  #answerStallMs = 0;
+  #responseStallMs = 0;
 
   constructor(host: ProcessHost) {
     const { config, random } = host;
@@ -108,7 +108,7 @@ export class NodeProcess {
       },
       this.#guarded(host.events),
     );
-    this.door = this.#makeEndpoint();
+    this.endpoint = this.#makeEndpoint();
   }
 
   get isPaused(): boolean {
@@ -155,13 +155,13 @@ export class NodeProcess {
   }
 
   /** At its next step, the process reads its clock and then stalls for `durationMs` before it uses the reading. */
-  stallBeforeStep(lastsMs: number): void {
-    this.#stallMs = lastsMs;
+  stallBeforeStep(durationMs: number): void {
+    this.#stallMs = durationMs;
   }
 
   /** The process stalls for `durationMs` between producing its next response and delivering it. */
-  stallBeforeAnswer(lastsMs: number): void {
-    this.#answerStallMs = lastsMs;
+  stallBeforeResponse(durationMs: number): void {
+    this.#responseStallMs = durationMs;
   }
 
   /** The callbacks for the network. */
@@ -177,7 +177,7 @@ export class NodeProcess {
     };
   }
 
-  #makeEndpoint(): EngineDoor {
+  #makeEndpoint(): EngineEndpoint {
     const { engine } = this;
     /** Maps client handles to engine handles. They differ because a request to a paused process has to wait. */
     const handles = new Map<number, number>();
@@ -188,7 +188,7 @@ export class NodeProcess {
         const handle = last;
         const respond = (reply: EngineReply): void => {
           handles.delete(handle);
-          if (this.#answerStallMs > 0) this.#stallAnswer();
+          if (this.#responseStallMs > 0) this.#stallResponse();
           this.#passOrHold(() => done(reply));
         };
         this.#passOrHold(() => {
@@ -225,11 +225,11 @@ export class NodeProcess {
     }
   }
 
-  #stallAnswer(): void {
-    const lastsMs = this.#answerStallMs;
-    this.#answerStallMs = 0;
+  #stallResponse(): void {
+    const durationMs = this.#responseStallMs;
+    this.#responseStallMs = 0;
     this.pause();
-    this.#host.world.schedule(lastsMs, () => this.resume());
+    this.#host.world.schedule(durationMs, () => this.resume());
   }
 
   #guarded(events: NodeEvents): NodeEvents {
@@ -258,7 +258,7 @@ export class NodeProcess {
     if (armed.left > 0) return true;
     this.end();
     // The disk or the network is in the middle of a call, so report the crash right after it.
-    this.#host.world.schedule(0, () => this.#host.cameToItsEnd(armed.kind));
+    this.#host.world.schedule(0, () => this.#host.reachedCrashPoint(armed.kind));
     return false;
   }
 

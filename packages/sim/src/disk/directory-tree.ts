@@ -24,7 +24,7 @@ interface NameChange {
 }
 
 /** The directory tree, with its visible and its durable state. */
-export class SimulatedNames {
+export class DirectoryTree {
   root: SimulatedFolder = new SimulatedFolder();
   /** Visible changes that are not yet durable, oldest first. Each inner list is atomic. */
   #pending: (readonly NameChange[])[] = [];

@@ -27,7 +27,7 @@ export interface DiskFaults {
   /** The total size of all files, beyond which requests fail with `no-space`. */
   capacityBytes: number;
   /** The next write is misdirected to another location and reported as successful. */
-  strayWrite: boolean;
+  misdirectedWrite: boolean;
   /** Fsyncs succeed without making anything durable. This is not survivable; only tests that must fail use it. */
   ignoreSync: boolean;
 }
@@ -46,7 +46,7 @@ export function noDiskFaults(): DiskFaults {
     writeError: NEVER,
     syncError: NEVER,
     capacityBytes: Number.MAX_SAFE_INTEGER,
-    strayWrite: false,
+    misdirectedWrite: false,
     ignoreSync: false,
   };
 }

@@ -11,7 +11,7 @@ import {
   type FileHandle,
   type OpenOptions,
 } from "@kqueuey/storage";
-import { SimulatedFolder, type SimulatedNames, type SimulatedNode } from "./directory-tree.ts";
+import { type DirectoryTree, SimulatedFolder, type SimulatedNode } from "./directory-tree.ts";
 import type { Chance, DiskFaults, LatencyMs } from "./disk-faults.ts";
 import { SimulatedFile } from "./disk-file.ts";
 
@@ -58,7 +58,7 @@ interface RequestSpec<T> {
 /** Implements `Disk` for the lifetime of one process. */
 export class DiskProcess implements Disk {
   readonly #ports: SimulatedDiskPorts;
-  readonly #names: SimulatedNames;
+  readonly #names: DirectoryTree;
   readonly #faults: DiskFaults;
   readonly #injected: Counter;
   readonly #gate: ProcessGate;
@@ -70,7 +70,7 @@ export class DiskProcess implements Disk {
   constructor(
     ports: SimulatedDiskPorts,
     parts: {
-      readonly names: SimulatedNames;
+      readonly names: DirectoryTree;
       readonly faults: DiskFaults;
       readonly injected: Counter;
       readonly gate: ProcessGate;
@@ -170,8 +170,8 @@ export class DiskProcess implements Disk {
       perform: () => {
         assert(isJoined(chunks, bytes), "bytes changed while they were being written");
         if (!this.#fits(position + bytes.length - file.bytes)) return failure("no-space", "write");
-        if (this.#faults.strayWrite) {
-          this.#faults.strayWrite = false;
+        if (this.#faults.misdirectedWrite) {
+          this.#faults.misdirectedWrite = false;
           this.#misdirectWrite(file, position, bytes);
           return DONE;
         }

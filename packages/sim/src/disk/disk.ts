@@ -6,7 +6,7 @@
  */
 import { assert } from "@kqueuey/base";
 import type { Disk } from "@kqueuey/storage";
-import { type SimulatedFolder, SimulatedNames } from "./directory-tree.ts";
+import { DirectoryTree, type SimulatedFolder } from "./directory-tree.ts";
 import { type DiskFaults, noDiskFaults } from "./disk-faults.ts";
 import type { SimulatedFile } from "./disk-file.ts";
 import {
@@ -36,7 +36,7 @@ export class SimulatedDisk {
 
   readonly #injected: Counter = { count: 0 };
   readonly #ports: SimulatedDiskPorts;
-  readonly #names = new SimulatedNames();
+  readonly #names = new DirectoryTree();
   #process: DiskProcess | undefined;
 
   constructor(ports: SimulatedDiskPorts, faults: Partial<DiskFaults> = {}) {

@@ -25,7 +25,7 @@ export interface NewMessage {
 }
 
 /** A receipt that a client presents to settle a lease. */
-export interface ShownReceipt {
+export interface PresentedReceipt {
   /** The body that was delivered with the receipt, or "" for a forged receipt. */
   readonly body: string;
   readonly token: number;
@@ -55,7 +55,7 @@ export type Operation =
       readonly kind: "settle";
       readonly action: SettleAction;
       readonly queue: string;
-      readonly receipts: readonly ShownReceipt[];
+      readonly receipts: readonly PresentedReceipt[];
     }
   | {
       readonly kind: "create";
@@ -147,18 +147,18 @@ export interface Invoked {
 }
 
 /** The end of a call. A call without this event is still in flight. */
-export interface Answered {
-  readonly kind: "answered";
+export interface Completed {
+  readonly kind: "completed";
   readonly call: number;
   readonly atMs: number;
-  readonly answer: Answer;
+  readonly response: Answer;
   /** The node that responded. */
   readonly node?: number;
   /** Cluster time by the leader's clock when the response arrived. */
   readonly clusterTimeMs?: number;
   /** Whether the responding node was the leader. */
-  readonly isLeaders?: boolean;
+  readonly isFromLeader?: boolean;
 }
 
 /** An invocation or a completion. */
-export type HistoryEvent = Invoked | Answered;
+export type HistoryEvent = Invoked | Completed;

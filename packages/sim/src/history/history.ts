@@ -1,5 +1,5 @@
 /** The client history of a run: an append-only list of events in time order, which checkers read at the end. */
-import type { Answer, Answered, HistoryEvent, Invoked, Operation } from "./event.ts";
+import type { Answer, Completed, HistoryEvent, Invoked, Operation } from "./event.ts";
 
 /** The metadata of an invocation. */
 export interface CallFacts {
@@ -10,17 +10,17 @@ export interface CallFacts {
 }
 
 /** The metadata of a completion. */
-export interface AnswerFacts {
+export interface CompletionFacts {
   readonly atMs: number;
   readonly node?: number;
   readonly clusterTimeMs?: number;
-  readonly isLeaders?: boolean;
+  readonly isFromLeader?: boolean;
 }
 
 /** A call with its completion, if it has one. */
 export interface Call {
   readonly invoked: Invoked;
-  readonly answered: Answered | undefined;
+  readonly completed: Completed | undefined;
 }
 
 /** Records the invocations and completions of client calls. */
@@ -46,18 +46,18 @@ export class History {
   }
 
   /** Records the completion of a call. */
-  answer(call: number, answer: Answer, facts: AnswerFacts): void {
-    this.#events.push({ kind: "answered", call, answer, ...facts });
+  answer(call: number, response: Answer, facts: CompletionFacts): void {
+    this.#events.push({ kind: "completed", call, response, ...facts });
   }
 
   /** Returns the calls in invocation order. */
   calls(): Call[] {
-    const completions = new Map<number, Answered>();
+    const completions = new Map<number, Completed>();
     const invocations: Invoked[] = [];
     for (const event of this.#events) {
       if (event.kind === "invoked") invocations.push(event);
       else completions.set(event.call, event);
     }
-    return invocations.map((invoked) => ({ invoked, answered: completions.get(invoked.call) }));
+    return invocations.map((invoked) => ({ invoked, completed: completions.get(invoked.call) }));
   }
 }

@@ -6,13 +6,13 @@ import type { Answer, GrantedMessage, NewMessage, SettleAction, Settled } from "
 import type { Call, History } from "./history.ts";
 
 /** One message in a send call. */
-export interface Sending {
+export interface SendRecord {
   readonly queue: string;
   readonly message: NewMessage;
   readonly call: number;
   readonly invokedAt: number;
   /** Infinity if the call never completed. */
-  readonly answeredAt: number;
+  readonly completedAt: number;
   readonly outcome: "acknowledged" | "refused" | "unknown";
   /** The id in the response, if the send was acknowledged. */
   readonly messageId: GrantedMessage["messageId"] | undefined;
@@ -24,16 +24,16 @@ export interface Delivery extends GrantedMessage {
   readonly call: number;
   readonly client: number;
   readonly invokedAt: number;
-  readonly answeredAt: number;
+  readonly completedAt: number;
   readonly node: number | undefined;
   /** Cluster time when the response arrived. */
   readonly clusterTimeMs: number | undefined;
   /** Whether the leader itself responded. */
-  readonly isLeaders: boolean;
+  readonly isFromLeader: boolean;
 }
 
 /** One use of a receipt in a settle call. */
-export interface Showing {
+export interface ReceiptUse {
   readonly queue: string;
   readonly action: SettleAction;
   readonly token: number;
@@ -41,17 +41,17 @@ export interface Showing {
   readonly call: number;
   readonly invokedAt: number;
   /** Infinity if the call never completed. */
-  readonly answeredAt: number;
+  readonly completedAt: number;
   readonly result: Settled | "refused" | "unknown";
 }
 
 /** Everything that clients observed about one message. */
 export interface MessageHistory {
   readonly body: string;
-  readonly sendings: Sending[];
+  readonly sends: SendRecord[];
   /** In completion order. */
   readonly deliveries: Delivery[];
-  readonly showings: Showing[];
+  readonly receiptUses: ReceiptUse[];
 }
 
 const decomposed = new WeakMap<History, ReadonlyMap<string, MessageHistory>>();
@@ -70,7 +70,7 @@ function decompose(history: History): Map<string, MessageHistory> {
   const of = (body: string): MessageHistory => {
     let message = messages.get(body);
     if (message === undefined) {
-      message = { body, sendings: [], deliveries: [], showings: [] };
+      message = { body, sends: [], deliveries: [], receiptUses: [] };
       messages.set(body, message);
     }
     return message;
@@ -79,81 +79,80 @@ function decompose(history: History): Map<string, MessageHistory> {
   for (const call of history.calls()) {
     const { operation, repeats, atMs } = call.invoked;
     begun.set(call.invoked.call, (repeats === undefined ? undefined : begun.get(repeats)) ?? atMs);
-    if (operation.kind === "send") noteSend(of, call);
-    else if (operation.kind === "receive") noteReceive(of, call);
-    else if (operation.kind === "settle")
-      noteSettle(of, call, begun.get(call.invoked.call) ?? atMs);
+    if (operation.kind === "send") addSend(of, call);
+    else if (operation.kind === "receive") addReceive(of, call);
+    else if (operation.kind === "settle") addSettle(of, call, begun.get(call.invoked.call) ?? atMs);
   }
   for (const message of messages.values()) {
-    message.deliveries.sort((a, b) => a.answeredAt - b.answeredAt);
+    message.deliveries.sort((a, b) => a.completedAt - b.completedAt);
   }
   return messages;
 }
 
 type Of = (body: string) => MessageHistory;
 
-function noteSend(of: Of, { invoked, answered }: Call): void {
+function addSend(of: Of, { invoked, completed }: Call): void {
   const { operation } = invoked;
   if (operation.kind !== "send") return;
-  const answer = answered?.answer;
+  const response = completed?.response;
   operation.messages.forEach((message, i) => {
-    of(message.body).sendings.push({
+    of(message.body).sends.push({
       queue: operation.queue,
       message,
       call: invoked.call,
       invokedAt: invoked.atMs,
-      answeredAt: answered?.atMs ?? Number.POSITIVE_INFINITY,
-      outcome: outcomeOf(answer),
-      messageId: answer?.kind === "sent" ? answer.messageIds[i] : undefined,
+      completedAt: completed?.atMs ?? Number.POSITIVE_INFINITY,
+      outcome: outcomeOf(response),
+      messageId: response?.kind === "sent" ? response.messageIds[i] : undefined,
     });
   });
 }
 
-function outcomeOf(answer: Answer | undefined): Sending["outcome"] {
-  if (answer?.kind === "sent") return "acknowledged";
-  return answer?.kind === "refused" ? "refused" : "unknown";
+function outcomeOf(response: Answer | undefined): SendRecord["outcome"] {
+  if (response?.kind === "sent") return "acknowledged";
+  return response?.kind === "refused" ? "refused" : "unknown";
 }
 
-function noteReceive(of: Of, { invoked, answered }: Call): void {
+function addReceive(of: Of, { invoked, completed }: Call): void {
   const { operation } = invoked;
-  if (operation.kind !== "receive" || answered?.answer.kind !== "granted") return;
-  for (const message of answered.answer.messages) {
+  if (operation.kind !== "receive" || completed?.response.kind !== "granted") return;
+  for (const message of completed.response.messages) {
     of(message.body).deliveries.push({
       ...message,
       queue: operation.queue,
       call: invoked.call,
       client: invoked.client,
       invokedAt: invoked.atMs,
-      answeredAt: answered.atMs,
-      node: answered.node,
-      clusterTimeMs: answered.clusterTimeMs,
-      isLeaders: answered.isLeaders === true,
+      completedAt: completed.atMs,
+      node: completed.node,
+      clusterTimeMs: completed.clusterTimeMs,
+      isFromLeader: completed.isFromLeader === true,
     });
   }
 }
 
 /** `begunAt` is when the request was first made, because a repeated request returns the original result. */
-function noteSettle(of: Of, { invoked, answered }: Call, begunAt: number): void {
+function addSettle(of: Of, { invoked, completed }: Call, begunAt: number): void {
   const { operation } = invoked;
   if (operation.kind !== "settle") return;
-  const answer = answered?.answer;
+  const response = completed?.response;
   operation.receipts.forEach((receipt, i) => {
-    of(receipt.body).showings.push({
+    of(receipt.body).receiptUses.push({
       queue: operation.queue,
       action: operation.action,
       token: receipt.token,
       ms: receipt.ms ?? 0,
       call: invoked.call,
       invokedAt: begunAt,
-      answeredAt: answered?.atMs ?? Number.POSITIVE_INFINITY,
-      result: resultOf(answer, i),
+      completedAt: completed?.atMs ?? Number.POSITIVE_INFINITY,
+      result: resultOf(response, i),
     });
   });
 }
 
-function resultOf(answer: Answer | undefined, position: number): Showing["result"] {
-  if (answer?.kind === "settled") return answer.results[position] ?? "unknown";
-  return answer?.kind === "refused" ? "refused" : "unknown";
+function resultOf(response: Answer | undefined, position: number): ReceiptUse["result"] {
+  if (response?.kind === "settled") return response.results[position] ?? "unknown";
+  return response?.kind === "refused" ? "refused" : "unknown";
 }
 
 /** Returns the first delivery of each token from one queue, in token order. */
@@ -166,7 +165,7 @@ export function grantsOf(message: MessageHistory, queue: string): Delivery[] {
 }
 
 /** Whether the two sends share a queue and a deduplication id, so that only one may be stored. */
-export function repeats(one: Sending, other: Sending): boolean {
+export function repeats(one: SendRecord, other: SendRecord): boolean {
   const { deduplicationId } = one.message;
   if (deduplicationId === undefined || one.queue !== other.queue) return false;
   return other.message.deduplicationId === deduplicationId;
@@ -179,12 +178,12 @@ export function queuesOf(message: MessageHistory): Set<string> {
 
 /** Whether the holder of a token may have changed the end of its lease. */
 export function mayHaveEnded(message: MessageHistory, queue: string, token: number): boolean {
-  return message.showings.some(
-    (shown) =>
-      shown.queue === queue &&
-      shown.token === token &&
-      shown.result !== "refused" &&
-      shown.result !== "gone" &&
-      shown.result !== "stale",
+  return message.receiptUses.some(
+    (use) =>
+      use.queue === queue &&
+      use.token === token &&
+      use.result !== "refused" &&
+      use.result !== "gone" &&
+      use.result !== "stale",
   );
 }

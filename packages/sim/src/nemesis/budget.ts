@@ -5,7 +5,7 @@
 import { assert, type NodeId } from "@kqueuey/base";
 
 /** A set of voters that must keep a quorum. A joint membership has two. */
-export interface Electorate {
+export interface VoterSet {
   readonly voters: readonly NodeId[];
   /** Members that may become voters at any moment, independently of each other. */
   readonly joining: readonly NodeId[];
@@ -13,17 +13,17 @@ export interface Electorate {
 
 /** Tracks the faulty nodes and decides whether more may fail. */
 export class Budget {
-  readonly #electorates: () => readonly Electorate[];
+  readonly #voterSets: () => readonly VoterSet[];
   readonly #holds = new Map<NodeId, number>();
 
   /** `voterSets` returns the voter sets that any node currently believes in. Each of them must keep a quorum. */
-  constructor(electorates: () => readonly Electorate[]) {
-    this.#electorates = electorates;
+  constructor(voterSets: () => readonly VoterSet[]) {
+    this.#voterSets = voterSets;
   }
 
   /** Whether these nodes may fail in addition to those that are already faulty. */
   allows(more: readonly NodeId[]): boolean {
-    return this.#electorates().every((electorate) => this.#leavesMajority(electorate, more));
+    return this.#voterSets().every((voterSet) => this.#leavesMajority(voterSet, more));
   }
 
   /** Whether a membership with these voters would have a quorum now. */
@@ -52,7 +52,7 @@ export class Budget {
     return this.#holds.size;
   }
 
-  #leavesMajority({ voters, joining }: Electorate, more: readonly NodeId[]): boolean {
+  #leavesMajority({ voters, joining }: VoterSet, more: readonly NodeId[]): boolean {
     const isFailed = (id: NodeId): boolean => this.#holds.has(id) || more.includes(id);
     // In the worst case, exactly the faulty joining members become voters next.
     const all = [...voters, ...joining.filter(isFailed)];

@@ -2,7 +2,7 @@
  * Injects faults that affect all nodes at once. They destroy no durable data, so they are exempt from the fault budget.
  */
 import type { Chance } from "../disk/disk-faults.ts";
-import type { Ground } from "./context.ts";
+import type { NemesisContext } from "./context.ts";
 import { fill } from "./disks.ts";
 import type { FullDisks, Outage, SlowDisks } from "./fault.ts";
 
@@ -13,20 +13,20 @@ const UNLIMITED = Number.MAX_SAFE_INTEGER;
 const APART_MS = 400;
 
 /** Cuts the power of all nodes for the duration of the fault. */
-export function outage(ground: Ground, strike: Outage): boolean {
-  if (ground.isDark) return false;
-  const { cluster } = ground;
-  ground.log(undefined, `power outage for ${strike.lastsMs} ms`);
-  ground.isDark = true;
+export function outage(context: NemesisContext, fault: Outage): boolean {
+  if (context.isPowerOff) return false;
+  const { cluster } = context;
+  context.log(undefined, `power outage for ${fault.durationMs} ms`);
+  context.isPowerOff = true;
   for (const id of cluster.ids) cluster.crash(id, "power");
-  ground.mendLater(strike.lastsMs, () => {
-    ground.isDark = false;
-    ground.log(undefined, "power restored");
+  context.healLater(fault.durationMs, () => {
+    context.isPowerOff = false;
+    context.log(undefined, "power restored");
     cluster.ids.forEach((id, ordinal) => {
-      const rank = (ordinal * 3 + strike.atMs) % cluster.ids.length;
-      ground.later((rank * (strike.atMs % APART_MS)) / cluster.ids.length, () => {
+      const rank = (ordinal * 3 + fault.atMs) % cluster.ids.length;
+      context.later((rank * (fault.atMs % APART_MS)) / cluster.ids.length, () => {
         // A node that has another fault is restarted when that fault heals.
-        if (!ground.budget.isFailed(id)) ground.restart(id);
+        if (!context.budget.isFailed(id)) context.restart(id);
       });
     });
   });
@@ -34,28 +34,28 @@ export function outage(ground: Ground, strike: Outage): boolean {
 }
 
 /** Limits the free space of all disks. */
-export function fullDisks(ground: Ground, strike: FullDisks): boolean {
-  const { ids } = ground.cluster;
-  if (ids.some((id) => ground.cluster.disk(id).faults.capacityBytes < UNLIMITED)) return false;
-  for (const id of ids) fill(ground, id, strike.freeBytes);
-  ground.mendLater(strike.lastsMs, () => {
-    ground.log(undefined, "all disks have free space again");
-    for (const id of ids) ground.cluster.disk(id).faults.capacityBytes = UNLIMITED;
+export function fullDisks(context: NemesisContext, fault: FullDisks): boolean {
+  const { ids } = context.cluster;
+  if (ids.some((id) => context.cluster.disk(id).faults.capacityBytes < UNLIMITED)) return false;
+  for (const id of ids) fill(context, id, fault.freeBytes);
+  context.healLater(fault.durationMs, () => {
+    context.log(undefined, "all disks have free space again");
+    for (const id of ids) context.cluster.disk(id).faults.capacityBytes = UNLIMITED;
   });
   return true;
 }
 
 /** Slows every fsync on all disks. */
-export function slowDisks(ground: Ground, strike: SlowDisks): boolean {
-  const disks = ground.cluster.ids.map((id) => ground.cluster.disk(id));
+export function slowDisks(context: NemesisContext, fault: SlowDisks): boolean {
+  const disks = context.cluster.ids.map((id) => context.cluster.disk(id));
   if (disks.some(({ faults }) => faults.slowSync.of > 0)) return false;
-  ground.log(undefined, `all disks are slow: ${strike.slowMs} ms more`);
+  context.log(undefined, `all disks are slow: ${fault.slowMs} ms more`);
   for (const { faults } of disks) {
     faults.slowSync = ALWAYS;
-    faults.slowSyncMs = strike.slowMs;
+    faults.slowSyncMs = fault.slowMs;
   }
-  ground.mendLater(strike.lastsMs, () => {
-    ground.log(undefined, "all disks are fast again");
+  context.healLater(fault.durationMs, () => {
+    context.log(undefined, "all disks are fast again");
     for (const { faults } of disks) faults.slowSync = NEVER;
   });
   return true;

@@ -6,27 +6,27 @@ import type { NodeId } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
 import type { SimCluster } from "../cluster/cluster.ts";
 import type { NetworkFaults } from "../cluster/network.ts";
-import { Budget, type Electorate } from "./budget.ts";
+import { Budget, type VoterSet } from "./budget.ts";
 import type { Victim } from "./fault.ts";
 
 /** Gives fault injectors access to the cluster, victim selection and healing. */
-export class Ground {
+export class NemesisContext {
   readonly cluster: SimCluster;
   readonly budget: Budget;
   /** The behaviour of the network when no fault is active. */
-  readonly calmNetwork: NetworkFaults;
+  readonly baselineNetwork: NetworkFaults;
   /** True once the fault phase has ended. No new fault is injected after that. */
-  isOver = false;
+  isFinished = false;
   /** True during a power outage, when no node can be started. */
-  isDark = false;
+  isPowerOff = false;
   /** Called for each process that `restart` starts. */
   onStart: ((id: NodeId) => void) | undefined;
   /** The pending undo actions. Each runs once, at its scheduled time or at the end of the fault phase. */
-  readonly #mends = new Set<() => void>();
+  readonly #undos = new Set<() => void>();
 
-  constructor(cluster: SimCluster, calmNetwork: NetworkFaults) {
+  constructor(cluster: SimCluster, baselineNetwork: NetworkFaults) {
     this.cluster = cluster;
-    this.calmNetwork = calmNetwork;
+    this.baselineNetwork = baselineNetwork;
     this.budget = new Budget(() => knownVoterSets(cluster));
   }
 
@@ -40,27 +40,27 @@ export class Ground {
   }
 
   /** Runs `undo` after `durationMs`, or at the end of the fault phase if that is sooner. */
-  mendLater(lastsMs: number, mend: () => void): void {
+  healLater(durationMs: number, undo: () => void): void {
     const once = (): void => {
-      if (this.#mends.delete(once)) mend();
+      if (this.#undos.delete(once)) undo();
     };
-    this.#mends.add(once);
-    this.cluster.world.schedule(lastsMs, once);
+    this.#undos.add(once);
+    this.cluster.world.schedule(durationMs, once);
   }
 
   /** Counts the node as faulty for `durationMs`, then runs `undo`. */
-  fail(id: NodeId, lastsMs: number, mend: () => void): void {
+  fail(id: NodeId, durationMs: number, undo: () => void): void {
     const release = this.budget.hold(id);
-    this.mendLater(lastsMs, () => {
+    this.healLater(durationMs, () => {
       release();
-      mend();
+      undo();
     });
   }
 
   /** Ends the fault phase and runs all pending undo actions. */
-  mendAll(): void {
-    this.isOver = true;
-    for (const mend of [...this.#mends]) mend();
+  healAll(): void {
+    this.isFinished = true;
+    for (const undo of [...this.#undos]) undo();
   }
 
   /** Resolves a victim to a node. `salt` selects among the followers. */
@@ -74,14 +74,14 @@ export class Ground {
   }
 
   /** Returns the fault's victim if it is running, healthy and allowed to fail now. */
-  victim(strike: { readonly victim: Victim; readonly atMs: number }): NodeId | undefined {
-    const id = this.resolve(strike.victim, strike.atMs);
+  victim(fault: { readonly victim: Victim; readonly atMs: number }): NodeId | undefined {
+    const id = this.resolve(fault.victim, fault.atMs);
     if (id === undefined || !this.cluster.isUp(id)) return undefined;
     return !this.budget.isFailed(id) && this.budget.allows([id]) ? id : undefined;
   }
 
   restart(id: NodeId): void {
-    if (this.isDark || this.cluster.isUp(id)) return;
+    if (this.isPowerOff || this.cluster.isUp(id)) return;
     this.cluster.start(id);
     this.onStart?.(id);
   }
@@ -107,7 +107,7 @@ export class Ground {
    * Whether the leader counts the node as a caught-up member, or the node is not a member at all. The node's own status
    * is not sufficient, because a wiped node has also lost the membership.
    */
-  isTakenIn(id: NodeId): boolean {
+  isAdmitted(id: NodeId): boolean {
     const own = this.cluster.replica(id)?.raft.status();
     const theirs = this.leaderStatus();
     if (own === undefined || theirs === undefined || !theirs.membershipCommitted) return false;
@@ -121,8 +121,8 @@ export class Ground {
 }
 
 /** Returns the voter sets of every membership that some node uses or will use after a restart. */
-function knownVoterSets(cluster: SimCluster): readonly Electorate[] {
-  const all: Electorate[] = [];
+function knownVoterSets(cluster: SimCluster): readonly VoterSet[] {
+  const all: VoterSet[] = [];
   for (const id of cluster.ids) {
     const membership = cluster.membershipOf(id);
     if (membership === undefined) continue;

@@ -6,7 +6,7 @@ import { Prng } from "@kqueuey/base";
 import { decodeHeader, groupBytes, HEADER_BYTES } from "@kqueuey/storage";
 import { crc32 } from "../digests.ts";
 import type { SimulatedDisk } from "../disk/disk.ts";
-import type { Damage, FileKind } from "./fault.ts";
+import type { Corruption, FileKind } from "./fault.ts";
 
 /** A file range that holds data. */
 interface Target {
@@ -18,13 +18,13 @@ interface Target {
 const BLOCK_BYTES = 4096;
 
 /** Corrupts the disk as the fault specifies. Returns a description, or undefined if there is no matching data. */
-export function damageDisk(disk: SimulatedDisk, strike: Damage): string | undefined {
-  const random = new Prng(strike.salt);
-  const targets = targetsOf(disk, strike.file);
+export function corruptDisk(disk: SimulatedDisk, fault: Corruption): string | undefined {
+  const random = new Prng(fault.salt);
+  const targets = targetsOf(disk, fault.file);
   if (targets.length === 0) return undefined;
   const { path, position, bytes } = random.pick(targets);
   const at = position + random.between(0, bytes - 1);
-  switch (strike.how) {
+  switch (fault.how) {
     case "flip":
       disk.flipBit(path, at, random.between(0, 7));
       break;
@@ -41,7 +41,7 @@ export function damageDisk(disk: SimulatedDisk, strike: Damage): string | undefi
       break;
     }
   }
-  return `${strike.how} in ${path} at ${at}`;
+  return `${fault.how} in ${path} at ${at}`;
 }
 
 function targetsOf(disk: SimulatedDisk, kind: FileKind): Target[] {

@@ -4,8 +4,8 @@
  */
 import type { Prng } from "@kqueuey/base";
 import { stream } from "../random-streams.ts";
-import type { Arena } from "./draw.ts";
-import type { Strike } from "./fault.ts";
+import type { RunSize } from "./draw.ts";
+import type { Fault } from "./fault.ts";
 
 /** A startup rarely makes more requests than the largest bound, and its first requests matter most. */
 const EFFECTS_MAX = [12, 40, 120, 300];
@@ -15,11 +15,11 @@ const AFTERMATH_MS = 1_500;
 const OUTAGES_MS = [300, 3_000, 20_000, 90_000];
 
 /** The faults after which a node restarts on an altered disk, or has to recover from its disk. */
-const RECOVERY_FAULTS: ReadonlySet<Strike["kind"]> = new Set([
-  "damage",
+const RECOVERY_FAULTS: ReadonlySet<Fault["kind"]> = new Set([
+  "corruption",
   "wipe",
   "old-disk",
-  "stray-write",
+  "misdirected-write",
   "power-cut",
 ]);
 
@@ -33,7 +33,7 @@ interface FaultClass {
   readonly name: string;
   /** The class is enabled in one of this many seeds. */
   readonly oneIn: number;
-  readonly draw: (draw: Draw) => Strike;
+  readonly draw: (draw: Draw) => Fault;
 }
 
 const CLASSES: readonly FaultClass[] = [
@@ -45,21 +45,21 @@ const CLASSES: readonly FaultClass[] = [
 ];
 
 /** Merges the additional faults into `faults` in time order. An outage shifts all later faults by its duration. */
-export function drawMore(
+export function drawCompoundFaults(
   seed: number,
-  { faultyMs }: Arena,
-  strikes: readonly Strike[],
-): { readonly strikes: readonly Strike[]; readonly faultyMs: number } {
-  const more = drawRelapses(stream(seed, "relapses"), strikes);
+  { faultyMs }: RunSize,
+  faults: readonly Fault[],
+): { readonly faults: readonly Fault[]; readonly faultyMs: number } {
+  const more = drawStartupCrashFaults(stream(seed, "relapses"), faults);
   for (const { name, oneIn, draw } of CLASSES) {
     const random = stream(seed, name);
     if (random.chance(1, oneIn)) more.push(draw({ random, faultyMs }));
   }
-  const all = [...strikes, ...more].sort((a, b) => a.atMs - b.atMs);
+  const all = [...faults, ...more].sort((a, b) => a.atMs - b.atMs);
   const random = stream(seed, "outage");
-  if (!random.chance(1, 6)) return { strikes: all, faultyMs };
+  if (!random.chance(1, 6)) return { faults: all, faultyMs };
   const atMs = drawTime({ random, faultyMs });
-  return withOutage(all, { atMs, lastsMs: random.pick(OUTAGES_MS) }, faultyMs);
+  return withOutage(all, { atMs, durationMs: random.pick(OUTAGES_MS) }, faultyMs);
 }
 
 function drawTime({ random, faultyMs }: Draw): number {
@@ -67,73 +67,73 @@ function drawTime({ random, faultyMs }: Draw): number {
 }
 
 /** In half of the seeds, half of the disk faults are followed by crashes during startup. */
-function drawRelapses(random: Prng, strikes: readonly Strike[]): Strike[] {
+function drawStartupCrashFaults(random: Prng, faults: readonly Fault[]): Fault[] {
   if (random.chance(1, 2)) return [];
-  return strikes
-    .filter((strike) => RECOVERY_FAULTS.has(strike.kind) && random.chance(1, 2))
-    .map((strike) => drawRelapse(random, strike));
+  return faults
+    .filter((fault) => RECOVERY_FAULTS.has(fault.kind) && random.chance(1, 2))
+    .map((fault) => drawStartupCrashes(random, fault));
 }
 
-function drawRelapse(random: Prng, { atMs, ...strike }: Strike): Strike {
+function drawStartupCrashes(random: Prng, { atMs, ...fault }: Fault): Fault {
   const effects = Array.from({ length: random.between(1, CRASHES_MAX) }, () =>
     random.between(1, random.pick(EFFECTS_MAX)),
   );
-  const downMs = "lastsMs" in strike ? strike.lastsMs : 0;
+  const downMs = "durationMs" in fault ? fault.durationMs : 0;
   return {
-    kind: "relapse",
+    kind: "startup-crashes",
     atMs,
     effects,
     power: random.chance(2, 3),
-    lastsMs: downMs + AFTERMATH_MS,
+    durationMs: downMs + AFTERMATH_MS,
   };
 }
 
-function drawRollingReplacement({ random, faultyMs }: Draw): Strike {
+function drawRollingReplacement({ random, faultyMs }: Draw): Fault {
   return {
-    kind: "disks-in-turn",
+    kind: "rolling-disk-replacement",
     atMs: random.between(1_500, Math.max(1_500, Math.floor(faultyMs / 2))),
     disk: random.pick(["old", "old", "empty"] as const),
     agoMs: random.between(500, 1_500),
-    lastsMs: faultyMs,
+    durationMs: faultyMs,
   };
 }
 
-function drawSlowDisks(draw: Draw): Strike {
+function drawSlowDisks(draw: Draw): Fault {
   const { random } = draw;
   const slowMs = random.pick([50, 300, 700]);
-  const lastsMs = random.between(500, 4_000);
-  return { kind: "slow-disks", atMs: drawTime(draw), slowMs, lastsMs };
+  const durationMs = random.between(500, 4_000);
+  return { kind: "slow-disks", atMs: drawTime(draw), slowMs, durationMs };
 }
 
-function drawFullDisks(draw: Draw): Strike {
+function drawFullDisks(draw: Draw): Fault {
   const { random } = draw;
   const freeBytes = random.pick([0, 4_096, 65_536]);
-  const lastsMs = random.between(500, 4_000);
-  return { kind: "full-disks", atMs: drawTime(draw), freeBytes, lastsMs };
+  const durationMs = random.between(500, 4_000);
+  return { kind: "full-disks", atMs: drawTime(draw), freeBytes, durationMs };
 }
 
-function drawSlowReads(draw: Draw): Strike {
+function drawSlowReads(draw: Draw): Fault {
   const { random } = draw;
   const slowMs = random.pick([20, 100, 400]);
-  const lastsMs = random.between(500, 5_000);
-  return { kind: "slow-reads", atMs: drawTime(draw), victim: "follower", slowMs, lastsMs };
+  const durationMs = random.between(500, 5_000);
+  return { kind: "slow-reads", atMs: drawTime(draw), victim: "follower", slowMs, durationMs };
 }
 
 function withOutage(
-  strikes: readonly Strike[],
-  { atMs, lastsMs }: { readonly atMs: number; readonly lastsMs: number },
+  faults: readonly Fault[],
+  { atMs, durationMs }: { readonly atMs: number; readonly durationMs: number },
   faultyMs: number,
-): { readonly strikes: readonly Strike[]; readonly faultyMs: number } {
-  const before = strikes.filter((strike) => strike.atMs <= atMs);
-  const after = strikes.filter((strike) => strike.atMs > atMs);
-  const later = after.map((strike) => ({ ...strike, atMs: strike.atMs + lastsMs }));
-  const outage: Strike = { kind: "outage", atMs, lastsMs };
-  return { strikes: [...before, outage, ...later], faultyMs: faultyMs + lastsMs };
+): { readonly faults: readonly Fault[]; readonly faultyMs: number } {
+  const before = faults.filter((fault) => fault.atMs <= atMs);
+  const after = faults.filter((fault) => fault.atMs > atMs);
+  const later = after.map((fault) => ({ ...fault, atMs: fault.atMs + durationMs }));
+  const outage: Fault = { kind: "outage", atMs, durationMs };
+  return { faults: [...before, outage, ...later], faultyMs: faultyMs + durationMs };
 }
 
-function drawManyStarts(draw: Draw): Strike {
+function drawManyStarts(draw: Draw): Fault {
   const { random } = draw;
   const starts = random.pick([1_000, 150_000, 1_000_000]);
   const victim = random.pick(["leader", "follower"] as const);
-  return { kind: "many-starts", atMs: drawTime(draw), victim, starts, lastsMs: 100 };
+  return { kind: "many-starts", atMs: drawTime(draw), victim, starts, durationMs: 100 };
 }

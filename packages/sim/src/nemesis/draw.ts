@@ -3,16 +3,16 @@
  * so that every mix occurs, including single classes. Whether a fault is allowed is decided at injection time.
  */
 import type { Prng } from "@kqueuey/base";
-import type { DamageKind, FileKind, MembershipStep, Strike, Victim } from "./fault.ts";
+import type { CorruptionKind, Fault, FileKind, MembershipStep, Victim } from "./fault.ts";
 
 /** The size of the run for which faults are generated. */
-export interface Arena {
+export interface RunSize {
   readonly nodes: number;
   readonly faultyMs: number;
 }
 
 /** The inputs of a fault generator. */
-interface Draw extends Arena {
+interface Draw extends RunSize {
   readonly random: Prng;
   readonly atMs: number;
 }
@@ -20,7 +20,7 @@ interface Draw extends Arena {
 interface FaultClass {
   /** The class is enabled in one of this many seeds. */
   readonly oneIn: number;
-  readonly draw: (draw: Draw) => Strike;
+  readonly draw: (draw: Draw) => Fault;
 }
 
 const CLASSES: readonly FaultClass[] = [
@@ -32,8 +32,8 @@ const CLASSES: readonly FaultClass[] = [
   { oneIn: 4, draw: drawStall },
   { oneIn: 4, draw: drawWipe },
   { oneIn: 4, draw: drawOldDisk },
-  { oneIn: 3, draw: drawDamage },
-  { oneIn: 6, draw: drawStrayWrite },
+  { oneIn: 3, draw: drawCorruption },
+  { oneIn: 6, draw: drawMisdirectedWrite },
   { oneIn: 5, draw: drawDiskErrors },
   { oneIn: 6, draw: drawSlowDisk },
   { oneIn: 6, draw: drawFullDisk },
@@ -43,7 +43,7 @@ const CLASSES: readonly FaultClass[] = [
   { oneIn: 5, draw: drawCutLink },
   { oneIn: 6, draw: drawFlap },
   { oneIn: 6, draw: drawSlowLink },
-  { oneIn: 3, draw: drawWeather },
+  { oneIn: 3, draw: drawDegradedNetwork },
   { oneIn: 6, draw: drawBreak },
   { oneIn: 6, draw: drawClockJump },
   { oneIn: 4, draw: drawTransfer },
@@ -52,20 +52,20 @@ const CLASSES: readonly FaultClass[] = [
 
 /** The maximum gap between two faults, in ms. Each seed picks one value. */
 const GAPS_MS = [200, 500, 1_200, 3_000];
-const STRIKES_MAX = 400;
+const FAULTS_MAX = 400;
 
 /** Generates the faults of the whole fault phase, in time order. */
-export function drawStrikes(random: Prng, arena: Arena): Strike[] {
+export function drawFaults(random: Prng, size: RunSize): Fault[] {
   const on = CLASSES.filter((each) => random.chance(1, each.oneIn));
   const gapMs = random.pick(GAPS_MS);
-  const strikes: Strike[] = [];
-  if (on.length === 0) return strikes;
-  for (let atMs = 0; strikes.length < STRIKES_MAX; ) {
+  const faults: Fault[] = [];
+  if (on.length === 0) return faults;
+  for (let atMs = 0; faults.length < FAULTS_MAX; ) {
     atMs += random.between(1, gapMs);
-    if (atMs >= arena.faultyMs) break;
-    strikes.push(random.pick(on).draw({ ...arena, random, atMs }));
+    if (atMs >= size.faultyMs) break;
+    faults.push(random.pick(on).draw({ ...size, random, atMs }));
   }
-  return strikes;
+  return faults;
 }
 
 function drawVictim({ random, nodes }: Draw): Victim {
@@ -88,7 +88,7 @@ function drawEnds({ random, nodes }: Draw): { readonly from: number; readonly to
   return { from, to };
 }
 
-function drawCrash(on: Draw, power: boolean): Strike {
+function drawCrash(on: Draw, power: boolean): Fault {
   const { random, atMs } = on;
   const effect = random.chance(1, 2) ? 0 : random.between(1, random.pick([3, 20, 200]));
   return {
@@ -97,39 +97,44 @@ function drawCrash(on: Draw, power: boolean): Strike {
     victim: drawVictim(on),
     power,
     effect,
-    lastsMs: drawDuration(random),
+    durationMs: drawDuration(random),
   };
 }
 
-function drawPowerCut({ random, atMs }: Draw): Strike {
-  return { kind: "power-cut", atMs, lastsMs: drawDuration(random) };
+function drawPowerCut({ random, atMs }: Draw): Fault {
+  return { kind: "power-cut", atMs, durationMs: drawDuration(random) };
 }
 
-function drawRollingRestart({ random, atMs }: Draw): Strike {
+function drawRollingRestart({ random, atMs }: Draw): Fault {
   const grace = random.chance(2, 3);
-  return { kind: "rolling-restart", atMs, grace, lastsMs: random.between(10, 300) };
+  return { kind: "rolling-restart", atMs, grace, durationMs: random.between(10, 300) };
 }
 
-function drawPause(on: Draw): Strike {
-  return { kind: "pause", atMs: on.atMs, victim: drawVictim(on), lastsMs: drawDuration(on.random) };
+function drawPause(on: Draw): Fault {
+  return {
+    kind: "pause",
+    atMs: on.atMs,
+    victim: drawVictim(on),
+    durationMs: drawDuration(on.random),
+  };
 }
 
-function drawStall(on: Draw): Strike {
+function drawStall(on: Draw): Fault {
   const { random, atMs } = on;
-  const before = random.pick(["use-of-clock", "answer"] as const);
-  return { kind: "stall", atMs, victim: drawVictim(on), before, lastsMs: drawDuration(random) };
+  const before = random.pick(["use-of-clock", "response"] as const);
+  return { kind: "stall", atMs, victim: drawVictim(on), before, durationMs: drawDuration(random) };
 }
 
-function drawWipe(on: Draw): Strike {
+function drawWipe(on: Draw): Fault {
   const { random, atMs } = on;
   const folder = random.pick(["", "", "wal", "groups"] as const);
-  return { kind: "wipe", atMs, victim: drawVictim(on), folder, lastsMs: drawDuration(random) };
+  return { kind: "wipe", atMs, victim: drawVictim(on), folder, durationMs: drawDuration(random) };
 }
 
-function drawOldDisk({ random, atMs, nodes }: Draw): Strike {
+function drawOldDisk({ random, atMs, nodes }: Draw): Fault {
   const agoMs = random.between(500, 6_000);
   const node = random.between(1, nodes);
-  return { kind: "old-disk", atMs, node, agoMs, lastsMs: drawDuration(random) };
+  return { kind: "old-disk", atMs, node, agoMs, durationMs: drawDuration(random) };
 }
 
 const FILES: readonly FileKind[] = [
@@ -142,36 +147,36 @@ const FILES: readonly FileKind[] = [
   "identity",
   "any",
 ];
-const DAMAGES: readonly DamageKind[] = ["flip", "flip", "cut", "misdirect", "zero"];
+const CORRUPTIONS: readonly CorruptionKind[] = ["flip", "flip", "cut", "misdirect", "zero"];
 
-function drawDamage(on: Draw): Strike {
+function drawCorruption(on: Draw): Fault {
   const { random, atMs } = on;
   return {
-    kind: "damage",
+    kind: "corruption",
     atMs,
     victim: drawVictim(on),
     file: random.pick(FILES),
-    how: random.pick(DAMAGES),
+    how: random.pick(CORRUPTIONS),
     running: random.chance(1, 2),
     salt: drawSalt(random),
-    lastsMs: drawDuration(random),
+    durationMs: drawDuration(random),
   };
 }
 
-function drawStrayWrite(on: Draw): Strike {
-  const lastsMs = on.random.between(50, 2_000);
-  return { kind: "stray-write", atMs: on.atMs, victim: drawVictim(on), lastsMs };
+function drawMisdirectedWrite(on: Draw): Fault {
+  const durationMs = on.random.between(50, 2_000);
+  return { kind: "misdirected-write", atMs: on.atMs, victim: drawVictim(on), durationMs };
 }
 
-function drawDiskErrors(on: Draw): Strike {
+function drawDiskErrors(on: Draw): Fault {
   const { random, atMs } = on;
   const request = random.pick(["read", "write", "sync"] as const);
   const per10k = random.pick([30, 300, 3_000, 10_000]);
-  const lastsMs = drawDuration(random);
-  return { kind: "disk-errors", atMs, victim: drawVictim(on), request, per10k, lastsMs };
+  const durationMs = drawDuration(random);
+  return { kind: "disk-errors", atMs, victim: drawVictim(on), request, per10k, durationMs };
 }
 
-function drawSlowDisk(on: Draw): Strike {
+function drawSlowDisk(on: Draw): Fault {
   const { random, atMs } = on;
   const slowMs = random.pick([20, 100, 500, 1_500]);
   const per10k = random.pick([100, 2_000, 10_000]);
@@ -181,79 +186,85 @@ function drawSlowDisk(on: Draw): Strike {
     victim: drawVictim(on),
     slowMs,
     per10k,
-    lastsMs: drawDuration(random),
+    durationMs: drawDuration(random),
   };
 }
 
-function drawFullDisk(on: Draw): Strike {
+function drawFullDisk(on: Draw): Fault {
   const { random, atMs } = on;
   const freeBytes = random.pick([0, 4_096, 65_536, 524_288]);
-  const lastsMs = random.between(200, 4_000);
-  return { kind: "full-disk", atMs, victim: drawVictim(on), freeBytes, lastsMs };
+  const durationMs = random.between(200, 4_000);
+  return { kind: "full-disk", atMs, victim: drawVictim(on), freeBytes, durationMs };
 }
 
-function drawIsolation(on: Draw): Strike {
+function drawIsolation(on: Draw): Fault {
   const { random, atMs } = on;
   const ways = random.pick(["both", "in", "out"] as const);
-  return { kind: "isolate", atMs, victim: drawVictim(on), ways, lastsMs: drawDuration(random) };
+  return { kind: "isolate", atMs, victim: drawVictim(on), ways, durationMs: drawDuration(random) };
 }
 
-function drawSplit({ random, atMs }: Draw): Strike {
+function drawSplit({ random, atMs }: Draw): Fault {
   const shape = random.pick(["minority", "minority", "shards"] as const);
-  return { kind: "split", atMs, shape, salt: drawSalt(random), lastsMs: drawDuration(random) };
+  return { kind: "split", atMs, shape, salt: drawSalt(random), durationMs: drawDuration(random) };
 }
 
-function drawBridge(on: Draw): Strike {
+function drawBridge(on: Draw): Fault {
   const { random, atMs } = on;
   const salt = drawSalt(random);
-  return { kind: "bridge", atMs, victim: drawVictim(on), salt, lastsMs: drawDuration(random) };
+  return { kind: "bridge", atMs, victim: drawVictim(on), salt, durationMs: drawDuration(random) };
 }
 
-function drawCutLink(on: Draw): Strike {
+function drawCutLink(on: Draw): Fault {
   const { random, atMs } = on;
   const both = random.chance(1, 2);
-  return { kind: "cut-link", atMs, ...drawEnds(on), both, lastsMs: drawDuration(random) };
+  return { kind: "cut-link", atMs, ...drawEnds(on), both, durationMs: drawDuration(random) };
 }
 
-function drawFlap(on: Draw): Strike {
+function drawFlap(on: Draw): Fault {
   const { random, atMs } = on;
   const everyMs = random.pick([20, 150, 700]);
-  return { kind: "flap", atMs, ...drawEnds(on), everyMs, lastsMs: random.between(500, 4_000) };
+  return { kind: "flap", atMs, ...drawEnds(on), everyMs, durationMs: random.between(500, 4_000) };
 }
 
-function drawSlowLink(on: Draw): Strike {
+function drawSlowLink(on: Draw): Fault {
   const { random, atMs } = on;
   const delayMs = random.pick([20, 150, 600, 2_000]);
-  return { kind: "slow-link", atMs, ...drawEnds(on), delayMs, lastsMs: random.between(200, 4_000) };
+  return {
+    kind: "slow-link",
+    atMs,
+    ...drawEnds(on),
+    delayMs,
+    durationMs: random.between(200, 4_000),
+  };
 }
 
-function drawWeather({ random, atMs }: Draw): Strike {
+function drawDegradedNetwork({ random, atMs }: Draw): Fault {
   return {
-    kind: "weather",
+    kind: "degraded-network",
     atMs,
     delayMsMax: random.pick([2, 10, 60, 200]),
     lossPer10k: random.pick([0, 50, 300, 2_000]),
     duplicatePer10k: random.pick([0, 200, 2_000]),
     reorder: random.chance(1, 2),
-    lastsMs: random.between(500, 5_000),
+    durationMs: random.between(500, 5_000),
   };
 }
 
-function drawBreak(on: Draw): Strike {
+function drawBreak(on: Draw): Fault {
   return { kind: "break-connections", atMs: on.atMs, victim: drawVictim(on) };
 }
 
-function drawClockJump(on: Draw): Strike {
+function drawClockJump(on: Draw): Fault {
   const { random, atMs } = on;
   const byMs = random.pick([10, 5_000, 3_600_000, 86_400_000]) * random.pick([1, -1]);
   return { kind: "clock-jump", atMs, victim: drawVictim(on), byMs };
 }
 
-function drawTransfer(on: Draw): Strike {
+function drawTransfer(on: Draw): Fault {
   return { kind: "transfer", atMs: on.atMs, to: drawVictim(on) };
 }
 
-function drawMembership(on: Draw): Strike {
+function drawMembership(on: Draw): Fault {
   const { random, atMs, nodes } = on;
   const steps: MembershipStep[] = [];
   const count = random.between(1, random.pick([1, 2, nodes - 1]));
@@ -261,5 +272,5 @@ function drawMembership(on: Draw): Strike {
     steps.push({ kind: random.pick(["demote", "remove"] as const), victim: drawVictim(on) });
   }
   const promoting = random.chance(1, 2);
-  return { kind: "membership", atMs, steps, promoting, lastsMs: drawDuration(random) };
+  return { kind: "membership", atMs, steps, promoting, durationMs: drawDuration(random) };
 }

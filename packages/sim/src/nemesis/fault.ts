@@ -14,7 +14,7 @@ export type FileKind = "wal" | "bodies" | "pages" | "manifest" | "snapshot" | "i
  * `flip` flips one bit. `cut` truncates the file. `misdirect` overwrites a block with data from elsewhere, like a
  * misdirected write. `zero` fills a block with zeroes.
  */
-export type DamageKind = "flip" | "cut" | "misdirect" | "zero";
+export type CorruptionKind = "flip" | "cut" | "misdirect" | "zero";
 
 /** One step of a membership change; "remove" is undone by "add", "demote" by "promote". */
 export interface MembershipStep {
@@ -31,7 +31,7 @@ export interface Crash {
   readonly power: boolean;
   readonly effect: number;
   /** The node is restarted after this time. */
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** The process is suspended for `durationMs`. */
@@ -39,7 +39,7 @@ export interface Pause {
   readonly kind: "pause";
   readonly atMs: number;
   readonly victim: Victim;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /**
@@ -50,15 +50,15 @@ export interface Stall {
   readonly kind: "stall";
   readonly atMs: number;
   readonly victim: Victim;
-  readonly before: "use-of-clock" | "answer";
-  readonly lastsMs: number;
+  readonly before: "use-of-clock" | "response";
+  readonly durationMs: number;
 }
 
 /** All nodes lose power at once and restart at different times within `durationMs`. */
 export interface PowerCut {
   readonly kind: "power-cut";
   readonly atMs: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** Each node in sequence is stopped for `durationMs`. With `grace`, it is first asked to shut down gracefully. */
@@ -66,7 +66,7 @@ export interface RollingRestart {
   readonly kind: "rolling-restart";
   readonly atMs: number;
   readonly grace: boolean;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** The node's disk, or one directory on it, is erased. The node restarts after `durationMs`. */
@@ -75,7 +75,7 @@ export interface Wipe {
   readonly atMs: number;
   readonly victim: Victim;
   readonly folder: "" | "wal" | "groups";
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** The node's disk is rolled back to its state `agoMs` earlier. The node restarts after `durationMs`. */
@@ -84,28 +84,28 @@ export interface OldDisk {
   readonly atMs: number;
   readonly node: number;
   readonly agoMs: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** A file is corrupted. With `running`, the process notices only on a read; otherwise it is down for `durationMs`. */
-export interface Damage {
-  readonly kind: "damage";
+export interface Corruption {
+  readonly kind: "corruption";
   readonly atMs: number;
   readonly victim: Victim;
   readonly file: FileKind;
-  readonly how: DamageKind;
+  readonly how: CorruptionKind;
   readonly running: boolean;
   /** The seed that selects the file and the position. */
   readonly salt: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** One write is misdirected to another location on the disk. The node is restarted after `durationMs`. */
-export interface StrayWrite {
-  readonly kind: "stray-write";
+export interface MisdirectedWrite {
+  readonly kind: "misdirected-write";
   readonly atMs: number;
   readonly victim: Victim;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** Out of 10,000 disk requests of one kind, `per10k` fail. */
@@ -115,7 +115,7 @@ export interface DiskErrors {
   readonly victim: Victim;
   readonly request: "read" | "write" | "sync";
   readonly per10k: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** Out of 10,000 fsyncs, `per10k` take `slowMs` longer. */
@@ -125,7 +125,7 @@ export interface SlowDisk {
   readonly victim: Victim;
   readonly slowMs: number;
   readonly per10k: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** The disk has only `freeBytes` of free space. */
@@ -134,7 +134,7 @@ export interface FullDisk {
   readonly atMs: number;
   readonly victim: Victim;
   readonly freeBytes: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** A node loses its incoming links (`in`), its outgoing links (`out`) or both. */
@@ -143,7 +143,7 @@ export interface Isolate {
   readonly atMs: number;
   readonly victim: Victim;
   readonly ways: "both" | "in" | "out";
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /**
@@ -155,7 +155,7 @@ export interface Split {
   readonly atMs: number;
   readonly shape: "minority" | "shards";
   readonly salt: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** The network is partitioned into two halves, except for one node that can reach both. */
@@ -164,7 +164,7 @@ export interface Bridge {
   readonly atMs: number;
   readonly victim: Victim;
   readonly salt: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** The link between two nodes is cut in one or both directions. */
@@ -174,7 +174,7 @@ export interface CutLink {
   readonly from: number;
   readonly to: number;
   readonly both: boolean;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** A link alternates between down and up, for `everyMs` each. */
@@ -184,7 +184,7 @@ export interface Flap {
   readonly from: number;
   readonly to: number;
   readonly everyMs: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** Frames in one direction of a link take `delayMs` longer. */
@@ -194,18 +194,18 @@ export interface SlowLink {
   readonly from: number;
   readonly to: number;
   readonly delayMs: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** The whole network delays, loses, duplicates and reorders frames. */
-export interface Weather {
-  readonly kind: "weather";
+export interface DegradedNetwork {
+  readonly kind: "degraded-network";
   readonly atMs: number;
   readonly delayMsMax: number;
   readonly lossPer10k: number;
   readonly duplicatePer10k: number;
   readonly reorder: boolean;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** A node's connections are reset and re-established. In-flight frames are lost and both ends are notified. */
@@ -231,45 +231,45 @@ export interface Transfer {
 }
 
 /** Members are demoted or removed in one change, and become voters again after `durationMs`. */
-export interface MembershipStrike {
+export interface MembershipFault {
   readonly kind: "membership";
   readonly atMs: number;
   readonly steps: readonly MembershipStep[];
   /** Whether the same change promotes all learners to voters. */
   readonly promoting: boolean;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /**
  * For `durationMs`, the next processes to start on any node crash during startup, so that recovery runs repeatedly.
  * Each crashes before the next item of `effects`, counted from its first disk or network request.
  */
-export interface Relapse {
-  readonly kind: "relapse";
+export interface StartupCrashes {
+  readonly kind: "startup-crashes";
   readonly atMs: number;
   readonly effects: readonly number[];
   readonly power: boolean;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** All nodes are without power for `durationMs`, regardless of other faults, and then restart at different times. */
 export interface Outage {
   readonly kind: "outage";
   readonly atMs: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /**
  * Each node in sequence gets another disk as soon as the previous node reports ready, as in a rolling upgrade. The new
  * disk is either empty or the node's own image from `agoMs` before the fault.
  */
-export interface DisksInTurn {
-  readonly kind: "disks-in-turn";
+export interface RollingDiskReplacement {
+  readonly kind: "rolling-disk-replacement";
   readonly atMs: number;
   readonly disk: "old" | "empty";
   readonly agoMs: number;
   /** The period during which further nodes may be replaced. */
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** The disk of every node has only `freeBytes` of free space. */
@@ -277,7 +277,7 @@ export interface FullDisks {
   readonly kind: "full-disks";
   readonly atMs: number;
   readonly freeBytes: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** Every fsync on every node takes `slowMs` longer. */
@@ -285,7 +285,7 @@ export interface SlowDisks {
   readonly kind: "slow-disks";
   readonly atMs: number;
   readonly slowMs: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** Each read takes `slowMs`, so a restarting node needs a long time to recover. */
@@ -294,7 +294,7 @@ export interface SlowReads {
   readonly atMs: number;
   readonly victim: Victim;
   readonly slowMs: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** The node's boot counter advances by `starts` restarts, as after a crash loop. The node is down for `durationMs`. */
@@ -303,11 +303,11 @@ export interface ManyStarts {
   readonly atMs: number;
   readonly victim: Victim;
   readonly starts: number;
-  readonly lastsMs: number;
+  readonly durationMs: number;
 }
 
 /** Any fault that a plan can contain. */
-export type Strike =
+export type Fault =
   | Crash
   | Pause
   | Stall
@@ -315,8 +315,8 @@ export type Strike =
   | RollingRestart
   | Wipe
   | OldDisk
-  | Damage
-  | StrayWrite
+  | Corruption
+  | MisdirectedWrite
   | DiskErrors
   | SlowDisk
   | FullDisk
@@ -326,14 +326,14 @@ export type Strike =
   | CutLink
   | Flap
   | SlowLink
-  | Weather
+  | DegradedNetwork
   | BreakConnections
   | ClockJump
   | Transfer
-  | MembershipStrike
-  | Relapse
+  | MembershipFault
+  | StartupCrashes
   | Outage
-  | DisksInTurn
+  | RollingDiskReplacement
   | FullDisks
   | SlowDisks
   | SlowReads

@@ -1,46 +1,46 @@
 /** Simulates an operator who transfers leadership and changes the membership while other faults are active. */
 import type { NodeId } from "@kqueuey/base";
 import type { MemberChange, Membership, Raft } from "@kqueuey/raft";
-import type { Ground } from "./context.ts";
-import type { MembershipStrike, Transfer } from "./fault.ts";
+import type { NemesisContext } from "./context.ts";
+import type { MembershipFault, Transfer } from "./fault.ts";
 
 /** How often the operator checks whether all nodes are voters again, in ms. */
 const POLL_INTERVAL_MS = 150;
 
 /** Requests a leadership transfer. */
-export function transfer(ground: Ground, strike: Transfer): boolean {
-  const to = ground.resolve(strike.to, strike.atMs);
-  const raft = leadingRaft(ground);
+export function transfer(context: NemesisContext, fault: Transfer): boolean {
+  const to = context.resolve(fault.to, fault.atMs);
+  const raft = leadingRaft(context);
   if (to === undefined || raft === undefined) return false;
   const result = raft.transferLeadership(to);
-  ground.log(to, `leadership transfer: ${result.ok ? "requested" : result.reason}`);
+  context.log(to, `leadership transfer: ${result.ok ? "requested" : result.reason}`);
   return result.ok;
 }
 
 /** Demotes and removes voters, and later restores them. */
 export class Operator {
-  readonly #ground: Ground;
+  readonly #context: NemesisContext;
   #restoring = false;
   /** The number of active faults that keep each node demoted or removed. */
   readonly #excluded = new Map<NodeId, number>();
 
-  constructor(ground: Ground) {
-    this.#ground = ground;
+  constructor(context: NemesisContext) {
+    this.#context = context;
   }
 
   /** Demotes or removes voters if the rest keep a quorum, and restores them when the fault heals. */
-  change(strike: MembershipStrike): boolean {
-    const raft = leadingRaft(this.#ground);
+  change(fault: MembershipFault): boolean {
+    const raft = leadingRaft(this.#context);
     if (raft === undefined) return false;
     const { membership } = raft.status();
-    const change = this.#changeOf(strike, membership);
+    const change = this.#changeOf(fault, membership);
     if (change === undefined) return false;
     const result = raft.changeMembership(change);
-    this.#ground.log(undefined, `${describe(change)}: ${result.ok ? "started" : result.reason}`);
+    this.#context.log(undefined, `${describe(change)}: ${result.ok ? "started" : result.reason}`);
     if (!result.ok) return false;
     const ids = change.filter(isLoss).map((step) => step.id);
     for (const id of ids) this.#excluded.set(id, (this.#excluded.get(id) ?? 0) + 1);
-    this.#ground.mendLater(strike.lastsMs, () => {
+    this.#context.healLater(fault.durationMs, () => {
       for (const id of ids) {
         const left = (this.#excluded.get(id) ?? 0) - 1;
         if (left > 0) this.#excluded.set(id, left);
@@ -58,19 +58,19 @@ export class Operator {
     this.#poll(0);
   }
 
-  #changeOf(strike: MembershipStrike, membership: Membership): MemberChange[] | undefined {
+  #changeOf(fault: MembershipFault, membership: Membership): MemberChange[] | undefined {
     const change: MemberChange[] = [];
     const voters = new Set(
       membership.members.filter((each) => each.role === "voter").map((each) => each.id),
     );
-    for (const { kind, victim } of strike.steps) {
-      const id = this.#ground.resolve(victim, strike.atMs + change.length);
+    for (const { kind, victim } of fault.steps) {
+      const id = this.#context.resolve(victim, fault.atMs + change.length);
       if (id === undefined || !voters.has(id)) continue;
       voters.delete(id);
       change.push({ kind, id });
     }
     if (change.length === 0 || voters.size === 0) return undefined;
-    if (strike.promoting) {
+    if (fault.promoting) {
       for (const { id, role } of membership.members) {
         if (role === "learner" && voters.size > 0) {
           voters.add(id);
@@ -83,7 +83,7 @@ export class Operator {
     const joining = membership.members
       .filter(({ id, role }) => role === "joining" && !gone.has(id))
       .map(({ id }) => id);
-    return this.#ground.budget.wouldHold([...voters], joining) ? change : undefined;
+    return this.#context.budget.wouldHold([...voters], joining) ? change : undefined;
   }
 
   #poll(round: number): void {
@@ -93,12 +93,12 @@ export class Operator {
       return;
     }
     if (missing !== undefined && missing.length > 0) this.#readmit(missing, round);
-    this.#ground.later(POLL_INTERVAL_MS, () => this.#poll(round + 1));
+    this.#context.later(POLL_INTERVAL_MS, () => this.#poll(round + 1));
   }
 
   /** Restores all missing voters in one change if possible, otherwise one at a time. */
   #readmit(missing: readonly MemberChange[], round: number): void {
-    const raft = leadingRaft(this.#ground);
+    const raft = leadingRaft(this.#context);
     if (raft === undefined) return;
     const one = missing[round % missing.length];
     const attempts = [missing, one === undefined ? [] : [one]];
@@ -107,7 +107,7 @@ export class Operator {
       if (!this.#mayGain(raft.status().membership, change)) continue;
       const result = raft.changeMembership(change);
       if (!result.ok) continue;
-      this.#ground.log(undefined, `${describe(change)}: started`);
+      this.#context.log(undefined, `${describe(change)}: started`);
       return;
     }
   }
@@ -121,16 +121,16 @@ export class Operator {
     const joining = members.filter((each) => each.role === "joining").map((each) => each.id);
     const promoted = change.filter((step) => step.kind === "promote").map((step) => step.id);
     const added = change.filter((step) => step.kind === "add").map((step) => step.id);
-    return this.#ground.budget.wouldHold([...voters, ...promoted], [...joining, ...added]);
+    return this.#context.budget.wouldHold([...voters, ...promoted], [...joining, ...added]);
   }
 
   /** Returns the changes that would restore all expected voters, or undefined while the membership is unsettled. */
   #missing(): MemberChange[] | undefined {
-    const status = this.#ground.leaderStatus();
+    const status = this.#context.leaderStatus();
     if (status === undefined || !status.membershipCommitted) return undefined;
     if (status.membership.outgoing.length > 0) return undefined;
     const change: MemberChange[] = [];
-    for (const id of this.#ground.cluster.ids) {
+    for (const id of this.#context.cluster.ids) {
       if (this.#excluded.has(id)) continue;
       const member = status.membership.members.find((each) => each.id === id);
       if (member === undefined) change.push({ kind: "add", id });
@@ -148,7 +148,7 @@ function describe(change: readonly MemberChange[]): string {
   return change.map((step) => `${step.kind} ${step.id}`).join(", ");
 }
 
-function leadingRaft(ground: Ground): Raft | undefined {
-  const leader = ground.cluster.leader();
-  return leader === undefined ? undefined : ground.cluster.replica(leader)?.raft;
+function leadingRaft(context: NemesisContext): Raft | undefined {
+  const leader = context.cluster.leader();
+  return leader === undefined ? undefined : context.cluster.replica(leader)?.raft;
 }

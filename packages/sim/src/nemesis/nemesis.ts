@@ -6,72 +6,72 @@ import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "../checkers/checker.ts";
 import type { SimCluster } from "../cluster/cluster.ts";
 import type { NetworkFaults } from "../cluster/network.ts";
-import { describeStrike, STRIKE } from "../report/timeline.ts";
+import { describeFault, FAULT_PREFIX } from "../report/timeline.ts";
 import { fullDisks, outage, slowDisks } from "./cluster-wide.ts";
-import { Ground } from "./context.ts";
-import { OldDisks } from "./disk-replacement.ts";
+import { NemesisContext } from "./context.ts";
+import { DiskReplacer } from "./disk-replacement.ts";
 import {
-  damage,
+  corrupt,
   diskErrors,
   fullDisk,
   manyStarts,
+  misdirectedWrite,
   slowDisk,
   slowReads,
-  strayWrite,
   wipe,
 } from "./disks.ts";
-import type { Strike } from "./fault.ts";
+import type { Fault } from "./fault.ts";
 import {
   breakConnections,
   bridge,
   cutLink,
+  degradeNetwork,
   flap,
   isolate,
   slowLink,
   split,
-  weather,
 } from "./links.ts";
 import { Operator, transfer } from "./membership.ts";
 import { crash, pause, powerCut, rollingRestart, stall } from "./processes.ts";
-import { Patients } from "./recovery-tracker.ts";
-import { Relapses } from "./startup-crashes.ts";
+import { RecoveryTracker } from "./recovery-tracker.ts";
+import { StartupCrashInjector } from "./startup-crashes.ts";
 
 /** Schedules and dispatches faults, and heals the cluster at the end of the fault phase. */
 export class Nemesis {
   /** The number of faults injected so far. */
-  struck = 0;
-  readonly #ground: Ground;
-  readonly #patients: Patients;
-  readonly #oldDisks: OldDisks;
+  injected = 0;
+  readonly #context: NemesisContext;
+  readonly #recoveries: RecoveryTracker;
+  readonly #diskReplacer: DiskReplacer;
   readonly #operator: Operator;
-  readonly #relapses: Relapses;
+  readonly #startupCrashes: StartupCrashInjector;
   /** Nodes whose wall clock was stepped recently. */
   readonly #steppedClocks = new Set<NodeId>();
 
   /** `baseline` is the behaviour of the network without faults. */
   constructor(cluster: SimCluster, baseline: NetworkFaults) {
-    this.#ground = new Ground(cluster, baseline);
-    this.#patients = new Patients(this.#ground);
-    this.#oldDisks = new OldDisks(this.#ground, this.#patients);
-    this.#operator = new Operator(this.#ground);
-    this.#relapses = new Relapses(this.#ground);
-    cluster.onDeath = (death) => this.#patients.explain(death);
+    this.#context = new NemesisContext(cluster, baseline);
+    this.#recoveries = new RecoveryTracker(this.#context);
+    this.#diskReplacer = new DiskReplacer(this.#context, this.#recoveries);
+    this.#operator = new Operator(this.#context);
+    this.#startupCrashes = new StartupCrashInjector(this.#context);
+    cluster.onFatalExit = (exit) => this.#recoveries.explain(exit);
   }
 
   /** The violations that the nemesis itself detected. */
   get violations(): readonly Violation[] {
-    return this.#patients.violations;
+    return this.#recoveries.violations;
   }
 
   /** Schedules each fault `atMs` from now. */
-  begin(strikes: readonly Strike[]): void {
-    for (const strike of strikes) {
-      this.#oldDisks.prepare(strike);
-      this.#ground.later(strike.atMs, () => {
-        if (this.#ground.isOver) return;
-        this.#ground.log(undefined, `${STRIKE}${describeStrike(strike)}`);
-        if (this.#apply(strike)) this.struck += 1;
-        else this.#ground.log(undefined, `skipped ${strike.kind}`);
+  begin(faults: readonly Fault[]): void {
+    for (const fault of faults) {
+      this.#diskReplacer.prepare(fault);
+      this.#context.later(fault.atMs, () => {
+        if (this.#context.isFinished) return;
+        this.#context.log(undefined, `${FAULT_PREFIX}${describeFault(fault)}`);
+        if (this.#apply(fault)) this.injected += 1;
+        else this.#context.log(undefined, `skipped ${fault.kind}`);
       });
     }
   }
@@ -81,14 +81,14 @@ export class Nemesis {
    * allows it, counting the nodes that still await readmission.
    */
   healMajority(minority: readonly number[]): void {
-    const { cluster, budget } = this.#ground;
-    this.#ground.log(undefined, "healing");
-    this.#ground.mendAll();
+    const { cluster, budget } = this.#context;
+    this.#context.log(undefined, "healing");
+    this.#context.healAll();
     cluster.network.heal();
     this.#operator.restore();
     for (const id of cluster.ids) {
       cluster.resume(id);
-      if (!budget.isFailed(id)) this.#ground.restart(id);
+      if (!budget.isFailed(id)) this.#context.restart(id);
     }
     for (const id of cluster.ids.filter((each) => minority.includes(each))) {
       if (!cluster.isUp(id) || budget.isFailed(id) || !budget.allows([id])) continue;
@@ -101,87 +101,87 @@ export class Nemesis {
   healAll(): void {
     for (const [id, release] of this.#down) {
       release();
-      this.#ground.restart(id);
+      this.#context.restart(id);
     }
     this.#down.clear();
   }
 
   /** True when no node awaits readmission or is otherwise faulty. */
-  get isCured(): boolean {
-    return this.#patients.count === 0 && this.#ground.budget.failed === 0;
+  get isHealed(): boolean {
+    return this.#recoveries.count === 0 && this.#context.budget.failed === 0;
   }
 
   /** The number of nodes that lost data and have not been readmitted yet. */
-  get patients(): number {
-    return this.#patients.count;
+  get recoveries(): number {
+    return this.#recoveries.count;
   }
 
   readonly #down = new Map<NodeId, () => void>();
 
   /** Injects a fault. Returns false if the budget forbids it or it has no victim. */
-  #apply(strike: Strike): boolean {
-    const ground = this.#ground;
-    switch (strike.kind) {
+  #apply(fault: Fault): boolean {
+    const context = this.#context;
+    switch (fault.kind) {
       case "crash":
-        return crash(ground, strike);
+        return crash(context, fault);
       case "pause":
-        return pause(ground, strike);
+        return pause(context, fault);
       case "stall":
-        return stall(ground, strike);
+        return stall(context, fault);
       case "power-cut":
-        return powerCut(ground, strike);
+        return powerCut(context, fault);
       case "rolling-restart":
-        return rollingRestart(ground, strike);
+        return rollingRestart(context, fault);
       case "wipe":
-        return wipe(ground, this.#patients, strike);
+        return wipe(context, this.#recoveries, fault);
       case "old-disk":
-        return this.#oldDisks.putBack(strike);
-      case "damage":
-        return damage(ground, this.#patients, strike);
-      case "stray-write":
-        return strayWrite(ground, this.#patients, strike);
+        return this.#diskReplacer.rollBack(fault);
+      case "corruption":
+        return corrupt(context, this.#recoveries, fault);
+      case "misdirected-write":
+        return misdirectedWrite(context, this.#recoveries, fault);
       case "disk-errors":
-        return diskErrors(ground, strike);
+        return diskErrors(context, fault);
       case "slow-disk":
-        return slowDisk(ground, strike);
+        return slowDisk(context, fault);
       case "full-disk":
-        return fullDisk(ground, strike);
+        return fullDisk(context, fault);
       case "isolate":
-        return isolate(ground, strike);
+        return isolate(context, fault);
       case "split":
-        return split(ground, strike);
+        return split(context, fault);
       case "bridge":
-        return bridge(ground, strike);
+        return bridge(context, fault);
       case "cut-link":
-        return cutLink(ground, strike);
+        return cutLink(context, fault);
       case "flap":
-        return flap(ground, strike);
+        return flap(context, fault);
       case "slow-link":
-        return slowLink(ground, strike);
-      case "weather":
-        return weather(ground, strike);
+        return slowLink(context, fault);
+      case "degraded-network":
+        return degradeNetwork(context, fault);
       case "break-connections":
-        return breakConnections(ground, strike);
+        return breakConnections(context, fault);
       case "clock-jump":
-        return this.#jumpClock(strike);
+        return this.#jumpClock(fault);
       case "transfer":
-        return transfer(ground, strike);
+        return transfer(context, fault);
       case "membership":
-        return this.#operator.change(strike);
-      case "relapse":
-        return this.#relapses.begin(strike);
+        return this.#operator.change(fault);
+      case "startup-crashes":
+        return this.#startupCrashes.begin(fault);
       case "outage":
-        return outage(ground, strike);
-      case "disks-in-turn":
-        return this.#oldDisks.inTurn(strike);
+        return outage(context, fault);
+      case "rolling-disk-replacement":
+        return this.#diskReplacer.replaceInSequence(fault);
       case "full-disks":
-        return fullDisks(ground, strike);
+        return fullDisks(context, fault);
       case "slow-disks":
-        return slowDisks(ground, strike);
+        return slowDisks(context, fault);
       case "slow-reads":
-        return slowReads(ground, strike);
+        return slowReads(context, fault);
       case "many-starts":
-        return manyStarts(ground, strike);
+        return manyStarts(context, fault);
     }
   }
 
@@ -189,19 +189,19 @@ export class Nemesis {
    * During an outage, cluster time follows the wall clocks of a majority. A stepped clock therefore counts as a fault
    * until its node has persisted its new offset from cluster time.
    */
-  #jumpClock(strike: Extract<Strike, { kind: "clock-jump" }>): boolean {
-    const ground = this.#ground;
-    const id = ground.resolve(strike.victim, strike.atMs);
-    if (id === undefined || !ground.budget.allows([...this.#steppedClocks, id])) return false;
+  #jumpClock(fault: Extract<Fault, { kind: "clock-jump" }>): boolean {
+    const context = this.#context;
+    const id = context.resolve(fault.victim, fault.atMs);
+    if (id === undefined || !context.budget.allows([...this.#steppedClocks, id])) return false;
     this.#steppedClocks.add(id);
     let polls = 0;
     const poll = (): void => {
-      polls = ground.cluster.isUp(id) && ground.cluster.leader() !== undefined ? polls + 1 : 0;
-      if (polls > ANCHOR_POLLS || ground.isOver) this.#steppedClocks.delete(id);
-      else ground.later(1_000, poll);
+      polls = context.cluster.isUp(id) && context.cluster.leader() !== undefined ? polls + 1 : 0;
+      if (polls > ANCHOR_POLLS || context.isFinished) this.#steppedClocks.delete(id);
+      else context.later(1_000, poll);
     };
     poll();
-    ground.cluster.jumpClock(id, strike.byMs);
+    context.cluster.jumpClock(id, fault.byMs);
     return true;
   }
 }

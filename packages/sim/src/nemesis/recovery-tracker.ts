@@ -5,13 +5,13 @@
  */
 import { must, type NodeId } from "@kqueuey/base";
 import type { Violation } from "../checkers/checker.ts";
-import type { Death } from "../cluster/cluster.ts";
-import type { Ground } from "./context.ts";
+import type { FatalExit } from "../cluster/cluster.ts";
+import type { NemesisContext } from "./context.ts";
 
 /** Describes a loss of data on a node's disk. */
-export interface Injury {
+export interface DataLoss {
   /** How long the node keeps running before it is restarted to detect the corruption. 0 means that it is down now. */
-  readonly lurksMs: number;
+  readonly latentMs: number;
   /** Whether the loss must be detected within a bounded time. If it is not, that is a violation. */
   readonly certain: boolean;
   /** Whether the disk must be wiped if the process exits before `latentMs` has elapsed. */
@@ -20,9 +20,9 @@ export interface Injury {
 
 type Phase = "latent" | "checking" | "wiped";
 
-interface Patient {
+interface Recovery {
   readonly id: NodeId;
-  readonly injury: Injury;
+  readonly loss: DataLoss;
   readonly release: () => void;
   /** The node's incarnation when it lost data. */
   readonly incarnation: number;
@@ -43,38 +43,38 @@ const CHECK_MS = 1_500;
 const DETECTED_WITHIN_MS = 20_000;
 
 /** Supervises nodes from a loss of data until their readmission. */
-export class Patients {
+export class RecoveryTracker {
   readonly violations: Violation[] = [];
-  readonly #ground: Ground;
-  readonly #patients = new Map<NodeId, Patient>();
+  readonly #context: NemesisContext;
+  readonly #recoveries = new Map<NodeId, Recovery>();
 
-  constructor(ground: Ground) {
-    this.#ground = ground;
+  constructor(context: NemesisContext) {
+    this.#context = context;
   }
 
   get count(): number {
-    return this.#patients.size;
+    return this.#recoveries.size;
   }
 
   /** Starts tracking a node. It keeps running if the loss is latent; otherwise it is restarted after `downMs`. */
-  admit(id: NodeId, injury: Injury, downMs: number): void {
-    const { cluster, budget } = this.#ground;
-    const patient: Patient = {
+  track(id: NodeId, loss: DataLoss, downMs: number): void {
+    const { cluster, budget } = this.#context;
+    const recovery: Recovery = {
       id,
-      injury,
+      loss,
       release: budget.hold(id),
       incarnation: this.#incarnations.get(id) ?? 0,
-      phase: injury.lurksMs > 0 ? "latent" : "checking",
+      phase: loss.latentMs > 0 ? "latent" : "checking",
       sinceMs: cluster.world.nowMs,
       refused: false,
       suspected: false,
     };
-    this.#patients.set(id, patient);
-    if (patient.phase === "latent") this.#schedulePoll(patient);
+    this.#recoveries.set(id, recovery);
+    if (recovery.phase === "latent") this.#schedulePoll(recovery);
     else {
-      this.#ground.mendLater(downMs, () => {
-        this.#restart(patient);
-        this.#schedulePoll(patient);
+      this.#context.healLater(downMs, () => {
+        this.#restart(recovery);
+        this.#schedulePoll(recovery);
       });
     }
   }
@@ -83,84 +83,84 @@ export class Patients {
    * Records the node's incarnation and must be called before the fault. Returns false while the node is starting: its
    * incarnation is then unknown, so it would appear readmitted as soon as it came up, and the fault must be skipped.
    */
-  examine(id: NodeId): boolean {
-    const status = this.#ground.cluster.replica(id)?.raft.status();
+  recordIncarnation(id: NodeId): boolean {
+    const status = this.#context.cluster.replica(id)?.raft.status();
     if (status === undefined) return false;
     this.#incarnations.set(id, status.incarnation);
     return true;
   }
 
   /** Starts tracking a node whose disk was wiped. */
-  admitWiped(id: NodeId, downMs: number): void {
-    this.admit(id, { lurksMs: 0, certain: true, fragile: false }, downMs);
-    must(this.#patients.get(id), "the tracked node").phase = "wiped";
+  trackWiped(id: NodeId, downMs: number): void {
+    this.track(id, { latentMs: 0, certain: true, fragile: false }, downMs);
+    must(this.#recoveries.get(id), "the tracked node").phase = "wiped";
   }
 
   /** Returns whether an injected disk fault explains the node's exit, and if so arranges its restart. */
-  explain(death: Death): boolean {
-    const aboutDisk = death.reason.startsWith("storage: ") || death.reason.startsWith("refused: ");
+  explain(exit: FatalExit): boolean {
+    const aboutDisk = exit.reason.startsWith("storage: ") || exit.reason.startsWith("refused: ");
     if (!aboutDisk) return false;
-    const patient = this.#patients.get(death.node);
-    if (patient !== undefined) {
-      if (death.reason.startsWith("refused: ") && death.reason !== "refused: disk") {
-        patient.refused = true;
+    const recovery = this.#recoveries.get(exit.node);
+    if (recovery !== undefined) {
+      if (exit.reason.startsWith("refused: ") && exit.reason !== "refused: disk") {
+        recovery.refused = true;
       }
       return true;
     }
-    if (death.injected === 0) return false;
-    this.#ground.fail(death.node, RESTART_MS, () => this.#ground.restart(death.node));
+    if (exit.injected === 0) return false;
+    this.#context.fail(exit.node, RESTART_MS, () => this.#context.restart(exit.node));
     return true;
   }
 
   readonly #incarnations = new Map<NodeId, number>();
 
-  #schedulePoll(patient: Patient): void {
-    this.#ground.later(POLL_INTERVAL_MS, () => {
-      if (!this.#poll(patient)) this.#schedulePoll(patient);
+  #schedulePoll(recovery: Recovery): void {
+    this.#context.later(POLL_INTERVAL_MS, () => {
+      if (!this.#poll(recovery)) this.#schedulePoll(recovery);
     });
   }
 
   /** Advances the recovery. Returns true once the node is readmitted. */
-  #poll(patient: Patient): boolean {
-    const { cluster } = this.#ground;
-    const { id, injury } = patient;
-    const forMs = cluster.world.nowMs - patient.sinceMs;
+  #poll(recovery: Recovery): boolean {
+    const { cluster } = this.#context;
+    const { id, loss } = recovery;
+    const forMs = cluster.world.nowMs - recovery.sinceMs;
     if (!cluster.isUp(id)) {
-      if (forMs >= RESTART_MS) this.#handleExit(patient);
+      if (forMs >= RESTART_MS) this.#handleExit(recovery);
       return false;
     }
     const isInProbation = cluster.replica(id)?.raft.status().probation === true;
-    if (isInProbation && patient.phase !== "latent") patient.suspected = true;
-    if (this.#isRecovered(patient)) {
-      this.#ground.log(id, "readmitted");
-      this.#patients.delete(id);
-      patient.release();
+    if (isInProbation && recovery.phase !== "latent") recovery.suspected = true;
+    if (this.#isRecovered(recovery)) {
+      this.#context.log(id, "readmitted");
+      this.#recoveries.delete(id);
+      recovery.release();
       return true;
     }
-    if (patient.phase === "latent" && forMs >= injury.lurksMs) {
+    if (recovery.phase === "latent" && forMs >= loss.latentMs) {
       cluster.crash(id, "process");
-      this.#enter(patient, "checking");
-    } else if (patient.phase === "checking" && !this.#isDetected(patient)) {
-      this.#handleUndetected(patient, forMs);
+      this.#enter(recovery, "checking");
+    } else if (recovery.phase === "checking" && !this.#isDetected(recovery)) {
+      this.#handleUndetected(recovery, forMs);
     }
     return false;
   }
 
-  #handleExit(patient: Patient): void {
-    const early = patient.phase === "latent" && patient.injury.fragile;
-    if (patient.refused || early) this.#wipe(patient);
-    else if (patient.phase === "latent") this.#enter(patient, "checking");
-    this.#restart(patient);
+  #handleExit(recovery: Recovery): void {
+    const early = recovery.phase === "latent" && recovery.loss.fragile;
+    if (recovery.refused || early) this.#wipe(recovery);
+    else if (recovery.phase === "latent") this.#enter(recovery, "checking");
+    this.#restart(recovery);
   }
 
   /** Handles a node that is running and has not detected its loss. */
-  #handleUndetected(patient: Patient, forMs: number): void {
-    const { id, injury } = patient;
-    if (!injury.certain) {
+  #handleUndetected(recovery: Recovery, forMs: number): void {
+    const { id, loss } = recovery;
+    if (!loss.certain) {
       if (forMs < CHECK_MS) return;
-      this.#ground.cluster.crash(id, "process");
-      this.#wipe(patient);
-      this.#restart(patient);
+      this.#context.cluster.crash(id, "process");
+      this.#wipe(recovery);
+      this.#restart(recovery);
       return;
     }
     if (forMs < DETECTED_WITHIN_MS) return;
@@ -169,40 +169,40 @@ export class Patients {
       promise: "a node with lost state is detected",
       what: `node ${id} is still undetected ${forMs} ms after its old disk was restored`,
     });
-    this.#ground.cluster.crash(id, "process");
-    this.#wipe(patient);
-    this.#restart(patient);
+    this.#context.cluster.crash(id, "process");
+    this.#wipe(recovery);
+    this.#restart(recovery);
   }
 
-  #wipe(patient: Patient): void {
-    this.#ground.log(patient.id, "the operator wipes the data directory");
-    this.#ground.cluster.wipe(patient.id);
-    patient.refused = false;
-    this.#enter(patient, "wiped");
+  #wipe(recovery: Recovery): void {
+    this.#context.log(recovery.id, "the operator wipes the data directory");
+    this.#context.cluster.wipe(recovery.id);
+    recovery.refused = false;
+    this.#enter(recovery, "wiped");
   }
 
-  #enter(patient: Patient, phase: Phase): void {
-    patient.phase = phase;
-    patient.sinceMs = this.#ground.cluster.world.nowMs;
+  #enter(recovery: Recovery, phase: Phase): void {
+    recovery.phase = phase;
+    recovery.sinceMs = this.#context.cluster.world.nowMs;
   }
 
-  #restart(patient: Patient): void {
-    patient.sinceMs = this.#ground.cluster.world.nowMs;
-    this.#ground.restart(patient.id);
+  #restart(recovery: Recovery): void {
+    recovery.sinceMs = this.#context.cluster.world.nowMs;
+    this.#context.restart(recovery.id);
   }
 
   /** Whether the node was readmitted with a different incarnation than the one that lost data. */
-  #isRecovered(patient: Patient): boolean {
-    const status = this.#ground.cluster.replica(patient.id)?.raft.status();
-    if (status === undefined || patient.phase === "latent") return false;
-    if (!this.#ground.isTakenIn(patient.id)) return false;
+  #isRecovered(recovery: Recovery): boolean {
+    const status = this.#context.cluster.replica(recovery.id)?.raft.status();
+    if (status === undefined || recovery.phase === "latent") return false;
+    if (!this.#context.isAdmitted(recovery.id)) return false;
     // A node that was removed and added in the meantime has a new incarnation but still has the corruption.
-    if (!this.#isDetected(patient)) return false;
-    return status.incarnation !== patient.incarnation || !this.#isMember(patient.id);
+    if (!this.#isDetected(recovery)) return false;
+    return status.incarnation !== recovery.incarnation || !this.#isMember(recovery.id);
   }
 
   #isMember(id: NodeId): boolean {
-    const members = this.#ground.leaderStatus()?.membership.members ?? [];
+    const members = this.#context.leaderStatus()?.membership.members ?? [];
     return members.some((member) => member.id === id);
   }
 
@@ -210,9 +210,9 @@ export class Patients {
    * Whether the node is still starting, is in probation, or has been readmitted by at least some nodes. A new
    * incarnation proves detection of a stale disk, but corruption must have been reported by the node itself.
    */
-  #isDetected({ id, incarnation, injury, phase, suspected }: Patient): boolean {
-    const status = this.#ground.cluster.replica(id)?.raft.status();
+  #isDetected({ id, incarnation, loss, phase, suspected }: Recovery): boolean {
+    const status = this.#context.cluster.replica(id)?.raft.status();
     if (status === undefined || status.probation || suspected || phase === "wiped") return true;
-    return injury.certain && (status.incarnation !== incarnation || !this.#isMember(id));
+    return loss.certain && (status.incarnation !== incarnation || !this.#isMember(id));
   }
 }

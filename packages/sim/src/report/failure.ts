@@ -1,7 +1,7 @@
 /** Formats the report of a failed run. */
 import type { Violation } from "../checkers/checker.ts";
 import type { Plan } from "../plan.ts";
-import { describeStrike } from "./timeline.ts";
+import { describeFault } from "./timeline.ts";
 
 /** A plan whose run had violations. */
 export interface Failure {
@@ -32,15 +32,15 @@ export function describeFailure(failure: Failure, commit: string): string[] {
 /** Returns the lines that compare a plan with its shrunk form and list the remaining faults. */
 export function describeShrunk(before: Plan, after: Plan): string[] {
   const lines = [`  shrunk from ${describeSize(before)}`, `           to ${describeSize(after)}`];
-  for (const strike of after.strikes) lines.push(`    ${describeStrike(strike)}`);
+  for (const fault of after.faults) lines.push(`    ${describeFault(fault)}`);
   return lines;
 }
 
-function describeSize({ strikes, nodes, faultyMs, workload }: Plan): string {
+function describeSize({ faults, nodes, faultyMs, workload }: Plan): string {
   const { senders, workers, readers, administrators, movers, queues } = workload;
   const clients = senders + workers + readers + administrators + movers;
   return (
-    `${strikes.length} faults, ${nodes} nodes, ${faultyMs / 1_000} s, ${clients} clients, ` +
+    `${faults.length} faults, ${nodes} nodes, ${faultyMs / 1_000} s, ${clients} clients, ` +
     `${queues.length} queues`
   );
 }

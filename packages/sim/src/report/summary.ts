@@ -2,7 +2,7 @@
  * Summarises a trace: the faults and their effects, up to the first violation. Identical events on several nodes at
  * about the same time are merged into one line, and skipped faults are omitted.
  */
-import { BROKEN, STRIKE } from "./timeline.ts";
+import { FAULT_PREFIX, VIOLATION_PREFIX } from "./timeline.ts";
 
 const LINE = /^(\d+(?:\.\d+)?) (\S+) (.*)$/s;
 /** Identical events within this many ms are merged. */
@@ -11,7 +11,7 @@ const WIDTH_MAX = 160;
 
 /** Trace lines that add nothing to the other lines. */
 const NOISE: readonly RegExp[] = [
-  new RegExp(`^${STRIKE}`),
+  new RegExp(`^${FAULT_PREFIX}`),
   /^skipped /,
   /^pre-candidate of /,
   /^follower of term \d+, leader 0$/,
@@ -25,12 +25,12 @@ interface SummaryEvent {
 }
 
 /** Returns the last `linesMax` lines of the summary. */
-export function tellStory(trace: readonly string[], linesMax: number): string[] {
+export function summariseTrace(trace: readonly string[], linesMax: number): string[] {
   const events: SummaryEvent[] = [];
   for (const line of trace) {
     const [, at, node, text] = LINE.exec(line) ?? [];
     if (at === undefined || node === undefined || text === undefined) continue;
-    const isViolation = text.startsWith(BROKEN);
+    const isViolation = text.startsWith(VIOLATION_PREFIX);
     if (!isViolation && NOISE.some((each) => each.test(text))) continue;
     add(events, { atMs: Number(at), nodes: [node], what: isViolation ? text : inWords(text) });
     if (isViolation) break;
@@ -75,7 +75,7 @@ function render({ atMs, nodes, what }: SummaryEvent): string {
   const [first = "-"] = nodes;
   const many = [...nodes].sort().join(", ");
   const subject = first === "-" ? "" : `${nodes.length > 1 ? "nodes" : "node"} ${many}: `;
-  const mark = what.startsWith(BROKEN) ? "!!" : "  ";
+  const mark = what.startsWith(VIOLATION_PREFIX) ? "!!" : "  ";
   const text = `${subject}${what}`;
   const short = text.length <= WIDTH_MAX || mark === "!!" ? text : `${text.slice(0, WIDTH_MAX)} …`;
   return `${mark} ${(atMs / 1_000).toFixed(3).padStart(8)} s  ${short}`;

@@ -2,12 +2,12 @@
  * Formats a trace for reading, with the virtual time in seconds, the node and the event. Faults and violations are
  * marked in the margin.
  */
-import type { Strike } from "../nemesis/fault.ts";
+import type { Fault } from "../nemesis/fault.ts";
 
 /** The prefix of a violation in a trace. */
-export const BROKEN: string = "violated: ";
+export const VIOLATION_PREFIX: string = "violated: ";
 /** The prefix of a fault in a trace. */
-export const STRIKE: string = "fault ";
+export const FAULT_PREFIX: string = "fault ";
 
 const LINE = /^(\d+(?:\.\d+)?) (\S+) (.*)$/s;
 const WIDTH_MAX = 200;
@@ -26,8 +26,8 @@ function renderLine(line: string): string {
 }
 
 function markOf(what: string): string {
-  if (what.startsWith(BROKEN)) return "!!";
-  if (what.startsWith(STRIKE)) return ">>";
+  if (what.startsWith(VIOLATION_PREFIX)) return "!!";
+  if (what.startsWith(FAULT_PREFIX)) return ">>";
   return "  ";
 }
 
@@ -36,8 +36,8 @@ function shortened(text: string): string {
 }
 
 /** Describes a fault in one line: its time, kind and parameters. */
-export function describeStrike(strike: Strike): string {
-  const { kind, atMs, ...parameters } = strike;
+export function describeFault(fault: Fault): string {
+  const { kind, atMs, ...parameters } = fault;
   const words = Object.entries(parameters).map(([key, value]) => `${key} ${JSON.stringify(value)}`);
   return `at ${(atMs / 1_000).toFixed(3)} s ${kind}: ${words.join(", ")}`;
 }

@@ -1,9 +1,9 @@
 /** Writes each violation into the trace when it is detected, so that a reader sees the events that preceded it. */
 import type { Checker, NodeView, Violation } from "../checkers/checker.ts";
-import { BROKEN } from "./timeline.ts";
+import { VIOLATION_PREFIX } from "./timeline.ts";
 
 /** An observer that polls the other checkers after each step. */
-export class Watch implements Checker {
+export class ViolationTracer implements Checker {
   readonly name: string = "watch";
   readonly promise: string = "a violation is traced when it occurs";
   readonly violations: readonly Violation[] = [];
@@ -27,7 +27,7 @@ export class Watch implements Checker {
     for (const { name, violations } of this.#checkers) {
       const last = violations.at(-1);
       if (last !== undefined)
-        this.#log(node.id, `${BROKEN}${last.promise} (${name}): ${last.what}`);
+        this.#log(node.id, `${VIOLATION_PREFIX}${last.promise} (${name}): ${last.what}`);
     }
   }
 }

@@ -45,11 +45,11 @@ describe("shrink", () => {
   const plan = busyPlan();
 
   test("shrinking removes the faults, nodes and clients that the failure does not need", async () => {
-    const { firstFailing } = failingWhen<Plan>(({ strikes }) =>
-      strikes.some((strike) => strike.kind === "power-cut"),
+    const { firstFailing } = failingWhen<Plan>(({ faults }) =>
+      faults.some((fault) => fault.kind === "power-cut"),
     );
     const shrunk = await shrink(plan, firstFailing);
-    expect(shrunk.strikes.map((strike) => strike.kind)).toEqual(["power-cut"]);
+    expect(shrunk.faults.map((fault) => fault.kind)).toEqual(["power-cut"]);
     expect(shrunk.nodes).toBe(3);
     expect(shrunk.clocks).toHaveLength(3);
     expect(shrunk.workload.queues).toHaveLength(1);
@@ -59,12 +59,12 @@ describe("shrink", () => {
 
   test("shrinking keeps the faults, nodes and behaviours that the failure needs", async () => {
     const { firstFailing } = failingWhen<Plan>(
-      ({ nodes, workload, strikes }) =>
-        nodes >= 5 && workload.rates.release > 0 && strikes.length >= 2,
+      ({ nodes, workload, faults }) =>
+        nodes >= 5 && workload.rates.release > 0 && faults.length >= 2,
     );
     const shrunk = await shrink(plan, firstFailing);
     expect(shrunk.nodes).toBe(5);
-    expect(shrunk.strikes).toHaveLength(2);
+    expect(shrunk.faults).toHaveLength(2);
     expect(Object.values(shrunk.workload.rates).filter((rate) => rate > 0)).toHaveLength(1);
   });
 
@@ -73,12 +73,12 @@ describe("shrink", () => {
   });
 
   test("shrinking the cluster redirects faults to the remaining nodes", async () => {
-    const { firstFailing } = failingWhen<Plan>(({ strikes }) =>
-      strikes.some((strike) => strike.kind === "wipe"),
+    const { firstFailing } = failingWhen<Plan>(({ faults }) =>
+      faults.some((fault) => fault.kind === "wipe"),
     );
     const shrunk = await shrink(plan, firstFailing);
     expect(shrunk.nodes).toBe(3);
-    expect(shrunk.strikes).toMatchObject([{ kind: "wipe", victim: 3 }]);
+    expect(shrunk.faults).toMatchObject([{ kind: "wipe", victim: 3 }]);
   });
 });
 
@@ -107,12 +107,12 @@ function busyPlan(): Plan {
     nodes: 7,
     clocks: Array.from({ length: 7 }, () => clock),
     workload: { ...workload, senders: 3, workers: 4, readers: 2, rates },
-    strikes: [
-      { kind: "pause", atMs: 10, victim: "leader", lastsMs: 100 },
-      { kind: "pause", atMs: 20, victim: 7, lastsMs: 100 },
-      { kind: "power-cut", atMs: 30, lastsMs: 400 },
-      { kind: "wipe", atMs: 40, victim: 6, folder: "", lastsMs: 100 },
-      { kind: "crash", atMs: 50, victim: "follower", power: true, effect: 0, lastsMs: 700 },
+    faults: [
+      { kind: "pause", atMs: 10, victim: "leader", durationMs: 100 },
+      { kind: "pause", atMs: 20, victim: 7, durationMs: 100 },
+      { kind: "power-cut", atMs: 30, durationMs: 400 },
+      { kind: "wipe", atMs: 40, victim: 6, folder: "", durationMs: 100 },
+      { kind: "crash", atMs: 50, victim: "follower", power: true, effect: 0, durationMs: 700 },
     ],
   };
 }

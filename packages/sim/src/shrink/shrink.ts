@@ -19,7 +19,7 @@ export async function shrink(plan: Plan, firstFailing: FirstFailing<Plan>): Prom
   let best = plan;
   for (;;) {
     const before = best;
-    best = await fewerStrikes(best, firstFailing);
+    best = await fewerFaults(best, firstFailing);
     for (const simplification of SIMPLIFICATIONS) {
       best = await simplified(best, simplification, firstFailing);
     }
@@ -27,11 +27,11 @@ export async function shrink(plan: Plan, firstFailing: FirstFailing<Plan>): Prom
   }
 }
 
-async function fewerStrikes(plan: Plan, firstFailing: FirstFailing<Plan>): Promise<Plan> {
-  const strikes = await minimise(plan.strikes, (candidates) =>
-    firstFailing(candidates.map((each) => ({ ...plan, strikes: each }))),
+async function fewerFaults(plan: Plan, firstFailing: FirstFailing<Plan>): Promise<Plan> {
+  const faults = await minimise(plan.faults, (candidates) =>
+    firstFailing(candidates.map((each) => ({ ...plan, faults: each }))),
   );
-  return strikes.length === plan.strikes.length ? plan : { ...plan, strikes };
+  return faults.length === plan.faults.length ? plan : { ...plan, faults };
 }
 
 async function simplified(

@@ -1,7 +1,7 @@
 /** The ways to simplify a plan other than removing faults. */
 import { TRUE_CLOCK } from "../cluster/clocks.ts";
-import { CALM_NETWORK } from "../cluster/network.ts";
-import type { Strike, Victim } from "../nemesis/fault.ts";
+import { HEALTHY_NETWORK } from "../cluster/network.ts";
+import type { Fault, Victim } from "../nemesis/fault.ts";
 import type { Plan } from "../plan.ts";
 import type { FairPlan, FifoPlan, WorkloadPlan, WorkloadRates } from "../workload/plan.ts";
 
@@ -19,7 +19,7 @@ export const SIMPLIFICATIONS: readonly Simplification[] = [
   lowerRates,
   smallerRequests,
   idealEnvironment,
-  shorterStrikes,
+  shorterFaults,
 ];
 
 const NODES_MIN = 3;
@@ -49,7 +49,7 @@ function shorterTimes(plan: Plan): Plan[] {
   return smaller(plan.faultyMs, FAULTY_MS_MIN).map((faultyMs) => ({
     ...plan,
     faultyMs,
-    strikes: plan.strikes.filter((strike) => strike.atMs < faultyMs),
+    faults: plan.faults.filter((fault) => fault.atMs < faultyMs),
   }));
 }
 
@@ -59,28 +59,28 @@ function fewerNodes(plan: Plan): Plan[] {
     ...plan,
     nodes,
     clocks: plan.clocks.slice(0, nodes),
-    strikes: plan.strikes.map((strike) => within(strike, nodes)).filter(isPossible),
+    faults: plan.faults.map((fault) => within(fault, nodes)).filter(isPossible),
     lastingMinority: [],
   }));
 }
 
 /** Redirects the fault's victims to nodes numbered at most `nodes`. */
-function within(strike: Strike, nodes: number): Strike {
+function within(fault: Fault, nodes: number): Fault {
   const fold = (node: number): number => ((node - 1) % nodes) + 1;
   const foldVictim = (victim: Victim): Victim =>
     typeof victim === "number" ? fold(victim) : victim;
-  if ("victim" in strike) return { ...strike, victim: foldVictim(strike.victim) };
-  if ("node" in strike) return { ...strike, node: fold(strike.node) };
-  if ("from" in strike) return { ...strike, from: fold(strike.from), to: fold(strike.to) };
-  if (strike.kind === "transfer") return { ...strike, to: foldVictim(strike.to) };
-  if (strike.kind !== "membership") return strike;
-  const steps = strike.steps.map((step) => ({ ...step, victim: foldVictim(step.victim) }));
-  return { ...strike, steps };
+  if ("victim" in fault) return { ...fault, victim: foldVictim(fault.victim) };
+  if ("node" in fault) return { ...fault, node: fold(fault.node) };
+  if ("from" in fault) return { ...fault, from: fold(fault.from), to: fold(fault.to) };
+  if (fault.kind === "transfer") return { ...fault, to: foldVictim(fault.to) };
+  if (fault.kind !== "membership") return fault;
+  const steps = fault.steps.map((step) => ({ ...step, victim: foldVictim(step.victim) }));
+  return { ...fault, steps };
 }
 
 /** A link fault needs two distinct nodes. */
-function isPossible(strike: Strike): boolean {
-  return !("from" in strike) || strike.from !== strike.to;
+function isPossible(fault: Fault): boolean {
+  return !("from" in fault) || fault.from !== fault.to;
 }
 
 /** Drops queues from the end or the start of the list, with any dead-letter policies that refer to them. */
@@ -179,7 +179,7 @@ function idealEnvironment(plan: Plan): Plan[] {
     writeLatencyMs: QUICK_DISK,
     syncLatencyMs: { from: 1, to: 1 },
   };
-  const network = { ...CALM_NETWORK, delayMs: { from: 1, to: 1 } };
+  const network = { ...HEALTHY_NETWORK, delayMs: { from: 1, to: 1 } };
   const clocks = plan.clocks.map(() => TRUE_CLOCK);
   const parts: readonly Partial<Plan>[] = [
     { network },
@@ -192,19 +192,19 @@ function idealEnvironment(plan: Plan): Plan[] {
 }
 
 /** Halves the duration of all faults, then of each one individually. */
-function shorterStrikes(plan: Plan): Plan[] {
-  const { strikes } = plan;
-  const all = { ...plan, strikes: strikes.map(halved) };
-  const single = strikes.map((_, at) => ({
+function shorterFaults(plan: Plan): Plan[] {
+  const { faults } = plan;
+  const all = { ...plan, faults: faults.map(halved) };
+  const single = faults.map((_, at) => ({
     ...plan,
-    strikes: strikes.map((strike, i) => (i === at ? halved(strike) : strike)),
+    faults: faults.map((fault, i) => (i === at ? halved(fault) : fault)),
   }));
   return [all, ...single].filter((other) => !isEqual(other, plan));
 }
 
-function halved(strike: Strike): Strike {
-  if (!("lastsMs" in strike) || strike.lastsMs < 20) return strike;
-  return { ...strike, lastsMs: Math.floor(strike.lastsMs / 2) };
+function halved(fault: Fault): Fault {
+  if (!("durationMs" in fault) || fault.durationMs < 20) return fault;
+  return { ...fault, durationMs: Math.floor(fault.durationMs / 2) };
 }
 
 function changed(plan: Plan, change: Partial<WorkloadPlan>): Plan {

@@ -10,12 +10,12 @@ import {
   replaceTextRequest,
   setRequest,
 } from "./commands.ts";
-import { type Client, labelOf, type Stage } from "./context.ts";
+import { type Client, labelOf, type WorkloadContext } from "./context.ts";
 import { createQueue, kindOf } from "./create-queue.ts";
 import { drawFair, drawFairness } from "./fair-plan.ts";
 import { drawFifo } from "./fifo-plan.ts";
 
-const PASSING_QUEUES_MAX = 3;
+const TEMPORARY_QUEUES_MAX = 3;
 /** Marker values for an attribute that has no effect here. Each is written once, so a read identifies its write. */
 const MARK_FROM = 1_000;
 const MARKS_OF_A_CLIENT = 10_000;
@@ -26,57 +26,57 @@ const DELAYS_MS = [0, 30, 300, 1_500];
 
 /** Performs random administrative calls until the workload stops sending. */
 export class Administrator {
-  readonly #stage: Stage;
+  readonly #context: WorkloadContext;
   readonly #client: Client;
   #marks = 0;
   #created = 0;
 
-  constructor(stage: Stage, client: Client) {
-    this.#stage = stage;
+  constructor(context: WorkloadContext, client: Client) {
+    this.#context = context;
     this.#client = client;
   }
 
   run(): void {
-    this.#stage.keepActing(this.#client, (done) => this.#act(done));
+    this.#context.keepActing(this.#client, (done) => this.#act(done));
   }
 
   #act(done: () => void): void {
-    const stage = this.#stage;
+    const context = this.#context;
     const { random } = this.#client;
-    const queue = random.pick([...stage.queues, ...stage.passing]);
-    const { rare } = stage.plan;
+    const queue = random.pick([...context.queues, ...context.temporary]);
+    const { rare } = context.plan;
     const isConditional = rare !== undefined && random.chance(rare.conditions, 10_000);
-    if (random.chance(stage.plan.purge, 10_000)) {
+    if (random.chance(context.plan.purge, 10_000)) {
       const intervalMs = isConditional ? random.pick(PURGE_INTERVALS_MS) : undefined;
-      stage.ask(this.#client, purgeRequest(queue, this.#client.ids.next(), intervalMs), done);
+      context.submit(this.#client, purgeRequest(queue, this.#client.ids.next(), intervalMs), done);
     } else if (isConditional) {
       this.#replaceOwner(queue, done);
     } else if (random.chance(1, this.#createsOtherKinds ? 3 : 10)) {
       this.#createOrDelete(done);
     } else {
       const set = setRequest(queue, this.#changes(queue), this.#client.ids.next());
-      stage.ask(this.#client, set, () =>
-        stage.ask(this.#client, describeRequest(queue), () => done()),
+      context.submit(this.#client, set, () =>
+        context.submit(this.#client, describeRequest(queue), () => done()),
       );
     }
   }
 
   /** Sets the queue's "owner" attribute by compare-and-set. Sometimes it deliberately expects no owner. */
   #replaceOwner(queue: KnownQueue, done: () => void): void {
-    const { owners } = this.#stage;
+    const { owners } = this.#context;
     this.#marks += 1;
     const from = this.#client.random.chance(1, 5) ? undefined : owners.get(queue.name);
     const to = `${this.#client.number}-${this.#marks}`;
     const request = replaceTextRequest(queue, { name: "owner", from, to }, this.#client.ids.next());
-    this.#stage.ask(this.#client, request, ({ answer }) => {
-      if (answer.kind === "done") owners.set(queue.name, to);
+    this.#context.submit(this.#client, request, ({ response }) => {
+      if (response.kind === "done") owners.set(queue.name, to);
       done();
     });
   }
 
   #changes(queue: KnownQueue): QueueAttributeChanges {
     const { random } = this.#client;
-    const { plan, queues } = this.#stage;
+    const { plan, queues } = this.#context;
     this.#marks += 1;
     const mark = MARK_FROM + this.#client.number * MARKS_OF_A_CLIENT + this.#marks;
     const changes = { maximumMessageBytes: mark };
@@ -97,50 +97,50 @@ export class Administrator {
   }
 
   #createOrDelete(done: () => void): void {
-    const stage = this.#stage;
-    const most = this.#createsOtherKinds ? 1 : PASSING_QUEUES_MAX;
-    if (stage.passing.length >= most) this.#remove(done);
+    const context = this.#context;
+    const most = this.#createsOtherKinds ? 1 : TEMPORARY_QUEUES_MAX;
+    if (context.temporary.length >= most) this.#remove(done);
     else this.#create(done);
   }
 
   get #createsOtherKinds(): boolean {
-    return (this.#stage.plan.rare?.otherKinds ?? 0) > 0;
+    return (this.#context.plan.rare?.otherKinds ?? 0) > 0;
   }
 
   #create(done: () => void): void {
-    const stage = this.#stage;
+    const context = this.#context;
     const catalogued = this.#takeName();
     const { name } = catalogued;
     const label = labelOf(catalogued);
     const kind = this.#drawKind();
     const attributes = { ...DEFAULT_ATTRIBUTES, ...kindOf(kind) };
-    createQueue(stage, this.#client, { name, label, attributes }, (id?: QueueId) => {
-      if (id !== undefined) stage.passing.push({ name: label, id, catalogued, ...kind });
+    createQueue(context, this.#client, { name, label, attributes }, (id?: QueueId) => {
+      if (id !== undefined) context.temporary.push({ name: label, id, catalogued, ...kind });
       done();
     });
   }
 
   /** Returns a new name, or the name of a queue that has certainly been deleted. */
   #takeName(): CataloguedName {
-    const { freed } = this.#stage;
+    const { freed } = this.#context;
     const mayTake = this.#createsOtherKinds && freed.length > 0 && this.#client.random.chance(2, 3);
     const taken = mayTake ? freed.shift() : undefined;
-    if (taken !== undefined) return { ...taken, lives: taken.lives + 1 };
+    if (taken !== undefined) return { ...taken, generation: taken.generation + 1 };
     this.#created += 1;
-    return { name: `passing-${this.#client.number}-${this.#created}`, lives: 1 };
+    return { name: `passing-${this.#client.number}-${this.#created}`, generation: 1 };
   }
 
   /** Draws the queue type, which is usually a standard queue without message groups. */
   #drawKind(): Pick<KnownQueue, "fifo" | "fair"> {
     const { random } = this.#client;
-    const { rare } = this.#stage.plan;
+    const { rare } = this.#context.plan;
     if (rare === undefined || !random.chance(rare.otherKinds, 10_000)) return {};
     return random.chance(1, 2) ? { fifo: drawFifo(random) } : { fair: drawFair(random) };
   }
 
   #remove(done: () => void): void {
-    const stage = this.#stage;
-    const queue = stage.passing.shift();
+    const context = this.#context;
+    const queue = context.temporary.shift();
     if (queue === undefined) {
       done();
       return;
@@ -150,13 +150,13 @@ export class Administrator {
     const next = (): void => {
       const step = steps.shift();
       if (step !== undefined) {
-        stage.ask(this.#client, step, ({ answer }) => {
-          isCertain &&= answer.kind === "done";
+        context.submit(this.#client, step, ({ response }) => {
+          isCertain &&= response.kind === "done";
           next();
         });
         return;
       }
-      if (isCertain && queue.catalogued !== undefined) stage.freed.push(queue.catalogued);
+      if (isCertain && queue.catalogued !== undefined) context.freed.push(queue.catalogued);
       done();
     };
     next();

@@ -11,10 +11,10 @@ import { isFreshGrant } from "@kqueuey/replica";
 import { GROUP, type SimCluster } from "../cluster/cluster.ts";
 import type { Answer, Operation } from "../history/event.ts";
 import type { History } from "../history/history.ts";
-import { answerOf } from "./response.ts";
+import { responseOf } from "./response.ts";
 
 /** A call that a client wants to make. */
-export interface Ask {
+export interface CallSpec {
   readonly client: number;
   readonly operation: Operation;
   readonly request: EngineRequest;
@@ -26,17 +26,17 @@ export interface Ask {
 }
 
 /** The result that a client receives at the end of a call. */
-export interface Told {
+export interface CallResult {
   readonly call: number;
-  readonly answer: Answer;
+  readonly response: Answer;
   /** The engine's full reply, including what the history omits. */
   readonly reply: EngineReply | undefined;
 }
 
-type Done = (told: Told) => void;
+type Done = (told: CallResult) => void;
 
 interface PendingCall {
-  readonly spec: Ask;
+  readonly spec: CallSpec;
   readonly call: number;
   readonly done: Done;
   attempts: number;
@@ -52,7 +52,7 @@ const ATTEMPTS_MAX = 60;
 const NO_NODE_RETRY_MS = 100;
 
 /** Executes client calls against the cluster. */
-export class Edge {
+export class ClientDriver {
   readonly #cluster: SimCluster;
   readonly #history: History;
   readonly #random: Prng;
@@ -66,7 +66,7 @@ export class Edge {
   }
 
   /** Makes a call and returns its number. `done` is called once, with an unknown outcome if the client disconnects. */
-  ask(spec: Ask, done: Done): number {
+  submit(spec: CallSpec, done: Done): number {
     const { world } = this.#cluster;
     const call = this.#history.invoke(spec.operation, {
       client: spec.client,
@@ -87,7 +87,7 @@ export class Edge {
       world.schedule(spec.hangUpAfterMs, () => {
         if (pending.isDone) return;
         pending.withdraw();
-        this.#end(pending, { answer: { kind: "unknown" }, reply: undefined });
+        this.#end(pending, { response: { kind: "unknown" }, reply: undefined });
       });
     }
     this.#attempt(pending);
@@ -143,21 +143,21 @@ export class Edge {
       // A replayed grant may already be held by the client of an earlier attempt, so it must not be undone.
       if (!reply.grant.replayed) this.#undoGrant(node, reply.grant);
       this.#end(pending, {
-        answer: { kind: "granted", messages: [] },
+        response: { kind: "granted", messages: [] },
         reply: undefined,
         node,
       });
       return;
     }
     // An earlier attempt may have taken effect even though this one was rejected before it reached the log.
-    const answer = answerOf(reply, pending.attempts > 1);
-    this.#end(pending, { answer, reply, node });
+    const response = responseOf(reply, pending.attempts > 1);
+    this.#end(pending, { response, reply, node });
   }
 
   #retry(pending: PendingCall): void {
     const { world } = this.#cluster;
     if (pending.attempts >= ATTEMPTS_MAX) {
-      this.#end(pending, { answer: { kind: "unknown" }, reply: undefined });
+      this.#end(pending, { response: { kind: "unknown" }, reply: undefined });
       return;
     }
     const pauseMs = this.#random.between(PAUSE_MS.from, PAUSE_MS.to);
@@ -166,18 +166,18 @@ export class Edge {
 
   #end(
     pending: PendingCall,
-    end: { answer: Answer; reply: EngineReply | undefined; node?: NodeId },
+    end: { response: Answer; reply: EngineReply | undefined; node?: NodeId },
   ): void {
     pending.isDone = true;
     this.busy -= 1;
     const clusterTimeMs = this.#clusterTime();
-    this.#history.answer(pending.call, end.answer, {
+    this.#history.answer(pending.call, end.response, {
       atMs: this.#cluster.world.nowMs,
       ...(end.node === undefined ? {} : { node: end.node }),
       ...(clusterTimeMs === undefined ? {} : { clusterTimeMs }),
-      ...(end.node === undefined ? {} : { isLeaders: end.node === this.#cluster.leader() }),
+      ...(end.node === undefined ? {} : { isFromLeader: end.node === this.#cluster.leader() }),
     });
-    pending.done({ call: pending.call, answer: end.answer, reply: end.reply });
+    pending.done({ call: pending.call, response: end.response, reply: end.reply });
   }
 
   /** Returns cluster time by the clock of the leader with the highest term. */

@@ -30,7 +30,7 @@ import type { EngineRequest } from "@kqueuey/replica";
 import { GROUP } from "../cluster/cluster.ts";
 import { crc32, digest16 } from "../digests.ts";
 import type { NewMessage, Operation, SettleAction } from "../history/event.ts";
-import type { Ask } from "./client-driver.ts";
+import type { CallSpec } from "./client-driver.ts";
 import type { FairPlan, FifoPlan } from "./plan.ts";
 import type { NamedRequestId } from "./request-ids.ts";
 import { attributeValues, PADDING } from "./response.ts";
@@ -42,7 +42,7 @@ const RECEIVE_BYTES_MAX = 4_000_000;
 export interface CataloguedName {
   readonly name: string;
   /** The number of queues that have had the name. */
-  readonly lives: number;
+  readonly generation: number;
 }
 
 /** A queue as its clients know it. */
@@ -66,7 +66,7 @@ export interface HeldReceipt {
 }
 
 /** A receipt with the arguments of the call that settles it. */
-export interface ShownLease extends HeldReceipt {
+export interface PresentedLease extends HeldReceipt {
   /** The duration of an extension, or the delay of a release or a retryable failure. */
   readonly ms?: number;
   /** The error text of a failure. */
@@ -76,7 +76,7 @@ export interface ShownLease extends HeldReceipt {
 }
 
 /** A call without the client that makes it. */
-export type Request = Omit<Ask, "client">;
+export type Request = Omit<CallSpec, "client">;
 
 function commandOf(encode: (writer: ByteWriter) => void): EngineRequest {
   const writer = new ByteWriter(256);
@@ -197,7 +197,7 @@ export function receiveRequest(
 export function settleRequest(
   action: SettleAction,
   queue: KnownQueue,
-  leases: readonly ShownLease[],
+  leases: readonly PresentedLease[],
   id: NamedRequestId,
 ): Request {
   const references = leases.map((lease) => ({

@@ -1,14 +1,14 @@
 /** The state that the clients of a run share: the plan, the driver, the known queues and the phase of the run. */
 import type { Prng } from "@kqueuey/base";
 import type { SimCluster } from "../cluster/cluster.ts";
-import type { Edge, Told } from "./client-driver.ts";
+import type { CallResult, ClientDriver } from "./client-driver.ts";
 import type { CataloguedName, HeldReceipt, KnownQueue, Request } from "./commands.ts";
 import type { WorkloadPlan } from "./plan.ts";
 import type { RequestIds } from "./request-ids.ts";
 
 /** Returns a label that distinguishes a queue from earlier queues with the same name. */
-export function labelOf({ name, lives }: CataloguedName): string {
-  return lives === 1 ? name : `${name}#${lives}`;
+export function labelOf({ name, generation }: CataloguedName): string {
+  return generation === 1 ? name : `${name}#${generation}`;
 }
 
 /** The number of old receipts that are kept for misuse. */
@@ -21,14 +21,14 @@ export interface UsedId {
 }
 
 /** The shared state and call helpers of all simulated clients. */
-export class Stage {
+export class WorkloadContext {
   readonly cluster: SimCluster;
   readonly plan: WorkloadPlan;
-  readonly edge: Edge;
+  readonly driver: ClientDriver;
   /** The plan's queues in plan order, once they are created. */
   readonly queues: KnownQueue[] = [];
   /** The temporary queues that currently exist. */
-  readonly passing: KnownQueue[] = [];
+  readonly temporary: KnownQueue[] = [];
   /** The names of deleted queues, available for reuse. */
   readonly freed: CataloguedName[] = [];
   /** The "owner" attribute of each queue, as last written successfully. */
@@ -38,7 +38,7 @@ export class Stage {
   /** Senders, readers, administrators and movers run while this is true. Workers run until the end. */
   isSending = false;
   /** True before the workload starts and while it drains. Clients do not misbehave then. */
-  isCalm = true;
+  isWellBehaved = true;
   /** The number of senders, administrators and movers with an action in progress. */
   busy = 0;
   readonly #random: Prng;
@@ -47,12 +47,12 @@ export class Stage {
   constructor(parts: {
     readonly cluster: SimCluster;
     readonly plan: WorkloadPlan;
-    readonly edge: Edge;
+    readonly driver: ClientDriver;
     readonly random: Prng;
   }) {
     this.cluster = parts.cluster;
     this.plan = parts.plan;
-    this.edge = parts.edge;
+    this.driver = parts.driver;
     this.#random = parts.random;
   }
 
@@ -72,25 +72,25 @@ export class Stage {
   }
 
   /** Makes a call as `client`. Occasionally it disconnects early or repeats the call later. */
-  ask(client: Client, request: Request, done: (result: Told) => void): void {
+  submit(client: Client, request: Request, done: (result: CallResult) => void): void {
     const { rates } = this.plan;
     const { random } = client;
-    const mayMisbehave = !this.isCalm;
+    const mayMisbehave = !this.isWellBehaved;
     const hangsUp = mayMisbehave && random.chance(rates.hangUp, 10_000);
     const spec = {
       client: client.number,
       ...request,
       ...(hangsUp ? { hangUpAfterMs: random.between(0, 60) } : {}),
     };
-    const call = this.edge.ask(spec, done);
+    const call = this.driver.submit(spec, done);
     // Receives are not repeated, because cancelling the repeat would undo the grants that the first call holds.
     const repeats =
       mayMisbehave && request.requestKey !== undefined && request.request.kind === "command";
     if (!repeats || !random.chance(rates.repeat, 10_000)) return;
     const delayMs = random.pick([1, 30, 400, 3_000]);
     this.later(delayMs, () => {
-      if (this.isCalm) return;
-      this.edge.ask({ client: client.number, ...request, repeats: call }, () => undefined);
+      if (this.isWellBehaved) return;
+      this.driver.submit({ client: client.number, ...request, repeats: call }, () => undefined);
     });
   }
 

@@ -1,31 +1,35 @@
 /** Creates a queue in three idempotent steps, as the broker of a real node does. */
 import type { QueueAttributes, QueueId } from "@kqueuey/queue";
 import { confirmStep, createStep, type NewQueue, reserveStep } from "./commands.ts";
-import type { Client, Stage } from "./context.ts";
+import type { Client, WorkloadContext } from "./context.ts";
 import type { QueuePlan } from "./plan.ts";
 
 /** Calls `done` with the queue's id, or with undefined if it is unknown whether the queue was created. */
 export function createQueue(
-  stage: Stage,
+  context: WorkloadContext,
   client: Client,
   queue: NewQueue,
   done: (id: QueueId | undefined) => void,
 ): void {
-  stage.ask(client, reserveStep(queue, client.ids.next()), ({ reply }) => {
+  context.submit(client, reserveStep(queue, client.ids.next()), ({ reply }) => {
     if (reply?.kind !== "outcome" || reply.outcome.kind !== "reserved") {
       done(undefined);
       return;
     }
     const { queueId: id, placement } = reply.outcome;
-    stage.ask(client, createStep({ ...queue, id, placement }, client.ids.next()), (created) => {
-      if (created.answer.kind !== "done") {
-        done(undefined);
-        return;
-      }
-      stage.ask(client, confirmStep({ ...queue, id }, client.ids.next()), (confirmed) => {
-        done(confirmed.answer.kind === "done" ? id : undefined);
-      });
-    });
+    context.submit(
+      client,
+      createStep({ ...queue, id, placement }, client.ids.next()),
+      (created) => {
+        if (created.response.kind !== "done") {
+          done(undefined);
+          return;
+        }
+        context.submit(client, confirmStep({ ...queue, id }, client.ids.next()), (confirmed) => {
+          done(confirmed.response.kind === "done" ? id : undefined);
+        });
+      },
+    );
   });
 }
 

@@ -15,7 +15,7 @@ import type {
 /** The character with which bodies are padded. */
 export const PADDING = ".";
 /** The placeholder body of a record that is corrupt. */
-export const DAMAGED_BODY = "(corrupt)";
+export const CORRUPT_BODY = "(corrupt)";
 
 const SETTLED_NAMES: readonly Settled[] = ["ok", "gone", "stale", "not-in-flight", "too-long"];
 /** Greater than any sequence number of a simulated queue. */
@@ -27,16 +27,16 @@ export function messageIdOf(queue: number, sequence: number): MessageId {
 }
 
 /** Converts a reply. If `triedBefore`, an earlier attempt may have succeeded, so a failure is indeterminate. */
-export function answerOf(reply: EngineReply, triedBefore: boolean): Answer {
+export function responseOf(reply: EngineReply, triedBefore: boolean): Answer {
   switch (reply.kind) {
     case "outcome":
-      return answerOfOutcome(reply.outcome);
+      return responseOfOutcome(reply.outcome);
     case "granted":
       return { kind: "granted", messages: messagesOf(reply.grant, reply.records) };
     case "described":
       return reply.view === undefined
         ? { kind: "refused", reason: "queue-not-found" }
-        : describedAnswer(reply.view);
+        : describedResponse(reply.view);
     case "found":
       return { kind: "found", exists: reply.entry?.state === "active" };
     case "listed":
@@ -51,7 +51,7 @@ export function answerOf(reply: EngineReply, triedBefore: boolean): Answer {
   }
 }
 
-function answerOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): Answer {
+function responseOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): Answer {
   switch (outcome.kind) {
     case "sent": {
       const { queueId, firstSequence, count, sequences } = outcome;
@@ -106,12 +106,12 @@ function messagesOf(grant: GrantedOutcome, records: readonly Uint8Array[]): Gran
 export function bodyOf(bytes: Uint8Array | undefined): string {
   const record = bytes === undefined ? undefined : decodeBodyRecord(bytes, crc32);
   const text = record === undefined ? undefined : decodeUtf8(record.body);
-  if (text === undefined) return DAMAGED_BODY;
+  if (text === undefined) return CORRUPT_BODY;
   const end = text.indexOf(PADDING);
   return end < 0 ? text : text.slice(0, end);
 }
 
-function describedAnswer(view: QueueView): Answer {
+function describedResponse(view: QueueView): Answer {
   const { available, inFlight, delayed, noisyGroups, availableQuiet } = view;
   return {
     kind: "described",

@@ -7,7 +7,7 @@ import {
   sendFifoRequest,
   sendRequest,
 } from "./commands.ts";
-import type { Client, Stage } from "./context.ts";
+import type { Client, WorkloadContext } from "./context.ts";
 import type { FairPlan, FifoPlan } from "./plan.ts";
 
 const SMALLEST_BODY_BYTES = 16;
@@ -19,37 +19,38 @@ const DELAYS_MS = [0, 1, 50, 300, 1_000, 2_500];
 
 /** Sends random batches until the workload stops sending. */
 export class Sender {
-  readonly #stage: Stage;
+  readonly #context: WorkloadContext;
   readonly #client: Client;
   #sent = 0;
   acknowledged = 0;
   /** The number of messages rejected because the disk was full. */
   refused = 0;
 
-  constructor(stage: Stage, client: Client) {
-    this.#stage = stage;
+  constructor(context: WorkloadContext, client: Client) {
+    this.#context = context;
     this.#client = client;
   }
 
   run(): void {
-    const stage = this.#stage;
-    if (!stage.isSending) return;
-    stage.busy += 1;
+    const context = this.#context;
+    if (!context.isSending) return;
+    context.busy += 1;
     const queue = this.#pickQueue();
-    const count = this.#client.random.between(1, stage.plan.sendMax);
-    stage.ask(this.#client, this.#requestFor(queue, count), ({ answer }) => {
-      stage.busy -= 1;
-      if (answer.kind === "sent") this.acknowledged += count;
-      else if (answer.kind === "refused" && answer.reason === "STORAGE_FULL") this.refused += count;
-      stage.later(this.#client.random.between(0, stage.plan.pauseMs), () => this.run());
+    const count = this.#client.random.between(1, context.plan.sendMax);
+    context.submit(this.#client, this.#requestFor(queue, count), ({ response }) => {
+      context.busy -= 1;
+      if (response.kind === "sent") this.acknowledged += count;
+      else if (response.kind === "refused" && response.reason === "STORAGE_FULL")
+        this.refused += count;
+      context.later(this.#client.random.between(0, context.plan.pauseMs), () => this.run());
     });
   }
 
   /** Picks any queue except a dead-letter queue, and occasionally a temporary queue. */
   #pickQueue(): KnownQueue {
     const { random } = this.#client;
-    const { passing, queues, plan } = this.#stage;
-    if (passing.length > 0 && random.chance(1, 8)) return random.pick(passing);
+    const { temporary, queues, plan } = this.#context;
+    if (temporary.length > 0 && random.chance(1, 8)) return random.pick(temporary);
     const deadLetterQueues = new Set(
       plan.queues.filter((each) => each.maximumReceives > 0).map((each) => each.deadLetterQueue),
     );
@@ -74,7 +75,7 @@ export class Sender {
 
   #makeMessage(): { body: string; bytes: number; delayMs?: number } {
     const { random } = this.#client;
-    const { rates } = this.#stage.plan;
+    const { rates } = this.#context.plan;
     const message = this.#makeBody();
     return random.chance(rates.delayed, 10_000)
       ? { ...message, delayMs: random.pick(DELAYS_MS) }
@@ -82,7 +83,7 @@ export class Sender {
   }
 
   #isLoud({ loud }: FairPlan): boolean {
-    const { nowMs } = this.#stage.cluster.world;
+    const { nowMs } = this.#context.cluster.world;
     return nowMs % (2 * LOUD_MS) < LOUD_MS && this.#client.random.chance(loud, 10_000);
   }
 
@@ -98,7 +99,7 @@ export class Sender {
   #makeBody(): { readonly body: string; readonly bytes: number } {
     this.#sent += 1;
     const body = `m${this.#client.number}-${this.#sent}`;
-    const { bodyBytesMax } = this.#stage.plan;
+    const { bodyBytesMax } = this.#context.plan;
     return { body, bytes: this.#client.random.between(SMALLEST_BODY_BYTES, bodyBytesMax) };
   }
 
@@ -107,7 +108,7 @@ export class Sender {
     const { random } = this.#client;
     const message = this.#makeBody();
     const group = `g${random.between(1, fifo.groups)}`;
-    const used = this.#stage.deduplicationIdsOf(queue);
+    const used = this.#context.deduplicationIdsOf(queue);
     if (used.length > 0 && random.chance(fifo.repeatedIds, 10_000)) {
       const before = random.pick(used);
       return { ...message, ...before, ...(random.chance(1, 3) ? { group } : {}) };

@@ -4,10 +4,10 @@
  */
 import { must } from "@kqueuey/base";
 import type { Answer, SettleAction } from "../history/event.ts";
-import type { Told } from "./client-driver.ts";
-import type { HeldReceipt, KnownQueue, ReceiveOptions, ShownLease } from "./commands.ts";
+import type { CallResult } from "./client-driver.ts";
+import type { HeldReceipt, KnownQueue, PresentedLease, ReceiveOptions } from "./commands.ts";
 import { receiveRequest, settleRequest } from "./commands.ts";
-import type { Client, Stage } from "./context.ts";
+import type { Client, WorkloadContext } from "./context.ts";
 
 const DRAIN_LIMIT = 100;
 const DRAIN_WAIT_MS = 500;
@@ -23,24 +23,26 @@ const TRY_AGAIN_MS = [0, 10, 100, 900];
 
 /** Receives and settles messages until the run ends. */
 export class Worker {
-  readonly #stage: Stage;
+  readonly #context: WorkloadContext;
   readonly #client: Client;
   /** The number of successful tombstones. */
   tombstones = 0;
   #attempts = 0;
 
-  constructor(stage: Stage, client: Client) {
-    this.#stage = stage;
+  constructor(context: WorkloadContext, client: Client) {
+    this.#context = context;
     this.#client = client;
   }
 
   run(): void {
-    const stage = this.#stage;
+    const context = this.#context;
     const { random } = this.#client;
     const queue = this.#pickQueue();
     const options = this.#options(queue);
     const isAttempt =
-      !stage.isCalm && queue.fifo !== undefined && random.chance(queue.fifo.attempts, 10_000);
+      !context.isWellBehaved &&
+      queue.fifo !== undefined &&
+      random.chance(queue.fifo.attempts, 10_000);
     if (isAttempt) this.#receive(queue, { ...options, attempt: this.#nameAttempt() }, TRIES_MAX);
     else this.#receive(queue, options, 1);
   }
@@ -52,33 +54,35 @@ export class Worker {
 
   /** `tries` is the number of calls left for this attempt id. Only the last call's messages are processed. */
   #receive(queue: KnownQueue, options: ReceiveOptions, tries: number): void {
-    const stage = this.#stage;
+    const context = this.#context;
     const { random } = this.#client;
     const request = receiveRequest(queue, options, this.#client.ids.next());
-    stage.ask(this.#client, request, (result) => {
-      if (tries > 1 && !stage.isCalm && random.chance(2, 3)) {
+    context.submit(this.#client, request, (result) => {
+      if (tries > 1 && !context.isWellBehaved && random.chance(2, 3)) {
         const pauseMs = random.pick(TRY_AGAIN_MS);
-        stage.later(pauseMs, () => this.#receive(queue, options, tries - 1));
+        context.later(pauseMs, () => this.#receive(queue, options, tries - 1));
         return;
       }
       const receipts = receiptsOf(queue, result);
       const workMs = random.between(0, WORK_MS_MAX);
-      if (receipts.length === 0) stage.later(workMs, () => this.#misbehave());
+      if (receipts.length === 0) context.later(workMs, () => this.#misbehave());
       else this.#work(queue, receipts, workMs);
     });
   }
 
   #pickQueue(): KnownQueue {
     const { random } = this.#client;
-    const { passing, queues, isCalm } = this.#stage;
-    if (isCalm) return random.pick([...queues, ...passing]);
-    return passing.length > 0 && random.chance(1, 8) ? random.pick(passing) : random.pick(queues);
+    const { temporary, queues, isWellBehaved } = this.#context;
+    if (isWellBehaved) return random.pick([...queues, ...temporary]);
+    return temporary.length > 0 && random.chance(1, 8)
+      ? random.pick(temporary)
+      : random.pick(queues);
   }
 
   #options(queue: KnownQueue): ReceiveOptions {
     const { random } = this.#client;
-    const { plan, isCalm } = this.#stage;
-    if (isCalm) return { limit: DRAIN_LIMIT, waitMs: DRAIN_WAIT_MS };
+    const { plan, isWellBehaved } = this.#context;
+    if (isWellBehaved) return { limit: DRAIN_LIMIT, waitMs: DRAIN_WAIT_MS };
     const limit = random.between(1, plan.receiveMax);
     const waitMs = random.pick([0, Math.min(100, plan.waitMsMax), plan.waitMsMax]);
     const leaseMs = random.chance(plan.rates.ownLease, 10_000) ? random.pick(LEASES_MS) : undefined;
@@ -86,22 +90,23 @@ export class Worker {
   }
 
   #bound({ fifo }: KnownQueue): Pick<ReceiveOptions, "inFlightMax"> {
-    const { rare } = this.#stage.plan;
+    const { rare } = this.#context.plan;
     if (rare === undefined || fifo !== undefined) return {};
     const isBounded = this.#client.random.chance(rare.bounded, 10_000);
     return isBounded ? { inFlightMax: rare.inFlightMax } : {};
   }
 
   #work(queue: KnownQueue, receipts: readonly HeldReceipt[], workMs: number): void {
-    const stage = this.#stage;
+    const context = this.#context;
     const { random } = this.#client;
-    const { rates, queues, rare } = stage.plan;
-    const happens = (rate: number): boolean => !stage.isCalm && random.chance(rate, 10_000);
+    const { rates, queues, rare } = context.plan;
+    const happens = (rate: number): boolean =>
+      !context.isWellBehaved && random.chance(rate, 10_000);
     if (rare !== undefined && happens(rare.revive)) {
       this.#revive(queue, receipts, workMs);
     } else if (happens(rates.abandon)) {
-      stage.discard(receipts);
-      stage.later(workMs, () => this.#misbehave());
+      context.discard(receipts);
+      context.later(workMs, () => this.#misbehave());
     } else if (happens(rates.release)) {
       // Messages whose processing never began are returned as undelivered, which restores their receive count.
       const isBegun = random.chance(1, 2);
@@ -113,66 +118,66 @@ export class Worker {
         return;
       }
       const action = isBegun ? "release" : "undelivered";
-      stage.later(workMs, () => this.#settle(action, queue, leases));
+      context.later(workMs, () => this.#settle(action, queue, leases));
     } else if (happens(rates.late)) {
       const timeoutMs = queues[0]?.visibilityTimeoutMs ?? 0;
-      stage.later(2 * timeoutMs + workMs, () => this.#settle("tombstone", queue, receipts));
+      context.later(2 * timeoutMs + workMs, () => this.#settle("tombstone", queue, receipts));
     } else if (happens(rates.extend)) {
       const leases = receipts.map((each) => ({ ...each, ms: random.pick(LEASES_MS) }));
       const extend = settleRequest("extend", queue, leases, this.#client.ids.next());
-      stage.later(workMs, () => {
-        stage.ask(this.#client, extend, () => this.#settle("tombstone", queue, receipts));
+      context.later(workMs, () => {
+        context.submit(this.#client, extend, () => this.#settle("tombstone", queue, receipts));
       });
     } else {
-      stage.later(workMs, () => this.#settle("tombstone", queue, receipts));
+      context.later(workMs, () => this.#settle("tombstone", queue, receipts));
     }
   }
 
   /** Reports a processing error for each message, with a retry delay or as a permanent failure. */
   #fail(queue: KnownQueue, receipts: readonly HeldReceipt[], workMs: number): void {
-    const stage = this.#stage;
+    const context = this.#context;
     const { random } = this.#client;
     const leases = receipts.map((each) => ({
       ...each,
       ...(random.chance(1, 4) ? {} : { ms: random.pick(RELEASE_DELAYS_MS) }),
       failure: random.pick(FAILURES),
     }));
-    stage.later(workMs, () => this.#settle("fail", queue, leases));
+    context.later(workMs, () => this.#settle("fail", queue, leases));
   }
 
   /** Waits until the leases have expired, tries to revive them, and then tombstones the messages. */
   #revive(queue: KnownQueue, receipts: readonly HeldReceipt[], workMs: number): void {
-    const stage = this.#stage;
+    const context = this.#context;
     const { random, ids } = this.#client;
-    const timeoutMs = stage.plan.queues[0]?.visibilityTimeoutMs ?? 0;
+    const timeoutMs = context.plan.queues[0]?.visibilityTimeoutMs ?? 0;
     const leases = receipts.map((each) => ({
       ...each,
       ms: random.pick(LEASES_MS),
       revives: true,
     }));
-    stage.later(timeoutMs + workMs, () => {
+    context.later(timeoutMs + workMs, () => {
       const extend = settleRequest("extend", queue, leases, ids.next());
-      stage.ask(this.#client, extend, () => {
-        stage.later(workMs, () => this.#settle("tombstone", queue, receipts));
+      context.submit(this.#client, extend, () => {
+        context.later(workMs, () => this.#settle("tombstone", queue, receipts));
       });
     });
   }
 
-  #settle(action: SettleAction, queue: KnownQueue, leases: readonly ShownLease[]): void {
-    const stage = this.#stage;
+  #settle(action: SettleAction, queue: KnownQueue, leases: readonly PresentedLease[]): void {
+    const context = this.#context;
     const request = settleRequest(action, queue, leases, this.#client.ids.next());
-    stage.ask(this.#client, request, ({ answer }) => {
-      if (action === "tombstone") this.tombstones += successCount(answer);
-      stage.discard(leases);
+    context.submit(this.#client, request, ({ response }) => {
+      if (action === "tombstone") this.tombstones += successCount(response);
+      context.discard(leases);
       this.#misbehave();
     });
   }
 
   /** Occasionally presents a stale or forged receipt, then continues with the next receive. */
   #misbehave(): void {
-    const stage = this.#stage;
+    const context = this.#context;
     const { random } = this.#client;
-    if (stage.isCalm || !random.chance(stage.plan.rates.forged, 10_000)) {
+    if (context.isWellBehaved || !random.chance(context.plan.rates.forged, 10_000)) {
       this.run();
       return;
     }
@@ -182,18 +187,18 @@ export class Worker {
     const lease = {
       ...receipt,
       ...(timed ? { ms: random.pick(LEASES_MS) } : {}),
-      ...(stage.plan.rare === undefined ? {} : { revives: random.chance(1, 2) }),
+      ...(context.plan.rare === undefined ? {} : { revives: random.chance(1, 2) }),
     };
     const request = settleRequest(action, receipt.queue, [lease], this.#client.ids.next());
-    stage.ask(this.#client, request, ({ answer }) => {
-      if (action === "tombstone") this.tombstones += successCount(answer);
+    context.submit(this.#client, request, ({ response }) => {
+      if (action === "tombstone") this.tombstones += successCount(response);
       this.run();
     });
   }
 
   #invalidReceipt(): HeldReceipt {
     const { random } = this.#client;
-    const { used, queues } = this.#stage;
+    const { used, queues } = this.#context;
     if (used.length > 0 && random.chance(2, 3)) return random.pick(used);
     const near = used.length > 0 ? random.pick(used) : undefined;
     return {
@@ -206,14 +211,14 @@ export class Worker {
   }
 }
 
-function successCount(answer: Answer): number {
-  return answer.kind === "settled" ? answer.results.filter((each) => each === "ok").length : 0;
+function successCount(response: Answer): number {
+  return response.kind === "settled" ? response.results.filter((each) => each === "ok").length : 0;
 }
 
-function receiptsOf(queue: KnownQueue, { answer, reply }: Told): HeldReceipt[] {
-  if (answer.kind !== "granted" || reply?.kind !== "granted") return [];
+function receiptsOf(queue: KnownQueue, { response, reply }: CallResult): HeldReceipt[] {
+  if (response.kind !== "granted" || reply?.kind !== "granted") return [];
   const { grant } = reply;
-  return answer.messages.map((message, i) => ({
+  return response.messages.map((message, i) => ({
     queue,
     body: message.body,
     sequence: must(grant.sequences[i], "a sequence for each message"),

@@ -7,9 +7,9 @@ import { DEFAULT_ATTRIBUTES } from "@kqueuey/queue";
 import { GROUP, type SimCluster } from "../cluster/cluster.ts";
 import { History } from "../history/history.ts";
 import { Administrator } from "./administrator.ts";
-import { Edge } from "./client-driver.ts";
+import { ClientDriver } from "./client-driver.ts";
 import { sessionRequest } from "./commands.ts";
-import { type Client, Stage } from "./context.ts";
+import { type Client, WorkloadContext } from "./context.ts";
 import { createQueue, kindOf } from "./create-queue.ts";
 import { Mover } from "./mover.ts";
 import type { QueuePlan, WorkloadPlan } from "./plan.ts";
@@ -24,7 +24,7 @@ const CREATION_LIMIT_MS = 120_000;
 /** Controls the clients through the phases of a run: queue creation, load and drain. */
 export class Workload {
   readonly history: History = new History();
-  readonly #stage: Stage;
+  readonly #context: WorkloadContext;
   readonly #random: Prng;
   readonly #senders: Sender[] = [];
   readonly #workers: Worker[] = [];
@@ -35,17 +35,17 @@ export class Workload {
 
   constructor(cluster: SimCluster, plan: WorkloadPlan, random: Prng = cluster.random.fork()) {
     this.#random = random;
-    this.#stage = new Stage({
+    this.#context = new WorkloadContext({
       cluster,
       plan,
-      edge: new Edge(cluster, this.history, random.fork()),
+      driver: new ClientDriver(cluster, this.history, random.fork()),
       random: random.fork(),
     });
   }
 
   /** Creates the plan's queues in reverse order, so that dead-letter queues exist first. Requires a leader. */
   createQueues(): void {
-    const { plan, queues, cluster } = this.#stage;
+    const { plan, queues, cluster } = this.#context;
     const client = this.#newClient();
     for (const index of [...plan.queues.keys()].reverse()) {
       const planned = must(plan.queues[index], "a queue of the plan");
@@ -56,7 +56,7 @@ export class Workload {
       const deadLetterQueue =
         attributes.deadLetter === undefined ? undefined : queues[planned.deadLetterQueue]?.name;
       const newQueue = { name: planned.name, attributes, deadLetterQueue };
-      createQueue(this.#stage, client, newQueue, (createdId) => {
+      createQueue(this.#context, client, newQueue, (createdId) => {
         id = createdId;
         isDone = true;
       });
@@ -69,7 +69,7 @@ export class Workload {
 
   #attributesOf(planned: QueuePlan): QueueAttributes {
     const { visibilityTimeoutMs, delayMs, retentionMs, maximumReceives } = planned;
-    const target = this.#stage.queues[planned.deadLetterQueue];
+    const target = this.#context.queues[planned.deadLetterQueue];
     const deadLetter =
       maximumReceives > 0 && target !== undefined
         ? { queueId: target.id, group: GROUP, maximumReceives }
@@ -80,31 +80,31 @@ export class Workload {
 
   /** The id of the plan's first queue. */
   get queue(): QueueId {
-    return must(this.#stage.queues[0], "a created queue").id;
+    return must(this.#context.queues[0], "a created queue").id;
   }
 
   /** Starts all clients. */
   start(): void {
-    const stage = this.#stage;
-    const { senders, workers, readers, administrators, movers } = stage.plan;
-    stage.isSending = true;
-    stage.isCalm = false;
+    const context = this.#context;
+    const { senders, workers, readers, administrators, movers } = context.plan;
+    context.isSending = true;
+    context.isWellBehaved = false;
     for (let i = 0; i < senders; i++)
-      this.#senders.push(new Sender(stage, this.#newSessionClient()));
+      this.#senders.push(new Sender(context, this.#newSessionClient()));
     for (let i = 0; i < workers; i++)
-      this.#workers.push(new Worker(stage, this.#newSessionClient()));
+      this.#workers.push(new Worker(context, this.#newSessionClient()));
     for (const client of [...this.#senders, ...this.#workers]) client.run();
-    for (let i = 0; i < readers; i++) new Reader(stage, this.#newClient()).run();
-    for (let i = 0; i < administrators; i++) new Administrator(stage, this.#newClient()).run();
-    for (let i = 0; i < movers; i++) new Mover(stage, this.#newClient()).run();
+    for (let i = 0; i < readers; i++) new Reader(context, this.#newClient()).run();
+    for (let i = 0; i < administrators; i++) new Administrator(context, this.#newClient()).run();
+    for (let i = 0; i < movers; i++) new Mover(context, this.#newClient()).run();
   }
 
   /** Creates a client that, with the plan's probability, opens a session and numbers its requests in it. */
   #newSessionClient(): Client {
     const client = this.#newClient();
-    const { plan } = this.#stage;
+    const { plan } = this.#context;
     if (!client.random.chance(plan.sessions, 10_000)) return client;
-    this.#stage.ask(client, sessionRequest(client.ids.next()), ({ reply }) => {
+    this.#context.submit(client, sessionRequest(client.ids.next()), ({ reply }) => {
       const outcome = reply?.kind === "outcome" ? reply.outcome : undefined;
       if (outcome?.kind === "session") client.ids.countIn(outcome.sessionId);
     });
@@ -113,16 +113,16 @@ export class Workload {
 
   /** Stops all clients except the workers. */
   stopSending(): void {
-    this.#stage.isSending = false;
+    this.#context.isSending = false;
   }
 
   /** Stops all misbehaviour and adds workers, so that the backlog drains quickly. */
   drain(): void {
-    const stage = this.#stage;
-    stage.isCalm = true;
-    const queues = stage.queues.length + stage.passing.length;
+    const context = this.#context;
+    context.isWellBehaved = true;
+    const queues = context.queues.length + context.temporary.length;
     for (let i = 0; i < queues * DRAINERS_PER_QUEUE; i++) {
-      const worker = new Worker(stage, this.#newClient());
+      const worker = new Worker(context, this.#newClient());
       this.#workers.push(worker);
       worker.run();
     }
@@ -130,16 +130,16 @@ export class Workload {
 
   /** True when no sender, administrator or mover is waiting for a response. */
   get quiet(): boolean {
-    return this.#stage.busy === 0;
+    return this.#context.busy === 0;
   }
 
   /** Whether all queues in use are empty. */
   isEmpty(machine: QueueMachine): boolean {
-    const { queues, passing } = this.#stage;
+    const { queues, temporary } = this.#context;
     const seen = this.#seen;
     // The result is cached because this is called after every simulated event, and most events change nothing.
     if (seen?.machine === machine && seen.index === machine.appliedIndex) return seen.isEmpty;
-    const isEmpty = [...queues, ...passing].every(({ id }) => {
+    const isEmpty = [...queues, ...temporary].every(({ id }) => {
       const view = machine.describe(id);
       return view !== undefined && view.available + view.inFlight + view.delayed === 0;
     });
@@ -148,9 +148,9 @@ export class Workload {
   }
 
   /** Describes the remaining work, for the report of a liveness violation. */
-  describeRest(machine: QueueMachine | undefined): string {
-    const { queues, passing } = this.#stage;
-    const rest = [...queues, ...passing].map(({ id, name }) => {
+  describePending(machine: QueueMachine | undefined): string {
+    const { queues, temporary } = this.#context;
+    const rest = [...queues, ...temporary].map(({ id, name }) => {
       const view = machine?.describe(id);
       return `${name}: ${view?.available}/${view?.inFlight}/${view?.delayed}`;
     });

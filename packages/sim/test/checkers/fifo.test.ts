@@ -8,19 +8,19 @@ import { FifoOrder } from "../../src/checkers/fifo-order.ts";
 import { GroupLock } from "../../src/checkers/group-lock.ts";
 import { HistoryChecker } from "../../src/checkers/history-checker.ts";
 import { LogMatching } from "../../src/checkers/log-matching.ts";
-import { Attempts } from "../../src/checkers/receive-attempts.ts";
+import { ReceiveAttempts } from "../../src/checkers/receive-attempts.ts";
 import type { GrantedMessage, Operation } from "../../src/history/event.ts";
 import { messageIdOf } from "../../src/workload/response.ts";
-import { HistoryBook } from "./history-builder.ts";
-import { creation, LogBook, receive, requestId, sendFifo, tombstone } from "./log-builder.ts";
+import { HistoryBuilder } from "./history-builder.ts";
+import { creation, LogBuilder, receive, requestId, sendFifo, tombstone } from "./log-builder.ts";
 
 const FIFO = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
 
 /** Builds the FIFO queue "orders" with the messages a, b and c in one group. */
-function bookFor(make: (auditor: Auditor) => Checker): LogBook {
+function builderFor(make: (auditor: Auditor) => Checker): LogBuilder {
   const auditor = new Auditor();
   const checkers = [new LogMatching(auditor), new Counters(auditor), make(auditor)];
-  return new LogBook(checkers).apply(
+  return new LogBuilder(checkers).apply(
     0,
     ...creation(1, "orders", { fifo: FIFO }),
     sendFifo(["a", "b", "c"]),
@@ -34,56 +34,56 @@ function delivered(body: "a" | "b" | "c", token: number, grantedAt: number): Gra
 }
 
 describe("fifo-order", () => {
-  const book = (): LogBook => bookFor((auditor) => new FifoOrder(auditor));
+  const builder = (): LogBuilder => builderFor((auditor) => new FifoOrder(auditor));
 
   test("messages delivered in order are accepted, in one response or across several", () => {
-    const run = book()
+    const run = builder()
       .apply(100, receive({ limit: 2 }))
       .apply(200, tombstone(1, 1), tombstone(2, 2))
       .apply(300, receive());
-    const { history } = new HistoryBook()
+    const { history } = new HistoryBuilder()
       .receive([100, 110], [delivered("a", 1, 100), delivered("b", 2, 100)])
       .receive([300, 310], [delivered("c", 3, 300)]);
     expect(run.end(history)).toEqual([]);
   });
 
   test("a message delivered while an earlier one is still in the queue is reported", () => {
-    const { history } = new HistoryBook().receive([100, 110], [delivered("b", 1, 100)]);
-    expect(book().end(history)).toEqual([
+    const { history } = new HistoryBuilder().receive([100, 110], [delivered("b", 1, 100)]);
+    expect(builder().end(history)).toEqual([
       "call 1: b was delivered from orders at 100, but the earlier a was in the queue until Infinity",
     ]);
   });
 
   test("a response with messages out of order is reported", () => {
     const grants = [delivered("b", 1, 100), delivered("a", 2, 100)];
-    const { history } = new HistoryBook().receive([100, 110], grants);
-    expect(book().end(history)).toHaveLength(1);
+    const { history } = new HistoryBuilder().receive([100, 110], grants);
+    expect(builder().end(history)).toHaveLength(1);
   });
 });
 
 describe("group-lock", () => {
-  const book = (): LogBook =>
-    bookFor((auditor) => new GroupLock(auditor)).apply(100, receive({ limit: 2 }));
+  const builder = (): LogBuilder =>
+    builderFor((auditor) => new GroupLock(auditor)).apply(100, receive({ limit: 2 }));
 
   test("redelivery of the first message while the second is in flight is accepted", () => {
-    const { history } = new HistoryBook()
+    const { history } = new HistoryBuilder()
       .receive([100, 110], [delivered("a", 1, 100), delivered("b", 2, 100)])
       .receive([300, 310], [{ ...delivered("a", 3, 300), receiveCount: 2 }]);
-    expect(book().end(history)).toEqual([]);
+    expect(builder().end(history)).toEqual([]);
   });
 
   test("a message delivered while an earlier one is leased to another receive is reported", () => {
-    const { history } = new HistoryBook()
+    const { history } = new HistoryBuilder()
       .receive([100, 110], [delivered("a", 1, 100)])
       .receive([300, 310], [delivered("c", 3, 300)]);
-    expect(book().end(history)).toEqual([
+    expect(builder().end(history)).toEqual([
       "c was delivered with token 3 at 300, while a was leased with token 1 until 1100",
     ]);
   });
 });
 
 describe("deduplication", () => {
-  const book = (): LogBook => bookFor(() => new HistoryChecker(deduplication));
+  const builder = (): LogBuilder => builderFor(() => new HistoryChecker(deduplication));
   const message = { body: "d", deduplicationId: "id" };
   const again = { ...message, body: "e" };
   const as = (sequence: number): { kind: "sent"; messageIds: number[] } => ({
@@ -92,38 +92,38 @@ describe("deduplication", () => {
   });
 
   test("a duplicate that returns the original id is accepted, as is a new message after the window", () => {
-    const { history } = new HistoryBook()
+    const { history } = new HistoryBuilder()
       .send([0, 10], [message], as(7))
       .send([200, 210], [again], as(7))
       .send([300_500, 300_510], [{ ...message, body: "f" }], as(8));
-    expect(book().end(history)).toEqual([]);
+    expect(builder().end(history)).toEqual([]);
   });
 
   test("reuse of a deduplication id after a purge is accepted", () => {
-    const { history } = new HistoryBook()
+    const { history } = new HistoryBuilder()
       .send([0, 10], [message], as(7))
       .call([20, 30], { kind: "purge", queue: "orders" }, { kind: "done", changed: true })
       .send([200, 210], [again], as(8));
-    expect(book().end(history)).toEqual([]);
+    expect(builder().end(history)).toEqual([]);
   });
 
   test("a send invoked before its duplicate but stored after a later purge is accepted", () => {
-    const { history } = new HistoryBook()
+    const { history } = new HistoryBuilder()
       .send([0, 900], [message], as(8))
       .send([40, 50], [again], as(7))
       .call([500, 510], { kind: "purge", queue: "orders" }, { kind: "done", changed: true });
-    expect(book().end(history)).toEqual([]);
+    expect(builder().end(history)).toEqual([]);
   });
 
   test("two messages stored under one deduplication id are reported", () => {
-    const { history } = new HistoryBook()
+    const { history } = new HistoryBuilder()
       .send([0, 10], [message], as(7))
       .send([200, 210], [again], as(8));
-    expect(book().end(history)).toEqual(["orders id stored 7 after 0 and 8 by 210"]);
+    expect(builder().end(history)).toEqual(["orders id stored 7 after 0 and 8 by 210"]);
   });
 });
 
-describe("attempts", () => {
+describe("receive-attempts", () => {
   const RECEIVE: Operation = {
     kind: "receive",
     queue: "orders",
@@ -134,31 +134,31 @@ describe("attempts", () => {
   const keyed = (number: number): { requestKey: string } => ({
     requestKey: requestId(number).key,
   });
-  const tried = (...tokens: number[]): HistoryBook =>
+  const tried = (...tokens: number[]): HistoryBuilder =>
     tokens.reduce(
-      (book, token, i) =>
-        book.call(
+      (builder, token, i) =>
+        builder.call(
           [100 + i, 110 + i],
           RECEIVE,
           { kind: "granted", messages: [delivered("a", token, 100)] },
           keyed(i + 1),
         ),
-      new HistoryBook(),
+      new HistoryBuilder(),
     );
-  const book = (): LogBook =>
-    bookFor((auditor) => new Attempts(auditor)).apply(
+  const builder = (): LogBuilder =>
+    builderFor((auditor) => new ReceiveAttempts(auditor)).apply(
       100,
       receive({ limit: 1, attempt: "x", request: 1 }),
     );
   const again = receive({ limit: 1, attempt: "x", request: 2 });
 
   test("a retried attempt may return the same receipts, or new ones after the lease has expired", () => {
-    expect(book().apply(200, again).end(tried(1, 1).history)).toEqual([]);
-    expect(book().apply(1_100, again).end(tried(1, 2).history)).toEqual([]);
+    expect(builder().apply(200, again).end(tried(1, 1).history)).toEqual([]);
+    expect(builder().apply(1_100, again).end(tried(1, 2).history)).toEqual([]);
   });
 
   test("a retried attempt that returns a new receipt during the first lease is reported", () => {
-    expect(book().apply(200, again).end(tried(1, 2).history)).toEqual([
+    expect(builder().apply(200, again).end(tried(1, 2).history)).toEqual([
       "orders x: call 1 was granted a with token 1, but call 2 returned a with token 2",
     ]);
   });

@@ -6,96 +6,96 @@ import { attributeLinearizability } from "../../src/checkers/attribute-lineariza
 import { judgeHistory } from "../../src/checkers/check-history.ts";
 import { deadLetterOnce } from "../../src/checkers/dead-letter-once.ts";
 import { delays } from "../../src/checkers/delays.ts";
-import type { HistoryJudge } from "../../src/checkers/history-checker.ts";
+import type { HistoryCheck } from "../../src/checkers/history-checker.ts";
 import { liveLease } from "../../src/checkers/live-lease.ts";
 import { noAcknowledgedSendLost } from "../../src/checkers/no-acknowledged-send-lost.ts";
 import { noEarlyRedelivery } from "../../src/checkers/no-early-redelivery.ts";
-import { nothingInvented } from "../../src/checkers/no-phantom-messages.ts";
+import { noPhantomMessages } from "../../src/checkers/no-phantom-messages.ts";
 import { receiveCount } from "../../src/checkers/receive-count.ts";
 import { sentAtMostOnce } from "../../src/checkers/sent-at-most-once.ts";
 import { staleReceipt } from "../../src/checkers/stale-receipt.ts";
 import { tombstoneFinal } from "../../src/checkers/tombstone-final.ts";
-import { HistoryBook } from "./history-builder.ts";
+import { HistoryBuilder } from "./history-builder.ts";
 
 const A = { body: "a" };
 const UNKNOWN = { kind: "unknown" } as const;
 
-function sentA(): HistoryBook {
-  return new HistoryBook().send([0, 10], [A]);
+function sentA(): HistoryBuilder {
+  return new HistoryBuilder().send([0, 10], [A]);
 }
 
 /**
  * Message a is delivered with token 1 and a lease of one second. Cluster time is 1,000 ms ahead of the clients' clock.
  */
-function deliveredA(): HistoryBook {
+function deliveredA(): HistoryBuilder {
   return sentA().receive([20, 30], [{ ...A, token: 1, grantedAt: 1_025, deadline: 2_025 }]);
 }
 
 interface Case {
-  readonly judge: HistoryJudge;
+  readonly check: HistoryCheck;
   readonly about: string;
-  readonly book: HistoryBook;
+  readonly builder: HistoryBuilder;
   /** The expected violation, or undefined if the history is valid. */
   readonly finds?: string;
 }
 
 const CASES: readonly Case[] = [
   {
-    judge: nothingInvented,
+    check: noPhantomMessages,
     about: "a message that was sent and then delivered",
-    book: deliveredA(),
+    builder: deliveredA(),
   },
   {
-    judge: nothingInvented,
+    check: noPhantomMessages,
     about: "a delivery of a send whose outcome is unknown",
-    book: new HistoryBook().send([0, "never"], [A]).receive([20, 30], [{ ...A, token: 1 }]),
+    builder: new HistoryBuilder().send([0, "never"], [A]).receive([20, 30], [{ ...A, token: 1 }]),
   },
   {
-    judge: nothingInvented,
+    check: noPhantomMessages,
     about: "a delivery of a message that was never sent",
-    book: new HistoryBook().receive([20, 30], [{ ...A, token: 1 }]),
+    builder: new HistoryBuilder().receive([20, 30], [{ ...A, token: 1 }]),
     finds: "a: delivered from orders, but never sent",
   },
   {
-    judge: nothingInvented,
+    check: noPhantomMessages,
     about: "a delivery of a rejected send",
-    book: new HistoryBook()
+    builder: new HistoryBuilder()
       .send([0, 10], [A], { kind: "refused", reason: "STORAGE_FULL" })
       .receive([20, 30], [{ ...A, token: 1 }]),
     finds: "a: delivered from orders, but never sent",
   },
   {
-    judge: sentAtMostOnce,
+    check: sentAtMostOnce,
     about: "a retried send that returns the same message id",
-    book: new HistoryBook().send([0, 10], [A]).send([20, 30], [A]),
+    builder: new HistoryBuilder().send([0, 10], [A]).send([20, 30], [A]),
   },
   {
-    judge: sentAtMostOnce,
+    check: sentAtMostOnce,
     about: "a delivery with a different id than the acknowledgement",
-    book: sentA().receive([20, 30], [{ ...A, token: 1, messageId: 2 }]),
+    builder: sentA().receive([20, 30], [{ ...A, token: 1, messageId: 2 }]),
     finds: "a: stored as 2, 1",
   },
   {
-    judge: noEarlyRedelivery,
+    check: noEarlyRedelivery,
     about: "a redelivery after the deadline",
-    book: deliveredA().receive(
+    builder: deliveredA().receive(
       [1_000, 1_100],
       [{ ...A, token: 2, grantedAt: 2_025, deadline: 3_025, receiveCount: 2 }],
     ),
   },
   {
-    judge: noEarlyRedelivery,
+    check: noEarlyRedelivery,
     about: "a redelivery before the deadline without a release",
-    book: deliveredA().receive(
+    builder: deliveredA().receive(
       [900, 950],
       [{ ...A, token: 2, grantedAt: 1_950, deadline: 2_950, receiveCount: 2 }],
     ),
     finds: "a: leased with token 1 until 2025, but granted with token 2 at 1950",
   },
   {
-    judge: noEarlyRedelivery,
+    check: noEarlyRedelivery,
     about: "an early redelivery after a release whose outcome is unknown",
-    book: deliveredA()
+    builder: deliveredA()
       .call(
         [40, "never"],
         { kind: "settle", action: "release", queue: "orders", receipts: [{ ...A, token: 1 }] },
@@ -104,85 +104,85 @@ const CASES: readonly Case[] = [
       .receive([900, 950], [{ ...A, token: 2, grantedAt: 1_950, deadline: 2_950 }]),
   },
   {
-    judge: noEarlyRedelivery,
+    check: noEarlyRedelivery,
     about: "an early redelivery after a release with a stale receipt",
-    book: deliveredA()
+    builder: deliveredA()
       .settle([40, 50], "release", { ...A, token: 1 }, "stale")
       .receive([900, 950], [{ ...A, token: 2, grantedAt: 1_950, deadline: 2_950 }]),
     finds: "a: leased with token 1 until 2025, but granted with token 2 at 1950",
   },
   {
-    judge: noEarlyRedelivery,
+    check: noEarlyRedelivery,
     about: "a redelivery after the remaining lease time, by the clients' clock",
-    book: sentA()
+    builder: sentA()
       .receive([20, 30], [{ ...A, token: 1, remainingMs: 1_000 }])
       .receive([980, 1_020], [{ ...A, token: 2, remainingMs: 1_000 }]),
   },
   {
-    judge: noEarlyRedelivery,
+    check: noEarlyRedelivery,
     about: "a redelivery within the remaining lease time, by the clients' clock",
-    book: sentA()
+    builder: sentA()
       .receive([20, 30], [{ ...A, token: 1, remainingMs: 1_000 }])
       .receive([900, 914], [{ ...A, token: 2, remainingMs: 1_000 }]),
     finds: "a: token 2 was delivered 100 ms before token 1 expired",
   },
   {
-    judge: tombstoneFinal,
+    check: tombstoneFinal,
     about: "a receive that was invoked before the tombstone and completed after it",
-    book: deliveredA()
+    builder: deliveredA()
       .settle([40, 60], "tombstone", { ...A, token: 1 })
       .receive([35, 70], [{ ...A, token: 1 }]),
   },
   {
-    judge: tombstoneFinal,
+    check: tombstoneFinal,
     about: "a redelivery after a tombstone that was stale",
-    book: deliveredA()
+    builder: deliveredA()
       .settle([40, 60], "tombstone", { ...A, token: 1 }, "stale")
       .receive([3_000, 3_010], [{ ...A, token: 2 }]),
   },
   {
-    judge: tombstoneFinal,
+    check: tombstoneFinal,
     about: "a grant with a later token than a successful tombstone, even if observed first",
-    book: deliveredA()
+    builder: deliveredA()
       .receive([35, 70], [{ ...A, token: 2 }])
       .settle([40, 60], "tombstone", { ...A, token: 1 }),
     finds: "a: tombstoned with token 1, but granted again with token 2",
   },
   {
-    judge: tombstoneFinal,
+    check: tombstoneFinal,
     about: "a delivery with the old token after a successful tombstone",
-    book: deliveredA()
+    builder: deliveredA()
       .settle([40, 60], "tombstone", { ...A, token: 1 })
       .receive([100, 110], [{ ...A, token: 1 }]),
     finds: "a: tombstoned by 60, but delivered to a receive invoked at 100",
   },
   {
-    judge: staleReceipt,
+    check: staleReceipt,
     about: "a valid newest receipt and an old one that is rejected as stale",
-    book: deliveredA()
+    builder: deliveredA()
       .receive([2_000, 2_010], [{ ...A, token: 2 }])
       .settle([2_020, 2_030], "tombstone", { ...A, token: 1 }, "stale")
       .settle([2_040, 2_050], "tombstone", { ...A, token: 2 }),
   },
   {
-    judge: staleReceipt,
+    check: staleReceipt,
     about: "an old receipt that succeeds concurrently with the next grant",
-    book: deliveredA()
+    builder: deliveredA()
       .receive([2_000, 2_050], [{ ...A, token: 2 }])
       .settle([2_020, 2_030], "release", { ...A, token: 1 }),
   },
   {
-    judge: staleReceipt,
+    check: staleReceipt,
     about: "an old receipt that succeeds after the next grant",
-    book: deliveredA()
+    builder: deliveredA()
       .receive([2_000, 2_010], [{ ...A, token: 2 }])
       .settle([2_020, 2_030], "tombstone", { ...A, token: 1 }),
     finds: "a: tombstone succeeded with token 1 after token 2 was delivered",
   },
   {
-    judge: staleReceipt,
+    check: staleReceipt,
     about: "a repeated request that returns the result of its first execution",
-    book: deliveredA()
+    builder: deliveredA()
       .settle([40, 50], "release", { ...A, token: 1 })
       .receive([60, 70], [{ ...A, token: 2 }])
       .call(
@@ -193,87 +193,87 @@ const CASES: readonly Case[] = [
       ),
   },
   {
-    judge: staleReceipt,
+    check: staleReceipt,
     about: "a forged receipt that succeeds",
-    book: new HistoryBook().settle([0, 10], "extend", { body: "", token: 99, ms: 5 }),
+    builder: new HistoryBuilder().settle([0, 10], "extend", { body: "", token: 99, ms: 5 }),
     finds: ": extend succeeded with a forged receipt",
   },
   {
-    judge: staleReceipt,
+    check: staleReceipt,
     about: "tokens that decrease",
-    book: sentA()
+    builder: sentA()
       .receive([20, 30], [{ ...A, token: 7 }])
       .receive([2_000, 2_010], [{ ...A, token: 6 }]),
     finds: "a: token 6 was granted after token 7",
   },
   {
-    judge: receiveCount,
+    check: receiveCount,
     about: "a receive count that includes grants that no client observed",
-    book: deliveredA().receive([2_000, 2_010], [{ ...A, token: 5, receiveCount: 3 }]),
+    builder: deliveredA().receive([2_000, 2_010], [{ ...A, token: 5, receiveCount: 3 }]),
   },
   {
-    judge: receiveCount,
+    check: receiveCount,
     about: "a receive count that excludes a grant returned as undelivered",
-    book: deliveredA()
+    builder: deliveredA()
       .settle([40, 50], "undelivered", { ...A, token: 1 })
       .receive([2_000, 2_010], [{ ...A, token: 2, receiveCount: 1 }]),
   },
   {
-    judge: receiveCount,
+    check: receiveCount,
     about: "a later grant whose receive count has not increased",
-    book: deliveredA().receive([2_000, 2_010], [{ ...A, token: 2, receiveCount: 1 }]),
+    builder: deliveredA().receive([2_000, 2_010], [{ ...A, token: 2, receiveCount: 1 }]),
     finds: "a: the grant with token 2 has receive count 1, after count 1",
   },
   {
-    judge: delays,
+    check: delays,
     about: "a delivery that is early only by clock drift",
-    book: new HistoryBook()
+    builder: new HistoryBuilder()
       .send([0, 10], [{ ...A, delayMs: 1_000 }])
       .receive([980, 998], [{ ...A, token: 1 }]),
   },
   {
-    judge: delays,
+    check: delays,
     about: "a delivery before the delay has elapsed",
-    book: new HistoryBook()
+    builder: new HistoryBuilder()
       .send([0, 10], [{ ...A, delayMs: 1_000 }])
       .receive([20, 900], [{ ...A, token: 1 }]),
     finds: "a: sent at 0 with a delay of 1000 ms, but delivered at 900",
   },
   {
-    judge: deadLetterOnce,
+    check: deadLetterOnce,
     about: "a delivery from the source queue and then from the dead-letter queue",
-    book: deliveredA().receive([3_000, 3_010], [{ ...A, token: 1 }], { queue: "dead" }),
+    builder: deliveredA().receive([3_000, 3_010], [{ ...A, token: 1 }], { queue: "dead" }),
   },
   {
-    judge: deadLetterOnce,
+    check: deadLetterOnce,
     about: "a delivery from the source queue after one from the dead-letter queue",
-    book: deliveredA()
+    builder: deliveredA()
       .receive([3_000, 3_010], [{ ...A, token: 1 }], { queue: "dead" })
       .receive([3_020, 3_030], [{ ...A, token: 2 }]),
     finds: "a: delivered from orders after it was delivered from dead",
   },
   {
-    judge: deadLetterOnce,
+    check: deadLetterOnce,
     about: "a delivery from a third queue",
-    book: deliveredA()
+    builder: deliveredA()
       .receive([3_000, 3_010], [{ ...A, token: 1 }], { queue: "dead" })
       .receive([3_020, 3_030], [{ ...A, token: 1 }], { queue: "other" }),
     finds: "a: delivered from orders, dead and other",
   },
   {
-    judge: noAcknowledgedSendLost,
+    check: noAcknowledgedSendLost,
     about: "a delivered acknowledged send and an undelivered send with an unknown outcome",
-    book: deliveredA().send([40, "never"], [{ body: "b" }]),
+    builder: deliveredA().send([40, "never"], [{ body: "b" }]),
   },
   {
-    judge: noAcknowledgedSendLost,
+    check: noAcknowledgedSendLost,
     about: "an undelivered message in a queue that was purged",
-    book: sentA().purge([20, 30]),
+    builder: sentA().purge([20, 30]),
   },
   {
-    judge: noAcknowledgedSendLost,
+    check: noAcknowledgedSendLost,
     about: "an undelivered message whose dead-letter queue was purged",
-    book: sentA()
+    builder: sentA()
       .call(
         [11, 12],
         { kind: "create", queue: "orders", attributes: {}, deadLetterQueue: "dead" },
@@ -282,48 +282,48 @@ const CASES: readonly Case[] = [
       .call([20, 30], { kind: "purge", queue: "dead" }, { kind: "done", changed: true }),
   },
   {
-    judge: noAcknowledgedSendLost,
+    check: noAcknowledgedSendLost,
     about: "an acknowledged message that is never delivered",
-    book: sentA(),
+    builder: sentA(),
     finds: "a: acknowledged at 10, but never delivered",
   },
   {
-    judge: liveLease,
+    check: liveLease,
     about: "a delivery before its lease expires",
-    book: sentA().receive([20, 30], [{ ...A, token: 1, deadline: 2_000 }], {
+    builder: sentA().receive([20, 30], [{ ...A, token: 1, deadline: 2_000 }], {
       clusterTimeMs: 1_990,
     }),
   },
   {
-    judge: liveLease,
+    check: liveLease,
     about: "a delivery long after its lease expired",
-    book: sentA().receive([20, 30], [{ ...A, token: 1, deadline: 2_000 }], {
+    builder: sentA().receive([20, 30], [{ ...A, token: 1, deadline: 2_000 }], {
       clusterTimeMs: 9_000,
     }),
     finds: "a: node undefined delivered token 1 at 9000, but its lease expired at 2000",
   },
   {
-    judge: attributeLinearizability,
+    check: attributeLinearizability,
     about: "reads concurrent with a write that return the old and then the new value",
-    book: new HistoryBook()
+    builder: new HistoryBuilder()
       .set([0, 10], { mark: 1 })
       .set([20, 100], { mark: 2 })
       .read([30, 40], { mark: 1 })
       .read([50, 60], { mark: 2 }),
   },
   {
-    judge: attributeLinearizability,
+    check: attributeLinearizability,
     about: "a write with an unknown outcome that takes effect late",
-    book: new HistoryBook()
+    builder: new HistoryBuilder()
       .set([0, 10], { mark: 1 })
       .set([20, "never"], { mark: 2 })
       .read([30, 40], { mark: 1 })
       .read([500, 510], { mark: 2 }),
   },
   {
-    judge: attributeLinearizability,
+    check: attributeLinearizability,
     about: "a read of the new value followed by a read of the old value",
-    book: new HistoryBook()
+    builder: new HistoryBuilder()
       .set([0, 10], { mark: 1 })
       .set([20, 100], { mark: 2 })
       .read([30, 40], { mark: 2 })
@@ -331,9 +331,9 @@ const CASES: readonly Case[] = [
     finds: "orders.mark: 2 was written and overwritten while the value was 1",
   },
   {
-    judge: attributeLinearizability,
+    check: attributeLinearizability,
     about: "reads of both values after both writes have completed",
-    book: new HistoryBook()
+    builder: new HistoryBuilder()
       .set([0, 10], { mark: 1 })
       .set([12, 14], { mark: 2 })
       .read([30, 31], { mark: 1 })
@@ -341,26 +341,26 @@ const CASES: readonly Case[] = [
     finds: "orders.mark: the value was 1 until 30, but also 2 from 14",
   },
   {
-    judge: attributeLinearizability,
+    check: attributeLinearizability,
     about: "a read of an overwritten value",
-    book: new HistoryBook()
+    builder: new HistoryBuilder()
       .set([0, 10], { mark: 1 })
       .set([20, 30], { mark: 2 })
       .read([40, 50], { mark: 1 }),
     finds: "orders.mark: 2 was written and overwritten while the value was 1",
   },
   {
-    judge: attributeLinearizability,
+    check: attributeLinearizability,
     about: "a read of a value that was never written",
-    book: new HistoryBook().set([0, 10], { mark: 1 }).read([20, 30], { mark: 3 }),
+    builder: new HistoryBuilder().set([0, 10], { mark: 1 }).read([20, 30], { mark: 3 }),
     finds: "orders.mark: 3 was read at 20 but never written",
   },
 ];
 
-describe.each(CASES)("$check.name", ({ judge, about, book, finds }) => {
+describe.each(CASES)("$check.name", ({ check, about, builder, finds }) => {
   test(`the check ${finds === undefined ? "accepts" : "reports"} ${about}`, () => {
     const found: string[] = [];
-    judge.judge(book.history, (what) => found.push(what));
+    check.check(builder.history, (what) => found.push(what));
     expect(found).toEqual(finds === undefined ? [] : [finds]);
   });
 });

@@ -14,12 +14,12 @@ import { History } from "../../src/history/history.ts";
 export type Span = readonly [from: number, to: number | "never"];
 
 /** A grant, identified by its body and token. The other fields have defaults. */
-export type BookedGrant = Partial<GrantedMessage> & {
+export type GrantSpec = Partial<GrantedMessage> & {
   readonly body: string;
   readonly token: number;
 };
 
-export class HistoryBook {
+export class HistoryBuilder {
   readonly history: History = new History();
   readonly #queue: string;
 
@@ -27,10 +27,10 @@ export class HistoryBook {
     this.#queue = queue;
   }
 
-  call(span: Span, operation: Operation, answer: Answer, facts: object = {}): this {
+  call(span: Span, operation: Operation, response: Answer, facts: object = {}): this {
     const [from, to] = span;
     const call = this.history.invoke(operation, { client: 1, atMs: from, ...facts });
-    if (to !== "never") this.history.answer(call, answer, { atMs: to, ...facts });
+    if (to !== "never") this.history.answer(call, response, { atMs: to, ...facts });
     return this;
   }
 
@@ -38,14 +38,14 @@ export class HistoryBook {
   send(
     span: Span,
     messages: readonly NewMessage[],
-    answer: Answer = { kind: "sent", messageIds: messages.map((_, i) => i + 1) },
+    response: Answer = { kind: "sent", messageIds: messages.map((_, i) => i + 1) },
   ): this {
-    return this.call(span, { kind: "send", queue: this.#queue, messages }, answer);
+    return this.call(span, { kind: "send", queue: this.#queue, messages }, response);
   }
 
   receive(
     span: Span,
-    grants: readonly BookedGrant[],
+    grants: readonly GrantSpec[],
     facts: { readonly queue?: string; readonly clusterTimeMs?: number } = {},
   ): this {
     const { queue = this.#queue, ...rest } = facts;
@@ -72,15 +72,15 @@ export class HistoryBook {
   set(
     span: Span,
     attributes: AttributeValues,
-    answer: Answer = { kind: "done", changed: true },
+    response: Answer = { kind: "done", changed: true },
   ): this {
-    return this.call(span, { kind: "set", queue: this.#queue, attributes }, answer);
+    return this.call(span, { kind: "set", queue: this.#queue, attributes }, response);
   }
 
   read(span: Span, attributes: AttributeValues): this {
     const counters = { available: 0, inFlight: 0, delayed: 0 };
-    const answer: Answer = { kind: "described", attributes, counters };
-    return this.call(span, { kind: "describe", queue: this.#queue }, answer);
+    const response: Answer = { kind: "described", attributes, counters };
+    return this.call(span, { kind: "describe", queue: this.#queue }, response);
   }
 
   purge(span: Span): this {

@@ -220,7 +220,7 @@ export function statusOf(changes: Partial<RaftStatus> = {}): RaftStatus {
 }
 
 /** Drives a set of state machines and the checkers that observe them. */
-export class LogBook {
+export class LogBuilder {
   readonly #checkers: readonly Checker[];
   readonly #restarts = new Map<number, number>();
   readonly #machines = new Map<NodeId, QueueMachine>();

@@ -6,9 +6,9 @@ import { AuditedMoves } from "../../src/checkers/audited-moves.ts";
 import { Counters } from "../../src/checkers/counters.ts";
 import { LogMatching } from "../../src/checkers/log-matching.ts";
 import { History } from "../../src/history/history.ts";
-import { creation, entryAt, LogBook, receive, send, startMove } from "./log-builder.ts";
+import { creation, entryAt, LogBuilder, receive, send, startMove } from "./log-builder.ts";
 
-function book(): LogBook {
+function builder(): LogBuilder {
   const auditor = new Auditor();
   const checkers = [
     new LogMatching(auditor),
@@ -16,12 +16,12 @@ function book(): LogBook {
     new AuditedDeadLetters(auditor),
     new Counters(auditor),
   ];
-  return new LogBook(checkers);
+  return new LogBuilder(checkers);
 }
 
 /** Starts a task that moves three messages from queue 1 to queue 2, by default two per second. */
-function started(perSecond = 2): LogBook {
-  return book()
+function started(perSecond = 2): LogBuilder {
+  return builder()
     .apply(0, ...creation(1, "orders"), ...creation(2, "other"), send("a"), send("b"), send("c"))
     .apply(100, startMove(1, { to: 2, perSecond }));
 }
@@ -35,7 +35,7 @@ describe("audited-moves", () => {
   test("dead letters that are redriven and dead-lettered again are accepted", () => {
     const deadLetter = { queueId: 2, group: 0, maximumReceives: 1 };
     const attributes = { deadLetter, visibilityTimeoutMs: 100 } as never;
-    const run = book()
+    const run = builder()
       .apply(0, ...creation(1, "orders", attributes), ...creation(2, "dead"), send("a"))
       .apply(10, receive())
       .apply(200, startMove(2))

@@ -7,41 +7,45 @@ import { Auditor } from "../../src/auditor/auditor.ts";
 import { ClusterTime } from "../../src/checkers/cluster-time.ts";
 import { LogMatching } from "../../src/checkers/log-matching.ts";
 import { Membership } from "../../src/checkers/membership.ts";
-import { Undisturbed } from "../../src/checkers/no-disruption.ts";
+import { NoDisruption } from "../../src/checkers/no-disruption.ts";
 import { OneLeaderPerTerm } from "../../src/checkers/one-leader-per-term.ts";
 import { Probation } from "../../src/checkers/probation.ts";
-import { StatusWatch } from "../../src/checkers/status-sampler.ts";
+import { StatusSampler } from "../../src/checkers/status-sampler.ts";
 import { History } from "../../src/history/history.ts";
-import { creation, entryAt, LogBook, send, statusOf } from "./log-builder.ts";
+import { creation, entryAt, LogBuilder, send, statusOf } from "./log-builder.ts";
 
 const EMPTY_HISTORY = new History();
 const LEADER = { role: "leader", term: term(2) } as const;
 
 describe("one-leader-per-term", () => {
   test("leaders of different terms are accepted", () => {
-    const book = new LogBook([new OneLeaderPerTerm()]).step(1, 10, LEADER).step(1, 20, LEADER);
-    expect(book.step(2, 30, { ...LEADER, term: term(3) }).end(EMPTY_HISTORY)).toEqual([]);
+    const builder = new LogBuilder([new OneLeaderPerTerm()])
+      .step(1, 10, LEADER)
+      .step(1, 20, LEADER);
+    expect(builder.step(2, 30, { ...LEADER, term: term(3) }).end(EMPTY_HISTORY)).toEqual([]);
   });
 
   test("two leaders of the same term are reported", () => {
-    const book = new LogBook([new OneLeaderPerTerm()]).step(1, 10, LEADER).step(2, 20, LEADER);
-    expect(book.end(EMPTY_HISTORY)).toEqual(["nodes 1 and 2 are both leaders of term 2"]);
+    const builder = new LogBuilder([new OneLeaderPerTerm()])
+      .step(1, 10, LEADER)
+      .step(2, 20, LEADER);
+    expect(builder.end(EMPTY_HISTORY)).toEqual(["nodes 1 and 2 are both leaders of term 2"]);
   });
 });
 
 describe("log-matching", () => {
   const [one, two] = [entryAt(1, 0, creation(1, "orders")), entryAt(2, 10, [send("a")])];
-  const newBook = (): LogBook => new LogBook([new LogMatching(new Auditor())]);
+  const newBuilder = (): LogBuilder => new LogBuilder([new LogMatching(new Auditor())]);
 
   test("nodes that apply the same log are accepted, including one that starts from a snapshot", () => {
-    const book = newBook().applyAt(1, one).applyAt(1, two).applyAt(2, one).applyAt(3, two);
-    expect(book.end(EMPTY_HISTORY)).toEqual([]);
+    const builder = newBuilder().applyAt(1, one).applyAt(1, two).applyAt(2, one).applyAt(3, two);
+    expect(builder.end(EMPTY_HISTORY)).toEqual([]);
   });
 
   test("a different entry at the same index is reported", () => {
     const other = entryAt(2, 10, [send("b")]);
-    const book = newBook().applyAt(1, one).applyAt(1, two).applyAt(2, one).applyAt(2, other);
-    expect(book.end(EMPTY_HISTORY)).toEqual([
+    const builder = newBuilder().applyAt(1, one).applyAt(1, two).applyAt(2, one).applyAt(2, other);
+    expect(builder.end(EMPTY_HISTORY)).toEqual([
       "node 2 applied a different entry at index 2: commands of term 1 instead of commands of term 1",
     ]);
   });
@@ -52,9 +56,9 @@ describe("log-matching", () => {
       data[at] = (data[at] ?? 0) ^ 1;
       return { ...two, data };
     };
-    const content = newBook().applyAt(1, one).applyAt(1, two).applyAt(2, one);
+    const content = newBuilder().applyAt(1, one).applyAt(1, two).applyAt(2, one);
     expect(content.applyAt(2, flipped(two.data.length - 1)).end(EMPTY_HISTORY)).toEqual([]);
-    const state = newBook().applyAt(1, one).applyAt(1, two).applyAt(2, one);
+    const state = newBuilder().applyAt(1, one).applyAt(1, two).applyAt(2, one);
     // The body's checksum is part of the replicated state.
     const [record = 0] = bodyRecordsOf(two.data) ?? [];
     expect(state.applyAt(2, flipped(record + 4)).end(EMPTY_HISTORY)).toHaveLength(1);
@@ -62,7 +66,7 @@ describe("log-matching", () => {
 
   test("an entry applied twice is reported, unless the node restarted in between", () => {
     const checker = new LogMatching(new Auditor());
-    const { machine } = new LogBook([]).view(1).replica;
+    const { machine } = new LogBuilder([]).view(1).replica;
     checker.applied({ id: nodeId(1) }, one);
     checker.started(nodeId(1));
     checker.applied({ id: nodeId(1) }, one);
@@ -73,7 +77,7 @@ describe("log-matching", () => {
   });
 
   test("a gap in the applied indexes is reported", () => {
-    expect(newBook().applyAt(1, two).end(EMPTY_HISTORY)).toEqual([
+    expect(newBuilder().applyAt(1, two).end(EMPTY_HISTORY)).toEqual([
       "node 1 applied index 2, but the next index was 1",
     ]);
   });
@@ -88,63 +92,68 @@ describe("log-matching", () => {
   });
 
   test("a leader that lacks committed entries is reported", () => {
-    const book = newBook().applyAt(1, one).applyAt(1, two);
-    book.step(2, 10, { ...LEADER, lastIndex: logIndex(2) });
-    book.step(3, 20, { ...LEADER, term: term(3), lastIndex: logIndex(1) });
-    expect(book.end(EMPTY_HISTORY)).toEqual([
+    const builder = newBuilder().applyAt(1, one).applyAt(1, two);
+    builder.step(2, 10, { ...LEADER, lastIndex: logIndex(2) });
+    builder.step(3, 20, { ...LEADER, term: term(3), lastIndex: logIndex(1) });
+    expect(builder.end(EMPTY_HISTORY)).toEqual([
       "node 3 leads term 3 with 1 entries, but 2 were applied",
     ]);
   });
 });
 
 describe("probation", () => {
-  const newBook = (): LogBook => new LogBook([new StatusWatch(new Probation(), new Auditor())]);
+  const newBuilder = (): LogBuilder =>
+    new LogBuilder([new StatusSampler(new Probation(), new Auditor())]);
   const out = { probation: true, incarnation: incarnation(0), term: term(2) };
 
   test("a node that leaves probation with a new incarnation is accepted", () => {
-    const book = newBook().step(1, 10, { incarnation: incarnation(1) });
-    book.step(1, 20, out).step(1, 30, { incarnation: incarnation(2), term: term(2) });
-    expect(book.end(EMPTY_HISTORY)).toEqual([]);
+    const builder = newBuilder().step(1, 10, { incarnation: incarnation(1) });
+    builder.step(1, 20, out).step(1, 30, { incarnation: incarnation(2), term: term(2) });
+    expect(builder.end(EMPTY_HISTORY)).toEqual([]);
   });
 
   test("a node that campaigns while in probation is reported", () => {
-    const book = newBook().step(1, 20, { ...out, role: "candidate" });
-    expect(book.end(EMPTY_HISTORY)).toContain("node 1 is candidate of term 2 while in probation");
+    const builder = newBuilder().step(1, 20, { ...out, role: "candidate" });
+    expect(builder.end(EMPTY_HISTORY)).toContain(
+      "node 1 is candidate of term 2 while in probation",
+    );
   });
 
   test("a node that votes while in probation is reported", () => {
-    const book = newBook()
+    const builder = newBuilder()
       .step(1, 20, out)
       .step(1, 30, { ...out, vote: nodeId(3) });
-    expect(book.end(EMPTY_HISTORY)[0]).toBe("node 1 voted for 3 in term 2 while in probation");
+    expect(builder.end(EMPTY_HISTORY)[0]).toBe("node 1 voted for 3 in term 2 while in probation");
   });
 
   test("a node that leaves probation with its old incarnation is reported", () => {
-    const book = newBook().step(1, 10, { incarnation: incarnation(2) });
-    book.step(1, 20, out).step(1, 30, { incarnation: incarnation(2) });
-    expect(book.end(EMPTY_HISTORY)[0]).toBe(
+    const builder = newBuilder().step(1, 10, { incarnation: incarnation(2) });
+    builder.step(1, 20, out).step(1, 30, { incarnation: incarnation(2) });
+    expect(builder.end(EMPTY_HISTORY)[0]).toBe(
       "node 1 left probation with incarnation 2, but it had already used 2",
     );
   });
 
   test("a node that changes its vote within a term is reported", () => {
-    const book = newBook()
+    const builder = newBuilder()
       .step(1, 10, { vote: nodeId(2) })
       .step(1, 20, { vote: nodeId(3) });
-    expect(book.end(EMPTY_HISTORY)[0]).toBe("node 1 voted for 2 in term 1, but its vote is now 3");
+    expect(builder.end(EMPTY_HISTORY)[0]).toBe(
+      "node 1 voted for 2 in term 1, but its vote is now 3",
+    );
   });
 
   test("a vote that is lost in a restart before it was durable is accepted", () => {
-    const book = newBook().step(1, 10, { vote: nodeId(2), voteIsDurable: false });
-    book.start(1).step(1, 20, { vote: 0 });
-    expect(book.end(EMPTY_HISTORY)).toEqual([]);
+    const builder = newBuilder().step(1, 10, { vote: nodeId(2), voteIsDurable: false });
+    builder.start(1).step(1, 20, { vote: 0 });
+    expect(builder.end(EMPTY_HISTORY)).toEqual([]);
   });
 
   test("a lost vote is accepted after a disk rollback, but reported if the log is intact", () => {
     const restarted = (bootLastIndex: number): readonly string[] => {
-      const book = newBook().step(1, 10, { vote: nodeId(2), durable: logIndex(7) });
-      book.start(1).step(1, 20, { vote: 0, bootLastIndex: logIndex(bootLastIndex) });
-      return book.end(EMPTY_HISTORY);
+      const builder = newBuilder().step(1, 10, { vote: nodeId(2), durable: logIndex(7) });
+      builder.start(1).step(1, 20, { vote: 0, bootLastIndex: logIndex(bootLastIndex) });
+      return builder.end(EMPTY_HISTORY);
     };
     expect(restarted(6)).toEqual([]);
     expect(restarted(7)).toEqual(["node 1 voted for 2 in term 1, but its vote is now 0"]);
@@ -152,7 +161,8 @@ describe("probation", () => {
 });
 
 describe("membership", () => {
-  const newBook = (): LogBook => new LogBook([new StatusWatch(new Membership(), new Auditor())]);
+  const newBuilder = (): LogBuilder =>
+    new LogBuilder([new StatusSampler(new Membership(), new Auditor())]);
   const at = (
     index: number,
   ): { commit: ReturnType<typeof logIndex>; durable: ReturnType<typeof logIndex> } => {
@@ -176,12 +186,12 @@ describe("membership", () => {
   };
   /** Gives the other nodes the `durable` indexes, then advances the commit index of leader 1 from 5 to 9. */
   function commitNine(membership: Group, durable: readonly number[]): string[] {
-    const book = newBook();
+    const builder = newBuilder();
     durable.forEach((index, i) => {
-      book.step(i + 2, 10, { durable: logIndex(index) });
+      builder.step(i + 2, 10, { durable: logIndex(index) });
     });
-    book.step(1, 20, { ...LEADER, ...at(5), membership });
-    return book.step(1, 30, { ...LEADER, ...at(9), membership }).end(EMPTY_HISTORY);
+    builder.step(1, 20, { ...LEADER, ...at(5), membership });
+    return builder.step(1, 30, { ...LEADER, ...at(9), membership }).end(EMPTY_HISTORY);
   }
 
   test("a commit that is durable on a majority is accepted", () => {
@@ -215,7 +225,7 @@ describe("membership", () => {
     const checker = new Membership();
     const sample = (index: number): void => {
       const status = statusOf({ id: nodeId(1), ...LEADER, ...at(index), membership: before });
-      checker.saw({ id: nodeId(1), process: 1, status }, () => []);
+      checker.checkSample({ id: nodeId(1), process: 1, status }, () => []);
     };
     sample(5);
     checker.applied({ id: nodeId(1) }, entry);
@@ -224,9 +234,9 @@ describe("membership", () => {
   });
 
   test("a commit that counts a node with an old incarnation is reported", () => {
-    const book = newBook().step(2, 10, { durable: logIndex(9), incarnation: incarnation(0) });
-    book.step(3, 10, { durable: logIndex(5) }).step(1, 20, { ...LEADER, ...at(5) });
-    expect(book.step(1, 30, { ...LEADER, ...at(9) }).end(EMPTY_HISTORY)[0]).toContain(
+    const builder = newBuilder().step(2, 10, { durable: logIndex(9), incarnation: incarnation(0) });
+    builder.step(3, 10, { durable: logIndex(5) }).step(1, 20, { ...LEADER, ...at(5) });
+    expect(builder.step(1, 30, { ...LEADER, ...at(9) }).end(EMPTY_HISTORY)[0]).toContain(
       "committed index 9",
     );
   });
@@ -237,9 +247,9 @@ describe("membership", () => {
       group({ 1: "voter", 2: "learner" }),
     ];
     const open = { ...LEADER, ...at(5), membershipCommitted: false };
-    const book = newBook().step(1, 10, { ...open, membership: before });
-    book.step(1, 20, { ...open, membership: after });
-    expect(book.end(EMPTY_HISTORY)[0]).toBe(
+    const builder = newBuilder().step(1, 10, { ...open, membership: before });
+    builder.step(1, 20, { ...open, membership: after });
+    expect(builder.end(EMPTY_HISTORY)[0]).toBe(
       "node 1 of term 2 changed the membership before the previous change was committed",
     );
   });
@@ -267,38 +277,38 @@ describe("membership", () => {
 });
 
 describe("cluster-time", () => {
-  const newBook = (isKept: boolean): LogBook =>
-    new LogBook([new ClusterTime(isKept)]).step(1, 1_000).apply(500).step(1, 9_000).apply(600);
+  const newBuilder = (isKept: boolean): LogBuilder =>
+    new LogBuilder([new ClusterTime(isKept)]).step(1, 1_000).apply(500).step(1, 9_000).apply(600);
 
   test("cluster time that runs ahead is reported, and a lag after a clock or disk fault is accepted", () => {
-    expect(newBook(false).step(1, 9_500).apply(1_100).end(EMPTY_HISTORY)).toEqual([]);
-    expect(newBook(false).step(1, 9_500).apply(9_900).end(EMPTY_HISTORY)).toEqual([
+    expect(newBuilder(false).step(1, 9_500).apply(1_100).end(EMPTY_HISTORY)).toEqual([]);
+    expect(newBuilder(false).step(1, 9_500).apply(9_900).end(EMPTY_HISTORY)).toEqual([
       "the timestamp of entry 3, applied on node 1, is 892 ms ahead of true time",
     ]);
   });
 
   test("cluster time that lags after an outage without clock or disk faults is reported", () => {
     const outage = (clusterMs: number): string[] => {
-      const book = new LogBook([new ClusterTime(true)]);
-      for (let ms = 1_000; ms <= 5_200; ms += 200) book.step(1, ms).apply(ms - 500);
-      return book.step(1, 14_000).apply(clusterMs).end(EMPTY_HISTORY);
+      const builder = new LogBuilder([new ClusterTime(true)]);
+      for (let ms = 1_000; ms <= 5_200; ms += 200) builder.step(1, ms).apply(ms - 500);
+      return builder.step(1, 14_000).apply(clusterMs).end(EMPTY_HISTORY);
     };
     expect(outage(13_400)).toEqual([]);
     expect(outage(5_600)).toEqual(["cluster time is 7887 ms behind at the end of the run"]);
     // A new cluster has not persisted its time yet.
-    expect(newBook(true).step(1, 9_500).apply(1_100).end(EMPTY_HISTORY)).toEqual([]);
+    expect(newBuilder(true).step(1, 9_500).apply(1_100).end(EMPTY_HISTORY)).toEqual([]);
   });
 });
 
-describe("undisturbed", () => {
+describe("no-disruption", () => {
   test("six consecutive unnoticed campaigns are accepted, and a seventh is reported", () => {
-    const campaign = (book: LogBook, terms: readonly number[]): string[] => {
-      for (const each of terms) book.step(1, each, { role: "candidate", term: term(each) });
-      return book.end(EMPTY_HISTORY);
+    const campaign = (builder: LogBuilder, terms: readonly number[]): string[] => {
+      for (const each of terms) builder.step(1, each, { role: "candidate", term: term(each) });
+      return builder.end(EMPTY_HISTORY);
     };
-    const newBook = (): LogBook => new LogBook([new Undisturbed()]);
-    expect(campaign(newBook(), [1, 2, 3, 4, 5, 6])).toEqual([]);
-    expect(campaign(newBook(), [1, 2, 3, 4, 5, 6, 7])).toEqual([
+    const newBuilder = (): LogBuilder => new LogBuilder([new NoDisruption()]);
+    expect(campaign(newBuilder(), [1, 2, 3, 4, 5, 6])).toEqual([]);
+    expect(campaign(newBuilder(), [1, 2, 3, 4, 5, 6, 7])).toEqual([
       "node 1 campaigned in 7 consecutive terms, up to term 7, that no other node entered",
     ]);
   });

@@ -3,21 +3,21 @@ import { describe, expect, test } from "vitest";
 import { Auditor } from "../../src/auditor/auditor.ts";
 import { Counters } from "../../src/checkers/counters.ts";
 import { LogMatching } from "../../src/checkers/log-matching.ts";
-import { Answers } from "../../src/checkers/responses.ts";
-import { HistoryBook } from "./history-builder.ts";
-import { creation, entryAt, extend, LogBook, receive, requestId, send } from "./log-builder.ts";
+import { Responses } from "../../src/checkers/responses.ts";
+import { HistoryBuilder } from "./history-builder.ts";
+import { creation, entryAt, extend, LogBuilder, receive, requestId, send } from "./log-builder.ts";
 
-const { history: NO_HISTORY } = new HistoryBook();
+const { history: NO_HISTORY } = new HistoryBuilder();
 
 /** Builds the queue "orders", with one-second leases and the messages a and b. */
-function book(): LogBook {
+function builder(): LogBuilder {
   const auditor = new Auditor();
-  const checkers = [new LogMatching(auditor), new Counters(auditor), new Answers(auditor)];
-  return new LogBook(checkers).apply(0, ...creation(1, "orders"), send("a"), send("b"));
+  const checkers = [new LogMatching(auditor), new Counters(auditor), new Responses(auditor)];
+  return new LogBuilder(checkers).apply(0, ...creation(1, "orders"), send("a"), send("b"));
 }
 
 describe("revived leases", () => {
-  const leased = (): LogBook => book().apply(100, receive({ limit: 1 }));
+  const leased = (): LogBuilder => builder().apply(100, receive({ limit: 1 }));
 
   test("the model counts a revived lease as in flight, like the state machine", () => {
     expect(
@@ -39,7 +39,7 @@ describe("revived leases", () => {
 describe("receives with an in-flight limit", () => {
   const bounded = receive({ inFlightMax: 1, request: 1 });
   const full = { kind: "refused", reason: "in-flight-limit" } as const;
-  const { history } = new HistoryBook().call(
+  const { history } = new HistoryBuilder().call(
     [100, 110],
     { kind: "receive", queue: "orders", limit: 10, waitMs: 0, inFlightMax: 1 },
     full,
@@ -48,7 +48,7 @@ describe("receives with an in-flight limit", () => {
 
   test("a receive that is rejected at its in-flight limit is accepted", () => {
     expect(
-      book()
+      builder()
         .apply(50, receive({ limit: 1 }))
         .apply(100, bounded)
         .end(history),
@@ -56,7 +56,7 @@ describe("receives with an in-flight limit", () => {
   });
 
   test("a receive that is rejected below its in-flight limit is reported", () => {
-    expect(book().apply(100, bounded).end(history)).toEqual([
+    expect(builder().apply(100, bounded).end(history)).toEqual([
       "call 1: the response was rejected: in-flight-limit, but the log has granted at index 2",
     ]);
   });

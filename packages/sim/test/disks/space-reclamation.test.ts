@@ -3,26 +3,26 @@
  */
 import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { HurtCluster } from "../harness/corruptible-cluster.ts";
+import { CorruptibleCluster } from "../harness/corruptible-cluster.ts";
 
 const SEGMENT_BYTES = 64 * 1024;
 const NAMES = Array.from({ length: 400 }, (_, i) => `message-${i}`);
 
 /** Creates a cluster with a backlog. The checkpoint threshold is so high that log volume alone never triggers one. */
-function makeCluster(): HurtCluster {
-  const hurt = new HurtCluster({
+function makeCluster(): CorruptibleCluster {
+  const fixture = new CorruptibleCluster({
     cacheBytesMax: 0,
     walSegmentBytes: SEGMENT_BYTES,
     checkpointEveryBytes: 64 * 1024 * 1024,
   });
-  hurt.send(NAMES);
-  return hurt;
+  fixture.send(NAMES);
+  return fixture;
 }
 
 /** The segments that an empty WAL may keep: the active one, the preallocated ones and the spares. */
 const SEGMENTS_EMPTY = 6;
 
-function logSegments({ cluster }: HurtCluster): number[] {
+function logSegments({ cluster }: CorruptibleCluster): number[] {
   return cluster.ids.map((id) => {
     const files = cluster.disk(id).files();
     return files.filter(({ path }) => path.startsWith("wal/")).length;
@@ -30,57 +30,63 @@ function logSegments({ cluster }: HurtCluster): number[] {
 }
 
 test("the WAL is reclaimed after a purge without further sends", () => {
-  const hurt = makeCluster();
-  expect(Math.min(...logSegments(hurt))).toBeGreaterThan(2 * SEGMENTS_EMPTY);
-  hurt.purge();
-  hurt.cluster.world.runFor(30_000);
-  expect(Math.max(...logSegments(hurt))).toBeLessThanOrEqual(SEGMENTS_EMPTY);
+  const fixture = makeCluster();
+  expect(Math.min(...logSegments(fixture))).toBeGreaterThan(2 * SEGMENTS_EMPTY);
+  fixture.purge();
+  fixture.cluster.world.runFor(30_000);
+  expect(Math.max(...logSegments(fixture))).toBeLessThanOrEqual(SEGMENTS_EMPTY);
 });
 
 test("a full disk accepts sends again soon after the queue is drained", () => {
-  const hurt = makeCluster();
-  const { cluster } = hurt;
+  const fixture = makeCluster();
+  const { cluster } = fixture;
   for (const id of cluster.ids) {
     const disk = cluster.disk(id);
     const used = disk.files().reduce((sum, { bytes }) => sum + bytes, 0);
     disk.faults.capacityBytes = used + SEGMENT_BYTES / 2;
   }
-  const sent = hurt.sendUntilFull();
+  const sent = fixture.sendUntilFull();
   expect(sent).toBeGreaterThan(0);
-  expect(hurt.drain().length).toBe(NAMES.length + sent);
+  expect(fixture.drain().length).toBe(NAMES.length + sent);
   cluster.world.runFor(5_000);
-  hurt.send(["after"]);
-  expect(hurt.drain()).toEqual(["after"]);
+  fixture.send(["after"]);
+  expect(fixture.drain()).toEqual(["after"]);
 });
 
 test("the WAL is reclaimed after a purge even if a checkpoint already covered all of it", () => {
-  const hurt = new HurtCluster({ walSegmentBytes: SEGMENT_BYTES, checkpointEveryBytes: 2_048 });
-  hurt.send(NAMES);
-  hurt.cluster.world.runFor(10_000);
-  hurt.stopAll();
-  hurt.cluster.startAll();
-  hurt.purge();
-  hurt.cluster.world.runFor(30_000);
-  expect(Math.max(...logSegments(hurt))).toBeLessThanOrEqual(SEGMENTS_EMPTY);
+  const fixture = new CorruptibleCluster({
+    walSegmentBytes: SEGMENT_BYTES,
+    checkpointEveryBytes: 2_048,
+  });
+  fixture.send(NAMES);
+  fixture.cluster.world.runFor(10_000);
+  fixture.stopAll();
+  fixture.cluster.startAll();
+  fixture.purge();
+  fixture.cluster.world.runFor(30_000);
+  expect(Math.max(...logSegments(fixture))).toBeLessThanOrEqual(SEGMENTS_EMPTY);
 });
 
 test("a leader that sent a snapshot keeps its bodies for a minute in case it is requested again", () => {
-  const hurt = new HurtCluster({ walSegmentBytes: SEGMENT_BYTES, checkpointEveryBytes: 2_048 });
-  const { cluster } = hurt;
+  const fixture = new CorruptibleCluster({
+    walSegmentBytes: SEGMENT_BYTES,
+    checkpointEveryBytes: 2_048,
+  });
+  const { cluster } = fixture;
   const leader = cluster.awaitLeader(30_000);
   const late = must(
     cluster.ids.find((id) => id !== leader),
     "a follower",
   );
   cluster.crash(late, "process");
-  hurt.send(NAMES);
+  fixture.send(NAMES);
   cluster.world.runFor(5_000);
   cluster.start(late);
   cluster.world.runFor(10_000);
-  hurt.purge();
+  fixture.purge();
   cluster.world.runFor(30_000);
-  const keeping = cluster.ids.filter((_, at) => (logSegments(hurt)[at] ?? 0) > SEGMENTS_EMPTY);
+  const keeping = cluster.ids.filter((_, at) => (logSegments(fixture)[at] ?? 0) > SEGMENTS_EMPTY);
   expect(keeping).toEqual([leader]);
   cluster.world.runFor(30_000);
-  expect(Math.max(...logSegments(hurt))).toBeLessThanOrEqual(SEGMENTS_EMPTY);
+  expect(Math.max(...logSegments(fixture))).toBeLessThanOrEqual(SEGMENTS_EMPTY);
 });

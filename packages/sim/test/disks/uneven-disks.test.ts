@@ -13,7 +13,7 @@ test.each(SEEDS)(
     disks.fill([full]);
     disks.sendMany();
     expect(disks.leader).not.toBe(full);
-    expect(disks.hurt.drain()).toHaveLength(disks.sent);
+    expect(disks.fixture.drain()).toHaveLength(disks.sent);
   },
 );
 
@@ -22,10 +22,10 @@ test.each(SEEDS)(
   (seed) => {
     const disks = new UnevenDisks(seed);
     disks.fill(disks.followers);
-    const sent = disks.hurt.sendUntilFull();
-    expect(disks.hurt.drain()).toHaveLength(disks.sent + sent);
-    disks.hurt.send(["after"]);
-    expect(disks.hurt.drain()).toEqual(["after"]);
+    const sent = disks.fixture.sendUntilFull();
+    expect(disks.fixture.drain()).toHaveLength(disks.sent + sent);
+    disks.fixture.send(["after"]);
+    expect(disks.fixture.drain()).toEqual(["after"]);
   },
 );
 
@@ -34,25 +34,25 @@ test.each(SEEDS)(
   (seed) => {
     const disks = new UnevenDisks(seed);
     const [dead, full] = disks.followers;
-    disks.hurt.cluster.crash(dead, "process");
-    disks.hurt.cluster.world.runFor(2_000);
+    disks.fixture.cluster.crash(dead, "process");
+    disks.fixture.cluster.world.runFor(2_000);
     disks.fill([full]);
-    const sent = disks.hurt.sendUntilFull();
-    expect(disks.hurt.drain()).toHaveLength(disks.sent + sent);
+    const sent = disks.fixture.sendUntilFull();
+    expect(disks.fixture.drain()).toHaveLength(disks.sent + sent);
   },
 );
 
 const MEANWHILE: Record<string, (disks: UnevenDisks, full: NodeId) => void> = {
   nothing: () => undefined,
-  "the follower restarts": ({ hurt: { cluster } }, full) => {
+  "the follower restarts": ({ fixture: { cluster } }, full) => {
     cluster.crash(full, "process");
     cluster.start(full);
   },
-  "all nodes restart": ({ hurt }) => {
-    hurt.stopAll();
-    hurt.cluster.startAll();
+  "all nodes restart": ({ fixture }) => {
+    fixture.stopAll();
+    fixture.cluster.startAll();
   },
-  "oversized snapshots are offered": ({ hurt }) => hurt.cluster.world.runFor(30_000),
+  "oversized snapshots are offered": ({ fixture }) => fixture.cluster.world.runFor(30_000),
 };
 
 const CASES = Object.entries(MEANWHILE).flatMap(([what, happens]) =>
@@ -68,10 +68,10 @@ test.each(CASES)(
     const [full] = disks.followers;
     disks.fill([full]);
     disks.sendMany();
-    expect(disks.isBack(full)).toBe(false);
+    expect(disks.isRecovered(full)).toBe(false);
     happens(disks, full);
-    expect(disks.hurt.drain()).toHaveLength(disks.sent);
-    expect(disks.comesBack(full)).toBe(true);
+    expect(disks.fixture.drain()).toHaveLength(disks.sent);
+    expect(disks.recovers(full)).toBe(true);
   },
 );
 
@@ -79,15 +79,15 @@ test.each(CASES)(
   "all nodes recover after a drain when one lagged and the others then filled up (meanwhile: $what; $retainedBytesMax bytes retained; seed $seed)",
   ({ happens, retainedBytesMax, seed }) => {
     const disks = new UnevenDisks(seed, { retainedBytesMax });
-    const { hurt } = disks;
+    const { fixture } = disks;
     const [first, second] = disks.followers;
     disks.fill([first]);
     disks.sendMany();
     disks.fill([second, disks.leader]);
-    const sent = hurt.sendUntilFull();
+    const sent = fixture.sendUntilFull();
     happens(disks, first);
-    expect(hurt.drain()).toHaveLength(disks.sent + sent);
-    expect(hurt.cluster.ids.map((id) => disks.comesBack(id))).toEqual([true, true, true]);
+    expect(fixture.drain()).toHaveLength(disks.sent + sent);
+    expect(fixture.cluster.ids.map((id) => disks.recovers(id))).toEqual([true, true, true]);
   },
 );
 
@@ -98,20 +98,20 @@ test.each(SEEDS)(
     const [full] = disks.followers;
     disks.fill([full]);
     disks.sendMany();
-    disks.hurt.cluster.world.runFor(30_000);
-    disks.hurt.purge();
-    expect(disks.comesBack(full)).toBe(true);
+    disks.fixture.cluster.world.runFor(30_000);
+    disks.fixture.purge();
+    expect(disks.recovers(full)).toBe(true);
   },
 );
 
 test("a follower that gets more space catches up from the log, which is smaller than a snapshot", () => {
   const disks = new UnevenDisks(1, { retainedBytesMax: 2 ** 28 });
-  const { cluster } = disks.hurt;
+  const { cluster } = disks.fixture;
   const [full] = disks.followers;
   disks.fill([full]);
   disks.sendMany();
   cluster.world.runFor(30_000);
   cluster.disk(full).faults.capacityBytes = Number.MAX_SAFE_INTEGER;
-  expect(disks.comesBack(full)).toBe(true);
+  expect(disks.recovers(full)).toBe(true);
   expect(cluster.replica(full)?.storeStats.bodySegments).toBe(0);
 });

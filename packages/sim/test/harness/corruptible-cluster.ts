@@ -24,9 +24,9 @@ const QUEUE = queueId(5);
 const FILLER_QUEUE = queueId(6);
 const BODY_BYTES = 300;
 /** The virtual time after which a call is considered to have failed. */
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
-export class HurtCluster {
+export class CorruptibleCluster {
   readonly cluster: SimCluster;
 
   constructor(options: Partial<ClusterOptions> = {}) {
@@ -42,7 +42,7 @@ export class HurtCluster {
         placement: 1,
         ...fields,
       };
-      this.ask((writer) => encodeCreateQueue(writer, queue));
+      this.submit((writer) => encodeCreateQueue(writer, queue));
     }
   }
 
@@ -67,7 +67,7 @@ export class HurtCluster {
   }
 
   purge(): void {
-    this.ask((writer) => encodePurgeQueue(writer, { requestId: NO_REQUEST_ID, queueId: QUEUE }));
+    this.submit((writer) => encodePurgeQueue(writer, { requestId: NO_REQUEST_ID, queueId: QUEUE }));
   }
 
   /** Receives and tombstones until the queue is empty. Returns the names in delivery order. */
@@ -97,7 +97,7 @@ export class HurtCluster {
       sequence: sequence(at),
       token: fencingToken(grant.tokens[i] ?? 0),
     }));
-    this.ask((writer) =>
+    this.submit((writer) =>
       encodeTombstone(writer, { requestId: NO_REQUEST_ID, queueId: grant.queueId, leases }),
     );
   }
@@ -110,12 +110,12 @@ export class HurtCluster {
   }
 
   /** Flips a bit in the message's body, in every file of the node that holds it and matches `kind`. */
-  hurt(id: NodeId, name: string, kind = /./): void {
+  corruptBody(id: NodeId, name: string, kind = /./): void {
     this.#flipBit(id, { name, kind, at: BODY_BYTES / 2 });
   }
 
   /** Flips a bit in the framing before the body: the message's length, its command or its entry header. */
-  hurtAround(id: NodeId, name: string, kind = /./): void {
+  corruptFraming(id: NodeId, name: string, kind = /./): void {
     this.#flipBit(id, { name, kind, at: -60 });
   }
 
@@ -123,7 +123,7 @@ export class HurtCluster {
    * Generates traffic until `count` long-lived messages have been compacted out of the WAL on every node. Returns their
    * names.
    */
-  outlive(count: number): string[] {
+  compactOutOfWal(count: number): string[] {
     const kept = Array.from({ length: count }, (_, i) => `kept-${i}`);
     const isMoved = (): boolean =>
       this.cluster.ids.every((id) =>
@@ -152,7 +152,7 @@ export class HurtCluster {
     for (const id of this.cluster.ids) this.cluster.crash(id, "process");
   }
 
-  ask(encode: (writer: ByteWriter) => void): EngineReply {
+  submit(encode: (writer: ByteWriter) => void): EngineReply {
     const writer = new ByteWriter();
     encode(writer);
     return this.#call({ kind: "command", command: writer.take() });
@@ -179,8 +179,8 @@ export class HurtCluster {
     let reply: EngineReply | undefined;
     const id = cluster.ids.find((each) => cluster.isUp(each));
     const engine = id === undefined ? undefined : cluster.engine(id);
-    engine?.call(GROUP, request, (answer) => {
-      reply = answer;
+    engine?.call(GROUP, request, (response) => {
+      reply = response;
     });
     cluster.world.runUntil(() => reply !== undefined, 10_000);
     return reply;
@@ -189,7 +189,7 @@ export class HurtCluster {
   /** Retries until the request succeeds, because these tests cause failovers. */
   #call(request: EngineRequest): EngineReply {
     const { cluster } = this;
-    const endMs = cluster.world.nowMs + PATIENCE_MS;
+    const endMs = cluster.world.nowMs + TIMEOUT_MS;
     while (cluster.world.nowMs < endMs) {
       const reply = this.#try(request);
       if (reply !== undefined && reply.kind !== "failed") return reply;

@@ -21,7 +21,7 @@ import { type ClusterOptions, GROUP, SimCluster } from "../../src/cluster/cluste
 import { crc32, digest16 } from "../../src/digests.ts";
 
 const QUEUE = queueId(5);
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 /** Builds a request id from a name and a number that stands for the request's content. */
 export function idOf(name: string, content = 0): RequestId {
@@ -34,7 +34,7 @@ export function keyOf(name: string): RequestId {
   return { kind: "hash", hash: asKeyHash(digest16(new TextEncoder().encode(name))) };
 }
 
-export class Desk {
+export class ScriptedCluster {
   readonly cluster: SimCluster;
 
   constructor(options: Partial<ClusterOptions> = {}, cluster?: SimCluster) {
@@ -44,8 +44,8 @@ export class Desk {
   }
 
   /** Wraps a cluster that has not been started yet. */
-  static at(cluster: SimCluster): Desk {
-    return new Desk({}, cluster);
+  static at(cluster: SimCluster): ScriptedCluster {
+    return new ScriptedCluster({}, cluster);
   }
 
   get leader(): NodeId {
@@ -67,25 +67,25 @@ export class Desk {
   }
 
   /** Crashes the leader and waits for the failover. */
-  loseLeader(): void {
+  crashLeader(): void {
     this.cluster.crash(this.leader, "process");
     this.cluster.awaitLeader(30_000);
   }
 
   /** Crashes and restarts leaders until `node` is elected. */
-  makeLead(node: NodeId): void {
+  makeLeader(node: NodeId): void {
     const { cluster } = this;
     for (let tries = 0; this.leader !== node; tries++) {
       assert(tries < 50, `node ${node} was not elected in 50 failovers`);
       const before = this.leader;
-      this.loseLeader();
+      this.crashLeader();
       cluster.start(before);
       cluster.world.runFor(5_000);
     }
   }
 
   /** Restarts every node in sequence, as a rolling upgrade does. */
-  restartInTurn(): void {
+  rollingRestart(): void {
     const { cluster } = this;
     for (const id of cluster.ids) {
       cluster.crash(id, "process");
@@ -96,24 +96,24 @@ export class Desk {
   }
 
   /** Sends a request to a node and advances time until it responds. */
-  ask(node: NodeId, request: EngineRequest): EngineReply {
-    let answer: EngineReply | undefined;
+  submit(node: NodeId, request: EngineRequest): EngineReply {
+    let response: EngineReply | undefined;
     const engine = must(this.cluster.engine(node), "a running node");
     engine.call(GROUP, request, (reply) => {
-      answer = reply;
+      response = reply;
     });
     const { world } = this.cluster;
     assert(
-      world.runUntil(() => answer !== undefined, PATIENCE_MS),
+      world.runUntil(() => response !== undefined, TIMEOUT_MS),
       "the node did not respond in time",
     );
-    return must(answer, "a response");
+    return must(response, "a response");
   }
 
   command(node: NodeId, encode: (writer: ByteWriter) => void): EngineReply {
     const writer = new ByteWriter();
     encode(writer);
-    return this.ask(node, { kind: "command", command: writer.take() });
+    return this.submit(node, { kind: "command", command: writer.take() });
   }
 
   createQueue(attributes: Partial<QueueAttributes> = {}): void {
@@ -161,13 +161,13 @@ export class Desk {
       visibilityTimeoutMs: more.leaseMs,
     });
     const command = writer.take();
-    const reply = this.ask(node, { kind: "receive", command, waitMs: more.waitMs ?? 0 });
+    const reply = this.submit(node, { kind: "receive", command, waitMs: more.waitMs ?? 0 });
     assert(reply.kind === "granted", `expected a grant, got ${JSON.stringify(reply)}`);
     return reply.grant;
   }
 
   /** Undoes a grant, as a node does when its client is gone. */
-  giveBack(node: NodeId, grant: GrantedOutcome): EngineReply {
+  undoGrant(node: NodeId, grant: GrantedOutcome): EngineReply {
     const leases = Array.from(grant.sequences, (at, i) => ({
       sequence: sequence(at),
       token: fencingToken(grant.tokens[i] ?? 0),

@@ -8,7 +8,7 @@ import { Workload } from "../../src/workload/workload.ts";
 
 const BODY_BYTES = 200;
 
-export class Stored {
+export class SendCounter {
   /** The number of acknowledged sends. */
   acknowledged = 0;
   readonly #cluster: SimCluster;
@@ -53,7 +53,7 @@ export class Stored {
   }
 
   /** Returns the number of messages in the node's state, or 0 if there is no such node. */
-  keptBy(id: NodeId | undefined): number {
+  messageCountOn(id: NodeId | undefined): number {
     const machine = id === undefined ? undefined : this.#cluster.replica(id)?.machine;
     const view = machine?.describe(this.#queue);
     return (view?.available ?? 0) + (view?.inFlight ?? 0);

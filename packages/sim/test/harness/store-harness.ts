@@ -41,7 +41,7 @@ import { World } from "../../src/world.ts";
 export const GROUP: GroupId = groupId(0);
 const CLUSTER = new Uint8Array(16).fill(7);
 /** The virtual time after which a wait fails. */
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 export interface HarnessOptions {
   readonly segmentBytes?: number;
@@ -360,7 +360,7 @@ export class StoreHarness {
   }
 
   #wait(condition: () => boolean, what: string): void {
-    const end = this.world.nowMs + PATIENCE_MS;
+    const end = this.world.nowMs + TIMEOUT_MS;
     while (!condition()) {
       assert(this.world.nowMs < end, `timed out waiting for ${what}; ${text(this.failure)}`);
       this.world.runFor(1);

@@ -1,7 +1,7 @@
 /** A three-node cluster with a backlog, in which selected disks can be made almost full. */
 import { must, type NodeId } from "@kqueuey/base";
 import type { ClusterOptions } from "../../src/cluster/cluster.ts";
-import { HurtCluster } from "./corruptible-cluster.ts";
+import { CorruptibleCluster } from "./corruptible-cluster.ts";
 
 const SEGMENT_BYTES = 256 * 1024;
 /** Half of the reserve is enough for a checkpoint, but all of it is too small for the backlog. */
@@ -9,15 +9,15 @@ const RESERVE_BYTES = 240 * 1024;
 /** Each send takes one WAL block, and together they need more than a node has preallocated. */
 const SENDS = 400;
 /** The virtual time within which a node must recover. */
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 export class UnevenDisks {
-  readonly hurt: HurtCluster;
+  readonly fixture: CorruptibleCluster;
   /** The number of messages sent so far. */
   sent = 0;
 
   constructor(seed: number, options: Partial<ClusterOptions> = {}) {
-    this.hurt = new HurtCluster({
+    this.fixture = new CorruptibleCluster({
       seed,
       walSegmentBytes: SEGMENT_BYTES,
       reserveBytes: RESERVE_BYTES,
@@ -27,18 +27,18 @@ export class UnevenDisks {
   }
 
   get leader(): NodeId {
-    return must(this.hurt.cluster.leader(), "a leader");
+    return must(this.fixture.cluster.leader(), "a leader");
   }
 
   get followers(): readonly [NodeId, NodeId] {
-    const [one, other] = this.hurt.cluster.ids.filter((id) => id !== this.leader);
+    const [one, other] = this.fixture.cluster.ids.filter((id) => id !== this.leader);
     return [must(one, "a follower"), must(other, "another")];
   }
 
   /** Leaves these nodes with less free space than one WAL segment. */
   fill(ids: readonly NodeId[]): void {
     for (const id of ids) {
-      const disk = this.hurt.cluster.disk(id);
+      const disk = this.fixture.cluster.disk(id);
       const used = disk.files().reduce((sum, { bytes }) => sum + bytes, 0);
       disk.faults.capacityBytes = used + SEGMENT_BYTES / 2;
     }
@@ -47,13 +47,13 @@ export class UnevenDisks {
   /** Sends a large backlog. Throws if the sends keep being rejected. */
   sendMany(): void {
     for (let send = 0; send < SENDS; send++) {
-      this.hurt.sendTogether(Array.from({ length: 4 }, () => `message-${this.sent++}`));
+      this.fixture.sendTogether(Array.from({ length: 4 }, () => `message-${this.sent++}`));
     }
   }
 
   /** Whether the node has caught up with the leader, is ready and has free space. */
-  isBack(id: NodeId): boolean {
-    const { cluster } = this.hurt;
+  isRecovered(id: NodeId): boolean {
+    const { cluster } = this.fixture;
     const leader = cluster.leader();
     const engine = cluster.process(id)?.engine;
     if (leader === undefined || engine === undefined) return false;
@@ -62,7 +62,7 @@ export class UnevenDisks {
     return isHealthy && applied(id) === applied(leader);
   }
 
-  comesBack(id: NodeId): boolean {
-    return this.hurt.cluster.world.runUntil(() => this.isBack(id), PATIENCE_MS);
+  recovers(id: NodeId): boolean {
+    return this.fixture.cluster.world.runUntil(() => this.isRecovered(id), TIMEOUT_MS);
   }
 }

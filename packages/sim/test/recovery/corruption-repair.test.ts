@@ -1,116 +1,118 @@
 /** Tests that nodes repair corrupt messages from each other, without any node exiting or entering probation. */
 import { must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { HurtCluster } from "../harness/corruptible-cluster.ts";
+import { CorruptibleCluster } from "../harness/corruptible-cluster.ts";
 
 const NAMES = Array.from({ length: 40 }, (_, i) => `message-${i}`);
 
-function nodesOf(hurt: HurtCluster): [NodeId, NodeId, NodeId] {
-  const [a, b, c] = hurt.cluster.ids;
+function nodesOf(fixture: CorruptibleCluster): [NodeId, NodeId, NodeId] {
+  const [a, b, c] = fixture.cluster.ids;
   return [must(a, "1"), must(b, "2"), must(c, "3")];
 }
 
-function expectHealthy({ cluster }: HurtCluster): void {
-  expect(cluster.deaths).toEqual([]);
+function expectHealthy({ cluster }: CorruptibleCluster): void {
+  expect(cluster.fatalExits).toEqual([]);
   for (const id of cluster.ids) {
     expect(cluster.replica(id)?.raft.status().probation, `node ${id}`).toBe(false);
   }
 }
 
 test("all messages are delivered when each of three nodes starts with a different corrupt message", () => {
-  const hurt = new HurtCluster();
-  hurt.send(NAMES);
-  hurt.stopAll();
-  const [a, b, c] = nodesOf(hurt);
-  hurt.hurt(a, "message-3");
-  hurt.hurt(b, "message-17");
-  hurt.hurt(c, "message-30");
-  hurt.cluster.startAll();
-  hurt.cluster.awaitLeader(10_000);
-  expect(hurt.drain()).toEqual(NAMES);
-  expectHealthy(hurt);
+  const fixture = new CorruptibleCluster();
+  fixture.send(NAMES);
+  fixture.stopAll();
+  const [a, b, c] = nodesOf(fixture);
+  fixture.corruptBody(a, "message-3");
+  fixture.corruptBody(b, "message-17");
+  fixture.corruptBody(c, "message-30");
+  fixture.cluster.startAll();
+  fixture.cluster.awaitLeader(10_000);
+  expect(fixture.drain()).toEqual(NAMES);
+  expectHealthy(fixture);
 });
 
 test("two nodes with different corrupt messages deliver everything while the third stays down", () => {
-  const hurt = new HurtCluster();
-  hurt.send(NAMES);
-  hurt.stopAll();
-  const [a, b] = nodesOf(hurt);
-  hurt.hurt(a, "message-3");
-  hurt.hurtAround(a, "message-5");
-  hurt.hurt(b, "message-17");
-  hurt.hurtAround(b, "message-39");
-  hurt.cluster.start(a);
-  hurt.cluster.start(b);
-  hurt.cluster.awaitLeader(10_000);
-  expect(hurt.drain()).toEqual(NAMES);
-  expect(hurt.cluster.deaths).toEqual([]);
+  const fixture = new CorruptibleCluster();
+  fixture.send(NAMES);
+  fixture.stopAll();
+  const [a, b] = nodesOf(fixture);
+  fixture.corruptBody(a, "message-3");
+  fixture.corruptFraming(a, "message-5");
+  fixture.corruptBody(b, "message-17");
+  fixture.corruptFraming(b, "message-39");
+  fixture.cluster.start(a);
+  fixture.cluster.start(b);
+  fixture.cluster.awaitLeader(10_000);
+  expect(fixture.drain()).toEqual(NAMES);
+  expect(fixture.cluster.fatalExits).toEqual([]);
 });
 
 test("a running leader repairs corrupt messages on reading them and keeps its leadership", () => {
-  const hurt = new HurtCluster({ cacheBytesMax: 0 });
-  hurt.send(NAMES);
-  hurt.cluster.world.runFor(300);
-  const leader = hurt.cluster.awaitLeader(10_000);
-  for (const [at, id] of hurt.cluster.ids.entries()) hurt.hurt(id, `message-${3 + at}`);
-  hurt.hurtAround(leader, "message-9");
-  expect(hurt.drain()).toEqual(NAMES);
-  expectHealthy(hurt);
-  expect(hurt.cluster.leader()).toBe(leader);
+  const fixture = new CorruptibleCluster({ cacheBytesMax: 0 });
+  fixture.send(NAMES);
+  fixture.cluster.world.runFor(300);
+  const leader = fixture.cluster.awaitLeader(10_000);
+  for (const [at, id] of fixture.cluster.ids.entries())
+    fixture.corruptBody(id, `message-${3 + at}`);
+  fixture.corruptFraming(leader, "message-9");
+  expect(fixture.drain()).toEqual(NAMES);
+  expectHealthy(fixture);
+  expect(fixture.cluster.leader()).toBe(leader);
 });
 
 test("corrupt bodies that were compacted out of the WAL are repaired", () => {
-  const hurt = new HurtCluster({
+  const fixture = new CorruptibleCluster({
     cacheBytesMax: 0,
     checkpointEveryBytes: 16 * 1024,
     walSegmentBytes: 64 * 1024,
     retainedBytesMax: 16 * 1024,
   });
-  const kept = hurt.outlive(8);
-  const [a, b] = nodesOf(hurt);
-  hurt.hurt(a, must(kept[1], "a name"), /bodies-/);
-  hurt.hurtAround(a, must(kept[2], "a name"), /bodies-/);
-  hurt.hurt(b, must(kept[5], "a name"), /bodies-/);
-  hurt.stopAll();
-  hurt.cluster.start(a);
-  hurt.cluster.start(b);
-  hurt.cluster.awaitLeader(10_000);
-  expect(hurt.drain().sort()).toEqual([...kept].sort());
-  expect(hurt.cluster.deaths).toEqual([]);
+  const kept = fixture.compactOutOfWal(8);
+  const [a, b] = nodesOf(fixture);
+  fixture.corruptBody(a, must(kept[1], "a name"), /bodies-/);
+  fixture.corruptFraming(a, must(kept[2], "a name"), /bodies-/);
+  fixture.corruptBody(b, must(kept[5], "a name"), /bodies-/);
+  fixture.stopAll();
+  fixture.cluster.start(a);
+  fixture.cluster.start(b);
+  fixture.cluster.awaitLeader(10_000);
+  expect(fixture.drain().sort()).toEqual([...kept].sort());
+  expect(fixture.cluster.fatalExits).toEqual([]);
 });
 
 test("a message that is corrupt on all nodes blocks nothing, is listed as lost and can be discarded", () => {
-  const hurt = new HurtCluster();
-  hurt.send(NAMES);
-  hurt.stopAll();
-  for (const id of hurt.cluster.ids) hurt.hurt(id, "message-12");
-  hurt.cluster.startAll();
-  const leader = hurt.cluster.awaitLeader(10_000);
-  expect(hurt.drain()).toEqual(NAMES.filter((name) => name !== "message-12"));
-  expectHealthy(hurt);
-  expect(hurt.depth()).toBe(1);
-  const lost = must(hurt.cluster.replica(leader), "a leader").lost.list(10);
+  const fixture = new CorruptibleCluster();
+  fixture.send(NAMES);
+  fixture.stopAll();
+  for (const id of fixture.cluster.ids) fixture.corruptBody(id, "message-12");
+  fixture.cluster.startAll();
+  const leader = fixture.cluster.awaitLeader(10_000);
+  expect(fixture.drain()).toEqual(NAMES.filter((name) => name !== "message-12"));
+  expectHealthy(fixture);
+  expect(fixture.depth()).toBe(1);
+  const lost = must(fixture.cluster.replica(leader), "a leader").lost.list(10);
   expect(lost).toMatchObject([{ queue: "q-5", messageId: expect.any(String) }]);
   // Discard on every node, so that the next leader knows about it too.
-  for (const id of hurt.cluster.ids) hurt.cluster.replica(id)?.giveUpLost(lost, () => undefined);
-  hurt.cluster.replica(leader)?.raft.stepDownFor("shutdown");
-  hurt.cluster.world.runFor(60_000);
-  expect(hurt.drain()).toEqual([]);
-  hurt.cluster.world.runFor(1_000);
-  expect(hurt.depth()).toBe(0);
+  for (const id of fixture.cluster.ids)
+    fixture.cluster.replica(id)?.giveUpLost(lost, () => undefined);
+  fixture.cluster.replica(leader)?.raft.stepDownFor("shutdown");
+  fixture.cluster.world.runFor(60_000);
+  expect(fixture.drain()).toEqual([]);
+  fixture.cluster.world.runFor(1_000);
+  expect(fixture.depth()).toBe(0);
 });
 
 test("a lost message that is discarded before any receive reaches it stays discarded after a restart", () => {
-  const hurt = new HurtCluster();
-  const { cluster } = hurt;
-  hurt.send(NAMES);
-  hurt.stopAll();
-  for (const id of cluster.ids) hurt.hurt(id, "message-12");
+  const fixture = new CorruptibleCluster();
+  const { cluster } = fixture;
+  fixture.send(NAMES);
+  fixture.stopAll();
+  for (const id of cluster.ids) fixture.corruptBody(id, "message-12");
   cluster.startAll();
-  hurt.drain();
+  fixture.drain();
   const lost = must(cluster.replica(cluster.awaitLeader(10_000)), "a leader").lost.list(10);
   const restart = (): void => {
-    hurt.stopAll();
+    fixture.stopAll();
     cluster.startAll();
     cluster.awaitLeader(10_000);
   };
@@ -118,19 +120,19 @@ test("a lost message that is discarded before any receive reaches it stays disca
   for (const id of cluster.ids) cluster.replica(id)?.giveUpLost(lost, () => undefined);
   restart();
   cluster.world.runFor(60_000);
-  expect(hurt.drain()).toEqual([]);
+  expect(fixture.drain()).toEqual([]);
   cluster.world.runFor(1_000);
-  expect(hurt.depth()).toBe(0);
+  expect(fixture.depth()).toBe(0);
 });
 
 test("every node reports a command that is corrupt on all disks, and restoring one disk image recovers it", () => {
-  const hurt = new HurtCluster();
-  const { cluster } = hurt;
-  hurt.send(NAMES);
-  hurt.stopAll();
-  const [a] = nodesOf(hurt);
+  const fixture = new CorruptibleCluster();
+  const { cluster } = fixture;
+  fixture.send(NAMES);
+  fixture.stopAll();
+  const [a] = nodesOf(fixture);
   const image = cluster.image(a);
-  for (const id of cluster.ids) hurt.hurtAround(id, "message-12");
+  for (const id of cluster.ids) fixture.corruptFraming(id, "message-12");
   cluster.startAll();
   cluster.world.runFor(20_000);
   for (const id of cluster.ids) {
@@ -145,41 +147,42 @@ test("every node reports a command that is corrupt on all disks, and restoring o
   cluster.disk(a).restore(image);
   cluster.start(a);
   cluster.awaitLeader(120_000);
-  expect(hurt.drain()).toEqual(NAMES);
-  expectHealthy(hurt);
+  expect(fixture.drain()).toEqual(NAMES);
+  expectHealthy(fixture);
 });
 
 test("a leader with corrupt bodies sends a snapshot, and only the body that no node has is lost", () => {
-  const hurt = new HurtCluster({
+  const fixture = new CorruptibleCluster({
     cacheBytesMax: 0,
     checkpointEveryBytes: 16 * 1024,
     walSegmentBytes: 64 * 1024,
     retainedBytesMax: 16 * 1024,
   });
-  const { cluster } = hurt;
-  const kept = hurt.outlive(8);
+  const { cluster } = fixture;
+  const kept = fixture.compactOutOfWal(8);
   const leader = cluster.awaitLeader(10_000);
   const [behind, third] = cluster.ids.filter((id) => id !== leader);
   const late = must(behind, "a follower");
-  for (const id of [leader, must(third, "a follower")]) hurt.hurt(id, must(kept[3], "a name"));
-  hurt.hurt(leader, must(kept[5], "a name"));
+  for (const id of [leader, must(third, "a follower")])
+    fixture.corruptBody(id, must(kept[3], "a name"));
+  fixture.corruptBody(leader, must(kept[5], "a name"));
   cluster.crash(late, "process");
   cluster.wipe(late);
   cluster.start(late);
   cluster.world.runUntil(() => cluster.replica(late)?.raft.status().probation === false, 60_000);
-  expect(cluster.deaths).toEqual([]);
-  expect(hurt.drain().sort()).toEqual(kept.filter((name) => name !== kept[3]).sort());
+  expect(cluster.fatalExits).toEqual([]);
+  expect(fixture.drain().sort()).toEqual(kept.filter((name) => name !== kept[3]).sort());
 });
 
 test("a corrupt body that a leader replicates is not delivered by the next leader", () => {
-  const hurt = new HurtCluster({ cacheBytesMax: 64 * 1024 * 1024 });
-  const { cluster } = hurt;
-  const [a, b, c] = nodesOf(hurt);
+  const fixture = new CorruptibleCluster({ cacheBytesMax: 64 * 1024 * 1024 });
+  const { cluster } = fixture;
+  const [a, b, c] = nodesOf(fixture);
   cluster.crash(c, "process");
   cluster.awaitLeader(10_000);
-  hurt.send(NAMES);
-  hurt.stopAll();
-  hurt.hurt(a, "message-12");
+  fixture.send(NAMES);
+  fixture.stopAll();
+  fixture.corruptBody(a, "message-12");
   cluster.start(a);
   cluster.start(c);
   expect(cluster.awaitLeader(20_000)).toBe(a);
@@ -187,28 +190,28 @@ test("a corrupt body that a leader replicates is not delivered by the next leade
   cluster.replica(a)?.raft.stepDownFor("shutdown");
   cluster.world.runUntil(() => cluster.leader() === c, 10_000);
   // The new leader has the corrupt body in its cache. Only the stopped node has the intact message.
-  expect(hurt.drain()).toEqual(NAMES.filter((name) => name !== "message-12"));
+  expect(fixture.drain()).toEqual(NAMES.filter((name) => name !== "message-12"));
   cluster.start(b);
   cluster.world.runFor(60_000);
-  expect(hurt.drain()).toEqual(["message-12"]);
-  expect(cluster.deaths).toEqual([]);
+  expect(fixture.drain()).toEqual(["message-12"]);
+  expect(cluster.fatalExits).toEqual([]);
 });
 
 test("a node that bootstrapped the cluster alone repairs from nodes that joined later", () => {
-  const hurt = new HurtCluster({ nodes: 1, namesMembers: true });
-  const { cluster } = hurt;
+  const fixture = new CorruptibleCluster({ nodes: 1, namesMembers: true });
+  const { cluster } = fixture;
   const founder = must(cluster.ids[0], "1");
-  const joined = cluster.enlist();
+  const joined = cluster.addMachine();
   cluster.start(joined);
   cluster.replica(founder)?.raft.changeMembership([{ kind: "add", id: joined }]);
   cluster.world.runFor(20_000);
-  hurt.send(NAMES);
+  fixture.send(NAMES);
   cluster.world.runFor(2_000);
-  hurt.stopAll();
-  hurt.hurtAround(founder, "message-12");
+  fixture.stopAll();
+  fixture.corruptFraming(founder, "message-12");
   cluster.start(joined);
   cluster.start(founder);
   cluster.awaitLeader(10_000);
-  expect(hurt.drain()).toEqual(NAMES);
-  expectHealthy(hurt);
+  expect(fixture.drain()).toEqual(NAMES);
+  expectHealthy(fixture);
 });

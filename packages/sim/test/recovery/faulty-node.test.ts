@@ -10,7 +10,7 @@ import { Workload } from "../../src/workload/workload.ts";
 function busyCluster(): {
   readonly cluster: SimCluster;
   readonly workload: Workload;
-  readonly deaths: string[];
+  readonly fatalExits: string[];
 } {
   const cluster = new SimCluster({ seed: 3, nodes: 3 });
   cluster.startAll();
@@ -19,28 +19,28 @@ function busyCluster(): {
   workload.createQueues();
   workload.start();
   cluster.world.runFor(500);
-  const deaths: string[] = [];
-  cluster.onDeath = ({ node, reason }) => {
-    deaths.push(`${node}: ${reason}`);
+  const fatalExits: string[] = [];
+  cluster.onFatalExit = ({ node, reason }) => {
+    fatalExits.push(`${node}: ${reason}`);
     cluster.world.schedule(500, () => cluster.start(node));
     return true;
   };
-  return { cluster, workload, deaths };
+  return { cluster, workload, fatalExits };
 }
 
 test("a leader whose state diverges from the majority exits, and the followers keep running", () => {
-  const { cluster, deaths } = busyCluster();
+  const { cluster, fatalExits } = busyCluster();
   const diverged = must(cluster.leader(), "a leader");
   const { machine } = must(cluster.replica(diverged), "its replica");
   Object.defineProperty(machine, "chainHash", { get: () => "00000000deadbeef" });
-  expect(cluster.world.runUntil(() => deaths.length > 0, 20_000)).toBe(true);
+  expect(cluster.world.runUntil(() => fatalExits.length > 0, 20_000)).toBe(true);
   cluster.world.runFor(1_000);
-  expect(deaths).toHaveLength(1);
-  expect(deaths[0]).toMatch(new RegExp(`^${diverged}: state of group 0 .* a majority`));
+  expect(fatalExits).toHaveLength(1);
+  expect(fatalExits[0]).toMatch(new RegExp(`^${diverged}: state of group 0 .* a majority`));
 });
 
 test("a follower whose boot counter is too large for a log record does not crash the leader", () => {
-  const { cluster, workload, deaths } = busyCluster();
+  const { cluster, workload, fatalExits } = busyCluster();
   const leader = must(cluster.leader(), "a leader");
   const follower = must(
     cluster.ids.find((id) => id !== leader),
@@ -57,7 +57,7 @@ test("a follower whose boot counter is too large for a log record does not crash
   cluster.start(follower);
   const before = workload.acknowledged;
   cluster.world.runFor(2_500);
-  expect(deaths).toEqual([]);
+  expect(fatalExits).toEqual([]);
   expect(workload.acknowledged).toBeGreaterThan(before);
   expect(must(cluster.replica(follower), "its replica").raft.status().leader).not.toBe(0);
 });

@@ -6,17 +6,17 @@
 import { must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { SimCluster } from "../../src/cluster/cluster.ts";
-import { Stored } from "../harness/send-counter.ts";
+import { SendCounter } from "../harness/send-counter.ts";
 
 interface Fixture {
   readonly cluster: SimCluster;
-  readonly stored: Stored;
+  readonly sends: SendCounter;
   /** The old leader, which has lost power. */
   readonly leader: NodeId;
   /** One of the two followers that had all entries. It is down. */
   readonly victim: NodeId;
   /** Heals the partition of the two lagging nodes. */
-  mend(): void;
+  heal(): void;
 }
 
 function setUp(seed: number, bootstrap = false): Fixture {
@@ -26,27 +26,27 @@ function setUp(seed: number, bootstrap = false): Fixture {
   const leader = cluster.awaitLeader(30_000);
   const [victim, third, ...behind] = cluster.ids.filter((id) => id !== leader);
   const [b, c] = [must(victim, "a follower"), must(third, "a second follower")];
-  const stored = new Stored(cluster);
-  const mends = behind.map((id) => network.isolate(id, [leader, b, c]));
-  stored.sendMany(leader, 60, 20);
+  const sends = new SendCounter(cluster);
+  const heals = behind.map((id) => network.isolate(id, [leader, b, c]));
+  sends.sendMany(leader, 60, 20);
   world.runFor(500);
-  expect(stored.acknowledged).toBe(60);
+  expect(sends.acknowledged).toBe(60);
   cluster.crash(leader, "power");
   cluster.crash(b, "power");
-  const mend = (): void => {
-    for (const each of mends) each();
+  const heal = (): void => {
+    for (const each of heals) each();
   };
-  return { cluster, stored, leader, victim: b, mend };
+  return { cluster, sends, leader, victim: b, heal };
 }
 
 /** Restarts the old leader after a while and returns the number of messages that the cluster then has. */
-function finalMessageCount({ cluster, stored, leader }: Fixture): number {
+function finalMessageCount({ cluster, sends, leader }: Fixture): number {
   const { world } = cluster;
   world.runFor(8_000);
   cluster.startAll();
   expect(cluster.isUp(leader)).toBe(true);
   world.runFor(8_000);
-  return stored.keptBy(cluster.leader());
+  return sends.messageCountOn(cluster.leader());
 }
 
 test.each([2, 3])(
@@ -58,13 +58,13 @@ test.each([2, 3])(
     for (const { path } of disk.files()) {
       if (path.endsWith("/manifest")) disk.overwrite(path, 16, new Uint8Array(64));
     }
-    fixture.mend();
+    fixture.heal();
     cluster.start(victim);
     const isQuarantined = (): boolean => disk.files().some(({ path }) => path.includes("damaged-"));
     expect(cluster.world.runUntil(isQuarantined, 1_000)).toBe(true);
     cluster.crash(victim, "power");
     cluster.start(victim);
-    expect(finalMessageCount(fixture)).toBe(fixture.stored.acknowledged);
+    expect(finalMessageCount(fixture)).toBe(fixture.sends.acknowledged);
   },
 );
 
@@ -74,9 +74,9 @@ test.each([2])(
     const fixture = setUp(seed, true);
     const { cluster, victim } = fixture;
     cluster.wipe(victim);
-    fixture.mend();
+    fixture.heal();
     cluster.start(victim);
-    expect(finalMessageCount(fixture)).toBe(fixture.stored.acknowledged);
+    expect(finalMessageCount(fixture)).toBe(fixture.sends.acknowledged);
   },
 );
 
@@ -85,8 +85,8 @@ test("two wiped nodes with --bootstrap elect no leader while the third node has 
   const { world } = cluster;
   cluster.startAll();
   const leader = cluster.awaitLeader(30_000);
-  const stored = new Stored(cluster);
-  stored.sendMany(leader, 20, 20);
+  const sends = new SendCounter(cluster);
+  sends.sendMany(leader, 20, 20);
   const wiped = cluster.ids.filter((id) => id !== leader);
   for (const id of cluster.ids) cluster.crash(id, "process");
   for (const id of wiped) cluster.wipe(id);

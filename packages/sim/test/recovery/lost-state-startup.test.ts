@@ -6,7 +6,7 @@ import { assert, must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { SimCluster } from "../../src/cluster/cluster.ts";
 import type { DiskImage, SimulatedDisk } from "../../src/disk/disk.ts";
-import { Stored } from "../harness/send-counter.ts";
+import { SendCounter } from "../harness/send-counter.ts";
 
 /** More than the number of effects in the startup of a node with a corrupt disk. */
 const EFFECTS_MAX = 400;
@@ -29,7 +29,7 @@ function corruptFollower(corrupt: (disk: SimulatedDisk) => void): CorruptNode {
     cluster.ids.find((each) => each !== leader),
     "a follower",
   );
-  new Stored(cluster).sendMany(leader, 60, 20);
+  new SendCounter(cluster).sendMany(leader, 60, 20);
   world.runFor(500);
   const durable = must(cluster.replica(id), "its replica").raft.status().durable;
   for (const each of cluster.ids) cluster.crash(each, "process");

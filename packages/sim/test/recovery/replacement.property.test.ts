@@ -6,7 +6,7 @@ import { type NodeId, Prng } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { SimCluster } from "../../src/cluster/cluster.ts";
 import { planOf } from "../../src/plan.ts";
-import { type Direction, execute } from "../../src/run.ts";
+import { execute, type Scenario } from "../../src/run.ts";
 
 const RETRY_INTERVAL_MS = 50;
 const LIMIT_MS = 60_000;
@@ -45,7 +45,7 @@ const FAULTS: readonly ((
   },
 ];
 
-function replaceOne(seed: number): Direction {
+function replaceOne(seed: number): Scenario {
   const random = new Prng(seed);
   return (cluster) => {
     const { world } = cluster;
@@ -54,7 +54,7 @@ function replaceOne(seed: number): Direction {
     const old = random.pick(cluster.ids);
     cluster.crash(old, "power");
     cluster.retire(old);
-    const newcomer = cluster.enlist();
+    const newcomer = cluster.addMachine();
     cluster.start(newcomer);
     for (let left = random.between(1, 3); left > 0; left--) {
       const fault = random.pick(FAULTS);
@@ -89,7 +89,7 @@ const SEEDS = Array.from(
 );
 
 test.each(SEEDS)("a failed node is replaced despite further faults (seed %i)", (seed) => {
-  const plan = { ...planOf(seed, { faultyMs: 1_000 }), nodes: 3, strikes: [], lastingMinority: [] };
+  const plan = { ...planOf(seed, { faultyMs: 1_000 }), nodes: 3, faults: [], lastingMinority: [] };
   const result = execute(plan, replaceOne(seed));
   expect(result.violations).toEqual([]);
   expect(result.acknowledged).toBeGreaterThan(0);

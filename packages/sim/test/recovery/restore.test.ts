@@ -6,10 +6,10 @@ import { expect, test } from "vitest";
 import { NodeClocks, TRUE_CLOCK } from "../../src/cluster/clocks.ts";
 import { SimCluster } from "../../src/cluster/cluster.ts";
 import { crc32, digest16 } from "../../src/digests.ts";
-import { HurtCluster } from "../harness/corruptible-cluster.ts";
-import { Desk } from "../harness/scripted-cluster.ts";
+import { CorruptibleCluster } from "../harness/corruptible-cluster.ts";
+import { ScriptedCluster } from "../harness/scripted-cluster.ts";
 
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 interface Backup {
   readonly manifest: Uint8Array;
@@ -31,7 +31,7 @@ function runInEngine<T>(
     });
   });
   assert(
-    cluster.world.runUntil(() => result !== undefined, PATIENCE_MS),
+    cluster.world.runUntil(() => result !== undefined, TIMEOUT_MS),
     "the request did not complete in time",
   );
   return must(result, "a result");
@@ -93,58 +93,58 @@ function restore(cluster: SimCluster, nodeId: NodeId, backup: Backup): string {
     cluster.world.schedule(10, tick);
   };
   tick();
-  cluster.world.runUntil(() => result !== "", PATIENCE_MS);
+  cluster.world.runUntil(() => result !== "", TIMEOUT_MS);
   disk.crash("process");
   return result;
 }
 
 test("a restored cluster has every message of the backup, and its fencing tokens keep increasing", () => {
-  const desk = new Desk();
-  desk.createQueue();
-  for (const text of ["a", "b", "c"]) desk.send(desk.leader, text);
-  const before = desk.receive(desk.leader, { leaseMs: 1_000 });
-  const backup = backupOf(desk.cluster, must(desk.followers[0], "a follower"));
-  desk.send(desk.leader, "later");
+  const sim = new ScriptedCluster();
+  sim.createQueue();
+  for (const text of ["a", "b", "c"]) sim.send(sim.leader, text);
+  const before = sim.receive(sim.leader, { leaseMs: 1_000 });
+  const backup = backupOf(sim.cluster, must(sim.followers[0], "a follower"));
+  sim.send(sim.leader, "later");
 
   const cluster = new SimCluster({ seed: 9, nodes: 5 });
   cluster.world.runFor(backup.madeAtMs + 5_000);
   for (const id of cluster.ids) expect(restore(cluster, id, backup)).toBe("done");
-  const restored = Desk.at(cluster);
+  const restored = ScriptedCluster.at(cluster);
   const tokens = [1, 2, 3].map(() => restored.receive(restored.leader).tokens[0] ?? 0);
   expect(restored.receive(restored.leader).count).toBe(0);
   for (const token of tokens) expect(token).toBeGreaterThan(before.tokens[0] ?? 0);
   restored.send(restored.leader, "new");
-  restored.loseLeader();
+  restored.crashLeader();
   expect(restored.receive(restored.leader).count).toBe(1);
   const states = cluster.views().map(({ replica }) => replica.machine.checkInvariants());
   expect(states).toEqual(states.map(() => undefined));
 });
 
 test("a backup omits a message that is corrupt on every disk, but keeps the rest of its batch", () => {
-  const hurt = new HurtCluster({ nodes: 1 });
-  hurt.sendTogether(["a", "lost", "c"]);
-  hurt.stopAll();
-  const [node] = hurt.cluster.ids;
-  hurt.hurt(must(node, "a node"), "lost");
-  hurt.cluster.startAll();
-  const backup = backupOf(hurt.cluster, hurt.cluster.awaitLeader(30_000));
+  const fixture = new CorruptibleCluster({ nodes: 1 });
+  fixture.sendTogether(["a", "lost", "c"]);
+  fixture.stopAll();
+  const [node] = fixture.cluster.ids;
+  fixture.corruptBody(must(node, "a node"), "lost");
+  fixture.cluster.startAll();
+  const backup = backupOf(fixture.cluster, fixture.cluster.awaitLeader(30_000));
 
   const cluster = new SimCluster({ seed: 9, nodes: 1 });
   cluster.world.runFor(backup.madeAtMs);
   for (const id of cluster.ids) expect(restore(cluster, id, backup)).toBe("done");
-  const restored = Desk.at(cluster);
+  const restored = ScriptedCluster.at(cluster);
   const received = [1, 2, 3].flatMap(() => [...restored.receive(restored.leader).sequences]);
   expect(received).toEqual([1, 3]);
 });
 
 test("restoring into a non-empty directory fails and leaves the node usable", () => {
-  const desk = new Desk();
-  desk.createQueue();
-  const backup = backupOf(desk.cluster, desk.leader);
-  const node = must(desk.followers[0], "a follower");
-  desk.cluster.crash(node, "process");
-  expect(restore(desk.cluster, node, backup)).toContain("not empty");
-  desk.cluster.start(node);
-  desk.cluster.world.runFor(1_000);
-  expect(desk.cluster.isUp(node)).toBe(true);
+  const sim = new ScriptedCluster();
+  sim.createQueue();
+  const backup = backupOf(sim.cluster, sim.leader);
+  const node = must(sim.followers[0], "a follower");
+  sim.cluster.crash(node, "process");
+  expect(restore(sim.cluster, node, backup)).toContain("not empty");
+  sim.cluster.start(node);
+  sim.cluster.world.runFor(1_000);
+  expect(sim.cluster.isUp(node)).toBe(true);
 });

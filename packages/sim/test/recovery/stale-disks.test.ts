@@ -2,7 +2,7 @@
 import { must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { SimCluster } from "../../src/cluster/cluster.ts";
-import { Stored } from "../harness/send-counter.ts";
+import { SendCounter } from "../harness/send-counter.ts";
 
 function isReady(cluster: SimCluster, id: NodeId): boolean {
   const engine = cluster.process(id)?.engine;
@@ -16,10 +16,10 @@ test.each([2])(
     const { world } = cluster;
     cluster.startAll();
     const leader = cluster.awaitLeader(30_000);
-    const stored = new Stored(cluster);
-    stored.sendMany(leader, 20, 20);
+    const sends = new SendCounter(cluster);
+    sends.sendMany(leader, 20, 20);
     const images = new Map(cluster.ids.map((id) => [id, cluster.image(id)]));
-    stored.sendMany(leader, 150, 10);
+    sends.sendMany(leader, 150, 10);
     const [one, two] = cluster.ids.filter((id) => id !== leader);
     for (const id of [must(one, "a follower"), must(two, "a second follower")]) {
       cluster.crash(id, "process");
@@ -28,8 +28,8 @@ test.each([2])(
       expect(world.runUntil(() => isReady(cluster, id), 60_000)).toBe(true);
     }
     world.runFor(10_000);
-    expect(stored.acknowledged).toBe(170);
-    expect(stored.keptBy(cluster.leader())).toBe(170);
+    expect(sends.acknowledged).toBe(170);
+    expect(sends.messageCountOn(cluster.leader())).toBe(170);
   },
 );
 
@@ -52,10 +52,10 @@ test("when a majority has stale disks, the leader logs which acknowledged entrie
   const { world } = cluster;
   cluster.startAll();
   const leader = cluster.awaitLeader(30_000);
-  const stored = new Stored(cluster);
-  stored.sendMany(leader, 20, 20);
+  const sends = new SendCounter(cluster);
+  sends.sendMany(leader, 20, 20);
   const images = new Map(cluster.ids.map((id) => [id, cluster.image(id)]));
-  stored.sendMany(leader, 50, 10);
+  sends.sendMany(leader, 50, 10);
   const old = cluster.ids.filter((id) => id !== leader);
   for (const id of old) cluster.crash(id, "process");
   for (const id of old) cluster.disk(id).restore(must(images.get(id), "its disk image"));
@@ -88,9 +88,9 @@ test("disk images taken from running nodes at different times elect no leader, a
   const { world, ids } = cluster;
   cluster.startAll();
   const leader = cluster.awaitLeader(30_000);
-  const stored = new Stored(cluster);
+  const sends = new SendCounter(cluster);
   const images = ids.map((id) => {
-    stored.sendMany(leader, 50, 50);
+    sends.sendMany(leader, 50, 50);
     return cluster.image(id);
   });
   for (const id of ids) cluster.crash(id, "process");

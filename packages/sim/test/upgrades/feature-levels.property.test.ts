@@ -3,7 +3,7 @@
  * read. The feature level rises once all nodes are upgraded.
  */
 import { expect, test } from "vitest";
-import { olderOf, updateInTurn } from "../../planted/scenarios/older-nodes.ts";
+import { olderOf, rollingUpgrade } from "../../planted/scenarios/older-nodes.ts";
 import { planOf } from "../../src/plan.ts";
 import { execute } from "../../src/run.ts";
 
@@ -15,11 +15,11 @@ test.each(SEEDS)(
     const plan = {
       ...planOf(seed, { faultyMs: 1_000 }),
       nodes: 3,
-      strikes: [],
+      faults: [],
       lastingMinority: [],
     };
     const older = olderOf(seed);
-    const result = execute(plan, updateInTurn(seed, older), older);
+    const result = execute(plan, rollingUpgrade(seed, older), older);
     expect(result.violations).toEqual([]);
     expect(result.acknowledged).toBeGreaterThan(0);
   },

@@ -68,7 +68,7 @@ interface Running {
 function begin(): Running {
   const cluster = new SimCluster({ seed: 3, nodes: 3, checkpointEveryBytes: 16 * 1024 });
   const ends = new Map<NodeId, string>();
-  cluster.onDeath = ({ node, reason }) => {
+  cluster.onFatalExit = ({ node, reason }) => {
     ends.set(node, reason);
     return true;
   };

@@ -2,18 +2,18 @@
 import { QueueMachine } from "@kqueuey/queue";
 import { expect, test, vi } from "vitest";
 import { SimCluster } from "../../src/cluster/cluster.ts";
-import { Stored } from "../harness/send-counter.ts";
+import { SendCounter } from "../harness/send-counter.ts";
 
 test("a node that cannot decode an intact checkpoint exits and leaves it unchanged", () => {
   const cluster = new SimCluster({ seed: 3, nodes: 3, checkpointEveryBytes: 16 * 1024 });
   const { world } = cluster;
   cluster.startAll();
-  const stored = new Stored(cluster);
-  stored.sendMany(cluster.awaitLeader(30_000), 150, 10);
+  const sends = new SendCounter(cluster);
+  sends.sendMany(cluster.awaitLeader(30_000), 150, 10);
   world.runFor(2_000);
   for (const id of cluster.ids) cluster.crash(id, "process");
   const reasons: string[] = [];
-  cluster.onDeath = ({ reason }) => reasons.push(reason) > 0;
+  cluster.onFatalExit = ({ reason }) => reasons.push(reason) > 0;
   const load = vi.spyOn(QueueMachine.prototype, "loadUnit").mockReturnValue("it is malformed");
   try {
     for (let start = 0; start < 2; start++) {
@@ -26,5 +26,5 @@ test("a node that cannot decode an intact checkpoint exits and leaves it unchang
   expect(reasons.length).toBe(6);
   for (const reason of reasons) expect(reason).toContain("nothing was changed");
   cluster.startAll();
-  expect(stored.keptBy(cluster.awaitLeader(30_000))).toBe(stored.acknowledged);
+  expect(sends.messageCountOn(cluster.awaitLeader(30_000))).toBe(sends.acknowledged);
 });
