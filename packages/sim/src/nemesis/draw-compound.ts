@@ -30,6 +30,7 @@ interface Draw {
 }
 
 interface FaultClass {
+  /** The name of the class's random stream. Changing it changes the plans of all seeds. */
   readonly name: string;
   /** The class is enabled in one of this many seeds. */
   readonly oneIn: number;
