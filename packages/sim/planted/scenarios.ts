@@ -35,7 +35,7 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   "removed-unaware": removedUnaware,
   "corrupt-wal-middle": corruptWalMiddle,
   "corruption-then-power-loss": corruptionThenPowerLoss,
-  longOutage,
+  "long-outage": longOutage,
   "slow-disk-then-power-loss": slowDiskThenPowerLoss,
   "crash-then-power-loss": crashThenPowerLoss,
   "corrupt-entry-replicated": corruptEntryReplicated,

@@ -365,7 +365,7 @@ describe.each(CASES)("$check.name", ({ check, about, builder, finds }) => {
   });
 });
 
-describe("judgeHistory", () => {
+describe("checkHistory", () => {
   test("a history survives a JSON round trip, and an undelivered message counts as lost only after a drain", () => {
     const { history } = sentA();
     const events: unknown = JSON.parse(JSON.stringify(history.events));

@@ -54,7 +54,7 @@ export interface HarnessOptions {
 }
 
 /** Runs random operations and crashes, asserting the store's guarantees throughout, and ends with a full check. */
-export function live(harness: StoreHarness, steps: number): void {
+export function runRandomly(harness: StoreHarness, steps: number): void {
   const { random } = harness;
   harness.start();
   const bodyBytesMax = random.pick([60, 800, 6000]);

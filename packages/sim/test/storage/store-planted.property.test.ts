@@ -5,7 +5,7 @@
 import { assert, logIndex, Prng } from "@kqueuey/base";
 import type { Disk, FileHandle } from "@kqueuey/storage";
 import { describe, expect, test } from "vitest";
-import { live, StoreHarness } from "../harness/store-harness.ts";
+import { runRandomly, StoreHarness } from "../harness/store-harness.ts";
 
 /** Wraps a disk so that fsyncs do nothing for the paths that `lies` accepts. */
 function lyingDisk(disk: Disk, lies: (path: string) => boolean): Disk {
@@ -52,11 +52,11 @@ function isDetected(run: (seed: number) => void): boolean {
   return false;
 }
 
-function small(seed: number, between?: (disk: Disk) => Disk): StoreHarness {
+function small(seed: number, wrapDisk?: (disk: Disk) => Disk): StoreHarness {
   const options = { cacheBytesMax: 0, bodySegmentBytes: 8 * 1024 };
   return new StoreHarness(
     new Prng(seed),
-    between === undefined ? options : { ...options, between },
+    wrapDisk === undefined ? options : { ...options, between: wrapDisk },
   );
 }
 
@@ -70,7 +70,7 @@ describe("StoreHarness with planted faults", () => {
     const lies = (path: string): boolean => pattern.test(path);
     expect(
       isDetected((seed) =>
-        live(
+        runRandomly(
           small(seed, (disk) => lyingDisk(disk, lies)),
           250,
         ),
@@ -79,7 +79,7 @@ describe("StoreHarness with planted faults", () => {
   });
 
   test("the same runs pass without a planted fault", () => {
-    for (let seed = 0; seed < 6; seed++) live(small(seed), 250);
+    for (let seed = 0; seed < 6; seed++) runRandomly(small(seed), 250);
   });
 
   test("the harness detects space that is reclaimed while a body is still live", () => {

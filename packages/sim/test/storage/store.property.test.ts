@@ -2,7 +2,7 @@
 import { Prng } from "@kqueuey/base";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { live, StoreHarness } from "../harness/store-harness.ts";
+import { runRandomly, StoreHarness } from "../harness/store-harness.ts";
 
 /** Creates a store with limits so small that every mechanism runs within a few hundred steps. */
 function smallNode(seed: number): StoreHarness {
@@ -17,7 +17,7 @@ describe("store under random operations and crashes", () => {
   test("the store preserves its log, state and bodies across random operations and crashes", () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 0x7fff_ffff }), (seed) => {
-        live(smallNode(seed), 250);
+        runRandomly(smallNode(seed), 250);
       }),
       { numRuns: 40 },
     );
@@ -30,7 +30,7 @@ describe("store under random operations and crashes", () => {
     let reclaimed = 0;
     for (let seed = 0; seed < 12; seed++) {
       const harness = smallNode(seed);
-      live(harness, 250);
+      runRandomly(harness, 250);
       if (harness.bodySegmentsMost > 0) moved += 1;
       if (harness.store.firstIndex() > 1) reclaimed += 1;
       checkpoints += harness.checkpoints;
@@ -44,7 +44,7 @@ describe("store under random operations and crashes", () => {
 
   test("the store reclaims the space of dead bodies", () => {
     const harness = smallNode(4242);
-    live(harness, 400);
+    runRandomly(harness, 400);
     for (let round = 0; round < 40; round++) {
       harness.append(5, { bodyBytesMax: 10, kills: 100 });
       harness.settle();
