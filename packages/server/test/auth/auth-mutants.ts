@@ -46,7 +46,9 @@ export async function bundleMutants(mutants: readonly Mutant[]): Promise<Mutated
     logLevel: "silent",
     plugins: [mutationPlugin(mutants)],
   });
-  const { CHECKS, AccessFixture }: Checks = await import(/* @vite-ignore */ pathToFileURL(outfile).href);
+  const { CHECKS, AccessFixture }: Checks = await import(
+    /* @vite-ignore */ pathToFileURL(outfile).href
+  );
   return {
     CHECKS,
     AccessFixture,

@@ -121,7 +121,7 @@ const MUTANTS: readonly NamedMutant[] = [
   {
     name: "any join token is accepted",
     file: "members/invitations.ts",
-    guard: "!isSame(invitation.digest, secret)",
+    guard: "!matchesDigest(invitation.digest, secret)",
     replacement: "false",
     detectedBy: "joining the cluster requires a valid token",
   },
