@@ -52,21 +52,21 @@ export type StatusResponse = Message<"kqueuey.v1.StatusResponse"> & {
   nodes: NodeStatus[];
 
   /**
-   * Queues whose receives get nothing until they are resumed, by name.
+   * The names of the paused queues.
    *
    * @generated from field: repeated string paused_queues = 5;
    */
   pausedQueues: string[];
 
   /**
-   * Of features: what every program of the cluster may write.
+   * The feature level, which determines the formats that nodes may write.
    *
    * @generated from field: uint32 level = 6;
    */
   level: number;
 
   /**
-   * The newest that the cluster was told of; for callers who see all queues.
+   * The most recent backup reported to the cluster. Returned only to callers that may see all queues.
    *
    * @generated from field: optional kqueuey.v1.Backup last_backup = 7;
    */
@@ -85,14 +85,14 @@ export const StatusResponseSchema: GenMessage<StatusResponse> = /*@__PURE__*/
  */
 export type Backup = Message<"kqueuey.v1.Backup"> & {
   /**
-   * As its maker calls it: a folder, a file, s3://bucket/prefix.
+   * The destination as the user named it: a directory, a file or s3://bucket/prefix.
    *
    * @generated from field: string place = 1;
    */
   place: string;
 
   /**
-   * The moment that it holds, Unix time.
+   * The Unix time of the state in the backup.
    *
    * @generated from field: uint64 made_at_ms = 2;
    */
@@ -143,21 +143,21 @@ export type NodeStatus = Message<"kqueuey.v1.NodeStatus"> & {
   healthy: boolean;
 
   /**
-   * What is wrong with a node that goes on, such as disk.full.
+   * The node's non-fatal problems, such as disk.full.
    *
    * @generated from field: repeated string conditions = 7;
    */
   conditions: string[];
 
   /**
-   * Of its program; empty when it does not say, as with all that follows.
+   * The node's version. This and the following fields are empty if the node does not report them.
    *
    * @generated from field: string version = 8;
    */
   version: string;
 
   /**
-   * Of the disk that has its data.
+   * The free and total size of the disk that holds the data directory.
    *
    * @generated from field: optional uint64 disk_free_bytes = 9;
    */
@@ -169,14 +169,14 @@ export type NodeStatus = Message<"kqueuey.v1.NodeStatus"> & {
   diskBytes?: bigint | undefined;
 
   /**
-   * When the first of its certificates is over, Unix time.
+   * The Unix time at which the node's first certificate expires.
    *
    * @generated from field: optional uint64 certificate_ends_at_ms = 11;
    */
   certificateEndsAtMs?: bigint | undefined;
 
   /**
-   * What fails as a whole with it: a machine, a rack, a data centre.
+   * The node's failure domain: a machine, a rack or a data centre.
    *
    * @generated from field: string zone = 12;
    */
@@ -191,13 +191,13 @@ export const NodeStatusSchema: GenMessage<NodeStatus> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_cluster, 3);
 
 /**
- * The cluster itself.
+ * Reports the state of the cluster.
  *
  * @generated from service kqueuey.v1.ClusterService
  */
 export const ClusterService: GenService<{
   /**
-   * Who is there, who leads, how far each is. Any node answers, from what it knows.
+   * Returns the members, the leader and each node's progress. Any node responds, from its local view.
    *
    * @generated from rpc kqueuey.v1.ClusterService.Status
    */
@@ -207,7 +207,7 @@ export const ClusterService: GenService<{
     output: typeof StatusResponseSchema;
   },
   /**
-   * The same at once and each time that it has changed, as LookService.WatchQueueFigures tells its figures.
+   * Streams the status immediately and then on every change, like LookService.WatchQueueFigures.
    *
    * @generated from rpc kqueuey.v1.ClusterService.WatchStatus
    */

@@ -13,49 +13,49 @@ export const file_kqueuey_v1_error: GenFile = /*@__PURE__*/
   fileDesc("ChZrcXVldWV5L3YxL2Vycm9yLnByb3RvEgprcXVldWV5LnYxIv4BCgtFcnJvckRldGFpbBIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSNQoHZGV0YWlscxgDIAMoCzIkLmtxdWV1ZXkudjEuRXJyb3JEZXRhaWwuRGV0YWlsc0VudHJ5EhEKCXJldHJ5YWJsZRgEIAEoCBIbCg5yZXRyeV9hZnRlcl9tcxgFIAEoDUgAiAEBEhcKCmxlYWRlcl91cmwYBiABKAlIAYgBARouCgxEZXRhaWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AUIRCg9fcmV0cnlfYWZ0ZXJfbXNCDQoLX2xlYWRlcl91cmxiBnByb3RvMw");
 
 /**
- * What went wrong with a call or with one entry of a batch. Connect and gRPC errors carry it as their
- * typed detail; batches carry it in the entry's result; the stream's error frame is one.
+ * Describes the failure of a call or of one batch entry. It is the typed detail of Connect and gRPC errors, the error
+ * of a batch entry's result, and the payload of the stream's error frame.
  *
  * @generated from message kqueuey.v1.ErrorDetail
  */
 export type ErrorDetail = Message<"kqueuey.v1.ErrorDetail"> & {
   /**
-   * A code of the error table: QUEUE_NOT_FOUND, RECEIPT_INVALID … Stable, for programs.
+   * A stable, machine-readable code, such as QUEUE_NOT_FOUND or RECEIPT_INVALID.
    *
    * @generated from field: string code = 1;
    */
   code: string;
 
   /**
-   * For people: what was wrong and what would be right.
+   * A human-readable description of what was wrong and what is expected.
    *
    * @generated from field: string message = 2;
    */
   message: string;
 
   /**
-   * Facts by name, as text. No secrets.
+   * Named context values. They contain no secrets.
    *
    * @generated from field: map<string, string> details = 3;
    */
   details: { [key: string]: string };
 
   /**
-   * Whether the same call may succeed later, unchanged.
+   * Whether the same call may succeed if it is retried unchanged.
    *
    * @generated from field: bool retryable = 4;
    */
   retryable: boolean;
 
   /**
-   * How long to wait before such a retry, in ms. Absent: the caller's own back-off.
+   * How long to wait before retrying, in ms. If absent, the caller uses its own backoff.
    *
    * @generated from field: optional uint32 retry_after_ms = 5;
    */
   retryAfterMs?: number | undefined;
 
   /**
-   * Client URL of the node that leads the queue's group, when the answering node knows that it is another one.
+   * The client URL of the leader of the queue's group, if the responding node knows it and is not the leader.
    *
    * @generated from field: optional string leader_url = 6;
    */

@@ -24,31 +24,31 @@ export type PeekMessagesRequest = Message<"kqueuey.v1.PeekMessagesRequest"> & {
   queue: string;
 
   /**
-   * Which messages:
-   * `next` (the default): those that receives would get now, in that order;
-   * `ready`, `delayed`, `in_flight`: those in this state, the oldest first; `all`: whatever their state;
-   * `dead_letters`: all that is in the queue's dead-letter queue.
+   * Selects the messages:
+   * `next` (the default): those that receives would get next, in that order;
+   * `ready`, `delayed`, `in_flight`: those in the given state, oldest first; `all`: those in any state;
+   * `dead_letters`: all messages in the queue's dead-letter queue.
    *
    * @generated from field: string state = 2;
    */
   state: string;
 
   /**
-   * Only messages after this sequence: `next_after` of the page before. Not for `next`.
+   * Returns only messages after this sequence number: the `next_after` of the previous page. Not valid with `next`.
    *
    * @generated from field: uint64 after = 3;
    */
   after: bigint;
 
   /**
-   * 1 to 100; absent or 0: 10.
+   * 1 to 100. Defaults to 10 if absent or 0.
    *
    * @generated from field: uint32 limit = 4;
    */
   limit: number;
 
   /**
-   * How much of each body is shown: 0 to 1,048,576 bytes; absent: 1,024.
+   * The maximum number of bytes returned of each body: 0 to 1,048,576. Defaults to 1,024.
    *
    * @generated from field: optional uint32 body_bytes = 5;
    */
@@ -67,7 +67,7 @@ export const PeekMessagesRequestSchema: GenMessage<PeekMessagesRequest> = /*@__P
  */
 export type PeekMessagesResponse = Message<"kqueuey.v1.PeekMessagesResponse"> & {
   /**
-   * A page may be short, or empty, and not be the last: `next_after` says it.
+   * A short or empty page is not necessarily the last one. Check `next_after`.
    *
    * @generated from field: repeated kqueuey.v1.PeekedMessage messages = 1;
    */
@@ -81,7 +81,7 @@ export type PeekMessagesResponse = Message<"kqueuey.v1.PeekMessagesResponse"> & 
   nextAfter?: bigint | undefined;
 
   /**
-   * Where the messages are: the queue itself, or its dead-letter queue.
+   * The queue that holds the messages: the requested queue or its dead-letter queue.
    *
    * @generated from field: string queue = 3;
    */
@@ -107,21 +107,21 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
   messageId: string;
 
   /**
-   * Its place in the order in which the queue took messages in.
+   * The message's position in the order in which the queue stored its messages.
    *
    * @generated from field: uint64 sequence = 2;
    */
   sequence: bigint;
 
   /**
-   * `ready`, `delayed`, `in_flight`, or `moving`: on its way to another queue.
+   * `ready`, `delayed`, `in_flight`, or `moving` (being moved to another queue).
    *
    * @generated from field: string state = 3;
    */
   state: string;
 
   /**
-   * What is shown of the body. Base64 in JSON, where it is `data`.
+   * The body, possibly truncated. In JSON, `data` is base64.
    *
    * @generated from oneof kqueuey.v1.PeekedMessage.body
    */
@@ -140,7 +140,7 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
   } | { case: undefined; value?: undefined };
 
   /**
-   * Of the whole body; more than is shown when it was cut.
+   * The length of the full body, even if the returned body was truncated.
    *
    * @generated from field: uint32 body_length = 6;
    */
@@ -157,35 +157,35 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
   traceHeader?: string | undefined;
 
   /**
-   * Who sent it.
+   * The principal that sent the message.
    *
    * @generated from field: string sender = 9;
    */
   sender: string;
 
   /**
-   * Wall clock.
+   * Unix time.
    *
    * @generated from field: uint64 sent_at_ms = 10;
    */
   sentAtMs: bigint;
 
   /**
-   * Absent: it was never received.
+   * Absent if the message was never received.
    *
    * @generated from field: optional uint64 first_received_at_ms = 11;
    */
   firstReceivedAtMs?: bigint | undefined;
 
   /**
-   * How often it was received.
+   * The number of times that the message was received.
    *
    * @generated from field: uint32 receive_count = 12;
    */
   receiveCount: number;
 
   /**
-   * How long its delay or its lease still lasts.
+   * The time left on the message's delay or lease.
    *
    * @generated from field: optional uint64 remaining_ms = 13;
    */
@@ -202,21 +202,21 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
   deduplicationId?: string | undefined;
 
   /**
-   * Of a dead letter: the queue that it came from.
+   * For a dead-lettered message, the queue that it came from.
    *
    * @generated from field: optional string dead_letter_source = 16;
    */
   deadLetterSource?: string | undefined;
 
   /**
-   * No disk has its body any more: `kqueuey cluster lost` says more.
+   * The body was lost on all replicas. See `kqueuey cluster lost`.
    *
    * @generated from field: bool is_lost = 17;
    */
   isLost: boolean;
 
   /**
-   * Why the worker that had it last failed, if it said so.
+   * The failure reason reported by the last worker that processed the message, if it gave one.
    *
    * @generated from field: optional string last_failure = 18;
    */
@@ -240,7 +240,7 @@ export type ExplainMessageRequest = Message<"kqueuey.v1.ExplainMessageRequest"> 
   queue: string;
 
   /**
-   * A UUID, as Send, Receive and PeekMessages tell it.
+   * A UUID, as returned by Send, Receive and PeekMessages.
    *
    * @generated from field: string message_id = 2;
    */
@@ -259,40 +259,40 @@ export const ExplainMessageRequestSchema: GenMessage<ExplainMessageRequest> = /*
  */
 export type ExplainMessageResponse = Message<"kqueuey.v1.ExplainMessageResponse"> & {
   /**
-   * One sentence for people: `delayed for 4 min 10 s more`, `group 7 waits for message …, which is leased for 14 s more`.
+   * A human-readable sentence, such as `delayed for 4 min 10 s more`.
    *
    * @generated from field: string text = 1;
    */
   text: string;
 
   /**
-   * For programs:
-   * `ready`: the next receives get it; `behind`: ready, and others come first;
-   * `delayed`; `in_flight`: a worker has it; `blocked`: its group waits for another message;
-   * `paused`: the queue is; `full`: as many messages of a FIFO queue are in flight as may be;
-   * `moving`: on its way to another queue; `dead_letter`: it is in the dead-letter queue;
-   * `gone`: deleted, or never there.
+   * The machine-readable reason:
+   * `ready`: the next receive gets it; `behind`: it is ready, but other messages come first;
+   * `delayed`; `in_flight`: it is leased to a worker; `blocked`: its group waits for another message;
+   * `paused`: the queue is paused; `full`: the FIFO queue has reached its in-flight limit;
+   * `moving`: it is being moved to another queue; `dead_letter`: it is in the dead-letter queue;
+   * `gone`: it was deleted or never existed.
    *
    * @generated from field: string reason = 2;
    */
   reason: string;
 
   /**
-   * Absent when it is gone.
+   * Absent if the message is gone.
    *
    * @generated from field: optional uint64 sequence = 3;
    */
   sequence?: bigint | undefined;
 
   /**
-   * How often it was received.
+   * The number of times that the message was received.
    *
    * @generated from field: uint32 receive_count = 4;
    */
   receiveCount: number;
 
   /**
-   * How long what holds it back still lasts, when that is known: a delay, a lease, its own or that of another message.
+   * The time left, if known, on the delay or lease that holds the message back. It may be that of the blocking message.
    *
    * @generated from field: optional uint64 remaining_ms = 5;
    */
@@ -306,7 +306,7 @@ export type ExplainMessageResponse = Message<"kqueuey.v1.ExplainMessageResponse"
   blockedBy?: string | undefined;
 
   /**
-   * The dead-letter queue that it is in.
+   * The dead-letter queue that holds the message.
    *
    * @generated from field: optional string dead_letter_queue = 7;
    */
@@ -325,7 +325,7 @@ export const ExplainMessageResponseSchema: GenMessage<ExplainMessageResponse> = 
  */
 export type ListQueueFiguresRequest = Message<"kqueuey.v1.ListQueueFiguresRequest"> & {
   /**
-   * Only queues with this text in their names; upper and lower case are one.
+   * Returns only queues whose name contains this text, ignoring case.
    *
    * @generated from field: string search = 1;
    */
@@ -344,21 +344,21 @@ export type ListQueueFiguresRequest = Message<"kqueuey.v1.ListQueueFiguresReques
   descending: boolean;
 
   /**
-   * Queues to pass over.
+   * The number of queues to skip.
    *
    * @generated from field: uint32 offset = 4;
    */
   offset: number;
 
   /**
-   * 1 to 1,000; absent or 0: 100.
+   * 1 to 1,000. Defaults to 100 if absent or 0.
    *
    * @generated from field: uint32 limit = 5;
    */
   limit: number;
 
   /**
-   * Only these queues, by their whole names. Absent: all.
+   * Returns only the queues with exactly these names. If empty, all queues are returned.
    *
    * @generated from field: repeated string queues = 6;
    */
@@ -382,21 +382,22 @@ export type ListQueueFiguresResponse = Message<"kqueuey.v1.ListQueueFiguresRespo
   queues: QueueFigures[];
 
   /**
-   * Queues that the search found.
+   * The number of queues that match the search.
    *
    * @generated from field: uint32 found = 2;
    */
   found: number;
 
   /**
-   * Of all queues, whatever the search was; `queue` is empty, and `oldest_ms` of the oldest message of all.
+   * The totals of all queues, regardless of the search. `queue` is empty, and `oldest_ms` is that of the oldest message
+   * in any queue.
    *
    * @generated from field: kqueuey.v1.QueueFigures total = 3;
    */
   total?: QueueFigures | undefined;
 
   /**
-   * All queues.
+   * The total number of queues.
    *
    * @generated from field: uint32 queue_count = 4;
    */
@@ -420,7 +421,7 @@ export type QueueFigures = Message<"kqueuey.v1.QueueFigures"> & {
   queue: string;
 
   /**
-   * Messages that can be received now, that are leased, and whose delay has not ended.
+   * The numbers of messages that are available, leased and delayed.
    *
    * @generated from field: uint32 available = 2;
    */
@@ -437,14 +438,14 @@ export type QueueFigures = Message<"kqueuey.v1.QueueFigures"> & {
   delayed: number;
 
   /**
-   * Age of the first message that is still there; 0 when there is none.
+   * The age of the oldest message, or 0 if the queue is empty.
    *
    * @generated from field: uint64 oldest_ms = 5;
    */
   oldestMs: bigint;
 
   /**
-   * Messages a second that came in, were given to workers, and went, over the last 5 to 10 seconds.
+   * Messages sent, received and deleted per second, averaged over the last 5 to 10 seconds.
    *
    * @generated from field: double sent_per_second = 6;
    */
@@ -461,7 +462,7 @@ export type QueueFigures = Message<"kqueuey.v1.QueueFigures"> & {
   deletedPerSecond: number;
 
   /**
-   * Receives that wait for a message now.
+   * The number of receives currently waiting for a message.
    *
    * @generated from field: uint32 receives_waiting = 9;
    */
@@ -473,7 +474,7 @@ export type QueueFigures = Message<"kqueuey.v1.QueueFigures"> & {
   isPaused: boolean;
 
   /**
-   * Where its messages go that fail too often.
+   * The queue's dead-letter queue, if it has one.
    *
    * @generated from field: optional string dead_letter_queue = 11;
    */
@@ -488,14 +489,14 @@ export const QueueFiguresSchema: GenMessage<QueueFigures> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_look, 7);
 
 /**
- * Looks at queues and messages, and takes nothing: no message is leased and no receive is counted. The leader answers,
- * whichever node is asked, in bounded time however much the queues hold.
+ * Inspects queues and messages without side effects: no message is leased and no receive is counted. Any node accepts
+ * the calls and forwards them to the leader, which responds in bounded time regardless of queue size.
  *
  * @generated from service kqueuey.v1.LookService
  */
 export const LookService: GenService<{
   /**
-   * Messages of a queue as they are, their bodies cut to a length. Errors: QUEUE_NOT_FOUND, INVALID_ARGUMENT.
+   * Returns messages of a queue with truncated bodies. Errors: QUEUE_NOT_FOUND, INVALID_ARGUMENT.
    *
    * @generated from rpc kqueuey.v1.LookService.PeekMessages
    */
@@ -505,7 +506,7 @@ export const LookService: GenService<{
     output: typeof PeekMessagesResponseSchema;
   },
   /**
-   * Why a message isn't delivered now, in one sentence. Errors: QUEUE_NOT_FOUND, INVALID_ARGUMENT.
+   * Explains in one sentence why a message is not being delivered. Errors: QUEUE_NOT_FOUND, INVALID_ARGUMENT.
    *
    * @generated from rpc kqueuey.v1.LookService.ExplainMessage
    */
@@ -515,7 +516,7 @@ export const LookService: GenService<{
     output: typeof ExplainMessageResponseSchema;
   },
   /**
-   * What all queues hold and how fast that changes, sorted, a page at a time. Errors: INVALID_ARGUMENT.
+   * Returns one sorted page of queue statistics: message counts and rates. Errors: INVALID_ARGUMENT.
    *
    * @generated from rpc kqueuey.v1.LookService.ListQueueFigures
    */
@@ -525,8 +526,9 @@ export const LookService: GenService<{
     output: typeof ListQueueFiguresResponseSchema;
   },
   /**
-   * The same at once, then each time that it has changed, looked at every two seconds, and every ten seconds in any case.
-   * It ends when the node stops: ask again, or another node. Errors: INVALID_ARGUMENT.
+   * Streams the statistics immediately, then on every change (checked every two seconds), and at least every ten
+   * seconds. The stream ends when the node stops, and the caller should then reconnect to any node. Errors:
+   * INVALID_ARGUMENT.
    *
    * @generated from rpc kqueuey.v1.LookService.WatchQueueFigures
    */

@@ -15,7 +15,7 @@ export const file_kqueuey_v1_queue: GenFile = /*@__PURE__*/
   fileDesc("ChZrcXVldWV5L3YxL3F1ZXVlLnByb3RvEgprcXVldWV5LnYxIjUKCkRlYWRMZXR0ZXISDQoFcXVldWUYASABKAkSGAoQbWF4aW11bV9yZWNlaXZlcxgCIAEoDSLDAwoPUXVldWVBdHRyaWJ1dGVzEiIKFXZpc2liaWxpdHlfdGltZW91dF9tcxgBIAEoDUgAiAEBEhUKCGRlbGF5X21zGAIgASgNSAGIAQESGQoMcmV0ZW50aW9uX21zGAMgASgNSAKIAQESIgoVbWF4aW11bV9tZXNzYWdlX2J5dGVzGAQgASgNSAOIAQESHAoPcmVjZWl2ZV93YWl0X21zGAUgASgNSASIAQESMAoLZGVhZF9sZXR0ZXIYBiABKAsyFi5rcXVldWV5LnYxLkRlYWRMZXR0ZXJIBYgBARItCgRmaWZvGAcgASgLMhoua3F1ZXVleS52MS5GaWZvQXR0cmlidXRlc0gGiAEBEisKCGZhaXJuZXNzGAggASgLMhQua3F1ZXVleS52MS5GYWlybmVzc0gHiAEBQhgKFl92aXNpYmlsaXR5X3RpbWVvdXRfbXNCCwoJX2RlbGF5X21zQg8KDV9yZXRlbnRpb25fbXNCGAoWX21heGltdW1fbWVzc2FnZV9ieXRlc0ISChBfcmVjZWl2ZV93YWl0X21zQg4KDF9kZWFkX2xldHRlckIHCgVfZmlmb0ILCglfZmFpcm5lc3MiPAoIRmFpcm5lc3MSFQoNaW5fZmxpZ2h0X21pbhgBIAEoDRIZChFpbl9mbGlnaHRfcGVyY2VudBgCIAEoDSJSCg5GaWZvQXR0cmlidXRlcxIbChNkZWR1cGxpY2F0aW9uX3Njb3BlGAEgASgJEiMKG2NvbnRlbnRfYmFzZWRfZGVkdXBsaWNhdGlvbhgCIAEoCCLNAQoSQ3JlYXRlUXVldWVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEi8KCmF0dHJpYnV0ZXMYAiABKAsyGy5rcXVldWV5LnYxLlF1ZXVlQXR0cmlidXRlcxI2CgR0YWdzGAMgAygLMigua3F1ZXVleS52MS5DcmVhdGVRdWV1ZVJlcXVlc3QuVGFnc0VudHJ5EhIKCnJlcXVlc3RfaWQYDyABKAkaKwoJVGFnc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiJgoTQ3JlYXRlUXVldWVSZXNwb25zZRIPCgdjcmVhdGVkGAEgASgIIiUKFERlc2NyaWJlUXVldWVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJIoADChVEZXNjcmliZVF1ZXVlUmVzcG9uc2USDQoFcXVldWUYASABKAkSLwoKYXR0cmlidXRlcxgCIAEoCzIbLmtxdWV1ZXkudjEuUXVldWVBdHRyaWJ1dGVzEjkKBHRhZ3MYAyADKAsyKy5rcXVldWV5LnYxLkRlc2NyaWJlUXVldWVSZXNwb25zZS5UYWdzRW50cnkSEQoJYXZhaWxhYmxlGAQgASgNEhEKCWluX2ZsaWdodBgFIAEoDRIPCgdkZWxheWVkGAYgASgNEhUKDWNyZWF0ZWRfYXRfbXMYByABKAQSFgoObW9kaWZpZWRfYXRfbXMYCCABKAQSFAoMbm9pc3lfZ3JvdXBzGAkgASgNEhcKD2F2YWlsYWJsZV9xdWlldBgKIAEoDRIZCgxwYXVzZWRfYXRfbXMYCyABKARIAIgBARorCglUYWdzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AUIPCg1fcGF1c2VkX2F0X21zIkEKEUxpc3RRdWV1ZXNSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDSJMChJMaXN0UXVldWVzUmVzcG9uc2USDgoGcXVldWVzGAEgAygJEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBAUINCgtfbmV4dF9hZnRlciKLAQoZU2V0UXVldWVBdHRyaWJ1dGVzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIvCgphdHRyaWJ1dGVzGAIgASgLMhsua3F1ZXVleS52MS5RdWV1ZUF0dHJpYnV0ZXMSGgoScmVtb3ZlX2RlYWRfbGV0dGVyGAMgASgIEhIKCnJlcXVlc3RfaWQYDyABKAkiHAoaU2V0UXVldWVBdHRyaWJ1dGVzUmVzcG9uc2UiNwoSRGVsZXRlUXVldWVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiFQoTRGVsZXRlUXVldWVSZXNwb25zZSI2ChFQdXJnZVF1ZXVlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIhQKElB1cmdlUXVldWVSZXNwb25zZSIiChFQYXVzZVF1ZXVlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCSIlChJQYXVzZVF1ZXVlUmVzcG9uc2USDwoHY2hhbmdlZBgBIAEoCCIjChJSZXN1bWVRdWV1ZVJlcXVlc3QSDQoFcXVldWUYASABKAkiJgoTUmVzdW1lUXVldWVSZXNwb25zZRIPCgdjaGFuZ2VkGAEgASgIIp0BChRTdGFydE1vdmVUYXNrUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIYCgtkZXN0aW5hdGlvbhgCIAEoCUgAiAEBEiAKE21lc3NhZ2VzX3Blcl9zZWNvbmQYAyABKA1IAYgBARISCgpyZXF1ZXN0X2lkGA8gASgJQg4KDF9kZXN0aW5hdGlvbkIWChRfbWVzc2FnZXNfcGVyX3NlY29uZCIoChVTdGFydE1vdmVUYXNrUmVzcG9uc2USDwoHdGFza19pZBgBIAEoCSIlChRMaXN0TW92ZVRhc2tzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCSI8ChVMaXN0TW92ZVRhc2tzUmVzcG9uc2USIwoFdGFza3MYASADKAsyFC5rcXVldWV5LnYxLk1vdmVUYXNrItcBCghNb3ZlVGFzaxIPCgd0YXNrX2lkGAEgASgJEg4KBnN0YXR1cxgCIAEoCRIPCgdmYWlsdXJlGAMgASgJEhgKC2Rlc3RpbmF0aW9uGAQgASgJSACIAQESIAoTbWVzc2FnZXNfcGVyX3NlY29uZBgFIAEoDUgBiAEBEg0KBW1vdmVkGAYgASgEEg8KB3RvX21vdmUYByABKAQSFQoNc3RhcnRlZF9hdF9tcxgIIAEoBEIOCgxfZGVzdGluYXRpb25CFgoUX21lc3NhZ2VzX3Blcl9zZWNvbmQiSwoVQ2FuY2VsTW92ZVRhc2tSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg8KB3Rhc2tfaWQYAiABKAkSEgoKcmVxdWVzdF9pZBgPIAEoCSInChZDYW5jZWxNb3ZlVGFza1Jlc3BvbnNlEg0KBW1vdmVkGAEgASgEIlcKEE1lc3NhZ2VBdHRyaWJ1dGUSDAoEbmFtZRgBIAEoCRIMCgR0eXBlGAIgASgJEg4KBHRleHQYAyABKAlIABIOCgRkYXRhGAQgASgMSABCBwoFdmFsdWUijgIKCk5ld01lc3NhZ2USDgoEdGV4dBgBIAEoCUgAEg4KBGRhdGEYAiABKAxIABIVCghkZWxheV9tcxgDIAEoDUgBiAEBEjAKCmF0dHJpYnV0ZXMYBCADKAsyHC5rcXVldWV5LnYxLk1lc3NhZ2VBdHRyaWJ1dGUSGQoMdHJhY2VfaGVhZGVyGAUgASgJSAKIAQESFQoIZ3JvdXBfaWQYBiABKAlIA4gBARIdChBkZWR1cGxpY2F0aW9uX2lkGAcgASgJSASIAQFCBgoEYm9keUILCglfZGVsYXlfbXNCDwoNX3RyYWNlX2hlYWRlckILCglfZ3JvdXBfaWRCEwoRX2RlZHVwbGljYXRpb25faWQimAEKC1NlbmRSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEigKCG1lc3NhZ2VzGAIgAygLMhYua3F1ZXVleS52MS5OZXdNZXNzYWdlEhYKDm9taXRfc3VjY2Vzc2VzGAMgASgIEg4KBmJvZGllcxgEIAEoDBIUCgxib2R5X2xlbmd0aHMYBSADKA0SEgoKcmVxdWVzdF9pZBgPIAEoCSKRAQoMU2VuZFJlc3BvbnNlEicKB3Jlc3VsdHMYASADKAsyFi5rcXVldWV5LnYxLlNlbmRSZXN1bHQSGwoOZmlyc3Rfc2VxdWVuY2UYAiABKARIAIgBARIYCgttZXNzYWdlX2lkcxgDIAEoDEgBiAEBQhEKD19maXJzdF9zZXF1ZW5jZUIOCgxfbWVzc2FnZV9pZHMingEKClNlbmRSZXN1bHQSDQoFaW5kZXgYASABKA0SFwoKbWVzc2FnZV9pZBgCIAEoCUgAiAEBEhUKCHNlcXVlbmNlGAMgASgESAGIAQESKwoFZXJyb3IYBCABKAsyFy5rcXVldWV5LnYxLkVycm9yRGV0YWlsSAKIAQFCDQoLX21lc3NhZ2VfaWRCCwoJX3NlcXVlbmNlQggKBl9lcnJvciKfAgoOUmVjZWl2ZVJlcXVlc3QSDQoFcXVldWUYASABKAkSFAoMbWF4X21lc3NhZ2VzGAIgASgNEiIKFXZpc2liaWxpdHlfdGltZW91dF9tcxgDIAEoDUgAiAEBEhQKB3dhaXRfbXMYBCABKA1IAYgBARIWCgltYXhfYnl0ZXMYBSABKA1IAogBARIWCg5ib2RpZXNfYXNfZGF0YRgGIAEoCBIOCgZwYWNrZWQYByABKAgSFwoKYXR0ZW1wdF9pZBgIIAEoCUgDiAEBEhIKCnJlcXVlc3RfaWQYDyABKAlCGAoWX3Zpc2liaWxpdHlfdGltZW91dF9tc0IKCghfd2FpdF9tc0IMCgpfbWF4X2J5dGVzQg0KC19hdHRlbXB0X2lkInwKD1JlY2VpdmVSZXNwb25zZRItCghtZXNzYWdlcxgBIAMoCzIbLmtxdWV1ZXkudjEuUmVjZWl2ZWRNZXNzYWdlEi8KBnBhY2tlZBgCIAEoCzIaLmtxdWV1ZXkudjEuUGFja2VkTWVzc2FnZXNIAIgBAUIJCgdfcGFja2VkItMCCg5QYWNrZWRNZXNzYWdlcxIOCgZib2RpZXMYASABKAwSFAoMYm9keV9sZW5ndGhzGAIgAygNEhMKC21lc3NhZ2VfaWRzGAMgASgMEhQKDHJlY2VpcHRfaGVhZBgEIAEoDBIVCg1yZWNlaXB0X3BhcnRzGAUgASgMEhQKDHJlY2VpcHRfdGFpbBgGIAEoDBIVCg1mZW5jaW5nX3Rva2VuGAcgASgEEg4KBnNlbmRlchgIIAEoCRISCgpzZW50X2F0X21zGAkgASgEEhUKDXNlbnRfYWZ0ZXJfbXMYCiADKA0SHAoUZmlyc3RfcmVjZWl2ZWRfYXRfbXMYCyABKAQSHwoXZmlyc3RfcmVjZWl2ZWRfYWZ0ZXJfbXMYDCADKA0SFgoOcmVjZWl2ZV9jb3VudHMYDSADKA0SGgoSbGVhc2VfcmVtYWluaW5nX21zGA4gASgNIr0ECg9SZWNlaXZlZE1lc3NhZ2USEgoKbWVzc2FnZV9pZBgBIAEoCRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEjAKCmF0dHJpYnV0ZXMYBSADKAsyHC5rcXVldWV5LnYxLk1lc3NhZ2VBdHRyaWJ1dGUSGQoMdHJhY2VfaGVhZGVyGAYgASgJSAGIAQESDgoGc2VuZGVyGAcgASgJEhIKCnNlbnRfYXRfbXMYCCABKAQSHAoUZmlyc3RfcmVjZWl2ZWRfYXRfbXMYCSABKAQSFQoNcmVjZWl2ZV9jb3VudBgKIAEoDRIVCg1mZW5jaW5nX3Rva2VuGAsgASgEEhoKEmxlYXNlX3JlbWFpbmluZ19tcxgMIAEoDRIfChJkZWFkX2xldHRlcl9zb3VyY2UYDSABKAlIAogBARIVCghncm91cF9pZBgOIAEoCUgDiAEBEhwKD3NlcXVlbmNlX251bWJlchgPIAEoCUgEiAEBEh0KEGRlZHVwbGljYXRpb25faWQYECABKAlIBYgBARIZCgxsYXN0X2ZhaWx1cmUYESABKAlIBogBAUIGCgRib2R5Qg8KDV90cmFjZV9oZWFkZXJCFQoTX2RlYWRfbGV0dGVyX3NvdXJjZUILCglfZ3JvdXBfaWRCEgoQX3NlcXVlbmNlX251bWJlckITChFfZGVkdXBsaWNhdGlvbl9pZEIPCg1fbGFzdF9mYWlsdXJlIowBChBUb21ic3RvbmVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhcKD3JlY2VpcHRfaGFuZGxlcxgCIAMoCRIWCg5vbWl0X3N1Y2Nlc3NlcxgDIAEoCBIkCgRydW5zGAQgAygLMhYua3F1ZXVleS52MS5SZWNlaXB0UnVuEhIKCnJlcXVlc3RfaWQYDyABKAkiNwoKUmVjZWlwdFJ1bhIMCgRoZWFkGAEgASgMEg0KBXBhcnRzGAIgASgMEgwKBHRhaWwYAyABKAwiPwoRVG9tYnN0b25lUmVzcG9uc2USKgoHcmVzdWx0cxgBIAMoCzIZLmtxdWV1ZXkudjEuUmVjZWlwdFJlc3VsdCJmCg1SZWNlaXB0UmVzdWx0Eg0KBWluZGV4GAEgASgNEg8KB291dGNvbWUYAiABKAkSKwoFZXJyb3IYAyABKAsyFy5rcXVldWV5LnYxLkVycm9yRGV0YWlsSACIAQFCCAoGX2Vycm9yImMKC0V4dGVuZEVudHJ5EhYKDnJlY2VpcHRfaGFuZGxlGAEgASgJEiIKFXZpc2liaWxpdHlfdGltZW91dF9tcxgCIAEoDUgAiAEBQhgKFl92aXNpYmlsaXR5X3RpbWVvdXRfbXMidAoNRXh0ZW5kUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIoCgdlbnRyaWVzGAIgAygLMhcua3F1ZXVleS52MS5FeHRlbmRFbnRyeRIWCg5vbWl0X3N1Y2Nlc3NlcxgDIAEoCBISCgpyZXF1ZXN0X2lkGA8gASgJIjwKDkV4dGVuZFJlc3BvbnNlEioKB3Jlc3VsdHMYASADKAsyGS5rcXVldWV5LnYxLlJlY2VpcHRSZXN1bHQiWAoMUmVsZWFzZUVudHJ5EhYKDnJlY2VpcHRfaGFuZGxlGAEgASgJEhAKCGRlbGF5X21zGAIgASgNEg8KB2ZhaWx1cmUYAyABKAkSDQoFZmluYWwYBCABKAgiiQEKDlJlbGVhc2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEikKB2VudHJpZXMYAiADKAsyGC5rcXVldWV5LnYxLlJlbGVhc2VFbnRyeRIWCg5vbWl0X3N1Y2Nlc3NlcxgDIAEoCBIRCglub3RfYmVndW4YBCABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCSI9Cg9SZWxlYXNlUmVzcG9uc2USKgoHcmVzdWx0cxgBIAMoCzIZLmtxdWV1ZXkudjEuUmVjZWlwdFJlc3VsdDLzCQoMUXVldWVTZXJ2aWNlEk4KC0NyZWF0ZVF1ZXVlEh4ua3F1ZXVleS52MS5DcmVhdGVRdWV1ZVJlcXVlc3QaHy5rcXVldWV5LnYxLkNyZWF0ZVF1ZXVlUmVzcG9uc2USVAoNRGVzY3JpYmVRdWV1ZRIgLmtxdWV1ZXkudjEuRGVzY3JpYmVRdWV1ZVJlcXVlc3QaIS5rcXVldWV5LnYxLkRlc2NyaWJlUXVldWVSZXNwb25zZRJLCgpMaXN0UXVldWVzEh0ua3F1ZXVleS52MS5MaXN0UXVldWVzUmVxdWVzdBoeLmtxdWV1ZXkudjEuTGlzdFF1ZXVlc1Jlc3BvbnNlEmMKElNldFF1ZXVlQXR0cmlidXRlcxIlLmtxdWV1ZXkudjEuU2V0UXVldWVBdHRyaWJ1dGVzUmVxdWVzdBomLmtxdWV1ZXkudjEuU2V0UXVldWVBdHRyaWJ1dGVzUmVzcG9uc2USTgoLRGVsZXRlUXVldWUSHi5rcXVldWV5LnYxLkRlbGV0ZVF1ZXVlUmVxdWVzdBofLmtxdWV1ZXkudjEuRGVsZXRlUXVldWVSZXNwb25zZRJLCgpQdXJnZVF1ZXVlEh0ua3F1ZXVleS52MS5QdXJnZVF1ZXVlUmVxdWVzdBoeLmtxdWV1ZXkudjEuUHVyZ2VRdWV1ZVJlc3BvbnNlEksKClBhdXNlUXVldWUSHS5rcXVldWV5LnYxLlBhdXNlUXVldWVSZXF1ZXN0Gh4ua3F1ZXVleS52MS5QYXVzZVF1ZXVlUmVzcG9uc2USTgoLUmVzdW1lUXVldWUSHi5rcXVldWV5LnYxLlJlc3VtZVF1ZXVlUmVxdWVzdBofLmtxdWV1ZXkudjEuUmVzdW1lUXVldWVSZXNwb25zZRJUCg1TdGFydE1vdmVUYXNrEiAua3F1ZXVleS52MS5TdGFydE1vdmVUYXNrUmVxdWVzdBohLmtxdWV1ZXkudjEuU3RhcnRNb3ZlVGFza1Jlc3BvbnNlElQKDUxpc3RNb3ZlVGFza3MSIC5rcXVldWV5LnYxLkxpc3RNb3ZlVGFza3NSZXF1ZXN0GiEua3F1ZXVleS52MS5MaXN0TW92ZVRhc2tzUmVzcG9uc2USVwoOQ2FuY2VsTW92ZVRhc2sSIS5rcXVldWV5LnYxLkNhbmNlbE1vdmVUYXNrUmVxdWVzdBoiLmtxdWV1ZXkudjEuQ2FuY2VsTW92ZVRhc2tSZXNwb25zZRI5CgRTZW5kEhcua3F1ZXVleS52MS5TZW5kUmVxdWVzdBoYLmtxdWV1ZXkudjEuU2VuZFJlc3BvbnNlEkIKB1JlY2VpdmUSGi5rcXVldWV5LnYxLlJlY2VpdmVSZXF1ZXN0Ghsua3F1ZXVleS52MS5SZWNlaXZlUmVzcG9uc2USSAoJVG9tYnN0b25lEhwua3F1ZXVleS52MS5Ub21ic3RvbmVSZXF1ZXN0Gh0ua3F1ZXVleS52MS5Ub21ic3RvbmVSZXNwb25zZRI/CgZFeHRlbmQSGS5rcXVldWV5LnYxLkV4dGVuZFJlcXVlc3QaGi5rcXVldWV5LnYxLkV4dGVuZFJlc3BvbnNlEkIKB1JlbGVhc2USGi5rcXVldWV5LnYxLlJlbGVhc2VSZXF1ZXN0Ghsua3F1ZXVleS52MS5SZWxlYXNlUmVzcG9uc2ViBnByb3RvMw", [file_kqueuey_v1_error]);
 
 /**
- * Where a message goes that was received `maximum_receives` times without a tombstone.
+ * The queue to which a message is moved after `maximum_receives` receives without an acknowledgement.
  *
  * @generated from message kqueuey.v1.DeadLetter
  */
@@ -43,7 +43,7 @@ export const DeadLetterSchema: GenMessage<DeadLetter> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_queue, 0);
 
 /**
- * Attributes of a queue. In requests an absent one takes its default (create) or stays (set).
+ * The attributes of a queue. An absent attribute takes its default on creation and is left unchanged by an update.
  *
  * @generated from message kqueuey.v1.QueueAttributes
  */
@@ -70,7 +70,7 @@ export type QueueAttributes = Message<"kqueuey.v1.QueueAttributes"> & {
   retentionMs?: number | undefined;
 
   /**
-   * Largest body and attributes together: 1,024 to 1,048,576; 1,048,576 by default.
+   * The maximum size of a message's body and attributes together: 1,024 to 1,048,576; 1,048,576 by default.
    *
    * @generated from field: optional uint32 maximum_message_bytes = 4;
    */
@@ -89,15 +89,15 @@ export type QueueAttributes = Message<"kqueuey.v1.QueueAttributes"> & {
   deadLetter?: DeadLetter | undefined;
 
   /**
-   * Makes a FIFO queue; its name ends with `.fifo`. A queue stays what it is: in a later request only
-   * `content_based_deduplication` of a FIFO queue counts.
+   * Creates a FIFO queue, whose name must end in `.fifo`. A queue's type cannot change: an update may only change
+   * `content_based_deduplication` of a FIFO queue.
    *
    * @generated from field: optional kqueuey.v1.FifoAttributes fifo = 7;
    */
   fifo?: FifoAttributes | undefined;
 
   /**
-   * Of a standard queue: when a message group is noisy. Absent in an answer: the defaults.
+   * Standard queues only: when a message group counts as noisy. Absent in a response if the defaults apply.
    *
    * @generated from field: optional kqueuey.v1.Fairness fairness = 8;
    */
@@ -112,21 +112,21 @@ export const QueueAttributesSchema: GenMessage<QueueAttributes> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_queue, 1);
 
 /**
- * A message group of a standard queue is noisy while it holds this much of what is in flight; messages of others are
- * received first then.
+ * A message group of a standard queue is noisy while its in-flight messages reach both thresholds. Messages of other
+ * groups are then delivered first.
  *
  * @generated from message kqueuey.v1.Fairness
  */
 export type Fairness = Message<"kqueuey.v1.Fairness"> & {
   /**
-   * Messages in flight, at least: 1 to 1,000,000; 30 by default.
+   * The minimum number of in-flight messages: 1 to 1,000,000; 30 by default.
    *
    * @generated from field: uint32 in_flight_min = 1;
    */
   inFlightMin: number;
 
   /**
-   * More than this part of all in flight: 1 to 100; 10 by default. With 100 no group is noisy ever.
+   * The share of all in-flight messages to exceed: 1 to 100; 10 by default. At 100, no group is ever noisy.
    *
    * @generated from field: uint32 in_flight_percent = 2;
    */
@@ -141,21 +141,21 @@ export const FairnessSchema: GenMessage<Fairness> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_queue, 2);
 
 /**
- * What a FIFO queue is told: messages of one group come in order, and one that repeats another within five minutes is
- * dropped.
+ * The settings of a FIFO queue, which delivers the messages of each group in order and drops duplicates sent within
+ * five minutes.
  *
  * @generated from message kqueuey.v1.FifoAttributes
  */
 export type FifoAttributes = Message<"kqueuey.v1.FifoAttributes"> & {
   /**
-   * Where a deduplication id counts: `queue` (the default) or `messageGroup`. Fixed with the queue.
+   * The scope of deduplication ids: `queue` (the default) or `messageGroup`. It cannot be changed after creation.
    *
    * @generated from field: string deduplication_scope = 1;
    */
   deduplicationScope: string;
 
   /**
-   * Messages without a deduplication id get the SHA-256 of their body for one.
+   * Uses the SHA-256 of the body as the deduplication id of messages that have none.
    *
    * @generated from field: bool content_based_deduplication = 2;
    */
@@ -174,7 +174,7 @@ export const FifoAttributesSchema: GenMessage<FifoAttributes> = /*@__PURE__*/
  */
 export type CreateQueueRequest = Message<"kqueuey.v1.CreateQueueRequest"> & {
   /**
-   * 1 to 80 letters, digits, hyphens and underscores.
+   * 1 to 80 letters, digits, hyphens and underscores. The name of a FIFO queue ends in `.fifo`.
    *
    * @generated from field: string queue = 1;
    */
@@ -208,7 +208,7 @@ export const CreateQueueRequestSchema: GenMessage<CreateQueueRequest> = /*@__PUR
  */
 export type CreateQueueResponse = Message<"kqueuey.v1.CreateQueueResponse"> & {
   /**
-   * False: it was there already.
+   * False if the queue already existed.
    *
    * @generated from field: bool created = 1;
    */
@@ -249,7 +249,7 @@ export type DescribeQueueResponse = Message<"kqueuey.v1.DescribeQueueResponse"> 
   queue: string;
 
   /**
-   * All are present, dead_letter only when there is one.
+   * The effective attributes, including defaults. `dead_letter` is present only if the queue has a dead-letter queue.
    *
    * @generated from field: kqueuey.v1.QueueAttributes attributes = 2;
    */
@@ -282,7 +282,7 @@ export type DescribeQueueResponse = Message<"kqueuey.v1.DescribeQueueResponse"> 
   delayed: number;
 
   /**
-   * Wall clock.
+   * Unix time.
    *
    * @generated from field: uint64 created_at_ms = 7;
    */
@@ -294,21 +294,21 @@ export type DescribeQueueResponse = Message<"kqueuey.v1.DescribeQueueResponse"> 
   modifiedAtMs: bigint;
 
   /**
-   * Message groups of a standard queue that are noisy.
+   * The number of noisy message groups in a standard queue.
    *
    * @generated from field: uint32 noisy_groups = 9;
    */
   noisyGroups: number;
 
   /**
-   * Messages that can be received now and are of no noisy group.
+   * Messages that can be received now and are not in a noisy group.
    *
    * @generated from field: uint32 available_quiet = 10;
    */
   availableQuiet: number;
 
   /**
-   * Wall clock: since when receives get nothing. Absent: the queue is not paused.
+   * The Unix time at which the queue was paused. Absent if it is not paused.
    *
    * @generated from field: optional uint64 paused_at_ms = 11;
    */
@@ -327,21 +327,21 @@ export const DescribeQueueResponseSchema: GenMessage<DescribeQueueResponse> = /*
  */
 export type ListQueuesRequest = Message<"kqueuey.v1.ListQueuesRequest"> & {
   /**
-   * Only names that begin with it.
+   * Returns only names that start with this prefix.
    *
    * @generated from field: string prefix = 1;
    */
   prefix: string;
 
   /**
-   * Only names after it: `next_after` of the page before.
+   * Returns only names after this one: the `next_after` of the previous page.
    *
    * @generated from field: string after = 2;
    */
   after: string;
 
   /**
-   * 1 to 1,000; absent or 0: 1,000.
+   * 1 to 1,000. Defaults to 1,000 if absent or 0.
    *
    * @generated from field: uint32 limit = 3;
    */
@@ -394,7 +394,7 @@ export type SetQueueAttributesRequest = Message<"kqueuey.v1.SetQueueAttributesRe
   attributes?: QueueAttributes | undefined;
 
   /**
-   * True: the queue has no dead-letter queue from now on.
+   * Detaches the queue's dead-letter queue.
    *
    * @generated from field: bool remove_dead_letter = 3;
    */
@@ -518,7 +518,7 @@ export const PauseQueueRequestSchema: GenMessage<PauseQueueRequest> = /*@__PURE_
  */
 export type PauseQueueResponse = Message<"kqueuey.v1.PauseQueueResponse"> & {
   /**
-   * False: it was paused already.
+   * False if the queue was already paused.
    *
    * @generated from field: bool changed = 1;
    */
@@ -554,7 +554,7 @@ export const ResumeQueueRequestSchema: GenMessage<ResumeQueueRequest> = /*@__PUR
  */
 export type ResumeQueueResponse = Message<"kqueuey.v1.ResumeQueueResponse"> & {
   /**
-   * False: it was not paused.
+   * False if the queue was not paused.
    *
    * @generated from field: bool changed = 1;
    */
@@ -580,14 +580,14 @@ export type StartMoveTaskRequest = Message<"kqueuey.v1.StartMoveTaskRequest"> & 
   queue: string;
 
   /**
-   * Absent: each message goes back to the queue that it came from.
+   * If absent, each message returns to the queue that it came from.
    *
    * @generated from field: optional string destination = 2;
    */
   destination?: string | undefined;
 
   /**
-   * 1 to 100,000; absent: as fast as tasks usually are, 10,000.
+   * 1 to 100,000. Defaults to 10,000.
    *
    * @generated from field: optional uint32 messages_per_second = 3;
    */
@@ -676,14 +676,15 @@ export type MoveTask = Message<"kqueuey.v1.MoveTask"> & {
   status: string;
 
   /**
-   * Why it failed: `no-source` (a message came from no queue), `queue-gone`, `too-long` (36 hours); else empty.
+   * Why the task failed: `no-source` (a message has no source queue), `queue-gone` or `too-long` (over 36 hours). Empty
+   * if it did not fail.
    *
    * @generated from field: string failure = 3;
    */
   failure: string;
 
   /**
-   * Absent: each message goes back to where it came from; or the queue is gone.
+   * Absent if each message returns to its source queue, or if the destination no longer exists.
    *
    * @generated from field: optional string destination = 4;
    */
@@ -700,14 +701,14 @@ export type MoveTask = Message<"kqueuey.v1.MoveTask"> & {
   moved: bigint;
 
   /**
-   * Messages that could be received when it began.
+   * The number of messages that were available when the task started.
    *
    * @generated from field: uint64 to_move = 7;
    */
   toMove: bigint;
 
   /**
-   * Wall clock.
+   * Unix time.
    *
    * @generated from field: uint64 started_at_ms = 8;
    */
@@ -766,7 +767,7 @@ export const CancelMoveTaskResponseSchema: GenMessage<CancelMoveTaskResponse> = 
   messageDesc(file_kqueuey_v1_queue, 26);
 
 /**
- * A message attribute, as Amazon SQS has them.
+ * A message attribute, as in Amazon SQS.
  *
  * @generated from message kqueuey.v1.MessageAttribute
  */
@@ -777,7 +778,7 @@ export type MessageAttribute = Message<"kqueuey.v1.MessageAttribute"> & {
   name: string;
 
   /**
-   * String, Number or Binary, with an optional `.label`. Absent or "": String for text, Binary for data.
+   * String, Number or Binary, with an optional `.label` suffix. Defaults to String for `text` and Binary for `data`.
    *
    * @generated from field: string type = 2;
    */
@@ -817,7 +818,7 @@ export const MessageAttributeSchema: GenMessage<MessageAttribute> = /*@__PURE__*
  */
 export type NewMessage = Message<"kqueuey.v1.NewMessage"> & {
   /**
-   * The body is bytes; `text` is for callers that have it as text. At least one byte.
+   * The body, of at least one byte. It is stored as bytes; `text` is a convenience for UTF-8 bodies.
    *
    * @generated from oneof kqueuey.v1.NewMessage.body
    */
@@ -836,7 +837,7 @@ export type NewMessage = Message<"kqueuey.v1.NewMessage"> & {
   } | { case: undefined; value?: undefined };
 
   /**
-   * 0 to 4,294,967,295 (49.7 days), and less than the queue's retention; absent: the queue's delay.
+   * 0 to 4,294,967,295 (49.7 days), and less than the queue's retention. Defaults to the queue's delay.
    *
    * @generated from field: optional uint32 delay_ms = 3;
    */
@@ -850,22 +851,23 @@ export type NewMessage = Message<"kqueuey.v1.NewMessage"> & {
   attributes: MessageAttribute[];
 
   /**
-   * The X-Ray or W3C trace header to carry along.
+   * An X-Ray or W3C trace header, which is delivered with the message.
    *
    * @generated from field: optional string trace_header = 5;
    */
   traceHeader?: string | undefined;
 
   /**
-   * 1 to 128 characters from ! to ~. FIFO queues need it: messages of one group are received in order.
+   * 1 to 128 characters from ! to ~. Required for FIFO queues, which deliver the messages of a group in order.
    *
    * @generated from field: optional string group_id = 6;
    */
   groupId?: string | undefined;
 
   /**
-   * 1 to 128 characters from ! to ~. A message with the id of an earlier one is answered with that one's id and
-   * sequence, and not stored: for five minutes on a FIFO queue, for a day on a standard one.
+   * 1 to 128 characters from ! to ~. It applies to both standard and FIFO queues. A message with the same id as an
+   * earlier one is not stored, and its result has the earlier message's id and sequence number. The window is 24 hours
+   * for a standard queue and five minutes for a FIFO queue.
    *
    * @generated from field: optional string deduplication_id = 7;
    */
@@ -894,15 +896,15 @@ export type SendRequest = Message<"kqueuey.v1.SendRequest"> & {
   messages: NewMessage[];
 
   /**
-   * Leaves the results of messages that were stored out of the answer.
+   * Omits the results of successfully stored messages from the response.
    *
    * @generated from field: bool omit_successes = 3;
    */
   omitSuccesses: boolean;
 
   /**
-   * Instead of `messages`, for messages that are bodies alone: the bodies one after another, and the length of each. It
-   * costs a fraction of the same in `messages`.
+   * A much cheaper alternative to `messages` for messages that have only a body: the concatenated bodies and the length
+   * of each.
    *
    * @generated from field: bytes bodies = 4;
    */
@@ -938,8 +940,9 @@ export type SendResponse = Message<"kqueuey.v1.SendResponse"> & {
   results: SendResult[];
 
   /**
-   * Every message was stored, in a run of sequences: message i has `first_sequence` + i, and its UUID's 16 bytes stand in
-   * `message_ids` from 16 i on. Only for a request with `bodies` that does not omit successes; `results` is then empty.
+   * Set if all messages were stored with consecutive sequence numbers. Message i has `first_sequence` + i, and its UUID
+   * is the 16 bytes at offset 16 i of `message_ids`. Used only for a request with `bodies` that does not omit
+   * successes, and `results` is then empty.
    *
    * @generated from field: optional uint64 first_sequence = 2;
    */
@@ -963,7 +966,7 @@ export const SendResponseSchema: GenMessage<SendResponse> = /*@__PURE__*/
  */
 export type SendResult = Message<"kqueuey.v1.SendResult"> & {
   /**
-   * Which message of the request, from 0.
+   * The zero-based index of the message in the request.
    *
    * @generated from field: uint32 index = 1;
    */
@@ -977,14 +980,14 @@ export type SendResult = Message<"kqueuey.v1.SendResult"> & {
   messageId?: string | undefined;
 
   /**
-   * Grows along the queue. Absent on an error.
+   * The message's position in the queue, which increases with each stored message. Absent on an error.
    *
    * @generated from field: optional uint64 sequence = 3;
    */
   sequence?: bigint | undefined;
 
   /**
-   * Present: this message was not stored.
+   * Present if this message was not stored.
    *
    * @generated from field: optional kqueuey.v1.ErrorDetail error = 4;
    */
@@ -1008,50 +1011,50 @@ export type ReceiveRequest = Message<"kqueuey.v1.ReceiveRequest"> & {
   queue: string;
 
   /**
-   * 1 to 1,000; absent or 0: 1.
+   * 1 to 1,000. Defaults to 1 if absent or 0.
    *
    * @generated from field: uint32 max_messages = 2;
    */
   maxMessages: number;
 
   /**
-   * How long the deliveries are leased: 0 to 43,200,000; absent: the queue's visibility timeout.
+   * How long the deliveries are leased: 0 to 43,200,000. Defaults to the queue's visibility timeout.
    *
    * @generated from field: optional uint32 visibility_timeout_ms = 3;
    */
   visibilityTimeoutMs?: number | undefined;
 
   /**
-   * How long to wait for a first message: 0 to 20,000; absent: the queue's receive wait.
+   * How long to wait for a first message: 0 to 20,000. Defaults to the queue's receive wait time.
    *
    * @generated from field: optional uint32 wait_ms = 4;
    */
   waitMs?: number | undefined;
 
   /**
-   * Ends the answer after the message with which its bodies reach this size: up to 4 MiB, which is also the default.
+   * The response ends with the message at which the bodies reach this total size. The maximum and default is 4 MiB.
    *
    * @generated from field: optional uint32 max_bytes = 5;
    */
   maxBytes?: number | undefined;
 
   /**
-   * Every body comes as `data`. Otherwise a body that is UTF-8 comes as `text`.
+   * Returns every body as `data`. Otherwise, bodies that are valid UTF-8 are returned as `text`.
    *
    * @generated from field: bool bodies_as_data = 6;
    */
   bodiesAsData: boolean;
 
   /**
-   * The answer may come as `packed`.
+   * Allows the server to respond with `packed`.
    *
    * @generated from field: bool packed = 7;
    */
   packed: boolean;
 
   /**
-   * FIFO queues: 1 to 128 characters from ! to ~, the same for all tries of one receive. Within five minutes a further
-   * try gets the same messages under the same receipts, unless something was done with one of them.
+   * FIFO queues only: 1 to 128 characters from ! to ~ that identify a receive across its retries. Within five minutes,
+   * a retry gets the same messages with the same receipts, unless one of them has been acted on since.
    *
    * @generated from field: optional string attempt_id = 8;
    */
@@ -1080,7 +1083,7 @@ export type ReceiveResponse = Message<"kqueuey.v1.ReceiveResponse"> & {
   messages: ReceivedMessage[];
 
   /**
-   * Instead of `messages`, when all of them are bodies alone and were granted together just now.
+   * Replaces `messages` if all messages have only a body and belong to one new grant.
    *
    * @generated from field: optional kqueuey.v1.PackedMessages packed = 2;
    */
@@ -1095,13 +1098,14 @@ export const ReceiveResponseSchema: GenMessage<ReceiveResponse> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_queue, 33);
 
 /**
- * Deliveries of one grant as columns: value i of a column is of message i. It costs a fraction of the same in messages.
+ * The deliveries of one grant in columnar form, which is much cheaper than individual messages. Element i of each
+ * column belongs to message i.
  *
  * @generated from message kqueuey.v1.PackedMessages
  */
 export type PackedMessages = Message<"kqueuey.v1.PackedMessages"> & {
   /**
-   * One after another, and the length of each.
+   * The concatenated bodies and the length of each.
    *
    * @generated from field: bytes bodies = 1;
    */
@@ -1138,21 +1142,21 @@ export type PackedMessages = Message<"kqueuey.v1.PackedMessages"> & {
   receiptTail: Uint8Array;
 
   /**
-   * The fencing token of the first message; those of the others follow it one by one.
+   * The fencing token of the first message. Each following message has the next higher token.
    *
    * @generated from field: uint64 fencing_token = 7;
    */
   fencingToken: bigint;
 
   /**
-   * Who sent them.
+   * The principal that sent the messages.
    *
    * @generated from field: string sender = 8;
    */
   sender: string;
 
   /**
-   * Wall clock: a base, and what to add to it for each message.
+   * A base Unix time, followed by each message's offset from it.
    *
    * @generated from field: uint64 sent_at_ms = 9;
    */
@@ -1179,7 +1183,7 @@ export type PackedMessages = Message<"kqueuey.v1.PackedMessages"> & {
   receiveCounts: number[];
 
   /**
-   * What was left of the leases when the answer was written.
+   * The time left on the leases when the response was built.
    *
    * @generated from field: uint32 lease_remaining_ms = 14;
    */
@@ -1205,7 +1209,7 @@ export type ReceivedMessage = Message<"kqueuey.v1.ReceivedMessage"> & {
   messageId: string;
 
   /**
-   * Names this delivery in Tombstone, Extend and Release. Opaque.
+   * An opaque handle that identifies this delivery in Tombstone, Extend and Release.
    *
    * @generated from field: string receipt_handle = 2;
    */
@@ -1241,14 +1245,14 @@ export type ReceivedMessage = Message<"kqueuey.v1.ReceivedMessage"> & {
   traceHeader?: string | undefined;
 
   /**
-   * Who sent it.
+   * The principal that sent the message.
    *
    * @generated from field: string sender = 7;
    */
   sender: string;
 
   /**
-   * Wall clock.
+   * Unix time.
    *
    * @generated from field: uint64 sent_at_ms = 8;
    */
@@ -1260,28 +1264,28 @@ export type ReceivedMessage = Message<"kqueuey.v1.ReceivedMessage"> & {
   firstReceivedAtMs: bigint;
 
   /**
-   * This delivery included: 1 or more.
+   * Includes this delivery, so it is at least 1.
    *
    * @generated from field: uint32 receive_count = 10;
    */
   receiveCount: number;
 
   /**
-   * Grows with every lease of the queue: storage that the worker writes to can reject a smaller one.
+   * Increases with every lease in the queue, so storage that the worker writes to can reject an older token.
    *
    * @generated from field: uint64 fencing_token = 11;
    */
   fencingToken: bigint;
 
   /**
-   * What was left of the lease when the answer was written.
+   * The time left on the lease when the response was built.
    *
    * @generated from field: uint32 lease_remaining_ms = 12;
    */
   leaseRemainingMs: number;
 
   /**
-   * For a dead letter: the queue it came from.
+   * For a dead-lettered message, the queue that it came from.
    *
    * @generated from field: optional string dead_letter_source = 13;
    */
@@ -1293,21 +1297,22 @@ export type ReceivedMessage = Message<"kqueuey.v1.ReceivedMessage"> & {
   groupId?: string | undefined;
 
   /**
-   * Of a FIFO queue: 20 digits, growing.
+   * FIFO queues only: an increasing number of 20 digits.
    *
    * @generated from field: optional string sequence_number = 15;
    */
   sequenceNumber?: string | undefined;
 
   /**
-   * What the message was sent under; of a FIFO queue that may be its content's digest.
+   * The deduplication id with which the message was sent, in a standard or FIFO queue. With content-based
+   * deduplication, it may be the digest of the body.
    *
    * @generated from field: optional string deduplication_id = 16;
    */
   deduplicationId?: string | undefined;
 
   /**
-   * Why the worker that had it last failed, as it said.
+   * The failure reason reported by the last worker that processed the message, if it gave one.
    *
    * @generated from field: optional string last_failure = 17;
    */
@@ -1336,14 +1341,14 @@ export type TombstoneRequest = Message<"kqueuey.v1.TombstoneRequest"> & {
   receiptHandles: string[];
 
   /**
-   * Leaves the results of deliveries that were deleted out of the answer.
+   * Omits the results of successfully acknowledged deliveries from the response.
    *
    * @generated from field: bool omit_successes = 3;
    */
   omitSuccesses: boolean;
 
   /**
-   * Instead of `receipt_handles`: deliveries of packed answers.
+   * An alternative to `receipt_handles` for deliveries from packed responses.
    *
    * @generated from field: repeated kqueuey.v1.ReceiptRun runs = 4;
    */
@@ -1363,13 +1368,13 @@ export const TombstoneRequestSchema: GenMessage<TombstoneRequest> = /*@__PURE__*
   messageDesc(file_kqueuey_v1_queue, 36);
 
 /**
- * Some receipt handles of one packed answer.
+ * Receipts from one packed response.
  *
  * @generated from message kqueuey.v1.ReceiptRun
  */
 export type ReceiptRun = Message<"kqueuey.v1.ReceiptRun"> & {
   /**
-   * `receipt_head` of the answer.
+   * The `receipt_head` of the response.
    *
    * @generated from field: bytes head = 1;
    */
@@ -1383,7 +1388,7 @@ export type ReceiptRun = Message<"kqueuey.v1.ReceiptRun"> & {
   parts: Uint8Array;
 
   /**
-   * `receipt_tail` of the answer.
+   * The `receipt_tail` of the response.
    *
    * @generated from field: bytes tail = 3;
    */
@@ -1417,21 +1422,21 @@ export const TombstoneResponseSchema: GenMessage<TombstoneResponse> = /*@__PURE_
   messageDesc(file_kqueuey_v1_queue, 38);
 
 /**
- * What became of one receipt handle.
+ * The result for one receipt handle.
  *
  * @generated from message kqueuey.v1.ReceiptResult
  */
 export type ReceiptResult = Message<"kqueuey.v1.ReceiptResult"> & {
   /**
-   * Which entry of the request, from 0.
+   * The zero-based index of the entry in the request.
    *
    * @generated from field: uint32 index = 1;
    */
   index: number;
 
   /**
-   * effective: done. gone: the message was deleted before. stale: the lease is over and the message was, or can be,
-   * delivered to another. error: see `error`. Only `effective` changed something.
+   * `effective`: the call succeeded. `gone`: the message was already deleted. `stale`: the lease has ended and the
+   * message was, or can be, redelivered. `error`: see `error`. Only `effective` changes anything.
    *
    * @generated from field: string outcome = 2;
    */
@@ -1460,7 +1465,7 @@ export type ExtendEntry = Message<"kqueuey.v1.ExtendEntry"> & {
   receiptHandle: string;
 
   /**
-   * The lease lasts this long from now on: 0 to 43,200,000. Required; 0 makes the message available at once.
+   * The new remaining time of the lease: 0 to 43,200,000. Required. 0 makes the message available immediately.
    *
    * @generated from field: optional uint32 visibility_timeout_ms = 2;
    */
@@ -1489,7 +1494,7 @@ export type ExtendRequest = Message<"kqueuey.v1.ExtendRequest"> & {
   entries: ExtendEntry[];
 
   /**
-   * Leaves the results of deliveries that were extended out of the answer.
+   * Omits the results of successfully extended deliveries from the response.
    *
    * @generated from field: bool omit_successes = 3;
    */
@@ -1535,22 +1540,23 @@ export type ReleaseEntry = Message<"kqueuey.v1.ReleaseEntry"> & {
   receiptHandle: string;
 
   /**
-   * When it can be received again: 0 to 900,000 from now.
+   * The delay before the message can be redelivered: 0 to 900,000.
    *
    * @generated from field: uint32 delay_ms = 2;
    */
   delayMs: number;
 
   /**
-   * Why the work failed, for the next worker and the dead-letter queue (`last_failure`). Past 256 bytes it is cut.
+   * The failure reason, shown as `last_failure` to the next worker and in the dead-letter queue. It is truncated to 256
+   * bytes.
    *
    * @generated from field: string failure = 3;
    */
   failure: string;
 
   /**
-   * No other try will do: it is a dead letter at once, if the queue has a dead-letter queue. Below feature level 2 of the
-   * cluster (StreamWelcome) it is received again like others.
+   * A permanent failure: the message is dead-lettered immediately if the queue has a dead-letter queue. Below feature
+   * level 2 (see StreamWelcome), it is redelivered like any other.
    *
    * @generated from field: bool final = 4;
    */
@@ -1579,15 +1585,15 @@ export type ReleaseRequest = Message<"kqueuey.v1.ReleaseRequest"> & {
   entries: ReleaseEntry[];
 
   /**
-   * Leaves the results of deliveries that were released out of the answer.
+   * Omits the results of successfully released deliveries from the response.
    *
    * @generated from field: bool omit_successes = 3;
    */
   omitSuccesses: boolean;
 
   /**
-   * Nobody has begun to work on them: they are available at once, whatever their delays, and this receive is not counted.
-   * A leader of an older version counts it when it did not grant them itself.
+   * The messages were never processed: they become available immediately, regardless of `delay_ms`, and the receive is
+   * not counted. A leader of an older version does count it if it did not grant the messages itself.
    *
    * @generated from field: bool not_begun = 4;
    */
@@ -1624,23 +1630,23 @@ export const ReleaseResponseSchema: GenMessage<ReleaseResponse> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_queue, 45);
 
 /**
- * Queues and their messages.
+ * Manages queues, and sends, receives and acknowledges messages.
  *
- * Times are milliseconds and say so in their names. A whole call that fails answers with a Connect
- * error whose detail is an ErrorDetail; a batch of which some entries failed answers 200 with one
- * result per entry. 64-bit numbers are strings in JSON, as protobuf has it.
+ * Times are in milliseconds, as their names say. A call that fails as a whole returns a Connect error whose detail is
+ * an ErrorDetail. A batch in which only some entries failed returns 200 with one result per entry. In JSON, 64-bit
+ * numbers are strings, as protobuf specifies.
  *
  *   curl -s localhost:9324/kqueuey.v1.QueueService/Send -H 'content-type: application/json' \
  *     -d '{"queue":"orders","messages":[{"text":"hello"}]}'
  *
- * `request_id` (1 to 64 bytes) makes a mutating call retry-safe: a call that repeats the id of an earlier one
- * on the same queue within the window (60 s by default) is answered like the first and changes nothing more.
+ * `request_id` (1 to 64 bytes) makes a mutating call idempotent: a retry with the same id on the same queue within the
+ * deduplication window (60 s by default) gets the original response and has no further effect.
  *
  * @generated from service kqueuey.v1.QueueService
  */
 export const QueueService: GenService<{
   /**
-   * Creates a queue; one that exists with the same attributes is left as it is.
+   * Creates a queue. It succeeds without changes if the queue exists with the same attributes.
    * Errors: INVALID_QUEUE_NAME, INVALID_ATTRIBUTE, QUEUE_EXISTS, LIMIT_REACHED.
    *
    * @generated from rpc kqueuey.v1.QueueService.CreateQueue
@@ -1651,7 +1657,7 @@ export const QueueService: GenService<{
     output: typeof CreateQueueResponseSchema;
   },
   /**
-   * Attributes, tags and counters of one queue. Errors: QUEUE_NOT_FOUND.
+   * Returns the attributes, tags and message counts of a queue. Errors: QUEUE_NOT_FOUND.
    *
    * @generated from rpc kqueuey.v1.QueueService.DescribeQueue
    */
@@ -1661,7 +1667,7 @@ export const QueueService: GenService<{
     output: typeof DescribeQueueResponseSchema;
   },
   /**
-   * Names of queues, in byte order, a page at a time.
+   * Returns one page of queue names, in byte order.
    *
    * @generated from rpc kqueuey.v1.QueueService.ListQueues
    */
@@ -1701,8 +1707,8 @@ export const QueueService: GenService<{
     output: typeof PurgeQueueResponseSchema;
   },
   /**
-   * Receives get nothing from the queue until it is resumed, as if it were empty; sends go on, and so does the work on
-   * what was received before. Errors: QUEUE_NOT_FOUND.
+   * Pauses a queue, so that it appears empty to receives. Sends still work, and in-flight messages can still be
+   * acknowledged. Errors: QUEUE_NOT_FOUND.
    *
    * @generated from rpc kqueuey.v1.QueueService.PauseQueue
    */
@@ -1712,7 +1718,7 @@ export const QueueService: GenService<{
     output: typeof PauseQueueResponseSchema;
   },
   /**
-   * Ends a pause. Errors: QUEUE_NOT_FOUND.
+   * Resumes a paused queue. Errors: QUEUE_NOT_FOUND.
    *
    * @generated from rpc kqueuey.v1.QueueService.ResumeQueue
    */
@@ -1722,8 +1728,8 @@ export const QueueService: GenService<{
     output: typeof ResumeQueueResponseSchema;
   },
   /**
-   * Begins to move the messages that are in a queue now, in the background: back to the queues that they came from as
-   * dead letters, or all to one. Errors: QUEUE_NOT_FOUND, INVALID_ARGUMENT, TASK_RUNNING, LIMIT_REACHED.
+   * Starts a background task that moves the messages currently in a queue, either back to the queues that dead-lettered
+   * them or to one destination. Errors: QUEUE_NOT_FOUND, INVALID_ARGUMENT, TASK_RUNNING, LIMIT_REACHED.
    *
    * @generated from rpc kqueuey.v1.QueueService.StartMoveTask
    */
@@ -1733,7 +1739,7 @@ export const QueueService: GenService<{
     output: typeof StartMoveTaskResponseSchema;
   },
   /**
-   * The ten newest move tasks of a queue, newest first. Errors: QUEUE_NOT_FOUND.
+   * Returns the ten most recent move tasks of a queue, newest first. Errors: QUEUE_NOT_FOUND.
    *
    * @generated from rpc kqueuey.v1.QueueService.ListMoveTasks
    */
@@ -1743,7 +1749,8 @@ export const QueueService: GenService<{
     output: typeof ListMoveTasksResponseSchema;
   },
   /**
-   * Ends a running move task; what it moved stays moved. Errors: QUEUE_NOT_FOUND, INVALID_ARGUMENT, TASK_NOT_FOUND.
+   * Cancels a running move task. Messages that were already moved stay moved.
+   * Errors: QUEUE_NOT_FOUND, INVALID_ARGUMENT, TASK_NOT_FOUND.
    *
    * @generated from rpc kqueuey.v1.QueueService.CancelMoveTask
    */
@@ -1753,7 +1760,7 @@ export const QueueService: GenService<{
     output: typeof CancelMoveTaskResponseSchema;
   },
   /**
-   * Stores 1 to 1,000 messages, at most 4 MiB together; an answer means that a majority has them on disk.
+   * Stores 1 to 1,000 messages of at most 4 MiB in total. It responds once a quorum has them on disk.
    *
    * @generated from rpc kqueuey.v1.QueueService.Send
    */
@@ -1763,7 +1770,7 @@ export const QueueService: GenService<{
     output: typeof SendResponseSchema;
   },
   /**
-   * Leases up to 1,000 messages, waiting for a first one if asked to. An empty answer is not an error.
+   * Leases up to 1,000 messages, optionally waiting for the first one. An empty response is not an error.
    *
    * @generated from rpc kqueuey.v1.QueueService.Receive
    */
@@ -1773,7 +1780,7 @@ export const QueueService: GenService<{
     output: typeof ReceiveResponseSchema;
   },
   /**
-   * Deletes 1 to 1,000 delivered messages for good: the work is done.
+   * Acknowledges 1 to 1,000 delivered messages, which deletes them permanently.
    *
    * @generated from rpc kqueuey.v1.QueueService.Tombstone
    */
@@ -1783,7 +1790,7 @@ export const QueueService: GenService<{
     output: typeof TombstoneResponseSchema;
   },
   /**
-   * Moves the deadlines of 1 to 1,000 deliveries.
+   * Changes the lease deadlines of 1 to 1,000 deliveries.
    *
    * @generated from rpc kqueuey.v1.QueueService.Extend
    */
@@ -1793,7 +1800,7 @@ export const QueueService: GenService<{
     output: typeof ExtendResponseSchema;
   },
   /**
-   * Gives 1 to 1,000 deliveries back before their deadlines.
+   * Releases 1 to 1,000 deliveries before their leases expire, so that they are redelivered.
    *
    * @generated from rpc kqueuey.v1.QueueService.Release
    */

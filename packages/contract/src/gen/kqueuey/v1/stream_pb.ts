@@ -13,20 +13,20 @@ export const file_kqueuey_v1_stream: GenFile = /*@__PURE__*/
   fileDesc("ChdrcXVldWV5L3YxL3N0cmVhbS5wcm90bxIKa3F1ZXVleS52MSJ9CgtTdHJlYW1IZWxsbxIYChBwcm90b2NvbF92ZXJzaW9uGAEgASgNEhwKFHByb3RvY29sX3ZlcnNpb25fbWluGAIgASgNEg4KBmNsaWVudBgDIAEoCRIXCgpjbHVzdGVyX2lkGAQgASgJSACIAQFCDQoLX2NsdXN0ZXJfaWQixgEKDVN0cmVhbVdlbGNvbWUSGAoQcHJvdG9jb2xfdmVyc2lvbhgBIAEoDRISCgpjbHVzdGVyX2lkGAIgASgJEg8KB25vZGVfaWQYAyABKA0SFwoKbGVhZGVyX3VybBgEIAEoCUgAiAEBEh4KFm1heF9yZXF1ZXN0c19pbl9mbGlnaHQYBSABKA0SFwoPbWF4X2ZyYW1lX2J5dGVzGAYgASgNEhUKDWZlYXR1cmVfbGV2ZWwYByABKA1CDQoLX2xlYWRlcl91cmwiRgoMU3RyZWFtR29Bd2F5Eg4KBnJlYXNvbhgBIAEoCRIXCgpsZWFkZXJfdXJsGAIgASgJSACIAQFCDQoLX2xlYWRlcl91cmxiBnByb3RvMw");
 
 /**
- * First frame of the client.
+ * The client's first frame.
  *
  * @generated from message kqueuey.v1.StreamHello
  */
 export type StreamHello = Message<"kqueuey.v1.StreamHello"> & {
   /**
-   * The highest protocol version that the client speaks.
+   * The highest protocol version that the client supports.
    *
    * @generated from field: uint32 protocol_version = 1;
    */
   protocolVersion: number;
 
   /**
-   * The lowest one.
+   * The lowest protocol version that the client supports.
    *
    * @generated from field: uint32 protocol_version_min = 2;
    */
@@ -40,7 +40,7 @@ export type StreamHello = Message<"kqueuey.v1.StreamHello"> & {
   client: string;
 
   /**
-   * Refuse me unless you belong to this cluster. Absent: any.
+   * If set, the server rejects the connection unless it belongs to this cluster.
    *
    * @generated from field: optional string cluster_id = 4;
    */
@@ -55,13 +55,13 @@ export const StreamHelloSchema: GenMessage<StreamHello> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_stream, 0);
 
 /**
- * The server's answer to it. A server that cannot serve the client sends an error frame and closes.
+ * The server's response to StreamHello. A server that cannot serve the client sends an error frame and closes.
  *
  * @generated from message kqueuey.v1.StreamWelcome
  */
 export type StreamWelcome = Message<"kqueuey.v1.StreamWelcome"> & {
   /**
-   * The version that both speak from here on.
+   * The negotiated protocol version.
    *
    * @generated from field: uint32 protocol_version = 1;
    */
@@ -78,29 +78,29 @@ export type StreamWelcome = Message<"kqueuey.v1.StreamWelcome"> & {
   nodeId: number;
 
   /**
-   * Client URL of the leader of group 0, this node's own included; absent while unknown.
+   * The client URL of the leader of group 0, which may be this node. Absent while the leader is unknown.
    *
    * @generated from field: optional string leader_url = 4;
    */
   leaderUrl?: string | undefined;
 
   /**
-   * Requests that may be in flight on this connection.
+   * The maximum number of in-flight requests on this connection.
    *
    * @generated from field: uint32 max_requests_in_flight = 5;
    */
   maxRequestsInFlight: number;
 
   /**
-   * Largest frame that the server reads.
+   * The largest frame that the server accepts.
    *
    * @generated from field: uint32 max_frame_bytes = 6;
    */
   maxFrameBytes: number;
 
   /**
-   * What all nodes of the cluster know. From 2 on: final failures. It only grows: clients of protocol version 9 and later
-   * get another welcome then.
+   * The cluster's feature level. Permanent failures need level 2. The level never decreases. When it is raised, clients
+   * of protocol version 9 and later get another welcome.
    *
    * @generated from field: uint32 feature_level = 7;
    */
@@ -115,7 +115,8 @@ export const StreamWelcomeSchema: GenMessage<StreamWelcome> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_stream, 1);
 
 /**
- * The server will close the connection soon: finish what is in flight, send new requests elsewhere.
+ * The server will close the connection soon. The client should finish its in-flight requests and send new ones to
+ * another node.
  *
  * @generated from message kqueuey.v1.StreamGoAway
  */
@@ -126,7 +127,7 @@ export type StreamGoAway = Message<"kqueuey.v1.StreamGoAway"> & {
   reason: string;
 
   /**
-   * Where to go, when known.
+   * The node to reconnect to, if known.
    *
    * @generated from field: optional string leader_url = 2;
    */
