@@ -79,7 +79,7 @@ function tail(core: Core, id: number): QueuePage {
 }
 
 /** The expected suffix of the report, and a function that violates one invariant. */
-type Violation<Of> = readonly [told: string, damage: (of: Of, core: Core) => void];
+type Violation<Of> = readonly [suffix: string, corrupt: (of: Of, core: Core) => void];
 
 function expectReported<Of>(of: (core: Core) => Of, [suffix, corrupt]: Violation<Of>): void {
   const core = load();

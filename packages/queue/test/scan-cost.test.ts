@@ -32,7 +32,7 @@ test("a move task skips in-flight messages without examining each one", () => {
     send(1, 1),
     { op: "startMove", queue: 1, task: 1, destination: 2 },
   ]);
-  const spy = vi.spyOn(Page.prototype, "place");
+  const spy = vi.spyOn(Page.prototype, "state");
   driver.run([], driver.timeMs + 1_000);
   expect(driver.machine.available(queueId(2))).toBe(1);
   expect(spy.mock.calls.length).toBeLessThan(100);

@@ -25,9 +25,9 @@ const receipts: fc.Arbitrary<Receipt> = fc
     number: fc.integer({ min: 1, max: 2 ** 48 - 1 }),
     first: fc.integer({ min: 1, max: 2 ** 48 - 2_000 }),
     count: fc.integer({ min: 1, max: 1_000 }),
-    place: fc.nat(999),
+    index: fc.nat(999),
   })
-  .map(({ group, queue, number, first, count, place: index }) => ({
+  .map(({ group, queue, number, first, count, index }) => ({
     group: groupId(group),
     queueId: queueId(queue),
     sequence: sequence(number),

@@ -124,7 +124,7 @@ const COMMANDS: readonly [TestCommand, PlainOutcome, "once" | "harmless"][] = [
 function withRequestId(
   command: TestCommand,
   i: number,
-): { command: TestCommand; late: (machine: QueueMachine) => unknown } {
+): { command: TestCommand; archived: (machine: QueueMachine) => unknown } {
   const named = { ...command, id: `call ${i}` };
   const bytes = encodeCommand(named);
   const valid = validateCommand(bytes);
@@ -133,11 +133,11 @@ function withRequestId(
   // The queue id follows the kind, the length and the request id.
   const queueId = new ByteReader(bytes, 5 + 17).u48() as QueueId | 0;
   const of = { kind: valid.kind, queueId };
-  const late = (machine: QueueMachine): unknown => {
+  const archived = (machine: QueueMachine): unknown => {
     const outcome = machine.archivedOutcome(bytes, of);
     return outcome === undefined ? undefined : plain(outcome);
   };
-  return { command: named, late };
+  return { command: named, archived };
 }
 
 test("a retry of any command gets the outcome of its first execution", () => {
@@ -148,21 +148,26 @@ test("a retry of any command gets the outcome of its first execution", () => {
   expect(all()).toEqual(COMMANDS.map(([, outcome]) => ({ ...outcome, replayed: false })));
   const replayed = COMMANDS.map(([, outcome]) => ({ ...outcome, replayed: true }));
   const before = driver.machine.available(3 as QueueId);
-  expect(named.map(({ late }) => late(driver.machine))).toEqual(COMMANDS.map(() => undefined));
+  expect(named.map(({ archived }) => archived(driver.machine))).toEqual(
+    COMMANDS.map(() => undefined),
+  );
   driver.timeMs = 60_000;
   expect(all()).toEqual(replayed);
   expect(driver.machine.available(3 as QueueId)).toBe(before);
   const known = COMMANDS.map(([, , how], i) => (how === "once" ? replayed[i] : undefined));
-  expect(named.map(({ late }) => late(driver.machine))).toEqual(known);
+  expect(named.map(({ archived }) => archived(driver.machine))).toEqual(known);
 
   // The ledger drops the records now, but the archive keeps those of commands that must run only once.
   driver.run([], 120_000);
   driver.run([]);
-  expect(named.map(({ late }) => late(driver.machine))).toEqual(known);
+  expect(named.map(({ archived }) => archived(driver.machine))).toEqual(known);
   const other = withRequestId({ op: "purge", queue: 1 }, 0);
-  expect(other.late(driver.machine)).toEqual({ kind: "refused", reason: "request-id-reused" });
+  expect(other.archived(driver.machine)).toEqual({ kind: "refused", reason: "request-id-reused" });
   const elsewhere = withRequestId({ op: "send", queue: 3, messages: [{ size: 1 }] }, 0);
-  expect(elsewhere.late(driver.machine)).toEqual({ kind: "refused", reason: "request-id-reused" });
+  expect(elsewhere.archived(driver.machine)).toEqual({
+    kind: "refused",
+    reason: "request-id-reused",
+  });
 });
 
 describe("a retried receive", () => {

@@ -151,15 +151,15 @@ function enforceQueueRetention(
   let left = task.steps;
   if (queue.oldestSecond >= task.before) return left;
   let oldest = Number.POSITIVE_INFINITY;
-  for (let place = 0; place < queue.pages.length; ) {
-    const page = must(queue.pages.at(place), "page of a queue");
+  for (let position = 0; position < queue.pages.length; ) {
+    const page = must(queue.pages.at(position), "page of a queue");
     if (page.oldestSecond < task.before) {
       left = enforcePageRetention(core, page, { before: task.before, steps: left });
       if (left < 0) return -1;
     }
     if (page.live > 0) oldest = Math.min(oldest, page.oldestSecond);
     // If the page was freed with its last message, the next page is now at this position.
-    if (queue.pages.at(place) === page) place += 1;
+    if (queue.pages.at(position) === page) position += 1;
   }
   queue.oldestSecond = oldest;
   return left;
@@ -173,10 +173,10 @@ function enforcePageRetention(
   let left = task.steps;
   let oldest = Number.POSITIVE_INFINITY;
   for (let slot = 0; slot < page.used; slot++) {
-    const place = page.state(slot);
-    if (place === STATE.dead) continue;
+    const state = page.state(slot);
+    if (state === STATE.dead) continue;
     const second = page.enqueuedSecond(slot);
-    if (second >= task.before || place === STATE.outbox) {
+    if (second >= task.before || state === STATE.outbox) {
       oldest = Math.min(oldest, second);
       continue;
     }

@@ -10,7 +10,7 @@ import { noisyTenants } from "./fair.ts";
 import type { FairState } from "./fair-state.ts";
 
 interface Tenant {
-  held: number;
+  messages: number;
   ready: number;
   inFlight: number;
   /** The tenant's first ready message. */
@@ -23,10 +23,10 @@ export function checkFair(queue: QueueState, fair: FairState): string | undefine
   if (typeof counted === "string") return counted;
   const { tenants } = fair;
   if (tenants.count !== counted.size) return "a message group has no messages";
-  for (const [tenant, { held, ready, inFlight, first }] of counted) {
+  for (const [tenant, { messages, ready, inFlight, first }] of counted) {
     const name = `group ${tenant}`;
-    if (tenants.messageCount(tenant) !== held)
-      return `${name} has ${tenants.messageCount(tenant)} messages, counted ${held}`;
+    if (tenants.messageCount(tenant) !== messages)
+      return `${name} has ${tenants.messageCount(tenant)} messages, counted ${messages}`;
     if (fair.ready(tenant) !== ready)
       return `${name} has ${fair.ready(tenant)} ready messages, counted ${ready}`;
     if (fair.inFlight(tenant) !== inFlight) return `${name} has the wrong in-flight count`;
@@ -44,9 +44,14 @@ function countTenants(queue: QueueState, fair: FairState): Map<number, Tenant> |
       const group = page.group(slot);
       if (state === STATE.dead || group === 0) continue;
       if (!fair.tenants.has(group)) return "a message belongs to a missing group";
-      const tenant = counted.get(group) ?? { held: 0, ready: 0, inFlight: 0, first: NO_REFERENCE };
+      const tenant = counted.get(group) ?? {
+        messages: 0,
+        ready: 0,
+        inFlight: 0,
+        first: NO_REFERENCE,
+      };
       counted.set(group, tenant);
-      tenant.held += 1;
+      tenant.messages += 1;
       if (state === STATE.leased) tenant.inFlight += 1;
       if (state !== STATE.fresh && state !== STATE.redelivered) continue;
       tenant.ready += 1;

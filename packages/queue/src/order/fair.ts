@@ -55,7 +55,7 @@ export function noisyTenants(queue: QueueState): number[] {
   if (fair === undefined) return [];
   const least = attributes.fairness?.inFlightMin ?? FAIR_IN_FLIGHT_MIN;
   const percent = attributes.fairness?.inFlightPercent ?? FAIR_PERCENT;
-  return fair.busiest((held) => held >= least && held * 100 > percent * queue.inFlight);
+  return fair.busiest((count) => count >= least && count * 100 > percent * queue.inFlight);
 }
 
 /** Computes the fairness statistics of a queue. */

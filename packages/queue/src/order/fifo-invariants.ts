@@ -9,16 +9,16 @@ import type { FifoState } from "./fifo-state.ts";
 
 /** Returns a description of the first violated invariant, or undefined if all hold. */
 export function checkFifo(core: Core, queue: QueueState, fifo: FifoState): string | undefined {
-  let held = 0;
+  let messages = 0;
   let chained = 0;
   for (const group of fifo.groups.all()) {
-    held += fifo.groups.messageCount(group);
+    messages += fifo.groups.messageCount(group);
     const found = checkGroup(core, fifo, group);
     if (typeof found === "string") return `group ${group} ${found}`;
     chained += found;
   }
-  if (held !== queue.stored)
-    return `its groups hold ${held} messages, but it stores ${queue.stored}`;
+  if (messages !== queue.stored)
+    return `its groups hold ${messages} messages, but it stores ${queue.stored}`;
   if (chained !== queue.stored - queue.outbox)
     return "not every message is linked into its group's chain";
   return checkRound(fifo) ?? checkWindowLogs(core, queue, fifo);

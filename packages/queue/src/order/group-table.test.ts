@@ -14,7 +14,7 @@ const WORDS = GROUP_WORDS + 2;
 
 interface Group {
   readonly number: number;
-  held: number;
+  messages: number;
   /** 0 if the group is not in the round. */
   ticket: number;
 }
@@ -26,7 +26,7 @@ class TableWithModel {
   readonly groups = new Map<number, Group>();
   readonly units = new Map<number, Uint8Array>();
   /** Starts so that the tickets of the test cross 2^32. */
-  nextTurn = 0xffff_ff00;
+  nextTicket = 0xffff_ff00;
 
   /** Pairs of keys share their first word, so that they collide in the index. */
   keyOf(group: number): Key {
@@ -34,11 +34,11 @@ class TableWithModel {
   }
 
   /** Adds a message to a group. */
-  hold(key: number): void {
+  retain(key: number): void {
     const number = this.table.open(this.keyOf(key));
     const group = this.groups.get(key) ?? this.#begin(key, number);
     this.table.retain(number);
-    group.held += 1;
+    group.messages += 1;
   }
 
   /** Checks that a new group has the lowest free number and no leftover data from a previous group. */
@@ -57,7 +57,7 @@ class TableWithModel {
     table.setFirst(number, number + 1_000);
     table.setLast(number, number + 2_000);
     table.setWord(number, WORDS - 1, number + 3_000);
-    const group = { number, held: 0, turn: 0 };
+    const group = { number, messages: 0, ticket: 0 };
     groups.set(key, group);
     return group;
   }
@@ -69,18 +69,18 @@ class TableWithModel {
     return number;
   }
 
-  letGo(key: number, group: Group): void {
-    if (group.held === 1 && group.ticket > 0) this.turn(group);
+  release(key: number, group: Group): void {
+    if (group.messages === 1 && group.ticket > 0) this.toggleRound(group);
     this.table.release(group.number);
-    group.held -= 1;
-    if (group.held === 0) this.groups.delete(key);
+    group.messages -= 1;
+    if (group.messages === 0) this.groups.delete(key);
   }
 
   /** Toggles whether the group is in the round. */
-  turn(group: Group): void {
+  toggleRound(group: Group): void {
     if (group.ticket > 0) this.table.leaveRound(group.number);
-    else this.table.joinRound(group.number, this.nextTurn);
-    group.ticket = group.ticket > 0 ? 0 : this.nextTurn++;
+    else this.table.joinRound(group.number, this.nextTicket);
+    group.ticket = group.ticket > 0 ? 0 : this.nextTicket++;
   }
 
   /** Returns the expected group numbers of the round, in order. */
@@ -144,10 +144,10 @@ describe("GroupTable", () => {
       // The table grows to three chunks and then shrinks to almost nothing.
       const isGrowing = step < 2_000;
       if (group === undefined) {
-        if (isGrowing || random.chance(1, 20)) fixture.hold(key);
-      } else if (random.chance(1, 3)) fixture.turn(group);
-      else if (random.chance(isGrowing ? 3 : 1, 4)) fixture.hold(key);
-      else fixture.letGo(key, group);
+        if (isGrowing || random.chance(1, 20)) fixture.retain(key);
+      } else if (random.chance(1, 3)) fixture.toggleRound(group);
+      else if (random.chance(isGrowing ? 3 : 1, 4)) fixture.retain(key);
+      else fixture.release(key, group);
       if (step % 80 === 0) fixture.checkpoint();
       if (step % 400 !== 0) continue;
       fixture.expectSame(table);
@@ -161,12 +161,12 @@ describe("GroupTable", () => {
         ];
       });
       expect(words).toEqual(
-        [...groups.values()].map(({ number, held }) => {
-          return [held, number + 1_000, number + 2_000, number + 3_000];
+        [...groups.values()].map(({ number, messages }) => {
+          return [messages, number + 1_000, number + 2_000, number + 3_000];
         }),
       );
     }
-    for (const [key, group] of groups) while (group.held > 0) fixture.letGo(key, group);
+    for (const [key, group] of groups) while (group.messages > 0) fixture.release(key, group);
     fixture.checkpoint();
     expect([...table.units()]).toEqual([]);
     // Only the header unit remains.
@@ -184,8 +184,8 @@ describe("GroupTable", () => {
 
   it("has() is false for group 0, unassigned numbers and removed groups", () => {
     const fixture = new TableWithModel();
-    fixture.hold(1);
-    fixture.hold(2);
+    fixture.retain(1);
+    fixture.retain(2);
     expect([0, 1, 2, 3, 257].map((group) => fixture.table.has(group))).toEqual([
       false,
       true,
@@ -199,7 +199,7 @@ describe("GroupTable", () => {
 
   it("dropping the table removes its checkpoint units", () => {
     const fixture = new TableWithModel();
-    for (let key = 0; key < 300; key++) fixture.hold(key);
+    for (let key = 0; key < 300; key++) fixture.retain(key);
     fixture.checkpoint();
     expect(fixture.units.size).toBe(3);
     fixture.table.drop();
@@ -209,7 +209,7 @@ describe("GroupTable", () => {
 });
 
 describe("loading a chunk of groups", () => {
-  type Written = readonly [slot: number, key: number, turn: number];
+  type Written = readonly [slot: number, key: number, ticket: number];
 
   function load(
     table: GroupTable,
@@ -220,10 +220,10 @@ describe("loading a chunk of groups", () => {
     const writer = new ByteWriter();
     writer.u32(chunkIndex);
     writer.u16(count);
-    for (const [slot, key, turn] of groups) {
+    for (const [slot, key, ticket] of groups) {
       writer.u16(slot);
       for (const word of [key, 0, 0, 0]) writer.u32(word);
-      writer.u48(turn);
+      writer.u48(ticket);
     }
     return table.load(1, new ByteReader(writer.take()));
   }

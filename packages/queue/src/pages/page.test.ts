@@ -232,7 +232,7 @@ class PageWithModel {
         this.move(slot, expected);
         break;
       default:
-        this.turnReady(slot, expected, random.pick([0, 1] as const));
+        this.toggleReady(slot, expected, random.pick([0, 1] as const));
     }
   }
 
@@ -250,7 +250,7 @@ class PageWithModel {
   }
 
   /** Toggles a ready bit, and checks that the page reports when the bitmap becomes empty or non-empty. */
-  turnReady(slot: number, expected: Slot, kind: 0 | 1): void {
+  toggleReady(slot: number, expected: Slot, kind: 0 | 1): void {
     expected.ready[kind] = !expected.ready[kind];
     const method = expected.ready[kind] ? "setReady" : "clearReady";
     const others = this.slots.filter((other) => other !== expected && other.ready[kind]);

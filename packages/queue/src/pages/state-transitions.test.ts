@@ -36,7 +36,7 @@ interface Message {
   /** 0 if the message has no group. */
   readonly group: number;
   readonly second: number;
-  place: "detached" | "delayed" | "ready" | "leased" | "outbox";
+  state: "detached" | "delayed" | "ready" | "leased" | "outbox";
   /** When the delay or lease ends. */
   until: number;
   received: boolean;
@@ -61,34 +61,34 @@ class Model {
     this.#kind = kind;
   }
 
-  move(message: Message, place: Message["place"]): void {
-    message.place = place;
+  move(message: Message, state: Message["state"]): void {
+    message.state = state;
     if (this.#kind === "fifo") this.#updateRound(message.group);
-    else if (place === "ready") this.woken = true;
+    else if (state === "ready") this.woken = true;
   }
 
   delete(message: Message): void {
-    if (message.place !== "outbox") this.move(message, "detached");
+    if (message.state !== "outbox") this.move(message, "detached");
     this.messages.splice(this.messages.indexOf(message), 1);
     if (this.#kind === "fifo") this.#updateRound(message.group);
   }
 
   #updateRound(group: number): void {
-    const place = this.round.indexOf(group);
-    if (this.chain(group)[0]?.place !== "ready") {
-      if (place >= 0) this.round.splice(place, 1);
-    } else if (place < 0) {
+    const index = this.round.indexOf(group);
+    if (this.chain(group)[0]?.state !== "ready") {
+      if (index >= 0) this.round.splice(index, 1);
+    } else if (index < 0) {
       this.round.push(group);
       this.woken = true;
     }
   }
 
   chain(group: number): Message[] {
-    return this.messages.filter((each) => each.group === group && each.place !== "outbox");
+    return this.messages.filter((each) => each.group === group && each.state !== "outbox");
   }
 
-  in(place: Message["place"]): Message[] {
-    return this.messages.filter((each) => each.place === place);
+  in(state: Message["state"]): Message[] {
+    return this.messages.filter((each) => each.state === state);
   }
 
   /** Returns the ready messages in the order of a standard queue: redelivered before fresh, then by sequence number. */
@@ -114,7 +114,7 @@ class Model {
     }
     const before = Math.floor(now / 1_000) - RETENTION_SECONDS;
     for (const message of [...this.messages])
-      if (message.second < before && message.place !== "outbox") this.delete(message);
+      if (message.second < before && message.state !== "outbox") this.delete(message);
   }
 }
 
@@ -148,7 +148,7 @@ class QueueWithModel {
     const slot = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
     expect(page.firstSequence + slot).toBe(sequence);
     const until = core.now + delayMs;
-    const message: Message = { sequence, group, second, place: "detached", until, received: false };
+    const message: Message = { sequence, group, second, state: "detached", until, received: false };
     model.messages.push(message);
     if (queue.fifo !== undefined) joinGroup(core.pool, page, slot, keyOf(group));
     else if (group > 0) joinTenant(core, page, slot, keyOf(group));
@@ -165,7 +165,7 @@ class QueueWithModel {
     message.until = this.core.now + leaseMs;
   }
 
-  kill(message: Message): void {
+  delete(message: Message): void {
     const { page, slot } = this.at(message);
     detach(this.core, page, slot);
     deleteMessage(this.core, page, slot);
@@ -230,7 +230,7 @@ class QueueWithModel {
   expectSame(): void {
     const { core, queue, model } = this;
     const states = ["ready", "leased", "delayed", "outbox"] as const;
-    const counted = states.map((place) => model.in(place).length);
+    const counted = states.map((state) => model.in(state).length);
     const expected = [...counted, model.messages.length, model.woken, ...model.heads()];
     const { available, inFlight, delayed, outbox } = queue;
     const found = [available, inFlight, delayed, outbox, core.stored, core.woken.length > 0];
@@ -260,13 +260,13 @@ function step(fixture: QueueWithModel, kind: Kind, random: Prng): void {
   } else if (dice < 13 && next !== undefined) {
     // One receive takes several messages from the front of a FIFO group.
     const run = kind === "fifo" ? model.chain(next.group).slice(0, random.between(1, 3)) : [next];
-    const end = run.findIndex(({ place }) => place !== "ready");
+    const end = run.findIndex(({ state }) => state !== "ready");
     for (const message of run.slice(0, end < 0 ? run.length : end))
       fixture.grant(message, random.between(1, 60_000));
-  } else if (dice < 16 && leased.length > 0) fixture.kill(random.pick(leased));
+  } else if (dice < 16 && leased.length > 0) fixture.delete(random.pick(leased));
   else if (dice === 16 && leased.length > 0) fixture.toOutbox(random.pick(leased));
   else if (dice === 17) fixture.fromOutbox(random.between(1, 5), random.chance(1, 2));
-  else if (dice === 18 && next !== undefined) fixture.kill(next);
+  else if (dice === 18 && next !== undefined) fixture.delete(next);
   else fixture.passTime(random.between(0, 8_000));
 }
 
@@ -283,7 +283,7 @@ describe.each<Kind>(["plain", "fair", "fifo"])("state transitions in a %s queue"
         if (at % 20 === 0) expect(findViolation(core)).toBeUndefined();
       }
       fixture.fromOutbox(fixture.outbox.length, false);
-      for (const message of [...model.messages]) fixture.kill(message);
+      for (const message of [...model.messages]) fixture.delete(message);
       fixture.expectSame();
       expect(findViolation(core)).toBeUndefined();
       // At most one small page is kept for the next message.
@@ -349,7 +349,7 @@ describe("the pages of a queue", () => {
     const fixture = new QueueWithModel("plain");
     const { core, queue, model } = fixture;
     fixture.send(0, 0);
-    for (const message of [...model.messages]) fixture.kill(message);
+    for (const message of [...model.messages]) fixture.delete(message);
     const before = queue.pages.last();
     expect(openPage(core, queue, 1, 70_000) === before).toBe(false);
     expect(queue.pages.length).toBe(1);
@@ -360,7 +360,7 @@ describe("the pages of a queue", () => {
     const fixture = new QueueWithModel("plain");
     const { core, queue, model } = fixture;
     fixture.send(0, 0);
-    for (const message of [...model.messages]) fixture.kill(message);
+    for (const message of [...model.messages]) fixture.delete(message);
     const pages = queue.pages.all();
     const before = pages.map((page) => core.units.bytesOf(page));
     core.units.begin(core.allUnits(), new HeaderUnit(core));
@@ -406,7 +406,7 @@ describe("the pages of a queue", () => {
   it("an empty page that is reused resets its lower bound of enqueue times", () => {
     const fixture = new QueueWithModel("plain");
     fixture.send(0, 0);
-    for (const message of [...fixture.model.messages]) fixture.kill(message);
+    for (const message of [...fixture.model.messages]) fixture.delete(message);
     expect(fixture.queue.pages.length).toBe(1);
     fixture.passTime((RETENTION_SECONDS + 10) * 1_000);
     fixture.send(0, 0);

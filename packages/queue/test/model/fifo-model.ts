@@ -4,7 +4,7 @@
 export interface GroupedMessage {
   readonly sequence: number;
   readonly group: string;
-  readonly place: "ready" | "delayed" | "leased" | "outbox";
+  readonly state: "ready" | "delayed" | "leased" | "outbox";
 }
 
 interface Attempt {
@@ -21,7 +21,7 @@ export class FifoModel {
   readonly scope: "queue" | "messageGroup";
   #nextTicket = 1;
   /** For each group in the round, its ticket and the sequence number of the head that earned it. */
-  #tickets = new Map<string, { readonly sequence: number; readonly turn: number }>();
+  #tickets = new Map<string, { readonly sequence: number; readonly ticket: number }>();
   #sends = new Map<string, { readonly sequence: number; readonly at: number }>();
   #attempts = new Map<string, Attempt>();
 
@@ -37,11 +37,11 @@ export class FifoModel {
     }
     for (const [group, { sequence }] of this.#tickets) {
       const first = heads.get(group);
-      if (first?.sequence !== sequence || first.place !== "ready") this.#tickets.delete(group);
+      if (first?.sequence !== sequence || first.state !== "ready") this.#tickets.delete(group);
     }
-    for (const [group, { sequence, place }] of heads) {
-      if (place !== "ready" || this.#tickets.has(group)) continue;
-      this.#tickets.set(group, { sequence, turn: this.#nextTicket++ });
+    for (const [group, { sequence, state }] of heads) {
+      if (state !== "ready" || this.#tickets.has(group)) continue;
+      this.#tickets.set(group, { sequence, ticket: this.#nextTicket++ });
     }
   }
 
@@ -49,9 +49,9 @@ export class FifoModel {
   nextGroup(): string | undefined {
     let next: string | undefined;
     let least = Number.POSITIVE_INFINITY;
-    for (const [group, { turn }] of this.#tickets) {
-      if (turn >= least) continue;
-      least = turn;
+    for (const [group, { ticket }] of this.#tickets) {
+      if (ticket >= least) continue;
+      least = ticket;
       next = group;
     }
     return next;
@@ -60,7 +60,7 @@ export class FifoModel {
   /** Returns the head of a group if it is ready. */
   first<M extends GroupedMessage>(messages: readonly M[], group: string): M | undefined {
     const first = inOrder(messages).find((message) => message.group === group);
-    return first?.place === "ready" ? first : undefined;
+    return first?.state === "ready" ? first : undefined;
   }
 
   /** Returns the message that follows `before` in its group if it is ready. */
@@ -68,7 +68,7 @@ export class FifoModel {
     const next = inOrder(messages).find(
       ({ group, sequence }) => group === before.group && sequence > before.sequence,
     );
-    return next?.place === "ready" ? next : undefined;
+    return next?.state === "ready" ? next : undefined;
   }
 
   /** Returns the sequence number of the original message if this send is a duplicate. */
@@ -103,5 +103,5 @@ export class FifoModel {
 }
 
 function inOrder<M extends GroupedMessage>(messages: readonly M[]): M[] {
-  return messages.filter(({ place }) => place !== "outbox").sort((a, b) => a.sequence - b.sequence);
+  return messages.filter(({ state }) => state !== "outbox").sort((a, b) => a.sequence - b.sequence);
 }

@@ -117,15 +117,15 @@ export class Model {
     for (;;) {
       const due = this.#inOrder()
         .flatMap((queue) => queue.messages.map((message) => ({ queue, message })))
-        .filter(({ message }) => message.place === "leased" || message.place === "delayed")
+        .filter(({ message }) => message.state === "leased" || message.state === "delayed")
         .filter(({ message }) => message.visibleAt <= this.now);
       // The sort is stable, and the messages are already ordered by queue and sequence.
       due.sort((a, b) => a.message.visibleAt - b.message.visibleAt);
       const first = due[0];
       if (first === undefined || steps === 0) break;
       steps -= 1;
-      if (first.message.place === "leased") this.#requeue(first.queue, first.message);
-      else first.message.place = "ready";
+      if (first.message.state === "leased") this.#requeue(first.queue, first.message);
+      else first.message.state = "ready";
       updateRound(first.queue);
     }
     const second = Math.floor(this.now / 1_000);
@@ -133,7 +133,7 @@ export class Model {
     for (const queue of this.#inOrder()) {
       const kept = Math.ceil(queue.attributes.retentionMs / 1_000);
       for (const message of [...queue.messages]) {
-        if (message.enqueuedSecond >= second - kept || message.place === "outbox") continue;
+        if (message.enqueuedSecond >= second - kept || message.state === "outbox") continue;
         if (steps === 0) return 0;
         steps -= 1;
         remove(queue, message);
@@ -165,7 +165,7 @@ export class Model {
   #requeue(queue: ModelQueue, message: Message): void {
     // A FIFO queue dead-letters a message only when a receive finds it at the head of its group.
     if (queue.fifo === undefined && this.#exhausted(queue, message)) this.#move(queue, message);
-    else message.place = "ready";
+    else message.state = "ready";
     updateRound(queue);
   }
 
@@ -175,7 +175,7 @@ export class Model {
       throw new Error("dead-lettering requires a usable dead-letter policy");
     const target = policy.group === 0 ? this.queues.get(policy.queueId) : undefined;
     if (target === undefined) {
-      message.place = "outbox";
+      message.state = "outbox";
       message.outboxSequence = queue.nextOutbox++;
       message.target = policy.queueId;
       updateRound(queue);
@@ -198,13 +198,13 @@ export class Model {
   #append(
     queue: ModelQueue,
     body: { entry: number; size: number },
-    place: "ready" | "delayed",
+    state: "ready" | "delayed",
     rest: Partial<Message> = {},
   ): void {
     queue.messages.push({
       sequence: queue.nextSequence++,
       ...body,
-      place,
+      state,
       visibleAt: 0,
       token: 0,
       grantedAt: 0,
@@ -216,7 +216,7 @@ export class Model {
       outboxSequence: 0,
       target: 0,
       group: "",
-      shownAgain: false,
+      reissued: false,
       failure: "",
       ...rest,
     });
@@ -228,17 +228,17 @@ export class Model {
     const known = this.#requests.find(command.id);
     if (known === "expired") return rejected("session-expired");
     if (known !== undefined) return this.#replay(command, known);
-    const answer = this.#dispatch(command);
-    if (answer["kind"] !== "refused" && command.op !== "accept") {
-      this.#requests.keep(command.id, this.#record ?? { command, answer });
+    const outcome = this.#dispatch(command);
+    if (outcome["kind"] !== "refused" && command.op !== "accept") {
+      this.#requests.keep(command.id, this.#record ?? { command, outcome });
     }
-    return answer;
+    return outcome;
   }
 
   #replay(command: TestCommand, known: RetryRecord): PlainOutcome {
     const same = known.command.op === command.op && queueOf(known.command) === queueOf(command);
     if (!same) return rejected("request-id-reused");
-    if (command.op !== "receive") return { ...known.answer, replayed: true };
+    if (command.op !== "receive") return { ...known.outcome, replayed: true };
     const queue = this.queues.get(command.queue);
     if (queue === undefined) return rejected("queue-not-found");
     const grant = known.grant ?? { sequences: [], first: 0, leaseMs: 0 };
@@ -246,7 +246,7 @@ export class Model {
       queue.messages.filter(
         (message) =>
           message.sequence === sequence &&
-          message.place === "leased" &&
+          message.state === "leased" &&
           message.token === grant.first + i,
       ),
     );
@@ -316,7 +316,7 @@ export class Model {
         const before = queue.attributes.delayMs;
         queue.attributes = { ...queue.attributes, ...command.attributes };
         for (const message of queue.fifo === undefined ? [] : queue.messages) {
-          if (message.place !== "delayed" || message.count > message.countOnArrival) continue;
+          if (message.state !== "delayed" || message.count > message.countOnArrival) continue;
           const changed = message.visibleAt + queue.attributes.delayMs - before;
           if (queue.attributes.delayMs !== before) message.visibleAt = Math.max(this.now, changed);
         }
@@ -420,11 +420,11 @@ export class Model {
       queue.fifo?.attempted(command.attempt, { at: this.now, deadline, first, leaseMs, sequences });
     }
     const grant = { first: count > 0 ? first : 0, count, leaseMs, replayed: false };
-    const answer = granted(queue, this.now, chosen, grant);
+    const outcome = granted(queue, this.now, chosen, grant);
     if (leaseMs === 0) for (const message of chosen) this.#requeue(queue, message);
     this.#record =
-      count > 0 ? { command, answer, grant: { sequences, first, leaseMs } } : undefined;
-    return answer;
+      count > 0 ? { command, outcome, grant: { sequences, first, leaseMs } } : undefined;
+    return outcome;
   }
 
   /** Returns the outcome of a receive that is retried with its attempt id, if none of its messages has changed. */
@@ -440,7 +440,7 @@ export class Model {
       queue.messages.filter(
         (message) =>
           message.sequence === sequence &&
-          message.place === "leased" &&
+          message.state === "leased" &&
           message.visibleAt === attempt.deadline &&
           message.token === first + i,
       ),
@@ -450,13 +450,13 @@ export class Model {
     for (const message of held) {
       message.grantedAt = this.now;
       message.visibleAt = deadline;
-      message.shownAgain = true;
+      message.reissued = true;
     }
     queue.fifo?.attempted(id, { ...attempt, at: this.now, deadline });
     const count = held.length;
-    const answer = granted(queue, this.now, held, { first, count, leaseMs, replayed: true });
-    this.#record = { command, answer, grant: { sequences: [...sequences], first, leaseMs } };
-    return answer;
+    const outcome = granted(queue, this.now, held, { first, count, leaseMs, replayed: true });
+    this.#record = { command, outcome, grant: { sequences: [...sequences], first, leaseMs } };
+    return outcome;
   }
 
   #chooseFifo(
@@ -479,8 +479,8 @@ export class Model {
           if (chosen.length === command.limit || (size > bytes && chosen.length > 0)) return chosen;
           bytes -= size;
           chosen.push(message);
-          message.place = "leased";
-          message.shownAgain = false;
+          message.state = "leased";
+          message.reissued = false;
           updateRound(queue);
         }
         message = behind;
@@ -505,7 +505,7 @@ export class Model {
   }
 
   #grant(queue: ModelQueue, message: Message, leaseMs: number): void {
-    message.place = "leased";
+    message.state = "leased";
     message.token = queue.nextToken++;
     message.count += 1;
     message.grantedAt = this.now;
@@ -519,22 +519,22 @@ export class Model {
     lease: { sequence: number; token: number; ms: number },
   ): number {
     const message = queue.messages.find(({ sequence }) => sequence === lease.sequence);
-    if (message === undefined || message.place === "outbox") return 1;
+    if (message === undefined || message.state === "outbox") return 1;
     if (message.token !== lease.token) return 2;
-    const hasLeaseEnded = message.place !== "leased" || message.visibleAt <= this.now;
+    const hasLeaseEnded = message.state !== "leased" || message.visibleAt <= this.now;
     if (op === "tombstone") {
       if (queue.fifo !== undefined && hasLeaseEnded) return 3;
       remove(queue, message);
       return 0;
     }
     if (op === "undelivered") {
-      if (message.shownAgain) return 2;
+      if (message.reissued) return 2;
       message.count -= 1;
       message.token = 0;
       if (message.count === 0) message.firstReceived = 0;
-      if (message.place !== "delayed") {
+      if (message.state !== "delayed") {
         // The machine detaches and requeues the message even if it is already ready, which affects the round.
-        message.place = "leased";
+        message.state = "leased";
         updateRound(queue);
         this.#requeue(queue, message);
       }
@@ -554,7 +554,7 @@ export class Model {
     if (isExhausted || (isDeadLetterNow && this.#policy(queue) !== undefined))
       this.#move(queue, message);
     else {
-      message.place = ms > 0 ? "delayed" : "ready";
+      message.state = ms > 0 ? "delayed" : "ready";
       message.visibleAt = this.now + ms;
     }
     updateRound(queue);

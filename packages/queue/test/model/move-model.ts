@@ -54,7 +54,7 @@ export function firstMovable(queue: ModelQueue, horizon: number): Message | unde
   const { fifo, messages } = queue;
   return messages.find(
     (each) =>
-      each.place === "ready" &&
+      each.state === "ready" &&
       each.sequence < horizon &&
       (fifo === undefined || fifo.first(messages, each.group) === each),
   );

@@ -8,7 +8,7 @@ export interface Message {
   readonly sequence: number;
   readonly entry: number;
   readonly size: number;
-  place: "ready" | "delayed" | "leased" | "outbox";
+  state: "ready" | "delayed" | "leased" | "outbox";
   visibleAt: number;
   token: number;
   grantedAt: number;
@@ -21,7 +21,7 @@ export interface Message {
   target: number;
   /** "" for a message without a group in a standard queue. */
   group: string;
-  shownAgain: boolean;
+  reissued: boolean;
   /** The last failure reason. */
   failure: string;
 }
@@ -70,7 +70,7 @@ export function isRedelivered(message: Message): boolean {
 /** Returns the ready messages of a standard queue in receive order. */
 export function inReceiveOrder(queue: ModelQueue): Message[] {
   const noisy = noisyGroups(queue);
-  const ready = queue.messages.filter(({ place }) => place === "ready");
+  const ready = queue.messages.filter(({ state }) => state === "ready");
   const inOrder = [...ready.filter(isRedelivered), ...ready.filter((m) => !isRedelivered(m))];
   const isNoisy = ({ group }: Message): boolean => noisy.has(group);
   return [...inOrder.filter((m) => !isNoisy(m)), ...inOrder.filter(isNoisy)];
@@ -80,7 +80,7 @@ export function inReceiveOrder(queue: ModelQueue): Message[] {
 function noisyGroups(queue: ModelQueue): Set<string> {
   const least = queue.attributes.fairness?.inFlightMin ?? 30;
   const percent = queue.attributes.fairness?.inFlightPercent ?? 10;
-  const leased = queue.messages.filter(({ place }) => place === "leased");
+  const leased = queue.messages.filter(({ state }) => state === "leased");
   const groups = new Set(leased.map(({ group }) => group).filter((group) => group !== ""));
   return new Set(
     [...groups].filter((name) => {
@@ -101,10 +101,10 @@ export interface Counters {
 
 /** Returns the counts that `QueueMachine.describe` should report for the queue. */
 export function countersOf(queue: ModelQueue): Counters {
-  const count = (place: Message["place"]): number =>
-    queue.messages.filter((message) => message.place === place).length;
+  const count = (state: Message["state"]): number =>
+    queue.messages.filter((message) => message.state === state).length;
   const noisy = noisyGroups(queue);
-  const quiet = queue.messages.filter(({ place, group }) => place === "ready" && !noisy.has(group));
+  const quiet = queue.messages.filter(({ state, group }) => state === "ready" && !noisy.has(group));
   return {
     available: count("ready"),
     inFlight: count("leased"),
@@ -154,7 +154,7 @@ export function dropOutbox(
   command: Extract<TestCommand, { readonly op: "dropOutbox" }>,
 ): PlainOutcome {
   const dropped = queue.messages
-    .filter((m) => m.place === "outbox" && m.outboxSequence <= command.through)
+    .filter((m) => m.state === "outbox" && m.outboxSequence <= command.through)
     .sort((a, b) => a.outboxSequence - b.outboxSequence);
   for (const message of dropped) {
     if (command.disposition === "accepted") remove(queue, message);
@@ -162,7 +162,7 @@ export function dropOutbox(
       if (queue.attributes.deadLetter?.queueId === message.target) {
         queue.attributes = { ...queue.attributes, deadLetter: undefined };
       }
-      message.place = "ready";
+      message.state = "ready";
       message.token = 0;
       updateRound(queue);
     }

@@ -5,13 +5,13 @@ import type { PlainOutcome } from "../driver.ts";
 /** What a retry needs: the command, its outcome and, for a receive, the grant. */
 export interface RetryRecord {
   readonly command: TestCommand;
-  readonly answer: PlainOutcome;
+  readonly outcome: PlainOutcome;
   readonly grant?: { sequences: number[]; first: number; leaseMs: number };
 }
 
 interface ModelSession {
   highest: number;
-  answers: Map<number, RetryRecord>;
+  outcomes: Map<number, RetryRecord>;
 }
 
 export class RequestsModel {
@@ -30,7 +30,7 @@ export class RequestsModel {
 
   openSession(): number {
     const sessionId = this.#nextSession++;
-    this.#sessions.set(sessionId, { highest: 0, answers: new Map() });
+    this.#sessions.set(sessionId, { highest: 0, outcomes: new Map() });
     return sessionId;
   }
 
@@ -39,7 +39,7 @@ export class RequestsModel {
     if (typeof id === "string") return this.#current.get(id) ?? this.#previous.get(id);
     const session = this.#sessions.get(id.session);
     if (session === undefined || id.count <= session.highest - 64) return "expired";
-    return session.answers.get(id.count);
+    return session.outcomes.get(id.count);
   }
 
   keep(id: TestRequest, record: RetryRecord): void {
@@ -51,7 +51,7 @@ export class RequestsModel {
     }
     const session = this.#sessions.get(id.session);
     if (session === undefined) return;
-    session.answers.set(id.count, record);
+    session.outcomes.set(id.count, record);
     session.highest = Math.max(session.highest, id.count);
   }
 }
