@@ -147,7 +147,7 @@ export class QueueState implements Unit {
 export function decodeQueue(
   id: QueueId,
   reader: ByteReader,
-  host: WindowHost,
+  deps: WindowHost,
 ): QueueState | undefined {
   const written = reader.u8();
   const isPurged = written > PURGED_VERSIONS;
@@ -180,7 +180,7 @@ export function decodeQueue(
     return undefined;
   }
   if (queue.attributes.fifo !== undefined) {
-    queue.fifo = new FifoState(host, id);
+    queue.fifo = new FifoState(deps, id);
     queue.fifo.nextTicket = reader.u48();
     if (queue.fifo.nextTicket === 0) return undefined;
   }

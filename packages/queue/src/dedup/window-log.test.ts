@@ -8,7 +8,7 @@ import { decodeFifoUnit, FIFO_UNIT, WindowLog } from "./window-log.ts";
 
 const QUEUE = 0x1234_5678_9abc;
 
-class Host {
+class FakeDeps {
   readonly units = new UnitTracker();
   next = 5;
 
@@ -32,7 +32,7 @@ function unitsOf(log: WindowLog): CheckpointUnit[] {
 
 /** Loads a log from these units. Returns undefined if one is rejected. */
 function loaded(units: readonly CheckpointUnit[]): WindowLog | undefined {
-  const log = new WindowLog(new Host(), FIFO_UNIT.attempts, QUEUE);
+  const log = new WindowLog(new FakeDeps(), FIFO_UNIT.attempts, QUEUE);
   for (const { key, bytes } of units) {
     const reader = new ByteReader(bytes);
     expect(decodeFifoUnit(reader)).toEqual({ content: FIFO_UNIT.attempts, queueId: QUEUE });
@@ -55,7 +55,7 @@ describe("WindowLog", () => {
     "find returns a key's latest record for five minutes, also after a reload (seed %i)",
     (seed) => {
       const random = new Prng(seed);
-      let log = new WindowLog(new Host(), FIFO_UNIT.attempts, QUEUE);
+      let log = new WindowLog(new FakeDeps(), FIFO_UNIT.attempts, QUEUE);
       const known = new Map<number, { readonly at: number; readonly text: string }>();
       let now = 1_000;
       let bytes = 0;
@@ -82,8 +82,8 @@ describe("WindowLog", () => {
   );
 
   test("records are stored in chunks of 60 KiB, which are freed when their last record expires", () => {
-    const host = new Host();
-    const log = new WindowLog(host, FIFO_UNIT.attempts, QUEUE);
+    const deps = new FakeDeps();
+    const log = new WindowLog(deps, FIFO_UNIT.attempts, QUEUE);
     // Each record has 1 KiB, including its header.
     for (let n = 0; n < 121; n++) log.record(keyOf(n), n, new Uint8Array(1_000));
     const [first, second, third] = log.units();
@@ -103,7 +103,7 @@ describe("WindowLog", () => {
   });
 
   test("the log holds at most 65,535 chunks and evicts the oldest for a new one", () => {
-    const log = new WindowLog(new Host(), FIFO_UNIT.attempts, QUEUE);
+    const log = new WindowLog(new FakeDeps(), FIFO_UNIT.attempts, QUEUE);
     const spread = (n: number): Key => Uint32Array.of(Math.imul(n, 0x9e37_79b1), n, 0, 0);
     const load = (n: number): boolean => {
       // A record with a key, a time and no content.
@@ -131,15 +131,15 @@ describe("WindowLog", () => {
   });
 
   test("appending a record puts the last chunk into the next checkpoint again", () => {
-    const host = new Host();
-    const log = new WindowLog(host, FIFO_UNIT.attempts, QUEUE);
+    const deps = new FakeDeps();
+    const log = new WindowLog(deps, FIFO_UNIT.attempts, QUEUE);
     const header: Unit = { key: 0, mark: MARK.clean, position: 0, saved: false, encode: () => {} };
     const keys: number[][] = [];
     for (let round = 0; round < 2; round++) {
       log.record(keyOf(round), round, new Uint8Array(4));
-      host.units.begin(undefined, header);
-      keys.push(host.units.next(1_000).units.map(({ key }) => key));
-      host.units.end(true);
+      deps.units.begin(undefined, header);
+      keys.push(deps.units.next(1_000).units.map(({ key }) => key));
+      deps.units.end(true);
     }
     expect(keys).toEqual([
       [0, 47],
@@ -159,16 +159,16 @@ describe("WindowLog", () => {
       [recordBytes(7, Array(61_440 - 23).fill(0)), false],
     ];
     for (const [bytes, isGood] of cases) {
-      const log = new WindowLog(new Host(), FIFO_UNIT.attempts, QUEUE);
+      const log = new WindowLog(new FakeDeps(), FIFO_UNIT.attempts, QUEUE);
       expect(log.load(1, new ByteReader(Uint8Array.from(bytes)))).toBe(isGood);
     }
-    const log = new WindowLog(new Host(), FIFO_UNIT.attempts, QUEUE);
+    const log = new WindowLog(new FakeDeps(), FIFO_UNIT.attempts, QUEUE);
     expect(log.load(1, new ByteReader(Uint8Array.from(good)))).toBe(true);
     expect(log.load(2, new ByteReader(Uint8Array.from(recordBytes(6, []))))).toBe(false);
   });
 
   test("check visits every record and reports the first problem", () => {
-    const log = new WindowLog(new Host(), FIFO_UNIT.attempts, QUEUE);
+    const log = new WindowLog(new FakeDeps(), FIFO_UNIT.attempts, QUEUE);
     for (let n = 1; n <= 3; n++) log.record(keyOf(n), n, Uint8Array.of(n, n));
     const seen: (string | undefined)[] = [];
     const see = (reader: ByteReader): undefined => {

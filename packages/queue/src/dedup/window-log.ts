@@ -75,7 +75,7 @@ export interface WindowHost {
 
 /** Keyed records that expire after `FIFO_WINDOW_MS`. */
 export class WindowLog implements KeyOwner {
-  readonly #host: WindowHost;
+  readonly #deps: WindowHost;
   readonly #content: number;
   readonly #queueId: number;
   readonly #index: KeyIndex = new KeyIndex(this);
@@ -85,8 +85,8 @@ export class WindowLog implements KeyOwner {
   #bytes = 0;
   readonly #key: Key = new Uint32Array(KEY_WORDS);
 
-  constructor(host: WindowHost, content: number, queueId: number) {
-    this.#host = host;
+  constructor(deps: WindowHost, content: number, queueId: number) {
+    this.#deps = deps;
     this.#content = content;
     this.#queueId = queueId;
   }
@@ -117,11 +117,11 @@ export class WindowLog implements KeyOwner {
     let chunk = this.#chunks.at(-1);
     if (chunk === undefined || chunk.records.length + length > CHUNK_BYTES_MAX) {
       if (this.#chunks.length === CHUNKS_MAX) this.#dropFirst();
-      chunk = new WindowChunk(this.#host.takeUnit(), this.#content, this.#queueId);
+      chunk = new WindowChunk(this.#deps.takeUnit(), this.#content, this.#queueId);
       this.#chunks.push(chunk);
-      this.#host.units.add(chunk);
+      this.#deps.units.add(chunk);
     } else {
-      this.#host.units.touch(chunk);
+      this.#deps.units.touch(chunk);
     }
     const offset = chunk.records.length;
     for (const word of key) chunk.records.u32(word);
@@ -145,7 +145,7 @@ export class WindowLog implements KeyOwner {
 
   /** Removes the log's checkpoint units. The log must not be used afterwards. */
   close(): void {
-    for (const chunk of this.#chunks) this.#host.units.remove(chunk);
+    for (const chunk of this.#chunks) this.#deps.units.remove(chunk);
     this.#chunks = [];
   }
 
@@ -216,7 +216,7 @@ export class WindowLog implements KeyOwner {
     }
     this.#bytes -= bytes.length;
     this.#first += 1;
-    this.#host.units.remove(chunk);
+    this.#deps.units.remove(chunk);
   }
 
   #position(chunk: number, offset: number): number {

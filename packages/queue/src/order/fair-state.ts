@@ -45,10 +45,10 @@ export class FairState {
   /** The tenants that the current receive skips. */
   #excluded: readonly number[] = [];
 
-  constructor(host: FairHost, queueId: number) {
-    const tenants = new GroupTable(host, queueId, TENANT_WORDS);
+  constructor(deps: FairHost, queueId: number) {
+    const tenants = new GroupTable(deps, queueId, TENANT_WORDS);
     this.tenants = tenants;
-    const messages = new MessageNodes(host.pool);
+    const messages = new MessageNodes(deps.pool);
     this.messages = messages;
     this.#readyTenants = tenantNodes(tenants, READY_NODE, (a, b) =>
       messages.isBefore(tenants.word(a, TOP), tenants.word(b, TOP)),

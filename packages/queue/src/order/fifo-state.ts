@@ -23,10 +23,10 @@ export class FifoState {
   readonly deduplications: WindowLog;
   readonly attempts: WindowLog;
 
-  constructor(host: WindowHost, queueId: number) {
-    this.groups = new GroupTable(host, queueId);
-    this.deduplications = new WindowLog(host, FIFO_UNIT.deduplications, queueId);
-    this.attempts = new WindowLog(host, FIFO_UNIT.attempts, queueId);
+  constructor(deps: WindowHost, queueId: number) {
+    this.groups = new GroupTable(deps, queueId);
+    this.deduplications = new WindowLog(deps, FIFO_UNIT.deduplications, queueId);
+    this.attempts = new WindowLog(deps, FIFO_UNIT.attempts, queueId);
   }
 
   get bytes(): number {

@@ -93,7 +93,7 @@ class GroupChunk implements Unit {
 
 /** The message groups of one queue, addressable by number or by key. */
 export class GroupTable implements KeyOwner {
-  readonly #host: WindowHost;
+  readonly #deps: WindowHost;
   readonly #queueId: number;
   readonly #stride: number;
   readonly #chunks: (GroupChunk | undefined)[] = [];
@@ -106,8 +106,8 @@ export class GroupTable implements KeyOwner {
   #roundLast = 0;
   #inRound = 0;
 
-  constructor(host: WindowHost, queueId: number, stride: number = GROUP_WORDS) {
-    this.#host = host;
+  constructor(deps: WindowHost, queueId: number, stride: number = GROUP_WORDS) {
+    this.#deps = deps;
     this.#queueId = queueId;
     this.#stride = stride;
   }
@@ -166,9 +166,9 @@ export class GroupTable implements KeyOwner {
     for (;;) {
       const chunk = this.#chunks[this.#firstFreeChunk];
       if (chunk === undefined) {
-        const created = this.#newChunk(this.#host.takeUnit(), this.#firstFreeChunk);
+        const created = this.#newChunk(this.#deps.takeUnit(), this.#firstFreeChunk);
         this.#chunks[this.#firstFreeChunk] = created;
-        this.#host.units.add(created);
+        this.#deps.units.add(created);
         return created;
       }
       if (chunk.count < CHUNK_GROUPS) return chunk;
@@ -189,7 +189,7 @@ export class GroupTable implements KeyOwner {
     this.#firstFreeChunk = Math.min(this.#firstFreeChunk, chunk.index);
     if (chunk.count > 0) return;
     this.#chunks[chunk.index] = undefined;
-    this.#host.units.remove(chunk);
+    this.#deps.units.remove(chunk);
   }
 
   keyOf(group: number): Key {
@@ -287,7 +287,7 @@ export class GroupTable implements KeyOwner {
 
   /** Removes the table's checkpoint units. The table must not be used afterwards. */
   drop(): void {
-    for (const chunk of this.#chunks) if (chunk !== undefined) this.#host.units.remove(chunk);
+    for (const chunk of this.#chunks) if (chunk !== undefined) this.#deps.units.remove(chunk);
   }
 
   *units(): Iterable<Unit> {
@@ -352,6 +352,6 @@ export class GroupTable implements KeyOwner {
   }
 
   #touch(chunk: GroupChunk): void {
-    this.#host.units.touch(chunk);
+    this.#deps.units.touch(chunk);
   }
 }

@@ -18,7 +18,7 @@ export function hasQueueCounts(key: number): boolean {
 /** Reads the counts from a queue unit. Returns undefined if the unit is malformed. */
 export function readQueueCounts(key: number, bytes: Uint8Array): QueueCounts | undefined {
   const id = Math.floor(key / 8) as QueueId;
-  const host = { units: new UnitTracker(), takeUnit: () => 1 };
-  const queue = decodeQueue(id, new ByteReader(bytes), host);
+  const deps = { units: new UnitTracker(), takeUnit: () => 1 };
+  const queue = decodeQueue(id, new ByteReader(bytes), deps);
   return queue === undefined ? undefined : { name: queue.name, messages: queue.stored };
 }
