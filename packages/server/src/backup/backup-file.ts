@@ -93,7 +93,7 @@ export class BackupReader {
     const crc = new ByteReader(await this.#take(4, TRUNCATED)).u32();
     if (crc !== nodeCrc32(manifest, nodeCrc32(start))) throw invalidBackup("its header is corrupt");
     const root = decodeRoot(manifest, groupId(0), nodeCrc32);
-    if ("wrong" in root)
+    if ("problem" in root)
       throw invalidBackup("its manifest cannot be read by this version of KQueuey");
     const list = new SnapshotChunkList(root);
     return { madeAtMs, manifest, list, bytes: list.bytes, index: root.meta.index };

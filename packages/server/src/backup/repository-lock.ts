@@ -70,7 +70,7 @@ export class RepositoryLock {
     return files
       .filter((file) => file !== own)
       .map(({ name, changedAtMs }) => {
-        return { name, isGone: own.changedAtMs - changedAtMs >= EXPIRY_MS };
+        return { name, isExpired: own.changedAtMs - changedAtMs >= EXPIRY_MS };
       });
   }
 

@@ -96,7 +96,7 @@ export class MoveTasks {
       if (reply.tasks === undefined) throw queueNotFound(queue);
       const view = await this.#calls.directory.viewAtLeader({ group, queueId }, context.signal);
       const storedNames = view?.extra.get(DESTINATION_NAMES_ATTRIBUTE) ?? "";
-      const from = { context, group, kept: storedNames };
+      const from = { context, group, storedNames };
       return Promise.all(reply.tasks.map((task) => this.#toMoveTask(from, task)));
     });
   }

@@ -109,7 +109,7 @@ export class ReceiptActions {
       });
       encodeRelease(writer, { ...command, leases });
     };
-    const common = { handles: entries.map((entry) => entry.receiptHandle), asked: entries };
+    const common = { handles: entries.map((entry) => entry.receiptHandle), content: entries };
     const isFailure = entries.some(({ failure, isFinal }) => failure !== undefined || isFinal);
     if (!isFailure) {
       return this.#settle(context, queue, { action: "release", encode: release, ...common });
@@ -195,7 +195,7 @@ export class ReceiptActions {
     { location, valid }: { readonly location: QueueLocation; readonly valid: readonly LeaseRun[] },
   ): Promise<SettledOutcome> {
     const requestId = this.#calls.ids.make(context, "tombstone", queue, (crc) =>
-      valid.reduce((content, { parts }) => crc(parts, content), 0),
+      valid.reduce((checksum, { parts }) => crc(parts, checksum), 0),
     );
     let bytes = 64;
     for (const { parts } of valid) bytes += parts.length * 2;
@@ -260,8 +260,8 @@ export class ReceiptActions {
     to: { readonly group: QueueLocation["group"]; readonly queue: string },
     [first, second]: readonly [Uint8Array, () => Uint8Array],
   ): Promise<SettledOutcome> {
-    const content = { ...to, command: first };
-    const outcome = await this.#calls.commandUnless("wrong-state", context, content);
+    const proposal = { ...to, command: first };
+    const outcome = await this.#calls.commandUnless("wrong-state", context, proposal);
     return outcome === undefined ? this.#propose(context, to, second()) : settled(outcome);
   }
 }

@@ -75,7 +75,7 @@ export class Receiver {
       });
       const { group } = location;
       const command = writer.view();
-      const poll = { queue, place: location, command, startedMs, signal: context.signal };
+      const poll = { queue, location, command, startedMs, signal: context.signal };
       const granted = await this.#poll(poll, await this.#waitTime(poll, options.waitMs));
       return makeDelivery(granted, {
         group,

@@ -93,7 +93,7 @@ export class Sender {
       const requestId = this.#calls.ids.make(context, "send", queue, (crc) =>
         contentOfBodies(bodies, crc),
       );
-      const sent = { context, queue, place: location, requestId };
+      const sent = { context, queue, location, requestId };
       const { lengths } = bodies;
       const attributes = this.#calls.directory.localAttributes(location);
       if (attributes === undefined || !isPlain(lengths, attributes)) {

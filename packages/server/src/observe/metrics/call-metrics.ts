@@ -53,10 +53,10 @@ export class CallMetrics {
       results.reduce((sum, result) => sum + (result.ok && result.effective ? 1 : 0), 0);
     const run = <T>(
       operation: OperationName,
-      asked: CallArgs,
+      args: CallArgs,
       call: Promise<T>,
       messages?: (result: T) => number,
-    ) => this.#run({ operation, asked }, call, messages);
+    ) => this.#run({ operation, args }, call, messages);
     return {
       createQueue: (...args) => run("create_queue", args, broker.createQueue(...args)),
       describeQueue: (...args) => run("describe_queue", args, broker.describeQueue(...args)),
@@ -97,7 +97,7 @@ export class CallMetrics {
   }
 
   #run<T>(
-    callInfo: { readonly operation: OperationName; readonly asked: CallArgs },
+    callInfo: { readonly operation: OperationName; readonly args: CallArgs },
     call: Promise<T>,
     messages: ((result: T) => number) | undefined,
   ): Promise<T> {
