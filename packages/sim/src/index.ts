@@ -3,10 +3,10 @@
  * disks. It runs as a program (`main.ts`). This entry point exports only the history checkers, which the system tests
  * also apply to real clusters.
  */
-export { judgeHistory } from "./checkers/check-history.ts";
+export { checkHistory } from "./checkers/check-history.ts";
 export type {
-  Answer,
   AttributeValues,
+  ClientResponse,
   Counters,
   HistoryEvent,
   Operation,

@@ -3,11 +3,11 @@
  * same judges: each call is a message's, with the instants between which it took effect.
  */
 import {
-  type Answer,
   type AttributeValues,
+  type ClientResponse,
   type Counters,
+  checkHistory,
   type HistoryEvent,
-  judgeHistory,
   type Operation,
   History as Record,
 } from "@kqueuey/sim";
@@ -59,7 +59,7 @@ export class History {
     const call = this.#sends.get(key);
     if (call === undefined) throw new Error(`${key} was acknowledged and not attempted`);
     this.#acknowledged.add(key);
-    this.#record.answer(call, { kind: "sent", messageIds: [messageId] }, { atMs });
+    this.#record.complete(call, { kind: "sent", messageIds: [messageId] }, { atMs });
   }
 
   delivered(delivery: Delivery): void {
@@ -112,7 +112,7 @@ export class History {
     const call = this.#record.invoke(operation, { client: 0, atMs: calledAtMs });
     return (answer) => {
       if (answer === "unknown") return;
-      this.#record.answer(call, { kind: "done", changed: true }, { atMs: performance.now() });
+      this.#record.complete(call, { kind: "done", changed: true }, { atMs: performance.now() });
     };
   }
 
@@ -154,7 +154,7 @@ export class History {
   violations(end: { readonly drained: boolean } = { drained: true }): string[] {
     // A copy, since a history is taken apart once and this one may go on.
     const record = new Record(this.#record.events);
-    return judgeHistory(record, end).map(({ promise, what }) => `${promise}: ${what}`);
+    return checkHistory(record, end).map(({ promise, what }) => `${promise}: ${what}`);
   }
 
   #settling(action: "tombstone" | "release", { key, fencingToken }: Delivery): Operation {
@@ -164,10 +164,10 @@ export class History {
 
   #note(
     operation: Operation,
-    answer: Answer,
+    answer: ClientResponse,
     at: { readonly calledAtMs: number; readonly answeredAtMs: number },
   ): void {
     const call = this.#record.invoke(operation, { client: 0, atMs: at.calledAtMs });
-    this.#record.answer(call, answer, { atMs: at.answeredAtMs });
+    this.#record.complete(call, answer, { atMs: at.answeredAtMs });
   }
 }

@@ -31,7 +31,7 @@ export const HISTORY_CHECKS: readonly HistoryCheck[] = [
 ];
 
 /** Returns all violations. `drained` means that consumers emptied all queues, so an undelivered message was lost. */
-export function judgeHistory(
+export function checkHistory(
   history: History,
   end: { readonly drained: boolean } = { drained: true },
 ): Violation[] {

@@ -6,8 +6,8 @@
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Attributes, Queue } from "../auditor/model.ts";
 import type {
-  Answer,
   AttributeValues,
+  ClientResponse,
   Counters as CountersSeen,
   FairnessCounts,
 } from "../history/event.ts";
@@ -87,7 +87,7 @@ export class LinearizableReads implements Checker {
   #checkState(
     call: Call,
     name: string,
-    observed: Extract<Answer, { readonly kind: "described" }>,
+    observed: Extract<ClientResponse, { readonly kind: "described" }>,
   ): void {
     const queue = this.#auditor.queuesByName.get(name);
     const { floor, ceiling } = this.#windowOf(call);

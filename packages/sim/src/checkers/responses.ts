@@ -4,7 +4,7 @@
  */
 import type { Auditor, Execution } from "../auditor/auditor.ts";
 import type { AuditedOutcome } from "../auditor/outcome.ts";
-import type { Answer, GrantedMessage, Invoked, Operation } from "../history/event.ts";
+import type { ClientResponse, GrantedMessage, Invoked, Operation } from "../history/event.ts";
 import type { Call } from "../history/history.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { ViolationList } from "./violation-list.ts";
@@ -117,7 +117,7 @@ function attemptOf(operation: Operation): string | undefined {
   return `${operation.queue} ${operation.attempt}`;
 }
 
-function isSame(outcome: AuditedOutcome, response: Answer): boolean {
+function isSame(outcome: AuditedOutcome, response: ClientResponse): boolean {
   switch (response.kind) {
     case "sent":
       return outcome.kind === "sent" && isEqual(outcome.messageIds, response.messageIds);
@@ -145,7 +145,7 @@ function isEqual<T>(one: readonly T[], other: readonly T[]): boolean {
   return one.length === other.length && one.every((each, i) => each === other[i]);
 }
 
-function describe(response: Answer | AuditedOutcome): string {
+function describe(response: ClientResponse | AuditedOutcome): string {
   switch (response.kind) {
     case "sent":
       return `sent as ${response.messageIds.join(" ")}`;

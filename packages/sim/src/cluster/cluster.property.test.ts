@@ -1,7 +1,7 @@
 /** Tests a simulated three-node cluster under load, with one specific fault per test. */
 import { must, type NodeId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import { judgeHistory } from "../checkers/check-history.ts";
+import { checkHistory } from "../checkers/check-history.ts";
 import { plainWorkload } from "../workload/plan.ts";
 import { Workload } from "../workload/workload.ts";
 import { SimCluster } from "./cluster.ts";
@@ -43,7 +43,7 @@ function settle({ cluster, workload }: Fixture): void {
     return cluster.ids.every((id) => cluster.replica(id)?.machine.appliedIndex === applied);
   };
   expect(cluster.world.runUntil(drained, 120_000)).toBe(true);
-  expect(judgeHistory(workload.history)).toEqual([]);
+  expect(checkHistory(workload.history)).toEqual([]);
   expect(cluster.fatalExits).toEqual([]);
   const hashes = cluster.ids.map((id) => cluster.replica(id)?.machine.chainHash);
   expect(new Set(hashes).size).toBe(1);

@@ -111,7 +111,7 @@ export interface Counters {
 }
 
 /** The response that a client observed. */
-export type Answer =
+export type ClientResponse =
   | { readonly kind: "sent"; readonly messageIds: readonly MessageId[] }
   | { readonly kind: "granted"; readonly messages: readonly GrantedMessage[] }
   | { readonly kind: "settled"; readonly results: readonly Settled[] }
@@ -151,7 +151,7 @@ export interface Completed {
   readonly kind: "completed";
   readonly call: number;
   readonly atMs: number;
-  readonly response: Answer;
+  readonly response: ClientResponse;
   /** The node that responded. */
   readonly node?: number;
   /** Cluster time by the leader's clock when the response arrived. */

@@ -1,5 +1,5 @@
 /** The client history of a run: an append-only list of events in time order, which checkers read at the end. */
-import type { Answer, Completed, HistoryEvent, Invoked, Operation } from "./event.ts";
+import type { ClientResponse, Completed, HistoryEvent, Invoked, Operation } from "./event.ts";
 
 /** The metadata of an invocation. */
 export interface CallFacts {
@@ -46,7 +46,7 @@ export class History {
   }
 
   /** Records the completion of a call. */
-  answer(call: number, response: Answer, facts: CompletionFacts): void {
+  complete(call: number, response: ClientResponse, facts: CompletionFacts): void {
     this.#events.push({ kind: "completed", call, response, ...facts });
   }
 

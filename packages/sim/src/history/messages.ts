@@ -2,7 +2,7 @@
  * Splits a history by message into its sends, its deliveries and the uses of its receipts. Each part is small, so a
  * checker can process the whole history in linear time.
  */
-import type { Answer, GrantedMessage, NewMessage, SettleAction, Settled } from "./event.ts";
+import type { ClientResponse, GrantedMessage, NewMessage, SettleAction, Settled } from "./event.ts";
 import type { Call, History } from "./history.ts";
 
 /** One message in a send call. */
@@ -108,7 +108,7 @@ function addSend(of: Of, { invoked, completed }: Call): void {
   });
 }
 
-function outcomeOf(response: Answer | undefined): SendRecord["outcome"] {
+function outcomeOf(response: ClientResponse | undefined): SendRecord["outcome"] {
   if (response?.kind === "sent") return "acknowledged";
   return response?.kind === "refused" ? "refused" : "unknown";
 }
@@ -150,7 +150,7 @@ function addSettle(of: Of, { invoked, completed }: Call, begunAt: number): void 
   });
 }
 
-function resultOf(response: Answer | undefined, position: number): ReceiptUse["result"] {
+function resultOf(response: ClientResponse | undefined, position: number): ReceiptUse["result"] {
   if (response?.kind === "settled") return response.results[position] ?? "unknown";
   return response?.kind === "refused" ? "refused" : "unknown";
 }

@@ -9,7 +9,7 @@ import { encodeUndelivered, fencingToken, NO_REQUEST_ID, sequence } from "@kqueu
 import type { EngineReply, EngineRequest } from "@kqueuey/replica";
 import { isFreshGrant } from "@kqueuey/replica";
 import { GROUP, type SimCluster } from "../cluster/cluster.ts";
-import type { Answer, Operation } from "../history/event.ts";
+import type { ClientResponse, Operation } from "../history/event.ts";
 import type { History } from "../history/history.ts";
 import { responseOf } from "./response.ts";
 
@@ -28,7 +28,7 @@ export interface CallSpec {
 /** The result that a client receives at the end of a call. */
 export interface CallResult {
   readonly call: number;
-  readonly response: Answer;
+  readonly response: ClientResponse;
   /** The engine's full reply, including what the history omits. */
   readonly reply: EngineReply | undefined;
 }
@@ -166,12 +166,12 @@ export class ClientDriver {
 
   #end(
     pending: PendingCall,
-    end: { response: Answer; reply: EngineReply | undefined; node?: NodeId },
+    end: { response: ClientResponse; reply: EngineReply | undefined; node?: NodeId },
   ): void {
     pending.isDone = true;
     this.busy -= 1;
     const clusterTimeMs = this.#clusterTime();
-    this.#history.answer(pending.call, end.response, {
+    this.#history.complete(pending.call, end.response, {
       atMs: this.#cluster.world.nowMs,
       ...(end.node === undefined ? {} : { node: end.node }),
       ...(clusterTimeMs === undefined ? {} : { clusterTimeMs }),

@@ -5,8 +5,8 @@ import { decodeBodyRecord } from "@kqueuey/queue";
 import type { EngineReply } from "@kqueuey/replica";
 import { crc32 } from "../digests.ts";
 import type {
-  Answer,
   AttributeValues,
+  ClientResponse,
   GrantedMessage,
   MessageId,
   Settled,
@@ -27,7 +27,7 @@ export function messageIdOf(queue: number, sequence: number): MessageId {
 }
 
 /** Converts a reply. If `triedBefore`, an earlier attempt may have succeeded, so a failure is indeterminate. */
-export function responseOf(reply: EngineReply, triedBefore: boolean): Answer {
+export function responseOf(reply: EngineReply, triedBefore: boolean): ClientResponse {
   switch (reply.kind) {
     case "outcome":
       return responseOfOutcome(reply.outcome);
@@ -51,7 +51,7 @@ export function responseOf(reply: EngineReply, triedBefore: boolean): Answer {
   }
 }
 
-function responseOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): Answer {
+function responseOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): ClientResponse {
   switch (outcome.kind) {
     case "sent": {
       const { queueId, firstSequence, count, sequences } = outcome;
@@ -111,7 +111,7 @@ export function bodyOf(bytes: Uint8Array | undefined): string {
   return end < 0 ? text : text.slice(0, end);
 }
 
-function describedResponse(view: QueueView): Answer {
+function describedResponse(view: QueueView): ClientResponse {
   const { available, inFlight, delayed, noisyGroups, availableQuiet } = view;
   return {
     kind: "described",

@@ -3,7 +3,7 @@
  * extends its leases, abandons a batch, or presents invalid receipts.
  */
 import { must } from "@kqueuey/base";
-import type { Answer, SettleAction } from "../history/event.ts";
+import type { ClientResponse, SettleAction } from "../history/event.ts";
 import type { CallResult } from "./client-driver.ts";
 import type { HeldReceipt, KnownQueue, PresentedLease, ReceiveOptions } from "./commands.ts";
 import { receiveRequest, settleRequest } from "./commands.ts";
@@ -211,7 +211,7 @@ export class Worker {
   }
 }
 
-function successCount(response: Answer): number {
+function successCount(response: ClientResponse): number {
   return response.kind === "settled" ? response.results.filter((each) => each === "ok").length : 0;
 }
 

@@ -3,7 +3,7 @@
  */
 import { describe, expect, test } from "vitest";
 import { attributeLinearizability } from "../../src/checkers/attribute-linearizability.ts";
-import { judgeHistory } from "../../src/checkers/check-history.ts";
+import { checkHistory } from "../../src/checkers/check-history.ts";
 import { deadLetterOnce } from "../../src/checkers/dead-letter-once.ts";
 import { delays } from "../../src/checkers/delays.ts";
 import type { HistoryCheck } from "../../src/checkers/history-checker.ts";
@@ -370,9 +370,9 @@ describe("checkHistory", () => {
     const { history } = sentA();
     const events: unknown = JSON.parse(JSON.stringify(history.events));
     expect(events).toEqual(history.events);
-    expect(judgeHistory(history).map((found) => found.checker)).toEqual([
+    expect(checkHistory(history).map((found) => found.checker)).toEqual([
       "no-acknowledged-send-lost",
     ]);
-    expect(judgeHistory(history, { drained: false })).toEqual([]);
+    expect(checkHistory(history, { drained: false })).toEqual([]);
   });
 });

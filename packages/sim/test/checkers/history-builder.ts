@@ -1,7 +1,7 @@
 /** A builder for handwritten client histories, one method call per client call, for the tests of the checkers. */
 import type {
-  Answer,
   AttributeValues,
+  ClientResponse,
   GrantedMessage,
   NewMessage,
   Operation,
@@ -27,10 +27,10 @@ export class HistoryBuilder {
     this.#queue = queue;
   }
 
-  call(span: Span, operation: Operation, response: Answer, facts: object = {}): this {
+  call(span: Span, operation: Operation, response: ClientResponse, facts: object = {}): this {
     const [from, to] = span;
     const call = this.history.invoke(operation, { client: 1, atMs: from, ...facts });
-    if (to !== "never") this.history.answer(call, response, { atMs: to, ...facts });
+    if (to !== "never") this.history.complete(call, response, { atMs: to, ...facts });
     return this;
   }
 
@@ -38,7 +38,7 @@ export class HistoryBuilder {
   send(
     span: Span,
     messages: readonly NewMessage[],
-    response: Answer = { kind: "sent", messageIds: messages.map((_, i) => i + 1) },
+    response: ClientResponse = { kind: "sent", messageIds: messages.map((_, i) => i + 1) },
   ): this {
     return this.call(span, { kind: "send", queue: this.#queue, messages }, response);
   }
@@ -72,14 +72,14 @@ export class HistoryBuilder {
   set(
     span: Span,
     attributes: AttributeValues,
-    response: Answer = { kind: "done", changed: true },
+    response: ClientResponse = { kind: "done", changed: true },
   ): this {
     return this.call(span, { kind: "set", queue: this.#queue, attributes }, response);
   }
 
   read(span: Span, attributes: AttributeValues): this {
     const counters = { available: 0, inFlight: 0, delayed: 0 };
-    const response: Answer = { kind: "described", attributes, counters };
+    const response: ClientResponse = { kind: "described", attributes, counters };
     return this.call(span, { kind: "describe", queue: this.#queue }, response);
   }
 

@@ -18,7 +18,7 @@ import { MessageFate } from "../../src/checkers/message-fate.ts";
 import { OneLeaseAtATime } from "../../src/checkers/one-lease-at-a-time.ts";
 import { Responses } from "../../src/checkers/responses.ts";
 import { StateEquality } from "../../src/checkers/state-equality.ts";
-import type { Answer, Operation } from "../../src/history/event.ts";
+import type { ClientResponse, Operation } from "../../src/history/event.ts";
 import { History } from "../../src/history/history.ts";
 import { messageIdOf } from "../../src/workload/response.ts";
 import { HistoryBuilder } from "./history-builder.ts";
@@ -54,7 +54,7 @@ function keyed(number: number): { requestKey: string } {
 const SEND: Operation = { kind: "send", queue: "orders", messages: [A] };
 const RECEIVE: Operation = { kind: "receive", queue: "orders", limit: 10, waitMs: 0 };
 
-function granted(changes: object = {}): Answer {
+function granted(changes: object = {}): ClientResponse {
   const message = {
     ...A,
     messageId: FIRST,
@@ -119,7 +119,7 @@ describe("responses checker", () => {
     const builder = grantedA(make)
       .apply(2_000, receive())
       .apply(2_100, tombstone(1, 1, 3));
-    const response: Answer = { kind: "settled", results: ["ok"] };
+    const response: ClientResponse = { kind: "settled", results: ["ok"] };
     const { history } = new HistoryBuilder().call([40, 50], tombstoned, response, keyed(3));
     expect(builder.end(history)).toEqual([
       "call 1: the response was settled ok, but the log has settled stale at index 4",
@@ -127,7 +127,7 @@ describe("responses checker", () => {
   });
 
   test("an acknowledged send that is not in the log is reported", () => {
-    const response: Answer = { kind: "sent", messageIds: [FIRST] };
+    const response: ClientResponse = { kind: "sent", messageIds: [FIRST] };
     const { history } = new HistoryBuilder().call([0, 10], SEND, response, keyed(9));
     expect(grantedA(make).end(history)).toEqual([
       `call 1: the response was sent as ${FIRST}, but the log has no such request`,
@@ -310,7 +310,7 @@ describe("linearizable-reads", () => {
   const make = (auditor: Auditor): Checker => new LinearizableReads(auditor);
   const read = (from: number, to: number, available: number): History => {
     const counters = { available, inFlight: 0, delayed: 0 };
-    const response: Answer = { kind: "described", attributes: { delayMs: 0 }, counters };
+    const response: ClientResponse = { kind: "described", attributes: { delayMs: 0 }, counters };
     return new HistoryBuilder().call([from, to], { kind: "describe", queue: "orders" }, response)
       .history;
   };

@@ -48,9 +48,9 @@ export interface HarnessOptions {
   readonly bodySegmentBytes?: number;
   readonly cacheBytesMax?: number;
   /** Wraps the store's disk, to plant a fault. */
-  readonly between?: (disk: Disk) => Disk;
+  readonly wrapDisk?: (disk: Disk) => Disk;
   /** Whether there are peers that can repair anything that was ever durable on this node. */
-  readonly others?: boolean;
+  readonly hasPeers?: boolean;
 }
 
 /** Runs random operations and crashes, asserting the store's guarantees throughout, and ends with a full check. */
@@ -101,9 +101,9 @@ export class StoreHarness {
   checkpoints = 0;
   restarts = 0;
   /** The number of repair requests made to peers. */
-  asked = 0;
+  repairRequests = 0;
   /** The peak number of body segments, which shows whether compaction ran. */
-  bodySegmentsMost = 0;
+  bodySegmentsPeak = 0;
 
   constructor(random: Prng, options: HarnessOptions = {}) {
     this.random = random;
@@ -125,7 +125,7 @@ export class StoreHarness {
   /** Opens the node's storage without restoring the state. */
   open(): OpenNodeResult {
     const started = this.disk.start();
-    const disk = this.#options.between?.(started) ?? started;
+    const disk = this.#options.wrapDisk?.(started) ?? started;
     const random = this.random.fork();
     let result: OpenNodeResult | undefined;
     this.failure = undefined;
@@ -146,7 +146,7 @@ export class StoreHarness {
           segmentBytes: this.#options.segmentBytes ?? 64 * 1024,
           groupBytesMax: 16 * 1024,
         },
-        ...(this.#options.others === true ? { repairPeers: () => this.#copies() } : {}),
+        ...(this.#options.hasPeers === true ? { repairPeers: () => this.#copies() } : {}),
         onFailure: (failure) => {
           if (failure.code !== "no-space") this.failure ??= failure;
         },
@@ -195,7 +195,7 @@ export class StoreHarness {
   }
 
   /** Resets the model, as a node does after its state was found corrupt. */
-  forget(): void {
+  resetModel(): void {
     this.entries.clear();
     this.everAppended.clear();
     this.last = 0;
@@ -204,7 +204,7 @@ export class StoreHarness {
 
   /** Copies another node's model up to `index`, after that node's snapshot was installed. */
   adoptModel(other: StoreHarness, index: number): void {
-    this.forget();
+    this.resetModel();
     for (let at = 1; at <= index; at++) {
       const entry = must(other.entries.get(at), "an entry of the other node's model");
       this.entries.set(at, entry);
@@ -279,7 +279,7 @@ export class StoreHarness {
       this.storage?.tick(this.now);
       while (this.storage !== undefined && this.store.pump(16 * 1024));
       const { bodySegments } = this.store.stats();
-      this.bodySegmentsMost = Math.max(this.bodySegmentsMost, bodySegments);
+      this.bodySegmentsPeak = Math.max(this.bodySegmentsPeak, bodySegments);
     }
   }
 
@@ -346,7 +346,7 @@ export class StoreHarness {
     return {
       serveFrom: () => undefined,
       fetch: ({ target, isValid }, done) => {
-        this.asked += 1;
+        this.repairRequests += 1;
         const entry = this.entries.get(target.entry);
         const from = target.kind === "body" ? target.offset : 0;
         let bytes = entry?.data.subarray(from);

@@ -12,8 +12,8 @@ import { StoreHarness } from "../harness/store-harness.ts";
 vi.setConfig({ testTimeout: 60_000 });
 
 /** Prepares a store with a checkpoint, bodies in the WAL and bodies that were compacted out of it. */
-function prepared(seed: number, others = false): StoreHarness {
-  const harness = new StoreHarness(new Prng(seed), { cacheBytesMax: 0, others });
+function prepared(seed: number, hasPeers = false): StoreHarness {
+  const harness = new StoreHarness(new Prng(seed), { cacheBytesMax: 0, hasPeers });
   harness.start();
   for (let round = 0; round < 40; round++) {
     harness.append(5, { bodyBytesMax: 1500, kills: 0 });
@@ -145,19 +145,19 @@ describe("store corruption", () => {
       const bytes = harness.disk.contents(path).length;
       harness.disk.flipBit(path, random.between(0, bytes - 1), random.between(0, 7));
       // Every read was compared with the model. Corrupt WAL metadata cannot be repaired from peers.
-      if (isCorruptionDetected(harness) || harness.asked === 0) continue;
+      if (isCorruptionDetected(harness) || harness.repairRequests === 0) continue;
       repaired += 1;
-      const { asked } = harness;
+      const { repairRequests } = harness;
       harness.checkBodies();
       harness.finishCheckpoint();
       expect(isCorruptionDetected(harness)).toBe(false);
-      expect(harness.asked, "no further repair is needed").toBe(asked);
+      expect(harness.repairRequests, "no further repair is needed").toBe(repairRequests);
     }
     expect(repaired).toBeGreaterThan(4);
   });
 
   test("corruption found during compaction is repaired, and all bodies are copied", () => {
-    const harness = new StoreHarness(new Prng(11), { cacheBytesMax: 0, others: true });
+    const harness = new StoreHarness(new Prng(11), { cacheBytesMax: 0, hasPeers: true });
     harness.start();
     for (let round = 0; round < 40; round++) {
       harness.append(5, { bodyBytesMax: 1_500, kills: 0 });
@@ -177,13 +177,13 @@ describe("store corruption", () => {
     harness.run(8_000);
     harness.finishCheckpoint();
     harness.run(8_000);
-    const { asked } = harness;
-    expect(asked).toBeGreaterThan(0);
+    const { repairRequests } = harness;
+    expect(repairRequests).toBeGreaterThan(0);
     expect(harness.store.stats().bodySegments).toBeGreaterThan(0);
     const left = filesLike(harness, /wal\/.*seg$/);
     expect(before.filter((path) => left.includes(path)).length).toBeLessThan(before.length / 2);
     harness.checkBodies();
-    expect(harness.asked, "all compacted bodies are intact").toBe(asked);
+    expect(harness.repairRequests, "all compacted bodies are intact").toBe(repairRequests);
   });
 
   test("without peers a corrupt record is lost, but its neighbours are not", () => {
@@ -275,7 +275,7 @@ describe("store corruption", () => {
     assert(path !== undefined, "there must be a manifest");
     harness.disk.flipBit(path, 30, 1);
     expect(isCorruptionDetected(harness)).toBe(true);
-    harness.forget();
+    harness.resetModel();
     harness.restore();
     harness.append(5, { bodyBytesMax: 100, kills: 0 });
     harness.settle();

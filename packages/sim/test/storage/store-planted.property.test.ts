@@ -56,7 +56,7 @@ function small(seed: number, wrapDisk?: (disk: Disk) => Disk): StoreHarness {
   const options = { cacheBytesMax: 0, bodySegmentBytes: 8 * 1024 };
   return new StoreHarness(
     new Prng(seed),
-    wrapDisk === undefined ? options : { ...options, between: wrapDisk },
+    wrapDisk === undefined ? options : { ...options, wrapDisk },
   );
 }
 

@@ -15,12 +15,12 @@ import { StoreHarness } from "../harness/store-harness.ts";
 vi.setConfig({ testTimeout: 60_000 });
 
 /** Prepares a store with a checkpoint and with bodies in both the WAL and body segments. */
-function sendingNode(seed: number, rounds = 60, others = false): StoreHarness {
+function sendingNode(seed: number, rounds = 60, hasPeers = false): StoreHarness {
   const harness = new StoreHarness(new Prng(seed), {
     cacheBytesMax: 4096,
     segmentBytes: 512 * 1024,
     bodySegmentBytes: 512 * 1024,
-    others,
+    hasPeers,
   });
   harness.start();
   for (let round = 0; round < rounds; round++) {

@@ -31,7 +31,7 @@ describe("store under random operations and crashes", () => {
     for (let seed = 0; seed < 12; seed++) {
       const harness = smallNode(seed);
       runRandomly(harness, 250);
-      if (harness.bodySegmentsMost > 0) moved += 1;
+      if (harness.bodySegmentsPeak > 0) moved += 1;
       if (harness.store.firstIndex() > 1) reclaimed += 1;
       checkpoints += harness.checkpoints;
       restarts += harness.restarts;
