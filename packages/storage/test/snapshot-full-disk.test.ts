@@ -1,11 +1,11 @@
 /** Tests receiving a snapshot on a full disk, and races between a transfer and other operations. */
 import { must } from "@kqueuey/base";
 import { describe, expect, test, vi } from "vitest";
-import { piecesOf, Receiver, Sender, send } from "../../../../test/snapshot-fixture.ts";
-import type { DiskError } from "../../../io/disk.ts";
-import type { SnapshotInstaller } from "../../../snapshot/types.ts";
-import type { DiskRequest } from "../../../testing/memory-disk.ts";
-import { openFilesOf } from "../../../testing/open-files.ts";
+import type { DiskError } from "../src/io/disk.ts";
+import type { SnapshotInstaller } from "../src/snapshot/types.ts";
+import type { DiskRequest } from "../src/testing/memory-disk.ts";
+import { openFilesOf } from "../src/testing/open-files.ts";
+import { piecesOf, Receiver, Sender, send } from "./snapshot-fixture.ts";
 
 const FULL: DiskError = { code: "no-space", message: "full" };
 const IO_ERROR: DiskError = { code: "io", message: "sick" };

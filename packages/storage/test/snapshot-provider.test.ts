@@ -2,14 +2,14 @@
 import { crc32 } from "node:zlib";
 import { assert, must } from "@kqueuey/base";
 import { describe, expect, test, vi } from "vitest";
-import { GROUP } from "../../../../test/checkpoint-fixture.ts";
-import { type ReceivedState, Receiver, Sender, sumOf } from "../../../../test/snapshot-fixture.ts";
-import { segmentOf } from "../../../../test/wal-fixture.ts";
-import { bodySegmentRef, isBodySegment, segmentNumber } from "../../../bodies/segment-ledger.ts";
-import { Generation } from "../../../checkpoint/generation.ts";
-import { decodeRoot } from "../../../snapshot/snapshot-root.ts";
-import type { SnapshotSender } from "../../../snapshot/types.ts";
-import { openFilesOf } from "../../../testing/open-files.ts";
+import { bodySegmentRef, isBodySegment, segmentNumber } from "../src/bodies/segment-ledger.ts";
+import { Generation } from "../src/checkpoint/generation.ts";
+import { decodeRoot } from "../src/snapshot/snapshot-root.ts";
+import type { SnapshotSender } from "../src/snapshot/types.ts";
+import { openFilesOf } from "../src/testing/open-files.ts";
+import { GROUP } from "./checkpoint-fixture.ts";
+import { type ReceivedState, Receiver, Sender, sumOf } from "./snapshot-fixture.ts";
+import { segmentOf } from "./wal-fixture.ts";
 
 /** Returns the bytes of the file that holds the entry's data, and the data's offset. */
 function dataOf({ state }: Sender, index: number): { bytes: Uint8Array; at: number } {

@@ -1,13 +1,13 @@
 /** Tests `SegmentAllocator`: the pace of preallocation, recycling, full disks, I/O errors and shutdown. */
 import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { DiskError } from "../../../io/disk.ts";
-import { type DiskRequest, MemoryDisk } from "../../../testing/memory-disk.ts";
-import { openFilesOf } from "../../../testing/open-files.ts";
-import { walConfig } from "../../../wal/config.ts";
-import { type ReadySegment, SegmentSupply } from "../../../wal/segment-allocator.ts";
-import { segmentPath } from "../../../wal/segments.ts";
-import type { SegmentId } from "../../../wal/types.ts";
+import type { DiskError } from "../src/io/disk.ts";
+import { type DiskRequest, MemoryDisk } from "../src/testing/memory-disk.ts";
+import { openFilesOf } from "../src/testing/open-files.ts";
+import { walConfig } from "../src/wal/config.ts";
+import { type ReadySegment, SegmentSupply } from "../src/wal/segment-allocator.ts";
+import { segmentPath } from "../src/wal/segments.ts";
+import type { SegmentId } from "../src/wal/types.ts";
 
 /** A segment size that is not a whole number of slices: 256 slices of 16 KiB plus one block. */
 const BYTES = 4 * 1024 * 1024 + 4096;

@@ -1,6 +1,7 @@
 /** Tests that recovery tells WAL corruption, which no crash can explain, from torn writes. */
 import { crc32 } from "node:zlib";
 import { describe, expect, test } from "vitest";
+import { BLOCK_BYTES, HEADER_BYTES } from "../src/wal/format.ts";
 import {
   entries,
   GROUP,
@@ -9,8 +10,7 @@ import {
   SEGMENT_BYTES,
   segmentOf,
   type WalFixture,
-} from "../../../../test/wal-fixture.ts";
-import { BLOCK_BYTES, HEADER_BYTES } from "../../../wal/format.ts";
+} from "./wal-fixture.ts";
 
 /** Modifies the header at `at` and recomputes its checksum. */
 function forge(bytes: Uint8Array, at: number, change: (header: DataView) => void): void {
