@@ -1,7 +1,7 @@
 /**
- * A group under a random schedule: loss, duplication, reordering, crashes that lose unsynced writes, restarts,
- * wiped and restored disks, membership changes, transfers, snapshots. One seed gives one run. After
- * the storm everything heals, and the group must get work done again.
+ * Runs a Raft group under a random fault schedule: message loss, duplication and reordering, crashes that lose unsynced
+ * writes, restarts, wiped and restored disks, membership changes, leadership transfers and snapshots. The seed
+ * determines the run. After the fault phase everything heals, and the group must make progress again.
  */
 import { encodeUtf8, logIndex, monotonic, must, type NodeId, nodeId, Prng } from "@kqueuey/base";
 import {
@@ -25,12 +25,12 @@ import {
 } from "./sim-node.ts";
 import { provablyStale } from "./stale-disks.ts";
 
-/** How a schedule is disturbed; every fault is a chance in 1,000 steps. */
+/** The fault rates of one schedule, each in parts per thousand. */
 export interface Faults {
   readonly lossPermille: number;
   readonly duplicatePermille: number;
   readonly crashPermille: number;
-  /** Of the votes and acknowledgements, those whose sender crashes right after and starts again. */
+  /** The rate at which a node crashes and restarts right after sending a vote or an acknowledgement. */
   readonly bouncePermille: number;
   readonly wipePermille: number;
   readonly restorePermille: number;
@@ -39,9 +39,9 @@ export interface Faults {
   readonly disconnectPermille: number;
   readonly partitionPermille: number;
   readonly compactPermille: number;
-  /** Of the messages that arrive, those that the driver works off only along with the next event. */
+  /** The rate at which a delivered message is batched with the next event instead of being processed at once. */
   readonly gatherPermille: number;
-  /** The longest ordinary step of time. */
+  /** The largest normal clock step. */
   readonly tickMs: number;
 }
 
@@ -50,7 +50,7 @@ export interface ScheduleOptions {
   readonly steps: number;
 }
 
-/** What a run did, so that a test can tell a storm from a breeze. */
+/** Counts what happened in a run, so that a test can check that faults were actually exercised. */
 export interface ScheduleReport {
   readonly committed: number;
   readonly leaders: number;
@@ -62,7 +62,7 @@ export interface ScheduleReport {
   readonly reads: number;
 }
 
-/** The group did not get work done although nothing stood in its way. */
+/** Thrown when the group makes no progress although all faults are healed. */
 export class LivenessViolation extends Error {
   override readonly name = "LivenessViolation";
 }
@@ -87,14 +87,14 @@ export class Schedule {
   readonly #faults: Faults;
   readonly #checker = new SafetyChecker();
   readonly #nodes: SimNode[] = [];
-  /** Copies of disks, to be put back later. */
+  /** Disk copies that may be restored later. */
   readonly #copies = new Map<NodeId, Disk>();
-  /** Nodes on an old disk, with the incarnation that no longer counts. */
+  /** The nodes that run on a restored disk, with the incarnation that is no longer valid. */
   readonly #restored = new Map<NodeId, number>();
   readonly #config: Omit<RaftConfig, "id">;
   readonly #cut = new Set<NodeId>();
   #flights: Flight[] = [];
-  /** Has just promised something and will now crash. */
+  /** The node that has just sent a vote or an acknowledgement and will crash next. */
   #bouncing: NodeId | undefined;
   #transfers: Transfer[] = [];
   #nowMs = 1_000;
@@ -133,7 +133,7 @@ export class Schedule {
     for (const node of this.#nodes) node.start(this.#nowMs);
   }
 
-  /** Runs the storm, then heals. Throws what it finds. */
+  /** Runs the fault phase and then heals the group. Throws on any safety or liveness violation. */
   run(): ScheduleReport {
     for (let step = 0; step < this.#options.steps; step++) this.#step();
     this.#heal();
@@ -165,7 +165,7 @@ export class Schedule {
     }
     if (this.#random.chance(this.#faults.lossPermille, 1_000)) return;
     this.#flights.push({ message });
-    // A full network loses the oldest.
+    // A full network drops the oldest message.
     if (this.#flights.length > MESSAGES_MAX) this.#flights.shift();
   }
 
@@ -186,7 +186,7 @@ export class Schedule {
     else this.#disturb();
   }
 
-  /** Mostly in order, sometimes any message, sometimes twice. */
+  /** Delivers one message, usually the oldest, and sometimes duplicates it. */
   #deliverOne(): void {
     const random = this.#random;
     if (this.#flights.length === 0) return;
@@ -242,7 +242,7 @@ export class Schedule {
     return leaders.length > 0 ? leaders : undefined;
   }
 
-  /** Reads for followers, snapshots on their way, installations. */
+  /** Advances storage reads, snapshot transfers and snapshot installations. */
   #moveData(): void {
     const random = this.#random;
     const node = random.pick(this.#nodes);
@@ -270,7 +270,7 @@ export class Schedule {
       this.#gatherAppends(to);
       if (this.#node(to).beginInstall(checkpoint)) {
         this.#counts.snapshots += 1;
-        // The answer comes when it is installed, or never: then the leader is told of a failure.
+        // The response travels back as a reverse transfer. If the installation fails, the leader sees a failure.
         this.#transfers.push({ ...transfer, to: from, from: to });
         return;
       }
@@ -279,7 +279,7 @@ export class Schedule {
     this.#reportSnapshot(this.#node(to), from, checkpoint);
   }
 
-  /** What comes in the same turn as a snapshot: stepped before it, and worked off after. */
+  /** Sometimes steps pending appends just before a snapshot arrives, so that both end up in one `Ready`. */
   #gatherAppends(to: NodeId): void {
     if (!this.#random.chance(1, 2)) return;
     const node = this.#node(to);
@@ -290,7 +290,7 @@ export class Schedule {
     }
   }
 
-  /** Tells `leader` what became of a snapshot for `to`. Nothing happens at a node that sent none. */
+  /** Reports the result of a snapshot transfer to `leader`. This has no effect on a node that sent none. */
   #reportSnapshot(leader: SimNode, to: NodeId, checkpoint: Checkpoint): void {
     const target = this.#node(to);
     const has = target.alive && (target.raft?.status().commit ?? 0) >= checkpoint.index;
@@ -333,7 +333,7 @@ export class Schedule {
     node.start(this.#nowMs);
   }
 
-  /** Memory may be lost by a minority of the voters at a time, whichever membership one looks at. */
+  /** Returns true if `victim` may lose its state, which only a minority of the voters of any membership may at once. */
   #mayForget(victim: SimNode): boolean {
     let voters = IDS;
     let forgetful = 0;
@@ -348,7 +348,7 @@ export class Schedule {
     return forgetful <= Math.floor((voters - 1) / 2);
   }
 
-  /** A member whose membership, somewhere, is still that of an earlier life, or who is not a voter again. */
+  /** Returns true if some node's membership lists this node with another incarnation or as `joining`. */
   #isStale(node: SimNode): boolean {
     const own = node.raft?.status().incarnation;
     return this.#nodes.some((other) => {
@@ -381,11 +381,11 @@ export class Schedule {
     this.#restart(node);
   }
 
-  /** Puts an old copy of a disk back if there is one that the group must notice, or else makes one of `node`'s. */
+  /** Restores a disk copy that the group must detect as stale, if there is one. Otherwise it copies `node`'s disk. */
   #copyOrRestore(node: SimNode): void {
     const old = provablyStale(this.#nodes, this.#copies).filter((each) => this.#mayForget(each));
     if (old.length === 0) {
-      // Most are kept, to become old.
+      // Keep most copies so that they have time to become stale.
       const isNew = !this.#copies.has(node.id) || this.#random.chance(1, 8);
       if (isNew) this.#copies.set(node.id, copyDisk(node.disk));
       if (this.#random.chance(1, 4)) this.#workInPeace();
@@ -400,7 +400,7 @@ export class Schedule {
     this.#restart(victim);
   }
 
-  /** Copies grow old while a group gets work done, which it seldom does in a storm. */
+  /** Runs fault-free rounds. Copies become stale only when the group commits, which is rare during faults. */
   #workInPeace(): void {
     for (let round = 0; round < PEACE_ROUNDS; round++) {
       const leader = this.#leaders()?.[0];
@@ -416,7 +416,7 @@ export class Schedule {
     const raft = leader?.raft;
     if (leader === undefined || raft === undefined) return;
     const change: MemberChange[] = [];
-    // An operator takes no voters away while one is out.
+    // An operator would not remove voters while another voter has lost its state.
     const mayShrink = !this.#nodes.some((node) => this.#isForgetful(node));
     for (let count = random.between(1, 3); count > 0; count--) {
       const id = nodeId(random.between(1, IDS));
@@ -473,7 +473,7 @@ export class Schedule {
     node.process();
   }
 
-  /** Nothing fails any more: within a minute everyone who belongs to the group has the same log. */
+  /** Stops all faults and checks that all members converge on the same log within a minute. */
   #heal(): void {
     this.#cut.clear();
     this.#flights = [];
@@ -548,7 +548,7 @@ export class Schedule {
   }
 }
 
-/** Each fault class is on or off, and hard or soft, by the seed. */
+/** Enables each fault class, and chooses its rate, at random. */
 function drawFaults(random: Prng): Faults {
   const level = (max: number): number => (random.chance(1, 2) ? random.between(0, max) : 0);
   return {
@@ -564,7 +564,7 @@ function drawFaults(random: Prng): Faults {
     partitionPermille: level(300),
     compactPermille: level(400),
     gatherPermille: level(600),
-    // Long steps make nodes time out together, and campaign against each other.
+    // Large steps make nodes time out together, which causes competing elections.
     tickMs: random.chance(1, 3) ? random.between(100, 600) : random.between(5, 80),
   };
 }

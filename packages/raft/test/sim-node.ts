@@ -1,6 +1,6 @@
 /**
- * One node of a simulated group: a `Raft`, a disk that keeps what it was told and loses what it was not
- * told in time, and the driver between them. It does its duties as the package comment lists them.
+ * A simulated node for the Raft tests: a `Raft`, an in-memory disk that loses pending writes on a crash, and a driver
+ * that follows the contract in src/index.ts.
  */
 import {
   assert,
@@ -33,29 +33,29 @@ import {
   type TermRun,
 } from "../src/index.ts";
 
-/** A durable checkpoint; the state machine itself is the list of applied entries, which the checker has. */
+/** A durable checkpoint. It has no state, because the safety checker tracks the applied entries. */
 export type Checkpoint = SnapshotMeta;
 
-/** What survives a crash. */
+/** The state that survives a crash. */
 export interface Disk {
   hardState: HardState;
   base: LogPosition;
-  /** Entries after `base`. */
+  /** The entries after `base`. */
   entries: Entry[];
   checkpoint: Checkpoint;
   boot: number;
-  /** The directory is empty, or was found damaged. */
+  /** True if the data directory is empty or corrupt. */
   probation: boolean;
 }
 
-/** A write that the disk has accepted and not finished. */
+/** A write that has been submitted but is not yet durable. */
 export interface PendingWrite {
   readonly writeId: number;
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
 }
 
-/** Whoever watches the node: the network and the checker. */
+/** Observes a node's output. The simulated network and the safety checker implement it. */
 export interface Watcher {
   onReady(node: SimNode, ready: Ready): void;
   onSend(node: SimNode, message: RaftMessage): void;
@@ -66,7 +66,7 @@ export interface Watcher {
 const NOWHERE: LogPosition = { index: logIndex(0), term: term(0) };
 const NOBODY: Membership = { members: [], outgoing: [], lastIncarnation: incarnation(0) };
 
-/** A disk as a new cluster formats it, or an empty one that waits to be admitted. */
+/** Creates the disk of a bootstrapped member or, without a membership, an empty disk that awaits admission. */
 export function createDisk(membership: Membership | undefined, boot: number): Disk {
   const first = { index: logIndex(0), membership: membership ?? NOBODY };
   return {
@@ -88,7 +88,7 @@ export function copyDisk(disk: Disk): Disk {
   return { ...disk, entries: [...disk.entries] };
 }
 
-/** An entry whose data carries a match vector, as the replica's time entries do. */
+/** Encodes a match vector as entry data, like the replica's time entries. */
 export function vectorData(vector: readonly RecordedMatch[]): Uint8Array {
   return encodeUtf8(`V${JSON.stringify(vector)}`);
 }
@@ -114,13 +114,13 @@ export class SimNode {
   readonly #random: Prng;
   readonly #watcher: Watcher;
   disk: Disk;
-  /** Undefined while crashed. */
+  /** Undefined while the node is down. */
   raft: Raft | undefined;
   pending: PendingWrite[] = [];
   reads: EntriesRequest[] = [];
   snapshotRequests: SnapshotRequest[] = [];
   installing: Checkpoint | undefined;
-  /** The log with what is still being written: what storage would read. */
+  /** The log including pending writes, as storage would read it. */
   #log: { base: LogPosition; entries: Entry[] };
 
   constructor(options: { config: RaftConfig; disk: Disk; random: Prng }, watcher: Watcher) {
@@ -140,7 +140,7 @@ export class SimNode {
     return this.#log.base.index + this.#log.entries.length;
   }
 
-  /** The entry at `index` in the log as written or being written. */
+  /** Returns the entry at `index`, including pending writes. */
   entryAt(index: number): Entry | undefined {
     return this.#log.entries[index - this.#log.base.index - 1];
   }
@@ -149,7 +149,7 @@ export class SimNode {
     return this.#log.base.index;
   }
 
-  /** Starts from what the disk holds; `tail`: how many of the newest entries recovery has in memory. */
+  /** Starts the node from its disk, with the newest `tail` entries in memory. */
   start(nowMs: number, tail = this.#random.between(0, 5)): void {
     assert(this.raft === undefined, "started twice");
     const { disk } = this;
@@ -178,7 +178,7 @@ export class SimNode {
     this.process();
   }
 
-  /** Stops at once; of the writes under way the first `survive` made it to the disk. */
+  /** Crashes the node. The first `survive` pending writes reach the disk. */
   crash(survive: number): void {
     for (const write of this.pending.slice(0, survive)) this.#store(write);
     this.raft = undefined;
@@ -188,7 +188,7 @@ export class SimNode {
     this.installing = undefined;
   }
 
-  /** The records that this node has applied and that are on its disk, so that a crash takes none of them. */
+  /** Returns the match records that are both applied and durable, and therefore survive a crash. */
   appliedRecords(): readonly RecordedMatch[] {
     const { raft, disk } = this;
     if (raft === undefined) return disk.checkpoint.recorded;
@@ -198,7 +198,7 @@ export class SimNode {
     return [...disk.checkpoint.recorded, ...entries.flatMap((entry) => readVector(entry) ?? [])];
   }
 
-  /** Finishes the oldest write. */
+  /** Completes the oldest pending write. */
   finishWrite(): void {
     const write = must(this.pending.shift(), "no write is pending");
     this.#store(write);
@@ -210,7 +210,7 @@ export class SimNode {
     this.process();
   }
 
-  /** Answers the oldest read for a follower; `bytesMax` is taken as a number of entries here. */
+  /** Completes the oldest storage read, limiting it by `entriesMax` instead of `bytesMax`. */
   finishRead(entriesMax: number): void {
     const request = must(this.reads.shift(), "no read is pending");
     if (request.from <= this.#log.base.index) this.raft?.entriesRead(request, "compacted");
@@ -226,7 +226,7 @@ export class SimNode {
     this.process();
   }
 
-  /** Makes a durable checkpoint at the applied index, if the log is durable that far. */
+  /** Takes a durable checkpoint at the applied index, provided that the log is durable up to there. */
   checkpoint(): boolean {
     const { raft, disk } = this;
     if (raft === undefined || this.installing !== undefined) return false;
@@ -241,7 +241,7 @@ export class SimNode {
     return true;
   }
 
-  /** Drops the log up to `upTo`, which a checkpoint covers. */
+  /** Compacts the log up to `upTo`, which a checkpoint must cover. */
   compact(upTo: LogIndex): void {
     const { raft, disk } = this;
     assert(upTo <= disk.checkpoint.index, "only what a checkpoint covers is dropped");
@@ -253,7 +253,7 @@ export class SimNode {
     raft.compact(upTo);
   }
 
-  /** A whole snapshot has arrived. True when it is being installed. */
+  /** Offers a fully received snapshot. Returns true if its installation starts. */
   beginInstall(checkpoint: Checkpoint): boolean {
     const { raft } = this;
     if (raft === undefined) return false;
@@ -267,7 +267,7 @@ export class SimNode {
     const checkpoint = must(this.installing, "no installation");
     this.installing = undefined;
     if (ok) {
-      // The marker follows all earlier writes in the log, so they are durable first.
+      // Storage logs the snapshot marker after all earlier writes, so those become durable first.
       const base = { index: checkpoint.index, term: checkpoint.term };
       for (const write of this.pending) this.#store({ ...write, entries: [] });
       const ids = this.pending.map((write) => write.writeId);
@@ -282,7 +282,7 @@ export class SimNode {
     this.process();
   }
 
-  /** Does everything that the core wants done, until it wants nothing more. */
+  /** Processes `Ready`s until Raft has no more work. */
   process(): void {
     const { raft } = this;
     while (raft !== undefined && this.raft === raft && raft.hasReady()) {

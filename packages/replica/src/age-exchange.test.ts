@@ -1,10 +1,11 @@
+/** Tests how a replica fetches missing archived generations of deduplication records from its peers. */
 import { groupId, monotonic, must, type NodeId, nodeId } from "@kqueuey/base";
 import { type ArchivedGeneration, QueueMachine } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
 import { AgeExchange } from "./age-exchange.ts";
 import { type AgeMessage, decodeAgeMessage, encodeAgeMessage } from "./wire/age-message.ts";
 
-/** Records of one request each. */
+/** Builds a generation whose chunks hold one record each. */
 function ageOf(
   startedAt: number,
   chunks: number,
@@ -13,19 +14,19 @@ function ageOf(
   const record = (n: number): Uint8Array => {
     const bytes = new Uint8Array(14).fill(startedAt % 251);
     bytes.set([n, of === "keys" ? 1 : 0], 0);
-    bytes.set([1, 9], 12); // One byte that the command left.
+    bytes.set([1, 9], 12); // A one-byte stored result.
     return bytes;
   };
   const endedAt = startedAt + 60_000;
   return { of, startedAt, endedAt, chunks: Array.from({ length: chunks }, (_, n) => record(n)) };
 }
 
-/** Three nodes that hear each other's messages in the order in which they were sent. */
+/** Three nodes whose messages are delivered in the order in which they were sent. */
 class Nodes {
   readonly ids: readonly NodeId[] = [1, 2, 3].map(nodeId);
   readonly sent: { readonly from: NodeId; readonly to: NodeId; readonly message: AgeMessage }[] =
     [];
-  /** Messages for which this holds get lost. */
+  /** Messages that satisfy this predicate are dropped. */
   isLost = (_to: NodeId, _message: AgeMessage): boolean => false;
   readonly older = new Set<NodeId>();
   readonly #machines = new Map<NodeId, QueueMachine>();
@@ -43,7 +44,7 @@ class Nodes {
     }
   }
 
-  /** A node whose state knows nothing of earlier requests. */
+  /** Gives the node an empty state machine. */
   restart(id: NodeId): void {
     this.#machines.set(id, new QueueMachine({ group: groupId(0) }));
     this.#exchanges.get(id)?.beginAnew();
@@ -57,7 +58,7 @@ class Nodes {
     return [...this.#machine(nodeId(id)).archivedGenerations()];
   }
 
-  /** Node 1 is called at `nowMs`, and whatever comes of it arrives; gives what was said. */
+  /** Ticks node 1 at `nowMs`, delivers all resulting messages and returns a description of each. */
   run(nowMs: number): string[] {
     this.#exchange(nodeId(1)).tick(monotonic(nowMs));
     const said: string[] = [];
@@ -73,7 +74,7 @@ class Nodes {
   deliver(from: NodeId, to: NodeId, message: AgeMessage): void {
     const bytes = encodeAgeMessage(message);
     this.#exchange(to).onMessage(from, bytes);
-    bytes.fill(0); // A frame's memory is used again.
+    bytes.fill(0); // Simulate the reuse of the frame's buffer.
   }
 
   #machine(id: NodeId): QueueMachine {

@@ -1,6 +1,7 @@
 /**
- * Fills the gaps in what this replica knows of earlier requests from the others: once each of them after a start, and
- * after a snapshot took the place of the state. One chunk at a time is under way.
+ * Fetches missing deduplication records from peers. Checkpoints and snapshots do not contain the archived generations
+ * of request ids and deduplication keys, so a replica queries each peer once after startup and once after installing a
+ * snapshot. Only one chunk is in flight at a time.
  */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
@@ -8,20 +9,21 @@ import type { AgeMessage, AgeName, AgeOutline } from "./wire/age-message.ts";
 import { decodeAgeMessage } from "./wire/age-message.ts";
 import { REQUEST_AGES } from "./wire/features.ts";
 
-/** A question or its answer may be lost. */
+/** The retry interval, because a request or its response may be lost. */
 const ASK_AGAIN_MS = 1_000;
-/** Who answers so often that an age is gone, or not at all, is left alone. */
+/** After this many retries without a response, the fetches from that peer are abandoned. */
 const TRIES_MAX = 5;
 
+/** The collaborators of {@link DedupSync}. */
 export interface AgeExchangeOutside {
-  /** The nodes with the group's other replicas. */
+  /** Returns the nodes that host the group's other replicas. */
   others(): readonly NodeId[];
-  /** Whether a peer's program reads what goes by this name in `wire/features.ts`. */
+  /** Returns true if the peer supports the named feature of `wire/features.ts`. */
   understands(peer: NodeId, feature: string): boolean;
   sendAges(to: NodeId, message: AgeMessage): void;
 }
 
-/** An age that is being fetched. */
+/** An archived generation that is being fetched. */
 interface Fetch {
   readonly from: NodeId;
   readonly age: AgeOutline;
@@ -29,10 +31,11 @@ interface Fetch {
   tries: number;
 }
 
+/** Fetches the archived generations that this replica lacks, and serves those that it has. */
 export class AgeExchange {
   readonly #machine: () => QueueMachine;
   readonly #outside: AgeExchangeOutside;
-  /** Who has told what it knows. */
+  /** The peers that have sent their list of generations. */
   readonly #heard = new Set<NodeId>();
   #fetches: Fetch[] = [];
   #againAtMs = 0;
@@ -42,7 +45,7 @@ export class AgeExchange {
     this.#outside = outside;
   }
 
-  /** The state was replaced by another one's, which does not say what came before it. */
+  /** Queries all peers again after a snapshot replaced the state, because a snapshot has no archived generations. */
   beginAnew(): void {
     this.#heard.clear();
   }
@@ -89,7 +92,7 @@ export class AgeExchange {
     this.#askOthers(silent);
   }
 
-  /** What `peer` told, and does not give, was not asked of the others, who may know it as well: they tell again. */
+  /** Queries the other peers again after `peer` failed to deliver, because they may have the same generations. */
   #askOthers(peer: NodeId): void {
     this.#heard.clear();
     this.#heard.add(peer);
@@ -132,7 +135,7 @@ export class AgeExchange {
       fetch?.from === from && nameOf(fetch.age) === nameOf(age) && fetch.chunks.length === chunk;
     if (!isAsked) return;
     fetch.tries = 0;
-    // A frame's memory is used again.
+    // Copy the records, because the frame's buffer is reused.
     fetch.chunks.push(records.slice());
     const isGone = records.length === 0;
     if (isGone || fetch.chunks.length === fetch.age.chunks) {

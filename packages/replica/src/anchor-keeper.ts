@@ -1,6 +1,6 @@
 /**
- * Writes the cluster clock's anchor down whenever it says something new: once a second at most, but at once when
- * somebody set the wall clock, since all power may be lost before that second is over.
+ * Persists the cluster clock's anchor when it changes. It writes at most once a second, but immediately after the wall
+ * clock was stepped, because all nodes could lose power within that second.
  */
 import type { MonotonicMs, WallTimeMs } from "@kqueuey/base";
 import type { ClusterClock } from "./cluster-clock.ts";
@@ -8,6 +8,7 @@ import type { ReplicaOutside } from "./outside.ts";
 
 const EVERY_MS = 1_000;
 
+/** Schedules anchor writes, with one write in flight at a time. */
 export class AnchorKeeper {
   readonly #clock: ClusterClock;
   readonly #outside: Pick<ReplicaOutside, "keepAnchor" | "later">;

@@ -1,23 +1,24 @@
+/** Tests the memory budget for the message bodies in responses. */
 import { logIndex, monotonic } from "@kqueuey/base";
 import type { BodyRef, GroupStore } from "@kqueuey/storage";
 import { expect, test } from "vitest";
 import { AnswerRoom } from "./answer-room.ts";
 
 const MIB = 1_048_576;
-/** Messages of 1 MiB that are held, and those that were being read when that was full. */
+/** The peak number of 1 MiB responses: the budget plus the reads that were in flight when it filled up. */
 const MOST = 32 + 15;
 type Records = readonly Uint8Array[];
 
-/** A store whose bodies have `bytes` each, read when `answer` is called, and the records that came of them. */
+/** Creates a budget over a store whose bodies have `bytes` each. Reads complete when `completeReads` is called. */
 function setUp(
   bytes: number,
   fails = false,
 ): {
   readonly room: AnswerRoom;
   readonly got: Records[];
-  /** Whether the grants that still wait are over, and how many were told so. */
+  /** Whether the waiting grants have expired, and how many were dropped. */
   readonly over: { is: boolean; count: number };
-  /** Reads that were begun and not answered. */
+  /** Returns the number of reads in flight. */
   readonly reading: () => number;
   readonly answer: () => void;
   receive(count: number): void;
@@ -162,7 +163,7 @@ test("however many small answers had to wait, all are read when there is room", 
   const room = new AnswerRoom();
   let bytes = 32 * MIB;
   const read = room.reader({
-    // From memory.
+    // Completes synchronously, like a cached read.
     readBodies: (refs, done) => done({ ok: true, value: refs.map(() => new Uint8Array(bytes)) }),
   });
   const got: Records[] = [];

@@ -1,10 +1,10 @@
 /**
- * Room for the bodies that answers are made of. What was granted waits as a few numbers until there is room for its
- * bodies; only then are they read. So a thousand receives of large messages take no more memory than some do, and all
- * are answered. Small answers take no part in it.
+ * Bounds the memory used by the message bodies in responses. A grant waits, as a small list of references, until the
+ * budget allows its bodies to be read. A thousand receives of large messages therefore need no more memory than a few,
+ * and all of them are served. Small responses are not counted.
  *
- * Whoever has no use for the bodies of an answer any more says so (`release`). One who forgets, or takes longer than a
- * client is worth waiting for, holds nobody up for ever.
+ * The consumer of a response calls `release` when it no longer needs the bodies. Unreleased bodies stop counting after
+ * a timeout, so a slow client or a missed release cannot block other responses forever.
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import { monotonic } from "@kqueuey/base";
@@ -12,25 +12,25 @@ import type { BodyRef, GroupStore, StoreDone } from "@kqueuey/storage";
 
 type Records = readonly Uint8Array[];
 
-/** For a grant that had to wait: it may be over by then, and its bodies gone. */
+/** Callbacks for a read that had to wait. Its grant may have expired meanwhile, and its bodies may be gone. */
 export interface LateGrant {
   isVoid(): boolean;
-  /** Called in the place of the read's end. */
+  /** Called instead of the read's callback if the read has become obsolete. */
   dropped(): void;
 }
 
-/** As the store reads bodies, once there is room for them. */
+/** Reads bodies like the store does, but waits until the budget allows it. */
 export type ReadAnswer = (
   refs: readonly BodyRef[],
   done: StoreDone<Records>,
   late: LateGrant,
 ) => void;
 
-/** Bodies of answers that are being written. */
+/** The budget for the bodies of responses that are being sent. */
 const HELD_BYTES_MAX = 32 * 1_048_576;
-/** Smaller answers don't count. */
+/** Responses smaller than this are not counted. */
 const LARGE_BYTES = 65_536;
-/** Reads from the disk under way: how large they are is known afterwards. */
+/** The limit on concurrent reads, whose size is known only when they complete. */
 const READS_MAX = 16;
 const HELD_FOR_MAX_MS = 10_000;
 
@@ -39,6 +39,7 @@ interface Held {
   readonly untilMs: number;
 }
 
+/** One node's memory budget for response bodies, with a FIFO queue of waiting reads. */
 export class AnswerRoom {
   readonly #held = new Map<Records, Held>();
   readonly #waiting = new Set<() => void>();
@@ -47,7 +48,7 @@ export class AnswerRoom {
   #isBeginning = false;
   #nowMs: MonotonicMs = monotonic(0);
 
-  /** How the answers of a group's receives are read. */
+  /** Returns a function that reads from `store` within this budget. */
   reader(store: Pick<GroupStore, "readBodies">): ReadAnswer {
     return (refs, done, late) => {
       const begin = (): void => {
@@ -64,12 +65,12 @@ export class AnswerRoom {
     };
   }
 
-  /** Whether a release of them would make room. */
+  /** Returns true if `records` count against the budget, so that releasing them would free part of it. */
   holds(records: Records): boolean {
     return this.#held.has(records);
   }
 
-  /** The records of an answer are out, or nobody wants them. */
+  /** Releases the records of a response that has been sent or is no longer needed. */
   release(records: Records): void {
     const held = this.#held.get(records);
     if (held === undefined) return;
@@ -99,7 +100,7 @@ export class AnswerRoom {
   }
 
   #next(): void {
-    // What is in memory is there before `begin` returns: then the loop goes on, and no call lies in another.
+    // A cached read completes synchronously and re-enters this method. Let the outer loop continue, to avoid recursion.
     if (this.#isBeginning) return;
     this.#isBeginning = true;
     for (const begin of this.#waiting) {

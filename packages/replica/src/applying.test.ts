@@ -1,3 +1,4 @@
+/** Tests the order, limits and notifications with which committed entries are applied. */
 import { groupId, incarnation, logIndex, monotonic, nodeId, term } from "@kqueuey/base";
 import {
   encodePurgeQueue,
@@ -15,7 +16,7 @@ const ORDERS = queueId(1);
 const NOW = monotonic(5);
 
 describe("committed entries", () => {
-  /** What others were told, in this order. */
+  /** The notifications, in order. */
   let told: string[] = [];
   let machine = new QueueMachine({ group: groupId(0) });
   let applying = newApplying();
@@ -27,7 +28,7 @@ describe("committed entries", () => {
     applying = newApplying();
   });
 
-  /** Somebody waits for the second command of each entry of term 2. */
+  /** Creates an applier for which a caller waits on the second command of each entry of term 2. */
   function newApplying(): Applying {
     const take = (index: number, at: number) => {
       const settled = ({ kind }: { kind: string }) => told.push(`${kind} in ${index}`);
@@ -66,7 +67,7 @@ describe("committed entries", () => {
     return new Applying(parts, learners, outside, monotonic(0));
   }
 
-  /** They are committed; those without data are no commands. */
+  /** Commits entries with this data. An undefined item becomes a no-op entry. */
   function commit(datas: readonly (Uint8Array | undefined)[], at = 1): void {
     const entries = datas.map((data): Entry => {
       last += 1;

@@ -1,6 +1,6 @@
 /**
- * Applies committed entries to the queue machine, in their order and a bounded part of them in each turn, and tells
- * who waits for the outcomes of their commands.
+ * Applies committed entries to the queue state machine in order, and passes each command's outcome to its waiting
+ * caller. The work per event-loop iteration is bounded.
  */
 import type { LogIndex, MonotonicMs, Term } from "@kqueuey/base";
 import type { Outcome, QueueMachine } from "@kqueuey/queue";
@@ -15,13 +15,13 @@ import type { Pending, Proposals } from "./proposals.ts";
 import { type StateWatch, WATCH_EVERY_ENTRIES } from "./state-watch.ts";
 
 /**
- * What is applied in one turn, besides the rest of the entry that came last: however much is committed, a node
- * answers its peers in between, and a leader's answers to so many operations are a few ms of work, too.
+ * The limits for one event-loop iteration; the last entry may exceed them. They let a node respond to its peers however
+ * large the backlog is, and keep the leader's work on client responses to a few milliseconds.
  */
 const BYTES_MAX = 1024 * 1024;
 const OPERATIONS_MAX = 1_024;
 
-/** The replica's parts that learn from an entry. */
+/** The components of the replica that are notified of each applied entry. */
 interface Learners {
   readonly proposals: Pick<Proposals, "take">;
   readonly clock: Pick<ClusterClock, "raiseFloor" | "hearSettled">;
@@ -33,12 +33,14 @@ interface ApplyingParts extends Pick<ReplicaParts, "machine" | "appliedTerm"> {
   readonly raft: Pick<Raft, "applied" | "noteVector">;
 }
 
+/** The callbacks of {@link Applier}. */
 export interface ApplyingOutside extends Pick<ReplicaOutside, "applied" | "newer" | "later"> {
   failed(failure: StoreFailure): void;
 }
 
+/** Owns the queue state machine and applies committed entries to it. */
 export class Applying {
-  /** While a snapshot comes in nothing is applied: it takes the place of all that was to come. */
+  /** True during a snapshot installation. Nothing is applied, because the snapshot supersedes all pending entries. */
   isInstalling = false;
   readonly #store: ApplyingParts["store"];
   readonly #raft: ApplyingParts["raft"];
@@ -48,9 +50,9 @@ export class Applying {
   readonly #outcomes: { readonly pending: Pending; readonly outcome: Outcome }[] = [];
   #machine: QueueMachine;
   #lastTerm: Term;
-  /** What comes next cannot be applied here. */
+  /** True once an entry in a newer format was found, which stops applying permanently. */
   #isOver = false;
-  /** Of this turn. */
+  /** The time, index limit and counters of the current event-loop iteration. */
   #nowMs: MonotonicMs;
   #upTo = 0;
   #bytes = 0;
@@ -80,12 +82,12 @@ export class Applying {
     return this.#machine;
   }
 
-  /** Of the entry that was applied last. */
+  /** The term of the last applied entry. */
   get lastTerm(): Term {
     return this.#lastTerm;
   }
 
-  /** The state of an installed snapshot. */
+  /** Switches to the state machine of an installed snapshot, carrying over the archived deduplication records. */
   replaceMachine(machine: QueueMachine, lastTerm: Term): void {
     for (const age of this.#machine.archivedGenerations()) machine.restoreGeneration(age);
     this.#machine = machine;
@@ -98,7 +100,7 @@ export class Applying {
     this.#committed.add(committed);
   }
 
-  /** Begins a turn, in which nothing after `upTo` is applied. */
+  /** Starts an event-loop iteration, in which no entry after `upTo` is applied. */
   beginTurn(nowMs: MonotonicMs, upTo: number): void {
     this.#nowMs = nowMs;
     this.#upTo = upTo;
@@ -106,12 +108,14 @@ export class Applying {
     this.#operations = 0;
   }
 
-  /** Whether this turn may apply more. */
+  /** True if more entries may be applied in this iteration. */
   get mayGoOn(): boolean {
     return !this.#isOver && this.#bytes < BYTES_MAX && this.#operations < OPERATIONS_MAX;
   }
 
-  /** Applies what is here, as far as it may; gives the last entry's index, or undefined when there was none. */
+  /**
+   * Applies the available entries within the limits. Returns the last applied index, or undefined if there was none.
+   */
   run(): LogIndex | undefined {
     let last: LogIndex | undefined;
     while (!this.isInstalling && this.mayGoOn && this.#machine.appliedIndex < this.#upTo) {
@@ -128,7 +132,7 @@ export class Applying {
     return last;
   }
 
-  /** False for an entry of a later program: nothing is applied any more. */
+  /** Returns false, and stops applying, if the entry was written in a newer format. */
   #isReadable(entry: Entry): boolean {
     const newer = entry.kind === "commands" ? newerEntry(entry.index, entry.data) : undefined;
     if (newer === undefined) return true;

@@ -1,3 +1,4 @@
+/** Tests the detection of a data directory that was written by a cluster with different members. */
 import { incarnation, logIndex, type NodeId, nodeId, term } from "@kqueuey/base";
 import type { Entry, HardState } from "@kqueuey/raft";
 import { expect, test } from "vitest";
@@ -7,11 +8,11 @@ import { entryOf } from "./testing/hand-log.ts";
 
 const ids = (...numbers: readonly number[]): NodeId[] => numbers.map(nodeId);
 
-/** Whose the data is, for a node that is started with 1, 2 and 3. */
+/** Returns the conflicting members that a node configured with members 1, 2 and 3 finds in this data. */
 function found(data: {
   readonly members?: readonly number[];
   readonly vote?: number;
-  /** Nodes that each entry names, or what reading it comes to. The log begins after entry 4. */
+  /** The nodes in each entry's match vector, or the result of reading it. The log starts after entry 4. */
   readonly log?: readonly (readonly number[] | "noop" | "compacted" | "failed")[];
 }): readonly NodeId[] | undefined {
   const { members, vote, log = [] } = data;

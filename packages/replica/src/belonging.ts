@@ -1,6 +1,7 @@
 /**
- * Who wrote a directory that does not name its members, as none did before there was a file for it. Checkpoint, vote
- * and log name nodes, too; a start that leaves one of them out would begin a second cluster with the first one's data.
+ * Detects a data directory that belongs to a cluster with different members. It is needed for directories that predate
+ * the members file, and uses the node ids in the checkpoint, the vote and the log instead. Starting without one of
+ * those nodes would create a second cluster from the first one's data.
  */
 import type { NodeId } from "@kqueuey/base";
 import { logIndex } from "@kqueuey/base";
@@ -11,7 +12,7 @@ import type { GroupMeta } from "./wire/group-meta.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
 
-/** Gives the nodes of the cluster that the data belongs to, if `founders` are others; else undefined. */
+/** Passes the node ids found in the data to `done` if they conflict with `founders`, and undefined otherwise. */
 export function findOtherMembers(
   store: Pick<GroupStore, "readEntries"> & {
     readonly recovered: Pick<GroupStore["recovered"], "hardState" | "base" | "last">;
@@ -40,7 +41,7 @@ export function findOtherMembers(
     }
     const range = { from: logIndex(from), upTo: last.index, bytesMax: CHUNK_BYTES };
     store.readEntries(range, (read) => {
-      // What can't be read is met again, and told, by whoever needs it.
+      // Ignore read errors here. The component that needs the entries will hit the error and report it.
       const entries = read.ok && read.value !== "compacted" ? read.value : [];
       for (const { kind, data } of entries) {
         const vector = kind === "commands" ? readMatchVector(data) : undefined;
@@ -53,6 +54,7 @@ export function findOtherMembers(
   readOn(base.index + 1);
 }
 
+/** Builds the startup error for a data directory that belongs to other members. */
 export function otherMembers(found: readonly NodeId[], founders: readonly NodeId[]): OpenRejection {
   const named = (ids: readonly NodeId[]) => ids.map((id) => ({ id, address: "" }));
   return { kind: "other-members", found: named(found), expected: named(founders) };

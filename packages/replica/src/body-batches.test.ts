@@ -1,9 +1,10 @@
+/** Tests how the live message bodies of a log are grouped into batches. */
 import { logIndex } from "@kqueuey/base";
 import { type QueueId, type QueueMachine, queueId, sequence } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { bodyBatches } from "./body-batches.ts";
 
-/** A state whose living bodies are in these entries, each of the queue that is named. */
+/** Fakes a state machine with one live body for each (entry, queue) pair. */
 function machineWith(bodies: readonly [entry: number, queue: QueueId][]) {
   const machine: Pick<QueueMachine, "visitLiveBodies"> = {
     visitLiveBodies: ({ from, upTo }, visit) => {

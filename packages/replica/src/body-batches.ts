@@ -1,13 +1,13 @@
-/** The living bodies of a log, a stretch of entries after the other: all at once may be more than memory has. */
+/** Lists the live message bodies of a log in batches, one index range at a time, to bound memory use. */
 import { type LogIndex, logIndex } from "@kqueuey/base";
 import type { QueueId, QueueMachine } from "@kqueuey/queue";
 import type { BodyRef } from "@kqueuey/storage";
 
-/** Bodies looked at together, and entries whose bodies are gathered at a time. */
+/** The maximum number of bodies in a batch, and the number of entries scanned at a time. */
 const BODIES = 256;
 const ENTRIES = 65_536;
 
-/** Bodies of one queue. */
+/** References to message bodies of one queue. */
 export interface BodyBatch {
   readonly queueId: QueueId;
   readonly refs: readonly BodyRef[];
@@ -15,7 +15,7 @@ export interface BodyBatch {
 
 type Machine = Pick<QueueMachine, "visitLiveBodies">;
 
-/** `progress` is told how much of the log was given, from 0 to 1. */
+/** Yields all live bodies up to entry `last`. `progress` receives the scanned fraction of the log, from 0 to 1. */
 export function* bodyBatches(
   machine: Machine,
   last: LogIndex,

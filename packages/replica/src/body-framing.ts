@@ -1,7 +1,8 @@
-/** How the store finds the records of messages in the data of entries, which it does not understand. */
+/** Tells the storage layer, which treats entry data as opaque, how to find and verify message body records. */
 import { bodyRecordCrc, bodyRecordLength, bodyRecordsOf, isIntactBodyRecord } from "@kqueuey/queue";
 import type { BodyFraming } from "@kqueuey/storage";
 
+/** The queue package's body record format, in the form that the store expects. */
 export const BODY_FRAMING: BodyFraming = {
   prefixBytes: 8,
   recordLength: (bytes, at) => bodyRecordLength(bytes, at) ?? 0,

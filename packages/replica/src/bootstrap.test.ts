@@ -1,3 +1,4 @@
+/** Tests when a node with an empty data directory bootstraps a cluster, waits, or enters probation. */
 import { nodeId, term } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { Bootstrap, foundingMembers } from "./bootstrap.ts";

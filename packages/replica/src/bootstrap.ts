@@ -1,41 +1,43 @@
 /**
- * Whether an empty directory may begin a cluster. It may when every listed peer says that its own is
- * empty too, or holds a cluster so new that nobody ever voted in it. The operator's word stands for those
- * who stay silent, as long as they are a minority and had time to speak: whoever still gives it when the
- * directory was emptied years later finds a majority that knows more.
- * If any peer knows more, this node has lost its memory: it starts in probation and is re-admitted.
+ * Decides whether a node with an empty data directory may bootstrap a new cluster. It may if every configured peer
+ * reports an empty directory, or a cluster so new that no election has taken place.
+ *
+ * The operator's bootstrap flag overrides peers that stay silent, provided that a majority of the nodes is known to be
+ * empty and the rest had time to respond. A flag that is still set when a disk is wiped years later is therefore
+ * harmless. If any peer has data, this node has lost its state, so it starts in probation and awaits readmission.
  */
 import type { NodeId, Term } from "@kqueuey/base";
 import { incarnation } from "@kqueuey/base";
 import type { Membership } from "@kqueuey/raft";
 import type { DirectoryState } from "./wire/frame.ts";
 
+/** Whether to keep waiting, bootstrap a cluster, or join the existing one in probation. */
 export type BootstrapDecision = "wait" | "begin" | "probation";
 
-/** How long the silent ones may take to answer before the operator's word stands for theirs. */
+/** How long to wait for silent peers before the bootstrap flag overrides them. */
 const SILENT_MS = 3_000;
 
+/** Collects the peers' directory states and makes the bootstrap decision. */
 export class Bootstrap {
   readonly #peers: readonly NodeId[];
   readonly #answers = new Map<NodeId, "empty" | "known">();
 
-  /** `peers`: every other node that the configuration lists. */
+  /** `peers` are all other configured nodes. */
   constructor(peers: readonly NodeId[]) {
     this.#peers = peers;
   }
 
-  /** A peer says what its directory holds. */
+  /** Records the state of a peer's data directory. */
   onGreeting(from: NodeId, state: DirectoryState, term: Term): void {
     const empty = state === "fresh" || (state === "new" && term === 0);
     this.#answers.set(from, empty ? "empty" : "known");
   }
 
   /**
-   * What to do, given what was heard in the `waitedMs` since this node began to ask. `isForced`: the
-   * operator says that the silent ones are empty.
+   * Decides from the responses so far, `waitedMs` after the first request. `isForced` is the operator's bootstrap flag.
    */
   decide(isForced: boolean, waitedMs: number): BootstrapDecision {
-    // Whoever knows the cluster counts, listed or not: all that are listed may have been replaced since.
+    // Any node with cluster data counts, even an unlisted one, since all configured nodes may have been replaced.
     if ([...this.#answers.values()].includes("known")) return "probation";
     const heard = this.#peers.filter((peer) => this.#answers.has(peer)).length;
     const nodes = this.#peers.length + 1;
@@ -43,14 +45,14 @@ export class Bootstrap {
     return heard >= needed ? "begin" : "wait";
   }
 
-  /** In words for people. */
+  /** Explains to an operator why the node is still waiting. */
   whyWaiting(): string {
     const missing = this.#peers.filter((peer) => !this.#answers.has(peer)).join(", ");
     return `its disk is empty: it asks the others whether theirs are too; no answer yet from ${missing}`;
   }
 }
 
-/** The members that a new cluster begins with. */
+/** Returns the initial membership of a new cluster. */
 export function foundingMembers(founders: readonly NodeId[]): Membership {
   const one = incarnation(1);
   const members = [...founders]

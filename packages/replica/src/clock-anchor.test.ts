@@ -1,3 +1,4 @@
+/** Tests the clock anchor's file format and the schedule on which it is written. */
 import { crc32 } from "node:zlib";
 import { clusterTime, groupId, monotonic, term, toHex, wallTime } from "@kqueuey/base";
 import { MemoryDisk } from "@kqueuey/storage/testing";
@@ -16,7 +17,7 @@ const GROUP = groupId(0);
 const ANCHOR = { term: term(7), clusterMs: clusterTime(258), wallMs: wallTime(65_537) };
 const BYTES = encodeAnchor(ANCHOR, crc32);
 
-/** What a start finds on the disk. */
+/** Reads the anchor as a starting node does. */
 function readFrom(disk: MemoryDisk): ClockAnchor | undefined {
   let found: ClockAnchor | undefined;
   readAnchor({ disk, crc32 }, GROUP, (anchor) => {
@@ -71,7 +72,7 @@ describe("the anchor of cluster time", () => {
 });
 
 describe("the keeper of the anchor", () => {
-  /** One whose node leads alone, with what it writes down. */
+  /** Creates a writer on a single leader and records the anchors that it writes. */
   const leading = () => {
     const clock = new ClusterClock();
     const kept: ClockAnchor[] = [];

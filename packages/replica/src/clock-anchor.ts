@@ -1,10 +1,10 @@
 /**
- * What a node writes down of cluster time, so that an outage of all nodes counts as time: one moment by both
- * clocks, cluster time and its own wall clock. How far apart these two are changes only when somebody sets the wall
- * clock, so a new line is seldom needed.
+ * The clock anchor file, which lets cluster time include an outage of all nodes. An anchor is one instant in both
+ * cluster time and the node's wall-clock time. Their offset changes only when the wall clock is adjusted, so the file
+ * is rarely rewritten.
  *
- * A file of its own, which older programs pass over: magic u32 · version u8 · term u53 · cluster time u48 ·
- * wall time u48 · CRC-32 of all before. Without it, or with another one in its place, an outage is not made up for.
+ * Older versions ignore the file. Its layout is: magic u32 · version u8 · term u53 · cluster time u48 · wall time u48 ·
+ * CRC-32 of the preceding bytes. If it is missing or invalid, the node cannot account for an outage.
  */
 import type { ClusterTimeMs, Crc32, GroupId, Term, WallTimeMs } from "@kqueuey/base";
 import { ByteReader, ByteWriter, clusterTime, term, wallTime } from "@kqueuey/base";
@@ -15,14 +15,16 @@ import { readWholeFile, writeWholeFile } from "@kqueuey/storage";
 const MAGIC = 0x4143_514b;
 const VERSION = 1;
 
+/** One instant in both cluster time and this node's wall-clock time. */
 export interface ClockAnchor {
-  /** The leader's whose time it is. */
+  /** The term of the leader that provided the cluster time. */
   readonly term: Term;
   readonly clusterMs: ClusterTimeMs;
-  /** Of this node. */
+  /** This node's wall-clock time. */
   readonly wallMs: WallTimeMs;
 }
 
+/** The I/O needed to read and write an anchor file. */
 export interface AnchorPorts {
   readonly disk: Disk;
   readonly crc32: Crc32;
@@ -32,6 +34,7 @@ function pathOf(group: GroupId): string {
   return `clock-${group}`;
 }
 
+/** Encodes the contents of an anchor file. */
 export function encodeAnchor(anchor: ClockAnchor, crc32: Crc32): Uint8Array {
   const writer = new ByteWriter();
   writer.u32(MAGIC);
@@ -43,7 +46,7 @@ export function encodeAnchor(anchor: ClockAnchor, crc32: Crc32): Uint8Array {
   return writer.take();
 }
 
-/** Undefined for what is no anchor. */
+/** Decodes an anchor file. Returns undefined if it is corrupt or of an unknown version. */
 export function decodeAnchor(bytes: Uint8Array, crc32: Crc32): ClockAnchor | undefined {
   const reader = new ByteReader(bytes);
   const isKnown = reader.u32() === MAGIC && reader.u8() === VERSION;
@@ -57,7 +60,7 @@ export function decodeAnchor(bytes: Uint8Array, crc32: Crc32): ClockAnchor | und
   return { term: term(at), clusterMs: clusterTime(cluster), wallMs: wallTime(wall) };
 }
 
-/** The group's anchor; undefined when there is none that can be read. */
+/** Reads the group's anchor. `done` receives undefined if the file is missing or unreadable. */
 export function readAnchor(
   ports: AnchorPorts,
   group: GroupId,
@@ -69,7 +72,7 @@ export function readAnchor(
   });
 }
 
-/** `done` is told whether it is there now: the one before stays when it could not be written. */
+/** Replaces the group's anchor atomically. If the write fails, the previous anchor remains. */
 export function writeAnchor(
   ports: AnchorPorts,
   to: { readonly group: GroupId; readonly anchor: ClockAnchor },

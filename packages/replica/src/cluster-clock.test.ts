@@ -1,3 +1,4 @@
+/** Tests cluster time on leaders and followers, and how a new leader accounts for an outage of all nodes. */
 import { clusterTime, monotonic, nodeId, term, wallTime } from "@kqueuey/base";
 import { CLUSTER_TIME_END } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
@@ -18,7 +19,7 @@ describe("cluster time", () => {
     const clock = new ClusterClock();
     clock.startLeading(term(1), at(0));
     expect(clock.now(at(40))).toBe(40);
-    clock.raiseFloor(clusterTime(60_000)); // the log's tail, applied after the election
+    clock.raiseFloor(clusterTime(60_000)); // the end of the log, applied after the election
     expect(clock.now(at(50))).toBe(60_000);
     expect(clock.now(at(80))).toBe(60_030);
     expect(clock.now(at(1_050))).toBe(61_000);
@@ -33,8 +34,8 @@ describe("cluster time", () => {
 
   test("a follower's estimate is the fastest pairing, never ahead of the leader", () => {
     const clock = new ClusterClock();
-    clock.hear(clusterTime(1_000), term(1), at(50)); // 0 ms on the way
-    clock.hear(clusterTime(1_010), term(1), at(90)); // 30 ms on the way
+    clock.hear(clusterTime(1_000), term(1), at(50)); // 0 ms of latency
+    clock.hear(clusterTime(1_010), term(1), at(90)); // 30 ms of latency
     expect(clock.now(at(100))).toBe(1_050);
   });
 
@@ -48,7 +49,7 @@ describe("cluster time", () => {
   test("pairings age out, so that a fast local clock cannot run ahead for ever", () => {
     const clock = new ClusterClock();
     clock.hear(clusterTime(0), term(1), at(0));
-    // Our clock runs twice as fast as the leader's.
+    // The local clock runs twice as fast as the leader's.
     for (let now = 100; now <= 60_000; now += 100) {
       clock.hear(clusterTime(Math.floor(now / 2)), term(1), at(now));
     }
@@ -71,7 +72,7 @@ describe("cluster time", () => {
     expect(clock.now(at(2_000))).toBe(2_000);
     clock.hear(clusterTime(1_990), term(2), at(2_000));
     expect(clock.now(at(2_000))).toBe(1_990);
-    clock.hear(clusterTime(9_000), term(1), at(2_000)); // a deposed leader's late frame
+    clock.hear(clusterTime(9_000), term(1), at(2_000)); // a delayed frame from the deposed leader
     expect(clock.now(at(2_000))).toBe(1_990);
   });
 
@@ -107,7 +108,7 @@ describe("cluster time", () => {
   });
 });
 
-/** A node started anew, whose clock says that it is `reckonedMs` of cluster time at 0. */
+/** Creates a restarted node whose catch-up estimate is `estimateMs` at monotonic time 0. */
 function started(reckonedMs: number): ClusterClock {
   const clock = new ClusterClock();
   const anchor = { term: term(1), clusterMs: clusterTime(1_000), wallMs: wallTime(50_000) };
@@ -141,7 +142,7 @@ describe("a follower reckons that time has passed", () => {
 
   test("until a leader that has heard the others is in the log", () => {
     const clock = started(5_000);
-    clock.hearSettled(term(1)); // What was in the log before this start.
+    clock.hearSettled(term(1)); // An entry from before the restart.
     expect(clock.reckoning(at(0))).toBe(5_000);
     clock.hear(clusterTime(2_000), term(3), at(0));
     clock.hearSettled(term(2));
@@ -172,9 +173,9 @@ describe("a follower reckons that time has passed", () => {
 
 describe("a new leader", () => {
   const four = [2, 3, 4, 5].map(nodeId);
-  /** When it begins to lead, by its own clock. */
+  /** The monotonic time at which the node becomes leader. */
   const began = 700;
-  /** One that is at cluster time 0 and reckons `own`; the others, from node 2 on, say so much. */
+  /** Creates a new leader at cluster time 0 with the estimate `own`, and the given estimates from nodes 2 onwards. */
   function leading(
     own: number | undefined,
     ...told: readonly (number | undefined)[]

@@ -1,17 +1,16 @@
 /**
- * Cluster time: ms counted by successive leaders' monotonic clocks. A leader counts on from where it
- * began; everybody else keeps the best lower bound of what the leader's clock shows now.
+ * Cluster time: milliseconds counted by the monotonic clocks of successive leaders. A leader counts on from the time at
+ * which it took over. Every other node keeps the best lower bound of the leader's current time.
  *
- * Why the bound holds: a follower pairs a heard value with its own clock sampled *after* the value
- * arrived, so `heard - sampled` is at most the true offset, and the largest such pair is the one that
- * travelled fastest. A frame that lay in a buffer while this process was paused gives a small offset
- * and is outdone by an earlier one. Pairs older than the window are dropped, so that a clock that runs
- * fast cannot push the estimate ahead by more than its drift over the window.
+ * The bound holds because a follower pairs each received time with its own clock read *after* the arrival. The
+ * difference `received - local` is then at most the true offset, and the largest sample is from the fastest message. A
+ * frame that sat in a buffer while the process was paused gives a small offset, so an earlier sample wins. Old samples
+ * expire, so a fast local clock can push the estimate ahead by at most its drift over the sample window.
  *
- * While no node ran, nobody counted. Who was started anew therefore *reckons*: its own wall clock says how long ago
- * it wrote down a moment of cluster time. A new leader hears what the others reckon before it grants or promises
- * anything, and goes on from what a majority of the voters says has passed: learners may be few or many. So one wrong
- * clock changes nothing, one that is constantly wrong neither, and time is never taken back.
+ * No clock counts while all nodes are down. A restarted node therefore makes a *catch-up estimate* from its wall clock
+ * and its stored anchor. Before it grants anything, a new leader *synchronizes*: it collects these estimates and
+ * advances to the time that a majority of the voters supports. Learners are excluded because their number is arbitrary.
+ * A single wrong clock therefore has no effect, nor does a constant offset, and time never goes backwards.
  */
 import type { ClusterTimeMs, MonotonicMs, NodeId, Term, WallTimeMs } from "@kqueuey/base";
 import { clusterTime, must } from "@kqueuey/base";
@@ -19,58 +18,60 @@ import { CLUSTER_TIME_END } from "@kqueuey/queue";
 import { majoritySize } from "@kqueuey/raft";
 import type { ClockAnchor } from "./clock-anchor.ts";
 
-/** How long a pairing of the leader's time with our clock is trusted. */
+/** How long a sample of the leader's time stays valid. */
 const PAIRING_WINDOW_MS = 10_000;
-/** The most that a new leader makes up for: all leases, and all delays and windows of the SQS API, are over by then. */
+/** The most that a new leader advances the clock. All leases and all SQS delays and windows expire within this time. */
 export const CATCH_UP_MS_MAX = 86_400_000;
-/** How far cluster time and a wall clock may drift apart before their distance is written down anew. */
+/** How far cluster time and the wall clock may drift apart before a new anchor is written. */
 const ANCHOR_DRIFT_MS = 50;
-/** By so much a wall clock moves at once only when it is set. */
+/** A sudden change of at least this size means that the wall clock was stepped. */
 const SET_MS_MIN = 1_000;
-/** Less than this is the way of a message, and the drift of an anchor. */
+/** A smaller difference is explained by message latency and anchor drift, and is not reported. */
 const RECKONING_MS_MIN = 100;
-/** Who reckons by right clocks differs by less. */
+/** Estimates from correct clocks differ by less than this. */
 const AGREEMENT_MS = 1_000;
-/** So long a new leader waits at most for others to say how much time has passed, when somebody says that some has. */
+/** How long a new leader waits for further estimates when those received so far disagree. */
 const SETTLING_MS_MAX = 1_000;
 
-/** Where a leader counts from. */
+/** The point from which a leader counts. */
 interface Leading {
   readonly cluster: number;
   readonly monotonicMs: number;
-  /** When it began to lead. */
+  /** When this node became leader. */
   readonly sinceMs: number;
 }
 
-/** One group's view of cluster time on one node. */
+/** One node's view of a group's cluster time. */
 export class ClusterClock {
-  /** The largest cluster time seen in the log or counted by ourselves: time never runs back. */
+  /** The highest cluster time in the applied log. The clock never reports less. */
   #floor = 0;
-  /** Best `cluster - monotonic` of the current and of the previous half window; -Infinity when nothing was heard. */
+  /**
+   * The best `cluster - monotonic` offset in the current and the previous half window, or -Infinity if there is none.
+   */
   #offset = Number.NEGATIVE_INFINITY;
   #olderOffset = Number.NEGATIVE_INFINITY;
   #halfBeganMs = Number.NEGATIVE_INFINITY;
-  /** The term whose leader the pairs are about: a newer leader's time replaces them, not mixes with them. */
+  /** The term of the samples. Samples from a newer leader replace the older ones. */
   #pairedTerm = 0;
   #leadingFrom: Leading | undefined;
-  /** `cluster - monotonic` as this node reckons it, until a leader that has heard the others says what it is. */
+  /** This node's catch-up estimate as a `cluster - monotonic` offset. It is dropped once a leader has synchronized. */
   #reckoned = Number.NEGATIVE_INFINITY;
-  /** The same of others, told to us as their new leader. */
+  /** On a new leader, the catch-up estimates of the peers, also as offsets. */
   readonly #told = new Map<NodeId, number>();
-  /** Who has answered us as their new leader, with something to tell or not. */
+  /** On a new leader, the peers that have responded, with or without an estimate. */
   readonly #answered = new Set<NodeId>();
-  /** The last term whose leader had heard the others before it stamped an entry that we applied. */
+  /** The latest term whose leader is known to have synchronized. */
   #settledTerm = 0;
-  /** Cluster time at which this node's leadership was settled. */
+  /** The cluster time at which this node synchronized as leader. */
   #ledSince: number = Number.POSITIVE_INFINITY;
   #anchor: ClockAnchor | undefined;
 
-  /** An entry with this time is in the log: no later time may be below it. */
+  /** Records the time of a log entry, below which the clock must never fall. */
   raiseFloor(at: ClusterTimeMs): void {
     if (at < CLUSTER_TIME_END) this.#floor = Math.max(this.#floor, at);
   }
 
-  /** What this node wrote down before it was started anew. */
+  /** Derives the catch-up estimate from the anchor that was stored before the restart. */
   recall(
     anchor: ClockAnchor,
     now: { readonly ms: MonotonicMs; readonly wallMs: WallTimeMs },
@@ -79,9 +80,9 @@ export class ClusterClock {
     this.#reckoned = anchor.clusterMs + passedMs - ANCHOR_DRIFT_MS - now.ms;
   }
 
-  /** The leader of `term` said that cluster time is `heard`; our clock was read after it arrived. */
+  /** Samples the time that the leader of `term` sent. `nowMs` must have been read after the message arrived. */
   hear(heard: ClusterTimeMs, term: Term, nowMs: MonotonicMs): void {
-    // A time that no clock shows is a garbled frame: this node may lead next, and would count on from it.
+    // An out-of-range time comes from a corrupt frame. This node could become leader and count on from it.
     if (heard >= CLUSTER_TIME_END) return;
     if (this.#leadingFrom !== undefined || term < this.#pairedTerm) return;
     if (term > this.#pairedTerm) this.#forgetPairs(term);
@@ -94,8 +95,8 @@ export class ClusterClock {
   }
 
   /**
-   * What to tell the leader: cluster time as this node reckons it, when that is later than what the leader says;
-   * undefined as soon as the leader has heard the others.
+   * Returns the catch-up estimate to send to the leader. It is undefined unless it is ahead of the leader's time and
+   * the leader has not yet synchronized.
    */
   reckoning(nowMs: MonotonicMs): ClusterTimeMs | undefined {
     const reckoned = Math.floor(this.#reckoned + nowMs);
@@ -103,16 +104,16 @@ export class ClusterClock {
     return isLater ? clusterTime(reckoned) : undefined;
   }
 
-  /** A follower answers, and may reckon that cluster time is later than we said. Counts until a new leader settles. */
+  /** Records a follower's response and its catch-up estimate, if any. It matters only until the leader synchronizes. */
   hearReckoning(from: NodeId, reckoned: ClusterTimeMs | undefined, nowMs: MonotonicMs): void {
     this.#answered.add(from);
     if (reckoned !== undefined) this.#told.set(from, reckoned - nowMs);
   }
 
   /**
-   * Whether a new leader has heard enough of the `others` who vote. It is in doubt when somebody says that time has
-   * passed, no majority agrees how much, and others have not answered: the first answer may come from the one wrong
-   * clock.
+   * Returns true if a new leader has enough estimates from the other voters to synchronize. It keeps waiting if some
+   * node reports elapsed time, no majority agrees on how much, and responses are outstanding, because the first
+   * response may come from the one wrong clock.
    */
   maySettle(others: readonly NodeId[], nowMs: MonotonicMs): boolean {
     const leading = this.#leadingFrom;
@@ -125,7 +126,7 @@ export class ClusterClock {
     return nowMs - leading.sinceMs >= SETTLING_MS_MAX;
   }
 
-  /** `cluster - monotonic` as one of us and the `others` reckons it, and as a majority does at least. */
+  /** Returns the highest offset among this node and `others`, and the highest one that a majority supports. */
   #reckonings(others: readonly NodeId[]): { readonly latest: number; readonly agreed: number } {
     const told = others.map((id) => this.#told.get(id) ?? Number.NEGATIVE_INFINITY);
     const all = Float64Array.of(this.#reckoned, ...told)
@@ -135,7 +136,7 @@ export class ClusterClock {
     return { latest: must(latest, "this node's own"), agreed: must(agreed, "a majority's") };
   }
 
-  /** This node leads `term` from now on: counts on from the log's tail or the estimate, whichever is later. */
+  /** Starts counting as the leader of `term`, from the later of the log's time and the current estimate. */
   startLeading(term: Term, nowMs: MonotonicMs): void {
     this.#leadingFrom = { cluster: this.now(nowMs), monotonicMs: nowMs, sinceMs: nowMs };
     this.#pairedTerm = term;
@@ -144,9 +145,8 @@ export class ClusterClock {
   }
 
   /**
-   * A majority has answered the new leader, which has applied all that there was before its term. Time goes on from
-   * what a majority of us and the `others` who vote reckons at least; what is granted from now on counts from
-   * there.
+   * Advances a new leader's clock to the time that a majority of this node and the `others` voters supports. The caller
+   * has heard from a majority and applied all entries of earlier terms. All later grants count from this time.
    */
   settle(others: readonly NodeId[], nowMs: MonotonicMs): void {
     const leading = this.#leadingFrom;
@@ -162,7 +162,7 @@ export class ClusterClock {
     this.#settled(this.#pairedTerm);
   }
 
-  /** Commands of `term` were applied. Its leader was settled before it took any. */
+  /** Records that commands of `term` were applied, which proves that its leader had synchronized. */
   hearSettled(term: Term): void {
     if (term === this.#pairedTerm) this.#settled(term);
   }
@@ -172,12 +172,12 @@ export class ClusterClock {
     this.#reckoned = Number.NEGATIVE_INFINITY;
   }
 
-  /** Cluster time from which on this node alone has granted; infinite while it does not lead, or is not settled. */
+  /** The cluster time since which only this node has made grants. Infinity unless it is a synchronized leader. */
   get ledSince(): number {
     return this.#ledSince;
   }
 
-  /** What to write down now; undefined while the last anchor says it, or nothing is new of the kind that is `asked`. */
+  /** Returns the next anchor to write, or undefined if no change of the kind selected by `trigger` has occurred. */
   nextAnchor(
     nowMs: MonotonicMs,
     wallMs: WallTimeMs,
@@ -195,19 +195,21 @@ export class ClusterClock {
     return this.#anchor;
   }
 
-  /** The last anchor could not be written. */
+  /** Reports that the last anchor could not be written, so that it is returned again. */
   anchorFailed(): void {
     this.#anchor = undefined;
   }
 
-  /** Another node may lead: our own count is an estimate like any other until a newer leader is heard. */
+  /** Stops counting as leader. The count remains as an ordinary estimate until a newer leader is heard. */
   stopLeading(nowMs: MonotonicMs): void {
     this.#offset = this.now(nowMs) - nowMs;
     this.#leadingFrom = undefined;
     this.#ledSince = Number.POSITIVE_INFINITY;
   }
 
-  /** What the last leader's time came to is what this node reckons until the new one has heard the others. */
+  /**
+   * Starts sampling a new leader. The old leader's time serves as the catch-up estimate until the new one synchronizes.
+   */
   #forgetPairs(term: number): void {
     this.#reckoned = Math.max(this.#reckoned, this.#offset, this.#olderOffset);
     this.#pairedTerm = term;
@@ -215,7 +217,7 @@ export class ClusterClock {
     this.#olderOffset = Number.NEGATIVE_INFINITY;
   }
 
-  /** The leader's time, or the best lower bound of it; whole ms, never below what the log holds. */
+  /** Returns the leader's time or its best lower bound, in whole milliseconds and never below the log's time. */
   now(nowMs: MonotonicMs): ClusterTimeMs {
     const leading = this.#leadingFrom;
     if (leading !== undefined) return this.#count(leading, nowMs);
@@ -224,9 +226,9 @@ export class ClusterClock {
   }
 
   /**
-   * The tail of the log is applied while we lead already, and may hold a later time than we began with: we count on
-   * from there. Standing still until our count has caught up would be worse than late: followers would pair
-   * the moments of the standstill, and run ahead of us by its length when one of them leads.
+   * Returns the leader's count. The end of the log is applied after the election and may contain a later time, in which
+   * case the count jumps to it. Stalling until the count caught up would be worse: followers would sample the stalled
+   * time, and the next leader would run ahead by the length of the stall.
    */
   #count(leading: Leading, nowMs: MonotonicMs): ClusterTimeMs {
     const counted = Math.floor(leading.cluster + (nowMs - leading.monotonicMs));

@@ -1,3 +1,4 @@
+/** Tests the queue of committed entries, including reads from the store. */
 import { logIndex, term } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 import type { GroupStore, StoreFailure } from "@kqueuey/storage";
@@ -11,7 +12,7 @@ const entryAt = (index: number, text = ""): Entry => ({
   data: new TextEncoder().encode(text),
 });
 
-/** Entries `from … upTo`, in memory or in the store alone. */
+/** Builds the range from `from` to `upTo`, with `inMemory` of its entries in memory. */
 function range(from: number, upTo: number, inMemory: number) {
   const entries = Array.from({ length: inMemory }, (_, at) => entryAt(from + at));
   return { from: logIndex(from), upTo: logIndex(upTo), entries };
@@ -36,7 +37,7 @@ describe("committed entries", () => {
     });
   });
 
-  /** All that are here, by their indexes. */
+  /** Takes all available entries and returns their indexes. */
   const takeAll = (): number[] => {
     const taken: number[] = [];
     for (let next = committed.next(); next !== undefined; next = committed.next()) {
@@ -45,7 +46,7 @@ describe("committed entries", () => {
     }
     return taken;
   };
-  /** The store answers the oldest read with so many entries; gives what was read for. */
+  /** Completes the oldest read with `count` entries and returns the requested range. */
   const answer = (count: number, text = ""): string => {
     const [asked, done] = reads.shift() ?? [];
     if (asked === undefined || done === undefined) return "nothing";
@@ -76,7 +77,7 @@ describe("committed entries", () => {
     reads.shift()?.[1]({ ok: false, failure });
     expect(failures).toEqual([failure]);
     expect(takeAll()).toEqual([]);
-    // Who asked again and again would do nothing else until the node has ended.
+    // Retrying would spin until the node stops.
     expect(reads).toEqual([]);
     committed.clear();
     committed.add(range(10, 12, 0));

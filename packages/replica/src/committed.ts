@@ -1,6 +1,6 @@
 /**
- * Committed entries on their way into the machine, one by one in their order: those that raft still had in
- * memory, and those that are read from the store when it is their turn.
+ * Queues committed entries for the applier in log order. Entries that Raft no longer had in memory are read from the
+ * store when they reach the front of the queue.
  */
 import type { LogIndex } from "@kqueuey/base";
 import { assert, logIndex } from "@kqueuey/base";
@@ -9,23 +9,25 @@ import type { GroupStore, StoreFailure } from "@kqueuey/storage";
 
 const READ_BYTES_MAX: number = 4 * 1024 * 1024;
 
+/** The collaborators of {@link CommittedEntries}. */
 export interface CommittedOutside {
   readonly store: Pick<GroupStore, "readEntries">;
   later(task: () => void): void;
   failed(failure: StoreFailure): void;
 }
 
-/** As raft says it: without entries, they are in the store alone. */
+/** A committed range from Raft. If `entries` is empty, the range must be read from the store. */
 interface Range {
   readonly from: LogIndex;
   readonly upTo: LogIndex;
   readonly entries: readonly Entry[];
 }
 
+/** A queue of committed entries that have not been applied yet. */
 export class Committed {
   readonly #outside: CommittedOutside;
   readonly #ranges: Range[] = [];
-  /** Entries of the first range that were handed out. */
+  /** The number of entries of the first range that have been returned. */
   #taken = 0;
   #reading = false;
 
@@ -37,14 +39,14 @@ export class Committed {
     this.#ranges.push(range);
   }
 
-  /** A snapshot takes the place of all that was to come. */
+  /** Drops all queued entries, because a snapshot supersedes them. */
   clear(): void {
     this.#ranges.length = 0;
     this.#taken = 0;
     this.#reading = false;
   }
 
-  /** The next entry, which is then the caller's to apply; undefined when none is here yet. */
+  /** Returns the next entry, which the caller must apply, or undefined if none is available yet. */
   next(): Entry | undefined {
     const range = this.#ranges[0];
     if (range === undefined) return undefined;
@@ -68,13 +70,13 @@ export class Committed {
     this.#outside.store.readEntries({ from, upTo, bytesMax: READ_BYTES_MAX }, (result) =>
       this.#outside.later(() => {
         if (!result.ok) {
-          // Nobody asks again: a store that is closed answers at once, and the node would do nothing else any more.
+          // Do not retry. A closed store fails immediately, so retrying would spin and starve the node.
           this.#outside.failed(result.failure);
           return;
         }
         this.#reading = false;
         const first = this.#ranges[0];
-        // A snapshot came in between.
+        // A snapshot superseded the range during the read.
         if (first === undefined || first.from !== from || first.entries.length > 0) return;
         assert(result.value !== "compacted", "committed entries are kept until they are applied");
         this.#ranges[0] = { ...first, entries: result.value };

@@ -1,3 +1,4 @@
+/** Tests how a node fetches corrupt data from its peers, including timeouts, retries and log output. */
 import { groupId, logIndex, monotonic, type NodeId, nodeId, Prng } from "@kqueuey/base";
 import type { RepairSource } from "@kqueuey/storage";
 import { describe, expect, test } from "vitest";
@@ -8,20 +9,20 @@ const GROUP = groupId(0);
 const RIGHT = Uint8Array.of(1, 2, 3);
 const WANTED = { kind: "entry", entry: logIndex(5), length: 3, crc: 9 } as const;
 
-/** What became of a question: "waits" while there is no answer. */
+/** The state of a repair request. It is "waits" until the request completes. */
 interface Result {
   answer: Uint8Array | undefined | "waits";
   answers: number;
 }
 
-/** Nodes whose messages arrive in turns; those in `deaf` hear nothing. */
+/** Nodes that exchange messages in rounds. Messages to the nodes in `unreachable` are dropped. */
 class Nodes {
   readonly deaf = new Set<NodeId>();
   readonly older = new Set<NodeId>();
-  /** Their disks were emptied, and they are not filled again. */
+  /** The nodes whose disks were wiped and that have not caught up yet. */
   readonly emptied = new Set<NodeId>();
   readonly asked: NodeId[] = [];
-  /** Of node 1. */
+  /** The log output of node 1. */
   readonly logged: { readonly level: string; readonly event: string; readonly fields: object }[] =
     [];
   readonly #nodes = new Map<NodeId, CopyExchange>();
@@ -52,12 +53,12 @@ class Nodes {
     this.#nodes.get(nodeId(id))?.of(GROUP).serveFrom(lender);
   }
 
-  /** Why node 1 can't go on. */
+  /** The reason why node 1 is blocked. */
   get whyStuck(): string | undefined {
     return this.#nodes.get(nodeId(1))?.whyStuck();
   }
 
-  /** What node 1 is given. */
+  /** Starts a repair request on node 1. */
   ask(isVital = false, group = GROUP): Result {
     return this.askFrom(1, isVital, group);
   }
@@ -76,7 +77,7 @@ class Nodes {
     return result;
   }
 
-  /** Node 1 hears of another one that it had lost. */
+  /** Notifies node 1 that a peer is available again. */
   welcome(id: number): void {
     this.#nodes.get(nodeId(1))?.welcome(nodeId(id));
   }
@@ -174,7 +175,7 @@ test("an older program is not asked: it takes in again who gave up", () => {
 });
 
 describe("a node that asks", () => {
-  /** One that draws this number when it begins; gives what it said and was answered before any time passed. */
+  /** Starts a repair with a fixed random number, and returns the immediate messages and results. */
   const ask = (drawn: number, peers: readonly number[]) => {
     const sent: CopyMessage[] = [];
     const answers: (Uint8Array | undefined)[] = [];

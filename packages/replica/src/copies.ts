@@ -1,6 +1,6 @@
 /**
- * What replicas give each other when a disk has lost bytes: asks all others at once, again while they are silent, and
- * takes the first right answer.
+ * Repairs corrupt log entries and message bodies from other replicas. A request goes to all peers at once and is
+ * repeated to those that have not responded. The first response that passes verification is used.
  */
 import type { GroupId, LogIndex, MonotonicMs, NodeId, Random } from "@kqueuey/base";
 import { monotonic } from "@kqueuey/base";
@@ -8,26 +8,27 @@ import { majoritySize } from "@kqueuey/raft";
 import type { RepairPeers, RepairRequest, RepairSource } from "@kqueuey/storage";
 import type { CopyMessage } from "./wire/copy-message.ts";
 
-/** Who says nothing for this long is not waited for any more, but for what is vital. */
+/** How long to wait for a silent peer, unless the node cannot run without the data. */
 const PATIENCE_MS = 3_000;
-/** What is vital is waited for as long as it takes, and said so at growing distances up to this. */
+/** A request for required data never times out. The wait is logged at growing intervals, up to this one. */
 const PATIENCE_MS_MAX = 60_000;
-/** A question or its answer may be lost, or the other node may just be starting. */
+/** The retry interval, because a message may be lost or the peer may still be starting. */
 const ASK_AGAIN_MS = 500;
-/** What was mended is told in the log at most so often. */
+/** The minimum interval between log messages about repairs. */
 const TELL_EVERY_MS = 1_000;
-/** Each process numbers its questions from a random multiple of this on; all of them are below 2^53. */
+/** Each process starts its request serials at a random multiple of this. All serials stay below 2^53. */
 const SERIALS_OF_A_PROCESS = 2 ** 20;
 
+/** The collaborators of {@link PeerRepair}. */
 export interface CopiesOutside {
   readonly random: Random;
   peers(): readonly NodeId[];
-  /** Whether the peer's program knows these questions; undefined while nothing is heard of it. */
+  /** Returns whether the peer supports repair requests, or undefined if the peer has not reported its features. */
   understands(peer: NodeId): boolean | undefined;
-  /** Whether this node's copy would have the entry, or a state that is past it, if others ever counted on that. */
+  /** Returns true if this replica would have the entry, or a later state, had its acknowledgement ever counted. */
   remembers(group: GroupId, entry: LogIndex): boolean;
   send(to: NodeId, group: GroupId, message: CopyMessage): void;
-  /** `task` runs in the engine's next run. */
+  /** Schedules `task` for the engine's next run. */
   later(task: () => void): void;
   log(
     level: "info" | "warn" | "error",
@@ -38,26 +39,27 @@ export interface CopiesOutside {
 
 interface Question extends RepairRequest {
   readonly group: GroupId;
-  /** Who is still to answer. */
+  /** The peers that have not responded yet. */
   readonly open: Set<NodeId>;
-  /** Who can do without. */
+  /** The peers that lack the data and do not need it. */
   readonly without: Set<NodeId>;
-  /** Whose disk has lost it, too. */
+  /** The peers on which the data is also lost. */
   readonly lost: Set<NodeId>;
   readonly done: (bytes: Uint8Array | undefined) => void;
   patienceMs: number;
-  /** Undefined until the next tick: the last one may be long past, when the process was paused. */
+  /** Set on the next tick, because the last tick may be long past if the process was paused. */
   patientUntilMs: number | undefined;
   againAtMs: number;
 }
 
+/** Sends this node's repair requests and serves those of its peers. */
 export class CopyExchange {
   readonly #outside: CopiesOutside;
   readonly #lenders = new Map<GroupId, RepairSource>();
   readonly #questions = new Map<number, Question>();
-  /** They let a question pass: the next ones do not wait for them. */
+  /** The peers that let a request time out. Later requests do not wait for them. */
   readonly #silent = new Set<NodeId>();
-  /** Of the last question. */
+  /** The serial of the last request. */
   #serial: number;
   #nowMs: MonotonicMs = monotonic(0);
   #mended = 0;
@@ -67,11 +69,11 @@ export class CopyExchange {
 
   constructor(outside: CopiesOutside) {
     this.#outside = outside;
-    // An answer to this node's last process may be under way still: its bytes are sound, and another message's.
+    // A response to the previous process may still be in flight. Its bytes would verify but belong to another message.
     this.#serial = outside.random.nextU32() * SERIALS_OF_A_PROCESS;
   }
 
-  /** The other replicas of a group. */
+  /** Returns the repair interface for one group's store. */
   of(group: GroupId): RepairPeers {
     return {
       fetch: (ask, done) => this.#ask(group, ask, done),
@@ -90,7 +92,7 @@ export class CopyExchange {
     if (this.#mended + this.#lost > 0 && nowMs - this.#toldAtMs >= TELL_EVERY_MS) this.#tell();
   }
 
-  /** What keeps this node waiting that other disks have lost, too, in words for people; undefined if nothing does. */
+  /** Explains to an operator which required data is also lost on other nodes, or returns undefined if none is. */
   whyStuck(): string | undefined {
     for (const question of this.#questions.values()) {
       if (question.isRequired && question.lost.size > 0) return this.#describe(question);
@@ -98,12 +100,12 @@ export class CopyExchange {
     return undefined;
   }
 
-  /** The peer is there, and answers. */
+  /** Retries all open requests immediately, because `peer` has become available. */
   welcome(peer: NodeId): void {
     this.#silent.delete(peer);
     for (const question of this.#questions.values()) {
       question.againAtMs = this.#nowMs;
-      // Its disk may have been put back since.
+      // Its disk may have been restored meanwhile.
       if (question.lost.has(peer)) question.open.add(peer);
     }
   }
@@ -115,9 +117,9 @@ export class CopyExchange {
       return;
     }
     const { serial, wanted } = message;
-    // Before the log was read nobody here knows: the other asks again.
+    // A node that has not read its log yet does not respond, and the peer retries.
     this.#lenders.get(group)?.(wanted, (found) => {
-      // Who forgot lacks everything: it is no sign that others can do without, and theirs may be the last copy.
+      // A wiped node lacks everything. That must not count as "not needed", or the peer could discard the last copy.
       const isLost = found === undefined && !this.#outside.remembers(group, wanted.entry);
       const lent = isLost ? "lost" : found;
       this.#outside.send(from, group, { kind: "answer", serial, lent });
@@ -140,10 +142,10 @@ export class CopyExchange {
     };
     this.#questions.set(serial, question);
     this.#outside.later(() => {
-      // Whom the directory names may have been told in this turn.
+      // The members in the data directory may have been reported in this event-loop iteration.
       for (const peer of this.#outside.peers()) question.open.add(peer);
       this.#send(serial, question);
-      // A tick may have ended it.
+      // A tick may have ended the request already.
       if (this.#questions.has(serial)) this.#endIfHopeless(serial, question);
     });
   }
@@ -172,12 +174,12 @@ export class CopyExchange {
     else this.#endIfHopeless(serial, question);
   }
 
-  /** Nobody waits for ever for what is not vital. For what is, all are asked again who may get it back. */
+  /** Handles a timeout. For required data, it logs the wait and asks every peer again that may yet have the data. */
   #loseThePatience(question: Question): void {
     const { open, without, target, where, isRequired } = question;
     for (const peer of open) {
       this.#silent.add(peer);
-      // An older program gives nothing, and takes in again who began anew.
+      // An older version cannot serve repairs, but it readmits a node that starts again with an empty log.
       if (this.#outside.understands(peer) === false) without.add(peer);
     }
     if (!isRequired) return;

@@ -1,4 +1,7 @@
-/** What an edge asks of a group's leader and what it is answered: the same whether the leader is here or elsewhere. */
+/**
+ * The requests that an API endpoint sends to a group's leader, and their replies. They are the same for a local and a
+ * remote leader.
+ */
 import type { NodeId } from "@kqueuey/base";
 import type { ErrorCode } from "@kqueuey/contract";
 import type {
@@ -11,15 +14,16 @@ import type {
 } from "@kqueuey/queue";
 import type { LookAnswer, LookQuestion } from "./look/look.ts";
 
+/** A write, receive or read for a group's leader. */
 export type EngineRequest =
-  /** A command of any kind but receive, encoded by the queue's encoders. */
+  /** Any command except a receive, encoded by the queue package. */
   | ({ readonly kind: "command"; readonly command: Uint8Array } & Judged)
-  /** A receive command, and how long to wait for a first message, ms. */
+  /** A receive command, and how long it may wait for the first message. */
   | ({ readonly kind: "receive"; readonly command: Uint8Array; readonly waitMs: number } & Judged)
   /** Linearizable reads. */
   | { readonly kind: "describe"; readonly queueId: QueueId }
   | { readonly kind: "moveTasks"; readonly queueId: QueueId }
-  /** Goes to leaders that understand `looks`. */
+  /** An inspection query. It is sent only to a leader that has the `looks` feature. */
   | { readonly kind: "look"; readonly question: LookQuestion }
   | { readonly kind: "find"; readonly name: string }
   | {
@@ -29,59 +33,60 @@ export type EngineRequest =
       readonly limit: number;
     };
 
-/** A request, and what people find it by in the logs. */
+/** A request with an optional call id, which identifies it in log output. */
 export type AskedRequest = EngineRequest & {
   readonly caller?: { readonly callId?: string | undefined } | undefined;
 };
 
-/** What became of a request that another node passed on to this one. */
+/** Describes a completed request that another node forwarded to this one. */
 export interface ServedCall {
   readonly callId: string;
   readonly from: NodeId;
   readonly asked: EngineRequest["kind"];
   readonly tookMs: number;
-  /** The code of a failure, or the kind of the answer. */
+  /** The error code of a failure, or the kind of the reply. */
   readonly answer: string;
 }
 
 interface Judged {
-  /** See terms.ts. When the queue has others, nothing is done and the answer is `described`. */
+  /** See attribute-precondition.ts. On a mismatch, the leader does nothing and replies with `described`. */
   readonly terms?: number | undefined;
 }
 
-/** Why a request was not carried out; the code is the one that callers see. */
+/** The reason why a request failed. Clients see `code`. */
 export interface Failure {
   readonly kind: "failed";
   readonly code: ErrorCode;
   readonly message: string;
 }
 
-/** This node does not lead the group (any more); whoever routes asks the leader. Never leaves the engine. */
+/** This node is not the group's leader, so the router retries at the leader. This reply never leaves the engine. */
 export interface NotLeader {
   readonly kind: "not-leader";
-  /** 0 when unknown. */
+  /** The leader, or 0 if it is unknown. */
   readonly leader: NodeId | 0;
 }
 
-/** Messages of one grant with their body records, in the same order. */
+/** The messages of one grant and their body records, in the same order. */
 export interface Granted {
   readonly kind: "granted";
-  /** Without `entries` and `offsets` when it came from another node. */
+  /** `entries` and `offsets` are empty if the grant came from another node. */
   readonly grant: GrantedOutcome;
-  /** Whole body records; they share memory: read or copy, do not keep. */
+  /** Complete body records. They share memory, so the caller must read or copy them rather than retain them. */
   readonly records: readonly Uint8Array[];
   /**
-   * Whether this node knows the records for what was written: they come from its memory, or were checked when they were
-   * read. False when another node sent them: nothing has looked at their checksums since.
+   * True if the records are known to be intact, because they come from this node's memory or were verified when read.
+   * False if another node sent them, in which case their checksums have not been verified since.
    */
   readonly checked: boolean;
 }
 
+/** The result of an {@link EngineRequest}. */
 export type EngineReply =
   | { readonly kind: "outcome"; readonly outcome: Exclude<Outcome, GrantedOutcome> }
   | Granted
   | { readonly kind: "described"; readonly view: QueueView | undefined }
-  /** The queue's newest move tasks, newest first; undefined when there is no such queue. */
+  /** The queue's most recent move tasks, newest first, or undefined if the queue does not exist. */
   | { readonly kind: "tasks"; readonly tasks: readonly MoveTaskView[] | undefined }
   | { readonly kind: "found"; readonly entry: CatalogueEntry | undefined }
   | { readonly kind: "listed"; readonly names: readonly string[] }
@@ -89,7 +94,7 @@ export type EngineReply =
   | Failure
   | NotLeader;
 
-/** A failure with the words that go with it. */
+/** Creates a failure reply. */
 export function failure(code: ErrorCode, message: string): Failure {
   return { kind: "failed", code, message };
 }

@@ -1,3 +1,4 @@
+/** Tests that each kind of peer frame reaches the right component of the engine. */
 import { groupId, incarnation, logIndex, monotonic, nodeId, term } from "@kqueuey/base";
 import type { RaftMessage } from "@kqueuey/raft";
 import { beforeEach, describe, expect, test } from "vitest";
@@ -11,11 +12,11 @@ import { encodeSnapshotMessage } from "./wire/snapshot-message.ts";
 const GROUP = groupId(0);
 const PEER = nodeId(2);
 const NOW = monotonic(70);
-/** No message of any kind, and one of a kind that only later versions know. */
+/** A malformed message, and a message of a kind from a newer version. */
 const [GARBAGE, LATER] = [new Uint8Array(0), Uint8Array.of(200)];
 
 describe("a frame of another node", () => {
-  /** Who was told what. */
+  /** The calls that the handlers received. */
   let told: unknown[][] = [];
   let intake = intakeOf(() => undefined);
   beforeEach(() => {
@@ -113,7 +114,7 @@ describe("a frame of another node", () => {
   });
 });
 
-/** Groups up to 8 are here. */
+/** Creates a dispatcher that hosts groups 0 to 8 and records every handler call. */
 function intakeOf(tell: (...what: unknown[]) => void): FrameIntake {
   return new FrameIntake({
     router: {

@@ -1,4 +1,4 @@
-/** Where the frames of other nodes go: each kind to the part of the engine that it is for. */
+/** Dispatches each frame from a peer to the engine component that handles its kind. */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { CopyExchange } from "./copies.ts";
 import type { Peers } from "./peers.ts";
@@ -12,11 +12,12 @@ import type { Frame } from "./wire/frame.ts";
 import { decodeRaftMessage, newerRaftTag } from "./wire/raft-message.ts";
 import { decodeSnapshotMessage, newerSnapshotKind } from "./wire/snapshot-message.ts";
 
-/** A group's replica, as far as it hears others. */
+/** The methods of a replica that handle messages from peers. */
 type GroupIntake = Pick<Replica, "onMessage" | "onSnapshotMessage" | "onHash"> & {
   readonly ages: Pick<Replica["ages"], "onMessage">;
 };
 
+/** The components to which frames are dispatched. */
 export interface FrameIntakeParts {
   readonly router: Pick<Router, "onRequest" | "onReply" | "onCancel">;
   readonly features: Pick<PeerFeatures, "told" | "understands">;
@@ -27,12 +28,13 @@ export interface FrameIntakeParts {
   copies(): Pick<CopyExchange, "onMessage" | "welcome">;
   replica(group: GroupId): GroupIntake | undefined;
   greeted(from: NodeId, frame: Extract<Frame, { kind: "greet" }>): void;
-  /** A peer said how far it is. */
+  /** Called after a peer reported its status. */
   toldStatus(): void;
-  /** A peer sent a message of a kind that only later versions know; undefined: it is none at all. */
+  /** Reports an undecodable message. `kind` is set if it is from a newer version, and undefined if it is malformed. */
   nameNewer(from: NodeId, of: string, kind: number | undefined): void;
 }
 
+/** Decodes the payload of a frame and passes it to its handler. */
 export class FrameIntake {
   readonly #parts: FrameIntakeParts;
 

@@ -1,3 +1,4 @@
+/** Tests the rule that a grant is delivered only while at least half of its lease remains. */
 import { clusterTime, duration } from "@kqueuey/base";
 import { type GrantedOutcome, queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";

@@ -1,10 +1,10 @@
-/** Whether a grant may still be handed to the one who asked. */
+/** Decides whether a grant is still recent enough to be delivered to the caller. */
 import type { ClusterTimeMs } from "@kqueuey/base";
 import type { GrantedOutcome } from "@kqueuey/queue";
 
 /**
- * A worker is to have at least half of its lease when it gets a message: a grant that lay about for longer, because
- * a node was paused, is given back instead. Without a cluster time there is nothing to compare with.
+ * Returns true if at least half of every lease remains. A grant that was delayed for longer, for example by a paused
+ * node, should be undone instead. Without a cluster time, the grant is assumed to be fresh.
  */
 export function isFreshGrant(grant: GrantedOutcome, now: ClusterTimeMs | undefined): boolean {
   if (grant.count === 0 || grant.leaseMs === 0 || now === undefined) return true;

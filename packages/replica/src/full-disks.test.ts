@@ -1,3 +1,4 @@
+/** Tests how leaders and followers behave when their own or their peers' disks are full. */
 import { logIndex, monotonic, type NodeId, nodeId, term } from "@kqueuey/base";
 import type { AppendRequest, PeerStatus } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
@@ -10,11 +11,11 @@ function peer(id: number, more: Partial<Peer> = {}): Peer {
   return { id: nodeId(id), role: "voter", active: true, match: logIndex(LAST), ...more };
 }
 
-/** Node 1, with the others as its raft knows them. */
+/** Node 1 with the given peers and full disks. */
 class Bench {
   peers: readonly Peer[];
   roomBytes = 0;
-  /** How often its raft was asked for its status. */
+  /** The number of calls to `raft.status()`. */
   asked = 0;
   readonly full: Set<NodeId>;
   readonly successors: number[] = [];
@@ -104,7 +105,7 @@ describe("a leader", () => {
 });
 
 describe("a follower", () => {
-  /** How many entries of an append are taken; undefined when it is not answered. */
+  /** Returns how many entries of an append are accepted, or undefined if it is ignored. */
   function taken({ disks }: Bench, nowMs: number, sizes: readonly number[]): number | undefined {
     const at = { term: term(1), prevIndex: logIndex(0), prevTerm: term(0), commit: logIndex(0) };
     const append: AppendRequest = {

@@ -1,6 +1,6 @@
 /**
- * What a replica does about full disks, its own and the others'. A full node has a few segments of log left, and only
- * tombstones give it more: so what is left must not go to sends while the cluster needs that node.
+ * A replica's policy for full disks, its own and its peers'. A full node has only a few log segments left, and only
+ * tombstones free more. The remaining space must therefore not be spent on sends while the cluster needs that node.
  */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import {
@@ -12,21 +12,23 @@ import {
 } from "@kqueuey/raft";
 import type { GroupStore } from "@kqueuey/storage";
 
-/** Nothing is proposed while leadership is handed over: a try that fails must not come again at once. */
+/** The minimum interval between leadership transfers. A transfer blocks proposals, so retries must be spaced out. */
 const HAND_OVER_EVERY_MS = 5_000;
-/** Who lacks more entries may not have them in the time that a hand-over has. */
+/** A follower that lags by more entries might not catch up before the transfer times out. */
 const SUCCESSOR_LAG_MAX = 256;
-/** Each answer has the leader send a window of entries anew, which would be dropped like the last. */
+/** How long a full follower ignores appends. Each response would make the leader resend entries that do not fit. */
 const SILENT_MS = 2_000;
-/** What the log takes for an entry beside its data, at most. */
+/** An upper bound of the WAL's overhead per entry. */
 const ENTRY_BYTES = 64;
 
+/** Reports which disks are full. */
 export interface FullDisksOutside {
   isStorageFull(): boolean;
-  /** Other nodes that say so of theirs. */
+  /** The peers that report a full disk. */
   readonly fullPeers: ReadonlySet<NodeId>;
 }
 
+/** The parts of Raft and the store that {@link FullDiskPolicy} uses. */
 export interface FullDisksParts {
   readonly raft: Pick<Raft, "transferLeadership"> & {
     status(): Pick<RaftStatus, "id" | "lastIndex"> & {
@@ -36,14 +38,15 @@ export interface FullDisksParts {
   readonly store: Pick<GroupStore, "logRoomBytes">;
 }
 
+/** Rejects sends, transfers leadership and drops appends when disks are full. */
 export class FullDisks {
   readonly #parts: FullDisksParts;
   readonly #outside: FullDisksOutside;
-  /** As of the last tick: asking costs more than a send does. */
+  /** Cached on each tick, because computing it costs more than a send. */
   #hadRoom = false;
   #nextHandOverMs = 0;
   #lastSuccessor = 0;
-  /** Of appends that were let in, and that the log has not heard of. */
+  /** The bytes of admitted appends that have not been submitted to the WAL yet. */
   #admittedBytes = 0;
   #dropped: { readonly bytes: number; readonly untilMs: number } | undefined;
 
@@ -52,18 +55,20 @@ export class FullDisks {
     this.#outside = outside;
   }
 
-  /** Of a leader: its own disk has room, and so have those of a majority. */
+  /** On the leader, true if its own disk and those of a majority have free space. */
   get takesSends(): boolean {
     if (this.#outside.isStorageFull()) return false;
     return this.#outside.fullPeers.size === 0 || this.#hadRoom || this.#hasMajorityRoom();
   }
 
-  /** A snapshot keeps its bodies on the leader's disk: a full one makes none for who has no room for it either. */
+  /**
+   * Returns true if both disks are full. A snapshot would pin bodies on the leader's disk and not fit on the peer's.
+   */
   withholdsSnapshot(to: NodeId): boolean {
     return this.#outside.isStorageFull() && this.#outside.fullPeers.has(to);
   }
 
-  /** A leader that is full hands over where the others can take sends without it. */
+  /** Transfers leadership away from a full leader if the other voters can accept sends without it. */
   tick(nowMs: MonotonicMs, isLeader: boolean): void {
     this.#hadRoom = isLeader && this.#outside.fullPeers.size > 0 && this.#hasMajorityRoom();
     if (!isLeader || !this.#outside.isStorageFull() || nowMs < this.#nextHandOverMs) return;
@@ -71,7 +76,7 @@ export class FullDisks {
     const { roomy, needed } = this.#otherVoters();
     const { lastIndex } = raft.status();
     const able = roomy.filter(({ match }) => lastIndex - match <= SUCCESSOR_LAG_MAX);
-    // In turn: one that is drained gives it back.
+    // Rotate through the candidates, because a drained node transfers leadership back.
     const successor = able.find(({ id }) => id > this.#lastSuccessor) ?? able[0];
     if (successor === undefined || roomy.length < needed) return;
     this.#lastSuccessor = successor.id;
@@ -80,8 +85,8 @@ export class FullDisks {
   }
 
   /**
-   * What a follower takes of an append; undefined: nothing. Entries that waited for room in the log would keep all back
-   * that comes after them: votes, and the snapshot that tells this node what was drained meanwhile.
+   * Returns the part of an append that a follower accepts, or undefined to ignore it. Entries that waited for space in
+   * the WAL would block all later writes, including votes and the snapshot that would free this node's space.
    */
   admit(append: AppendRequest, nowMs: MonotonicMs): AppendRequest | undefined {
     if (!this.#outside.isStorageFull()) return append;
@@ -94,16 +99,16 @@ export class FullDisks {
       return append;
     }
     this.#dropped = { bytes, untilMs: nowMs + SILENT_MS };
-    // The answer tells the leader how far this log is.
+    // Accept it without entries, so that the response still tells the leader where this log ends.
     return { ...append, entries: [] };
   }
 
-  /** Raft has handed to the log what it wanted of all that was admitted. */
+  /** Reports that Raft has submitted all admitted entries that it needs to the WAL. */
   handedOver(): void {
     this.#admittedBytes = 0;
   }
 
-  /** A majority that is missing for other reasons is told in other words. */
+  /** Returns true unless full disks are what prevents a majority. Other causes produce a different error. */
   #hasMajorityRoom(): boolean {
     const { roomy, needed, isAnyFull } = this.#otherVoters();
     return !isAnyFull || roomy.length + 1 >= needed;
@@ -111,7 +116,7 @@ export class FullDisks {
 
   #otherVoters(): {
     readonly roomy: readonly Pick<PeerStatus, "id" | "match">[];
-    /** Of all voters, this one included. */
+    /** The majority size of all voters, including this node. */
     readonly needed: number;
     readonly isAnyFull: boolean;
   } {

@@ -1,3 +1,4 @@
+/** Tests the command that undoes an undelivered grant. */
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { giveBackCommand } from "./give-back.ts";

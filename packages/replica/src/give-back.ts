@@ -1,4 +1,4 @@
-/** The command by which a grant that nobody got to see is given back; the leader judges whether it still may be. */
+/** Builds and recognises the command that undoes an undelivered grant. */
 import { ByteWriter, must } from "@kqueuey/base";
 import type { GrantedOutcome } from "@kqueuey/queue";
 import {
@@ -10,6 +10,7 @@ import {
   validateCommand,
 } from "@kqueuey/queue";
 
+/** Encodes the command that undoes `grant`. The leader decides whether the undo is still allowed. */
 export function giveBackCommand({ queueId, sequences, tokens }: GrantedOutcome): Uint8Array {
   const leases = Array.from(sequences, (at, i) => {
     return { sequence: sequence(at), token: fencingToken(must(tokens[i], "a token")) };
@@ -19,9 +20,9 @@ export function giveBackCommand({ queueId, sequences, tokens }: GrantedOutcome):
   return writer.take();
 }
 
-/** Whether a node gives messages back by it. It does so once: refused, they would stay leased to nobody. */
+/** Returns true for a node's undo command. It is sent only once, so a rejection would leave its messages leased. */
 export function isGiveBack(command: Uint8Array): boolean {
-  // Clients name their requests: few commands are looked at any further.
+  // Client commands have a request id, so this check rules out most commands cheaply.
   if (requestIdBytes(command) !== undefined) return false;
   const valid = validateCommand(command);
   return valid.ok && valid.kind === "undelivered";

@@ -1,3 +1,4 @@
+/** Tests the persistent list of lost messages that an operator has discarded. */
 import { crc32 } from "node:zlib";
 import { groupId, logIndex, must, toHex } from "@kqueuey/base";
 import type { BodyRef } from "@kqueuey/storage";
@@ -8,7 +9,7 @@ import { GivenUp, openGivenUp } from "./given-up.ts";
 const PATH = "given-up-0";
 const ref = (entry: number, offset = 0): BodyRef => ({ entry: logIndex(entry), offset });
 
-/** All that it is asked for, unless that never ends. */
+/** Completes all pending disk requests, up to a limit. */
 function finish(disk: MemoryDisk): void {
   for (let step = 0; step < 1_000 && disk.step(); step++);
 }
@@ -22,7 +23,7 @@ function open(disk: MemoryDisk): GivenUp {
   return must(found, "the list is open");
 }
 
-/** A disk on which these were given up. */
+/** Creates a disk on which these messages are discarded. */
 function diskWith(...refs: readonly BodyRef[]): MemoryDisk {
   const disk = new MemoryDisk();
   open(disk).add(refs, () => undefined);
@@ -109,7 +110,7 @@ describe("the file of what was given up", () => {
       expect(isReadable(other), `byte ${at}`).toBe(false);
     }
     const end = whole.length - 4;
-    // Of another kind, of a later version, and with fewer messages than it says.
+    // A wrong magic number, a newer version, and a count above the number of items.
     for (const at of [0, 4, 5]) {
       const other = whole.slice();
       other[at] = (whole[at] ?? 0) + 1;

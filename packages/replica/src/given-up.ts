@@ -1,9 +1,9 @@
 /**
- * Which lost messages an operator gave up. Every node keeps a list of its own, since the next leader may be any of
- * them, and it is there again after a restart: who gives up a message need not wait until a receive has met it.
+ * Persists the list of lost messages that an operator has discarded. Every node keeps its own list because any node may
+ * become leader. Since the list survives a restart, the operator need not wait until a receive finds the message.
  *
- * A file of its own, which older programs pass over: magic u32 · version u8 · number of messages · entry u53 and offset
- * u32 of each · CRC-32 of all before. Without it, or with another one in its place, nothing was given up.
+ * Older versions ignore the file. Its layout is: magic u32 · version u8 · message count · entry u53 and offset u32 per
+ * message · CRC-32 of the preceding bytes. A missing or invalid file counts as an empty list.
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import { ByteReader, ByteWriter, logIndex, RecentMap } from "@kqueuey/base";
@@ -13,7 +13,7 @@ import { readWholeFile, writeWholeFile } from "@kqueuey/storage";
 /** "KQGU". */
 const MAGIC = 0x5547_514b;
 const VERSION = 1;
-/** Those given up first are forgotten first. */
+/** The maximum length of the list. The oldest items are evicted first. */
 const GIVEN_UP_MAX = 100_000;
 
 interface Ports {
@@ -21,14 +21,15 @@ interface Ports {
   readonly crc32: Crc32;
 }
 
-/** Writes the whole list in the place of the last; `done` is told whether it is there. */
+/** Replaces the stored list. `done` receives true if the write is durable. */
 type Write = (refs: readonly BodyRef[], done: (ok: boolean) => void) => void;
 
+/** The discarded messages of one group, identified by the location of their bodies. */
 export class GivenUp {
   readonly #refs = new RecentMap<string, BodyRef>(GIVEN_UP_MAX);
   readonly #write: Write;
   #isWriting = false;
-  /** They wait for a write that begins after the one under way. */
+  /** The callbacks that wait for the write after the one in flight. */
   #waiting: ((ok: boolean) => void)[] = [];
 
   constructor(refs: readonly BodyRef[], write: Write) {
@@ -40,7 +41,7 @@ export class GivenUp {
     return this.#refs.has(keyOf(ref));
   }
 
-  /** They count from now on; `done` is told whether they will after a restart. */
+  /** Adds messages with immediate effect. `done` receives true once they are durable, and false if the write fails. */
   add(refs: readonly BodyRef[], done: (ok: boolean) => void): void {
     for (const ref of refs) this.#refs.set(keyOf(ref), ref);
     this.#waiting.push(done);
@@ -60,7 +61,7 @@ export class GivenUp {
   }
 }
 
-/** The group's list as the disk has it. */
+/** Loads the group's list from disk. */
 export function openGivenUp(ports: Ports, group: GroupId, done: (givenUp: GivenUp) => void): void {
   const { disk, crc32 } = ports;
   const path = `given-up-${group}`;
@@ -99,6 +100,7 @@ function decodeGivenUp(bytes: Uint8Array, crc32: Crc32): readonly BodyRef[] {
   return reader.ok ? refs : [];
 }
 
+/** Returns a map key for a body reference. */
 export function keyOf(ref: BodyRef): string {
   return `${ref.entry}/${ref.offset}`;
 }

@@ -1,3 +1,4 @@
+/** Tests when the leader allows an undelivered grant to be undone. */
 import { fencingToken, type GrantOfRequest, queueId, sequence } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
 import { GrantOwnership } from "./grant-ownership.ts";
@@ -12,7 +13,7 @@ const grantOf = (first: number, count: number): GrantOfRequest => ({
 describe("GrantOwnership", () => {
   let log = new HandLog();
   let ownership = new GrantOwnership();
-  /** Whether the lease of the n-th message, from 1, may end; its token is the same number here. */
+  /** Returns true if the lease of message `n` may be undone. In these tests its token is also `n`. */
   const mayUndo = (n: number, ledSince = 0, queue = QUEUE): boolean => {
     const lease = { sequence: sequence(n), token: fencingToken(n) };
     return ownership.mayUndo(queue, lease, { machine: log.machine, ledSince });
@@ -67,7 +68,7 @@ describe("GrantOwnership", () => {
       },
       count: 2,
     });
-    // They come in any order.
+    // Insert them out of order.
     for (let at = 0; at < 5_000; at++) {
       const first = 10 + ((at * 7) % 5_000) * 3;
       ownership.share(QUEUE, watched(first), log.machine);

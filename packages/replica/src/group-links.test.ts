@@ -1,3 +1,4 @@
+/** Tests which channel each kind of message between replicas uses. */
 import { type GroupId, groupId, logIndex, nodeId, Prng, term } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { copiesFrom, linksOf } from "./group-links.ts";
@@ -7,7 +8,7 @@ const GROUP = groupId(3);
 const [two, three] = [nodeId(2), nodeId(3)];
 const ID = new Uint8Array(16);
 
-/** What was sent, as `to channel kind group`. */
+/** Creates a network that records each frame as `to channel kind group`. */
 function recorder() {
   const sent: string[] = [];
   const net = {

@@ -1,4 +1,4 @@
-/** What replicas say to each other, put into frames and on the channel that each kind takes. */
+/** Encodes the messages between replicas as frames and sends each kind on the appropriate channel. */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import { type CopiesOutside, CopyExchange } from "./copies.ts";
 import type { ReplicaOutside } from "./outside.ts";
@@ -11,7 +11,7 @@ import { encodeSnapshotMessage } from "./wire/snapshot-message.ts";
 
 type Net = EnginePorts["net"];
 
-/** The part of a replica's outside that speaks to the same group's replicas at the other nodes. */
+/** Returns the send functions with which a replica reaches the group's replicas on other nodes. */
 export function linksOf(
   group: GroupId,
   net: Net,
@@ -28,7 +28,7 @@ export function linksOf(
     sendRaft: (message, clusterTime, reckoned) => {
       const packet = { group, clusterTime, reckoned, message: encodeRaftMessage(message) };
       const isSent = net.send(message.to, "main", raftFrame([packet]));
-      // Answers are counted: one to nobody would put all later ones off.
+      // Responses are matched to heartbeats by count, so counting an unsent one would skew all later samples.
       if (isSent && message.kind === "heartbeat") heartbeatSent(message.to);
     },
     sendSnapshot: (to, message) => {
@@ -46,7 +46,7 @@ export function linksOf(
   };
 }
 
-/** Asks the other nodes for what this one's disk lost. */
+/** Creates a `PeerRepair` that sends its messages over the network. */
 export function copiesFrom(
   { net, random }: Pick<EnginePorts, "net" | "random">,
   outside: Omit<CopiesOutside, "random" | "send">,

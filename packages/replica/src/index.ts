@@ -1,9 +1,10 @@
 /**
- * The engine: raft, queue and storage joined. `NodeEngine` is one node, driven by `run`; a host gives
- * it ports (disk, network, randomness) and the time, and calls it for clients.
+ * The node engine, which combines Raft, the queue state machine and storage. `NodeEngine` is one node. Its host
+ * supplies the ports (disk, network, randomness) and the time, drives it with `run`, and calls it on behalf of clients.
  *
- * Duties of a host, in order: construct it; `open`; feed frames and connection events; call `run` soon
- * after every `wake` and every 10 ms; on the way out `beginStop`, wait for another leader, `stop`.
+ * The host constructs the engine, calls `open`, and feeds it frames and connection events. It calls `run` soon after
+ * every `wake` and at least every 10 ms. To shut down, it calls `beginStop`, waits for another node to become leader,
+ * and calls `stop`.
  */
 export type {
   EngineReply,

@@ -1,3 +1,4 @@
+/** Tests the offline verification of a stopped node's data directory. */
 import { crc32 } from "node:zlib";
 import {
   groupId,
@@ -33,10 +34,10 @@ const GROUP = groupId(0);
 const ORDERS = queueId(1);
 const MIB = 1_048_576;
 
-/** "later" is of a later version. */
+/** An entry's contents. "later" stands for an entry in a newer format. */
 type Command = Uint8Array | "noop" | "later";
 
-/** The directory of a node that stopped, written as an engine does. */
+/** The data directory of a stopped node, written the way the engine writes it. */
 class StoppedNode {
   readonly disk = new MemoryDisk();
   readonly ports: StoragePorts = {
@@ -48,7 +49,7 @@ class StoppedNode {
   readonly #log: Entry[] = [];
   #nowMs = 0;
 
-  /** One more start of the node, in which it writes entries of these commands; `noop` for one without any. */
+  /** Simulates one run of the node that appends these entries and optionally takes a checkpoint. */
   run(entries: readonly Command[], hasCheckpoint = false): void {
     const storage = this.#open();
     const store = storage.group(GROUP);
@@ -84,7 +85,7 @@ class StoppedNode {
     this.disk.run();
   }
 
-  /** Spoils the only place on the disk that has this text. */
+  /** Corrupts the only occurrence of this text in the WAL. */
   damage(text: string): void {
     for (const path of this.#filesIn("wal")) {
       const bytes = this.disk.contents(path);
@@ -93,7 +94,7 @@ class StoppedNode {
     }
   }
 
-  /** Spoils the beginning of each file of the group's checkpoint. */
+  /** Corrupts the start of each checkpoint file. */
   damageCheckpoint(): void {
     for (const path of this.#filesIn("groups")) this.disk.contents(path).fill(0, 0, 8);
   }
@@ -125,7 +126,7 @@ class StoppedNode {
     return { found: must(ends[0], "an end"), progress };
   }
 
-  /** A tenth of a second. */
+  /** Advances the clock by 100 ms. */
   pass(tick: (nowMs: MonotonicMs) => void): void {
     for (let turn = 0; turn < 10; turn++) this.#tick(tick);
   }

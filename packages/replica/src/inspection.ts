@@ -1,7 +1,7 @@
 /**
- * Looks at the data of a node that does not run: the state of its checkpoint, the log that goes on from it, and every
- * message's body. It opens the directory as a start does, so it finds what a start would find; the host gives it a disk
- * on which that changes nothing.
+ * Verifies the data directory of a stopped node: its checkpoint, the log after it, and every message body. It opens the
+ * directory exactly as a starting node does, so it finds the same problems. The host supplies a disk on which writes do
+ * not change the directory.
  */
 import { groupId, logIndex, type MonotonicMs, must, nodeId } from "@kqueuey/base";
 import {
@@ -31,13 +31,15 @@ import { Salvage } from "./salvage.ts";
 
 const GROUP = groupId(0);
 
+/** The message counts of one queue in a verified directory. */
 export interface InspectedQueue {
   readonly name: string;
   readonly messages: number;
-  /** Of those, the ones whose bodies are damaged on this disk. */
+  /** The number of those messages whose bodies are corrupt on this disk. */
   readonly damaged: number;
 }
 
+/** The result of verifying a data directory. */
 export type Inspected =
   | {
       readonly kind: "read";
@@ -45,11 +47,12 @@ export type Inspected =
       readonly queues: readonly InspectedQueue[];
       readonly salvage: Salvage;
     }
-  /** Nothing can be read. */
+  /** The directory could not be opened. */
   | { readonly kind: "refused"; readonly refusal: OpenRejection }
-  /** What is there is not what was written: the node can't go on from it. */
+  /** The data is corrupt or unreadable, so the node could not start from it. */
   | { readonly kind: "failed"; readonly node: number; readonly failure: StoreFailure };
 
+/** One verification run over a data directory. */
 export class Inspection {
   readonly #ports: StoragePorts;
   readonly #done: (found: Inspected) => void;
@@ -58,7 +61,7 @@ export class Inspection {
   #nodeId = 0;
   #isOver = false;
 
-  /** `done` is called once; `progress` is told how much of the log has been looked at, from 0 to 1. */
+  /** `done` is called once. `progress` receives the verified fraction of the log, from 0 to 1. */
   constructor(
     ports: StoragePorts,
     progress: (part: number) => void,
@@ -69,7 +72,7 @@ export class Inspection {
     this.#done = done;
   }
 
-  /** To be called every 10 ms or so, until it is done. */
+  /** Drives the storage layer. Call it about every 10 ms until the verification is done. */
   tick(nowMs: MonotonicMs): void {
     this.#storage?.tick(nowMs);
   }
@@ -114,7 +117,7 @@ export class Inspection {
     });
   }
 
-  /** Applies the log behind the checkpoint, as far as it goes. */
+  /** Applies all log entries after the checkpoint. */
   #apply(store: GroupStore, machine: QueueMachine): void {
     const from = logIndex(machine.appliedIndex + 1);
     const upTo = store.recovered.last.index;
@@ -144,11 +147,11 @@ export class Inspection {
     });
   }
 
-  /** Reads every message's body. */
+  /** Reads and verifies every message body. */
   #look(store: GroupStore, machine: QueueMachine): void {
     const damaged: Damaged = new Map();
     const batches = bodyBatches(machine, store.recovered.last.index, this.#progress);
-    // What is in memory comes before `readBodies` returns: then the loop goes on, and no call lies in another.
+    // A cached read completes synchronously and re-enters this function. Let the loop continue, to avoid recursion.
     let isReading = false;
     let isLooping = false;
     const goOn = (): void => {

@@ -1,3 +1,4 @@
+/** Tests the files that persist archived generations of deduplication records. */
 import { crc32 } from "node:zlib";
 import { groupId, toHex } from "@kqueuey/base";
 import { type ArchivedGeneration, encodePurgeQueue, QueueMachine, queueId } from "@kqueuey/queue";
@@ -6,7 +7,7 @@ import { describe, expect, test } from "vitest";
 import { encodeAge, KeptRequests } from "./kept-requests.ts";
 import { creationOf, encoded, HandLog } from "./testing/hand-log.ts";
 
-/** So many records of one request each, a chunk for each. */
+/** Builds a generation whose chunks hold one record each. */
 function ageOf(
   startedAt: number,
   chunks: number,
@@ -24,7 +25,7 @@ function machineWith(...ages: readonly ArchivedGeneration[]): QueueMachine {
   return machine;
 }
 
-/** Writes down what the machine knows, a turn after the other. */
+/** Runs the store until all generations of the state machine are written. */
 function keepAll(kept: KeptRequests, disk: MemoryDisk, machine: QueueMachine): void {
   for (let turn = 0; turn < 10; turn++) {
     kept.keep(machine);
@@ -33,7 +34,7 @@ function keepAll(kept: KeptRequests, disk: MemoryDisk, machine: QueueMachine): v
   }
 }
 
-/** What a start takes in from the disk, and the files' keeper from then on. */
+/** Simulates a restart. Returns the loaded generations and the new store. */
 function restart(disk: MemoryDisk): {
   readonly known: ArchivedGeneration[];
   readonly kept: KeptRequests;
@@ -100,7 +101,7 @@ describe("earlier requests", () => {
     log.write();
     const disk = new MemoryDisk();
     const { kept } = restart(disk);
-    // A full minute has a thousand chunks, and three hundred such looks at it follow before it is forgotten.
+    // A full minute has a thousand chunks, and three hundred maintenance runs happen before it is dropped.
     const chunks = 50_000 / 2_500;
     for (let look = 0; look < chunks * 0.3; look++) {
       kept.keep(log.machine);

@@ -1,12 +1,12 @@
 /**
- * Request ids for as long as clients try again, and keys for a day, across restarts. A checkpoint has those of the last
- * minute or two; what a replica knows beyond that it writes down here, an age at a time, and takes in again when it is
- * started.
+ * Persists deduplication records across restarts: request ids for as long as clients retry, and deduplication keys for
+ * a day. A checkpoint contains only the last minute or two. Older records are written here, one archived generation per
+ * file, and loaded at startup.
  *
- * A file for each age, `requests-GROUP-STARTED` or `keys-GROUP-STARTED`, which older programs pass over: magic u32 ·
- * version u8 · cluster time before its first record u48, and after its last u48 · CRC-32 of all before · for each chunk
- * of records its length u32, its CRC-32 and its bytes. Without it, or from what is damaged on, ids are forgotten early,
- * unless another replica has the whole age.
+ * Older versions ignore the files, which are named `requests-GROUP-STARTED` or `keys-GROUP-STARTED`. Their layout is:
+ * magic u32 · version u8 · start and end of the generation in cluster time, u48 each · CRC-32 of the preceding bytes ·
+ * for each chunk of records, its length u32, its CRC-32 and its bytes. The records in a missing file, or after a
+ * corrupt chunk, expire early unless another replica has the whole generation.
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import { ByteReader, ByteWriter } from "@kqueuey/base";
@@ -17,14 +17,15 @@ import { FileAppender, readWholeFile, renameDurably, runSteps } from "@kqueuey/s
 /** "KQRQ". */
 const MAGIC = 0x5152_514b;
 const VERSION = 1;
-/** 64 KiB each: what is written and synced at a time, so that the log's own syncs seldom wait for it. */
+/** The number of 64 KiB chunks per write and fsync. Small batches rarely delay the WAL's own fsyncs. */
 const CHUNKS_AT_A_TIME = 16;
 /**
- * Chunks of an ended minute that are taken over at a look, five times a second: a full one has a thousand, and a
- * checkpoint forgets it a minute later. Entries do it, too, but after a busy minute there may be few.
+ * How many chunks of a finished minute are archived per maintenance run, which happens five times a second. A full
+ * minute has a thousand chunks, and the checkpointed state drops it a minute later. Applying entries also archives
+ * chunks, but there may be few entries after a busy minute.
  */
 const TAKEN_OVER_AT_A_LOOK = 5;
-/** Of a file that is being written. */
+/** The suffix of a file that is still being written. */
 const UNFINISHED = ".tmp";
 const PREFIXES = { calls: "requests", keys: "keys" } as const;
 
@@ -33,12 +34,13 @@ interface Ports {
   readonly crc32: Crc32;
 }
 
+/** Keeps one group's generation files in step with its state machine. */
 export class KeptRequests {
   readonly #ports: Ports;
   readonly #group: GroupId;
-  /** Files that are there. */
+  /** The files that exist on disk. */
   readonly #kept = new Set<string>();
-  /** Those of them that are written anew when their ages are known. */
+  /** The corrupt files. Each is rewritten once its complete generation is available. */
   readonly #damaged = new Set<string>();
   #isBusy = false;
 
@@ -47,7 +49,7 @@ export class KeptRequests {
     this.#group = group;
   }
 
-  /** Takes in what is on disk, and removes what a crash left half-written: its age may never come again. */
+  /** Loads all generations and removes partial files left by a crash, which might otherwise never be overwritten. */
   recall(machine: QueueMachine, done: () => void): void {
     const { disk, crc32 } = this.#ports;
     disk.list("", (listed) => {
@@ -72,7 +74,7 @@ export class KeptRequests {
           const of = this.#kindOf(name);
           if (age !== undefined && of !== undefined) {
             const { startedAt, endedAt, chunks, isWhole } = age;
-            // A part goes by a name that no age has: by its own it would pass for the whole, which others may have.
+            // Load a partial generation under an unused id, so that the complete one is still fetched from a peer.
             const knownAs = isWhole ? startedAt : startedAt + 1;
             machine.restoreGeneration({ of, startedAt: knownAs, endedAt, chunks });
           }
@@ -85,7 +87,7 @@ export class KeptRequests {
     });
   }
 
-  /** Writes down the next age that is not on disk, or removes one that nobody asks for any more. */
+  /** Writes the next generation that is not yet on disk, or else removes one expired file. */
   keep(machine: QueueMachine): void {
     for (let chunk = 0; chunk < TAKEN_OVER_AT_A_LOOK; chunk++) machine.archiveNextChunk();
     if (this.#isBusy) return;
@@ -115,7 +117,7 @@ export class KeptRequests {
     const temporary = `${path}${UNFINISHED}`;
     const file = new FileAppender(disk, temporary);
     const finish: StepDone = (failure) => {
-      // What could not be written is not tried again: there are more important things to write to such a disk.
+      // A failed write is not retried, because a failing disk has more important data to write.
       this.#kept.add(path);
       this.#damaged.delete(path);
       this.#isBusy = false;
@@ -149,12 +151,12 @@ export class KeptRequests {
   }
 }
 
-/** The name of an age's file in a node's directory. */
+/** Returns the name of a generation's file in the data directory. */
 export function pathOfAge(group: GroupId, { of, startedAt }: ArchivedGeneration): string {
   return `${PREFIXES[of]}-${group}-${startedAt}`;
 }
 
-/** The whole file of an age. */
+/** Encodes the complete file of a generation. */
 export function encodeAge(age: ArchivedGeneration, crc32: Crc32): readonly Uint8Array[] {
   return [encodeHead(age, crc32), ...framed(age.chunks, crc32)];
 }
@@ -178,7 +180,7 @@ function framed(chunks: readonly Uint8Array[], crc32: Crc32): Uint8Array[] {
   });
 }
 
-/** What can be read of it; undefined for what is no such file. */
+/** Decodes the intact prefix of a file. Returns undefined if its header is invalid. */
 function decodeAge(
   bytes: Uint8Array,
   crc32: Crc32,

@@ -1,3 +1,4 @@
+/** Tests the buffer for large responses to peers under backpressure. */
 import { type NodeId, nodeId } from "@kqueuey/base";
 import { beforeEach, describe, expect, test } from "vitest";
 import { LateAnswers } from "./late-answers.ts";
@@ -7,14 +8,14 @@ const [two, three] = [nodeId(2), nodeId(3)];
 
 describe("answers that wait for room on their connection", () => {
   let late = new LateAnswers();
-  /** What became of each, by its name. */
+  /** The fate of each response, by key. */
   let ends: string[] = [];
   beforeEach(() => {
     late = new LateAnswers();
     ends = [];
   });
 
-  /** An answer of so many MiB, and bytes beside. */
+  /** Adds a response of `size` MiB plus `bytes`. */
   const add = (key: string, peer: NodeId, size = 1, bytes = 0): boolean =>
     late.add(key, {
       peer,
@@ -23,7 +24,7 @@ describe("answers that wait for room on their connection", () => {
       sent: () => ends.push(`${key} sent`),
       lost: () => ends.push(`${key} lost`),
     });
-  /** Connections take so many answers each; gives to whom one was tried. */
+  /** Lets each connection accept the given number of responses, and returns the peers of all send attempts. */
   const run = (room: Map<NodeId, number>): NodeId[] => {
     const tried: NodeId[] = [];
     late.run(({ peer }) => {

@@ -1,28 +1,30 @@
 /**
- * Large answers to a peer that its connection has no room for yet. They go out as it drains, in their order; whoever
- * asked may go before.
+ * Buffers large responses while the connection to a peer is under backpressure. They are sent in order as the
+ * connection drains, unless the caller cancels first.
  */
 import type { NodeId } from "@kqueuey/base";
 
+/** A response that is waiting to be sent to a peer. */
 export interface LateAnswer {
   readonly peer: NodeId;
-  /** Of the request, at the peer. */
+  /** The peer's serial for the request. */
   readonly serial: number;
   readonly frame: readonly Uint8Array[];
-  /** It went out. */
+  /** Called when the response has been sent. */
   sent(): void;
-  /** It never will. */
+  /** Called when the response is dropped. */
   lost(): void;
 }
 
-/** All together; what asks for more is refused. */
+/** The limit on the total size of all buffered responses. */
 const BYTES_MAX = 64 * 1_048_576;
 
+/** The buffered responses to all peers, keyed by request. */
 export class LateAnswers {
   readonly #answers = new Map<string, { readonly answer: LateAnswer; readonly bytes: number }>();
   #bytes = 0;
 
-  /** Keeps it in the place of what had its name: that request was asked again. False when there is no room. */
+  /** Buffers a response, replacing any earlier one to the same request. Returns false if the backlog is full. */
   add(key: string, answer: LateAnswer): boolean {
     this.lose(key);
     let bytes = 0;
@@ -33,7 +35,7 @@ export class LateAnswers {
     return true;
   }
 
-  /** Tries all again, those to one peer until one is refused. */
+  /** Tries to send each peer's responses in order, stopping at the first one that its connection rejects. */
   run(send: (answer: LateAnswer) => boolean): void {
     if (this.#answers.size === 0) return;
     const full = new Set<NodeId>();
@@ -46,12 +48,12 @@ export class LateAnswers {
     }
   }
 
-  /** Nobody waits for it any more. */
+  /** Drops a response that is no longer needed. */
   lose(key: string): void {
     this.#drop(key)?.lost();
   }
 
-  /** The connection to a peer is gone, and these answers with it. */
+  /** Drops and returns all responses to a peer whose connection closed. */
   loseAllOf(peer: NodeId): readonly LateAnswer[] {
     const lost: LateAnswer[] = [];
     for (const [key, { answer }] of this.#answers) {

@@ -1,3 +1,4 @@
+/** Tests the leader's background tasks: cluster initialisation, abandoned catalogue changes and time entries. */
 import { clusterTime, groupId, monotonic } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
@@ -18,11 +19,11 @@ import { creationOf, encoded, HandLog, sendOf } from "./testing/hand-log.ts";
 const QUEUE = queueId(1);
 const ABOUT = { requestId: NO_REQUEST_ID, queueId: QUEUE };
 
-/** A leader of one group whose proposals wait until the test has them applied. */
+/** A leader whose proposals stay pending until the test commits or drops them. */
 class Leader {
   readonly log: HandLog;
   readonly duties: LeaderDuties;
-  /** Names of the commands that were proposed. */
+  /** The kinds of the proposed commands. */
   readonly proposed: string[] = [];
   isLevelCommon = true;
   readonly #waiting: { readonly command: Uint8Array; readonly pending: Pending | undefined }[] = [];
@@ -44,7 +45,7 @@ class Leader {
     this.duties.startLeading();
   }
 
-  /** A leader of a cluster that has its secret, and nothing else to do. */
+  /** Creates the leader of a cluster that is already initialised. */
   static ofOldCluster(): Leader {
     const leader = new Leader();
     const secret = new Uint8Array(32);
@@ -52,14 +53,14 @@ class Leader {
     return leader;
   }
 
-  /** What is proposed at `nowMs`, and not applied yet. */
+  /** Runs the tasks at `nowMs` and returns the kinds of the commands that they propose. */
   run(nowMs: number): string[] {
     this.proposed.length = 0;
     this.duties.run(monotonic(nowMs), clusterTime(this.log.nowMs), 0);
     return [...this.proposed];
   }
 
-  /** Everything proposed is applied. */
+  /** Applies all pending proposals. */
   commit(): void {
     for (const { command, pending } of this.#waiting.splice(0)) {
       const [outcome] = this.log.write(command);
@@ -67,7 +68,7 @@ class Leader {
     }
   }
 
-  /** Everything proposed is lost. */
+  /** Drops all pending proposals. */
   lose(): void {
     for (const { pending } of this.#waiting.splice(0)) pending?.lost();
   }
@@ -212,7 +213,7 @@ describe("a queue whose creation or deletion was left half-way", () => {
 });
 
 describe("time is let pass in the log", () => {
-  /** Whether an entry is wanted at this cluster time. */
+  /** Returns true if a time entry is needed at this cluster time. */
   const wants = ({ duties }: Leader, clusterMs: number, inFlight = 0): boolean =>
     duties.run(monotonic(0), clusterTime(clusterMs), inFlight);
 

@@ -1,7 +1,6 @@
 /**
- * What a leader does unasked: gives a new cluster its secret and its level of features, lets time pass in the log when
- * something is due, records how far each member's log is, and finishes creations and deletions of queues whose callers
- * went away half-way.
+ * The leader's background tasks. It sets a new cluster's secret and feature level, proposes time entries when a timer
+ * is due, schedules match vectors, and completes queue creations and deletions that their callers abandoned.
  */
 import type { ClusterTimeMs, GroupId, MonotonicMs } from "@kqueuey/base";
 import { ByteWriter } from "@kqueuey/base";
@@ -18,29 +17,31 @@ import {
 } from "@kqueuey/queue";
 import type { Pending } from "./proposals.ts";
 
-/** While anything is pending the state machine hears the time at least this often. */
+/** While any timer is pending, an entry advances the state machine's time at least this often. */
 const TIME_ENTRY_EVERY_MS = 10_000;
 const MATCH_VECTOR_EVERY_MS = 1_000;
 const UNFINISHED_CHECK_EVERY_MS = 1_000;
-/** Callers finish their own creations and deletions; one that is this old was left behind. */
+/** Callers complete their own creations and deletions. One that is unfinished for this long was abandoned. */
 const UNFINISHED_AFTER_MS = 3_000;
 const UNFINISHED_AT_ONCE = 16;
-/** The nodes of a new cluster have said by then what they can; one that is older is raised by an operator. */
+/** The nodes of a new cluster report their features within this time. After it, only an operator raises the level. */
 const LEVEL_WITHIN_MS = 30_000;
 
+/** The collaborators of {@link LeaderTasks}. */
 export interface LeaderDutiesOutside {
   readonly group: GroupId;
   machine(): QueueMachine;
   propose(command: Uint8Array, operations: number, pending: Pending | undefined): void;
   randomBytes(count: number): Uint8Array;
-  /** Whether the programs of all members read what this one may write. */
+  /** Returns true if all members support the newest feature level. */
   isLevelCommon(): boolean;
 }
 
+/** The background tasks of one period of leadership. */
 export class LeaderDuties {
   readonly #outside: LeaderDutiesOutside;
   #initProposed = false;
-  /** Of a cluster that this leader began: until when it may get the newest level. */
+  /** If this leader initialised the cluster, the deadline for raising it to the newest feature level. */
   #levelUntilMs = -Infinity;
   #lastVectorMs = -Infinity;
   #nextUnfinishedMs = 0;
@@ -57,7 +58,7 @@ export class LeaderDuties {
     this.#unfinishedSince.clear();
   }
 
-  /** Proposes what is due; true when an entry is wanted just to let time pass. */
+  /** Proposes the commands that are due. Returns true if an entry is needed only to advance cluster time. */
   run(nowMs: MonotonicMs, clusterNow: ClusterTimeMs, entriesInFlight: number): boolean {
     const machine = this.#outside.machine();
     if (!this.#initProposed && this.#outside.group === 0 && machine.secret === undefined) {
@@ -75,14 +76,14 @@ export class LeaderDuties {
       this.#nextUnfinishedMs = nowMs + UNFINISHED_CHECK_EVERY_MS;
       this.#resumeUnfinished(machine, nowMs);
     }
-    if (entriesInFlight > 0) return false; // The next entry to be applied tells the time anyway.
+    if (entriesInFlight > 0) return false; // The next applied entry advances the time anyway.
     if (machine.pending()) return true;
     const due = machine.nextDue();
     if (due === undefined) return false;
     return due <= clusterNow || clusterNow - machine.now >= TIME_ENTRY_EVERY_MS;
   }
 
-  /** A new cluster begins with all that its programs can; for an older one that is an operator's word. */
+  /** Raises a new cluster to the newest feature level once all members support it. */
   #giveLevel(): void {
     if (!this.#outside.isLevelCommon()) return;
     const untilMs = this.#levelUntilMs;
@@ -94,12 +95,14 @@ export class LeaderDuties {
     });
   }
 
-  /** A leader takes no entries while it hands over, and may lead on when nobody takes over. */
+  /**
+   * Proposes a command, calling `lost` so that it is retried. A leader rejects entries during a transfer that may fail.
+   */
   #proposeOrRepeat(command: Uint8Array, lost: () => void): void {
     this.#outside.propose(command, 1, { settled: () => undefined, lost });
   }
 
-  /** The match vector for the entry being closed, once a second. */
+  /** Returns a match vector for the entry being closed, at most once a second. */
   takeMatchVector(nowMs: MonotonicMs, make: () => MatchVector): MatchVector | undefined {
     if (nowMs - this.#lastVectorMs < MATCH_VECTOR_EVERY_MS) return undefined;
     this.#lastVectorMs = nowMs;
@@ -121,13 +124,13 @@ export class LeaderDuties {
       if (!seen.has(id)) this.#unfinishedSince.delete(id);
   }
 
-  /** First the step in the queue's group, then, once that is applied, the one in the catalogue. */
+  /** Completes a creation or deletion: first in the queue's group and, once that is applied, in the catalogue. */
   #resume(entry: CatalogueEntry): void {
     const { creation, name, placement, queueId } = entry;
     const about = { requestId: NO_REQUEST_ID, queueId };
     const first = new ByteWriter();
     const second = new ByteWriter();
-    // What to create is known while the name is only reserved.
+    // The catalogue holds the creation parameters only while the name is reserved.
     if (creation === undefined) {
       encodeDeleteQueue(first, about);
       encodeForgetQueue(second, about);

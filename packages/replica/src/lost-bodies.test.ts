@@ -1,3 +1,4 @@
+/** Tests how the leader withholds, undoes and discards the leases of messages whose bodies are lost. */
 import { clusterTime, duration, logIndex, monotonic } from "@kqueuey/base";
 import {
   encodeInitCluster,
@@ -20,20 +21,20 @@ import { creationOf, encoded, HandLog, sendOf } from "./testing/hand-log.ts";
 const QUEUE = queueId(1);
 const BODY = Uint8Array.of(1);
 
-/** A leader whose queue has four messages, some of whose bodies are lost. */
+/** A leader whose queue has four messages, some of whose bodies may be lost. */
 class Leader {
   readonly log = new HandLog();
   lost: readonly BodyRef[] = [];
-  /** What was proposed, in the order of the log. */
+  /** The kinds of the proposed commands, in order. */
   readonly ended: string[] = [];
   readonly #commands: Uint8Array[] = [];
-  /** Who waits for the last of it. */
+  /** The callbacks of the last proposal. */
   pending: Pending | undefined;
-  /** How often the store was asked what is lost. */
+  /** The number of times that the store was polled for lost bodies. */
   looks = 0;
-  /** The log takes nothing. */
+  /** While true, all proposals are lost. */
   isHandingOver = false;
-  /** Cluster time from which on it alone has granted. */
+  /** The cluster time since which only this node has made grants. */
   ledSince = 0;
   readonly givenUp = new GivenUp([], (_refs, done) => done(true));
   readonly bodies = new LostBodies({
@@ -66,7 +67,7 @@ class Leader {
     this.log.write(sendOf(QUEUE, ["c", "d"]));
   }
 
-  /** Receives all; the bodies at these places are lost. Gives the places of the messages that are handed out. */
+  /** Receives all messages with the bodies at `lostAt` lost, and returns the positions of the delivered ones. */
   receive(...lostAt: readonly number[]): number[] {
     const grant = this.log.receive(QUEUE, 4);
     this.lost = lostAt.map((at) => refOf(grant, at));
@@ -78,7 +79,7 @@ class Leader {
     return [...given.grant.sequences].map((each) => each - 1);
   }
 
-  /** What was proposed is applied; gives how many messages are in the queue, and how many of them leased. */
+  /** Applies the proposals and returns the numbers of all and of leased messages. */
   commit(): [messages: number, leased: number] {
     this.log.write(...this.#commands.splice(0));
     const { available = 0, inFlight = 0 } = this.log.machine.describe(QUEUE) ?? {};
@@ -95,7 +96,7 @@ describe("a message whose body is lost", () => {
   beforeEach(() => {
     leader = new Leader();
   });
-  /** The lease that the queue's messages get. */
+  /** The queue's visibility timeout. */
   const LEASE_MS = 30_000;
 
   test("is not handed out, and comes back before its lease ends", () => {

@@ -1,8 +1,8 @@
 /**
- * Messages whose bodies no replica has any more, as far as the others can be asked. The leader keeps each of them
- * leased to nobody while receives hand out the rest, and gives it back before the lease ends, so that neither a receive
- * count nor a dead-letter queue takes it for a message that a worker failed at. Back comes what was found after all, or
- * what an operator steps over: that is tombstoned under the lease that is held, a step which every program knows.
+ * Handles messages whose bodies are lost on every reachable replica. When a receive is granted such a message, the
+ * leader keeps the lease itself and delivers the rest. It undoes the lease before it expires, so that the message
+ * neither gains a receive count nor moves to a dead-letter queue. A message whose body is found again is redelivered.
+ * One that an operator discards is tombstoned under the held lease, a command that every version supports.
  */
 import type { LogIndex, MonotonicMs } from "@kqueuey/base";
 import { ByteWriter, logIndex, must } from "@kqueuey/base";
@@ -22,20 +22,21 @@ import { type GivenUp, keyOf } from "./given-up.ts";
 import type { Pending } from "./proposals.ts";
 
 const LOOK_EVERY_MS = 500;
-/** A lease is given back when this part of it is over. */
+/** The fraction of a lease after which it is undone. */
 const HELD_PART = 0.8;
 
+/** The collaborators of {@link LostBodies}. */
 export interface LostBodiesOutside {
   readonly store: Pick<GroupStore, "lostBodies">;
-  /** Each is tombstoned by whichever leader meets it while it is lost. */
+  /** The discarded messages. Any leader that is granted one while its body is lost tombstones it. */
   readonly givenUp: GivenUp;
   machine(): Pick<QueueMachine, "visitLiveBodies" | "describe" | "secret">;
-  /** Cluster time from which on this node alone has granted; infinite while it does not lead. */
+  /** Returns the cluster time since which only this node has made grants, or infinity unless it is the leader. */
   ledSince(): number;
   propose(command: Uint8Array, operations: number, pending: Pending | undefined): void;
 }
 
-/** A message whose body is lost, and where in the log that was. */
+/** A message whose body is lost, and the body's location in the log. */
 export interface LostMessage extends BodyRef {
   readonly queue: string;
   readonly messageId: string;
@@ -46,10 +47,11 @@ interface Held extends BodyRef {
   readonly sequence: Sequence;
   readonly token: FencingToken;
   untilMs: number;
-  /** The lease is being given back. */
+  /** True while the command that undoes the lease is in flight. */
   isReturning: boolean;
 }
 
+/** Lists lost messages and, on the leader, holds their leases. */
 export class LostBodies {
   readonly #outside: LostBodiesOutside;
   readonly #held = new Map<string, Held>();
@@ -65,7 +67,7 @@ export class LostBodies {
     if (this.#held.size === 0) return;
     const lost = this.#look(nowMs);
     for (const [key, held] of this.#held) {
-      // A short lease may end before the next look.
+      // Check the deadline on every tick, because a short lease may expire before the next poll.
       const isLost = lost?.has(key) ?? true;
       if (held.isReturning || (isLost && nowMs < held.untilMs)) continue;
       held.isReturning = true;
@@ -73,7 +75,7 @@ export class LostBodies {
         settled: () => {
           if (this.#held.get(key) === held) this.#held.delete(key);
         },
-        // The log may refuse it: then it is held a moment longer.
+        // If the proposal is lost, hold the lease a little longer and retry.
         lost: () => {
           held.isReturning = false;
           held.untilMs = this.#nowMs + LOOK_EVERY_MS;
@@ -82,19 +84,19 @@ export class LostBodies {
     }
   }
 
-  /** What is lost now; undefined between two looks. */
+  /** Returns the keys of the currently lost bodies, or undefined if the next poll is not due. */
   #look(nowMs: MonotonicMs): ReadonlySet<string> | undefined {
     if (nowMs < this.#nextLookMs) return undefined;
     this.#nextLookMs = nowMs + LOOK_EVERY_MS;
     return new Set(this.#outside.store.lostBodies().map(keyOf));
   }
 
-  /** Another node leads: what is held comes back when its lease ends. */
+  /** Forgets all held leases after a step-down. Their messages become available when the leases expire. */
   clear(): void {
     this.#held.clear();
   }
 
-  /** The grant, `passedMs` old, without the messages whose bodies are lost: those stay leased here. */
+  /** Removes the messages with lost bodies from a grant that is `passedMs` old, and holds their leases. */
   sift(grant: GrantedOutcome, records: readonly Uint8Array[], passedMs = 0): Granted {
     const kept = new Set<number>();
     for (let at = 0; at < records.length; at++) {
@@ -112,7 +114,7 @@ export class LostBodies {
     };
   }
 
-  /** Another try of a receive that met it as lost: its client has the lease now. False: it is being given back. */
+  /** Passes a held lease to a retried receive that could read the body. Returns false if the lease is being undone. */
   #handOver(grant: GrantedOutcome, at: number): boolean {
     const key = keyOf(refOf(grant, at));
     const held = this.#held.get(key);
@@ -125,7 +127,7 @@ export class LostBodies {
     return this.#outside.store.lostBodies().length;
   }
 
-  /** At most `limit` of them, by name. */
+  /** Returns up to `limit` lost messages with their queue names and message ids. */
   list(limit: number): readonly LostMessage[] {
     const machine = this.#outside.machine();
     const { secret } = machine;
@@ -144,9 +146,9 @@ export class LostBodies {
   }
 
   /**
-   * An operator does without these. Who leads ends them at once, or as soon as a receive meets them; every node is
-   * told, since the next may lead by then. One that is found until then is delivered after all. `done` is told whether
-   * this node will know it after a restart, too.
+   * Discards lost messages at an operator's request. The leader tombstones each one immediately if it holds its lease,
+   * and otherwise when a receive is granted it. Every node records the request because the leader may change. A message
+   * whose body is found before then is still delivered. `done` receives true once the request is durable.
    */
   giveUp(refs: readonly BodyRef[], isLeader: boolean, done: (ok: boolean) => void): void {
     for (const ref of refs) {
@@ -157,12 +159,12 @@ export class LostBodies {
         this.#settle(held, encodeTombstone);
       }
     }
-    // Remembered in any case: the tombstone may be lost with the leadership.
+    // Always record the discard, because the tombstone may be lost in a leader change.
     this.#outside.givenUp.add(refs, done);
   }
 
   #hold(grant: GrantedOutcome, at: number, passedMs: number): void {
-    // Another node may have led since, and have given it to the client.
+    // Another node may have been leader since the grant, and may have delivered the message to the client.
     if (grant.nowMs < this.#outside.ledSince()) return;
     const ref = refOf(grant, at);
     const held: Held = {
@@ -174,7 +176,7 @@ export class LostBodies {
       isReturning: false,
     };
     if (this.#outside.givenUp.has(ref)) this.#settle(held, encodeTombstone);
-    // The client may have it by an earlier answer to the same receive. If not, it is held already, or its lease ends.
+    // A replayed grant may have reached the client earlier. If not, the lease is held already or will expire.
     else if (!grant.replayed) this.#held.set(keyOf(ref), held);
   }
 
@@ -190,7 +192,7 @@ function refOf({ entries, offsets }: GrantedOutcome, at: number): BodyRef {
   return { entry: logIndex(must(entries[at], "an entry")), offset: must(offsets[at], "an offset") };
 }
 
-/** The grant's messages but those at the places that are lost. */
+/** Returns the grant without the messages at the positions for which `isLost` is true. */
 function without(grant: GrantedOutcome, isLost: (at: number) => boolean): GrantedOutcome {
   const stays = (_: unknown, at: number): boolean => !isLost(at);
   const sequences = grant.sequences.filter(stays);

@@ -1,10 +1,11 @@
+/** Tests the backward search for the newest match vector in a log. */
 import { clusterTime, incarnation, logIndex, nodeId, term, wallTime } from "@kqueuey/base";
 import { EntryBuilder } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import { expect, test } from "vitest";
 import { findNewestVector, type NewestVector } from "./newest-vector.ts";
 
-/** An entry of the log; its vector says that node 1 has `match`. */
+/** Builds an entry whose vector records `match` for node 1, or an entry without a vector. */
 function entryAt(index: number, match: number | undefined): Entry {
   const matchVector =
     match === undefined
@@ -15,7 +16,7 @@ function entryAt(index: number, match: number | undefined): Entry {
   return { index: logIndex(index), term: term(1), kind: "commands", data };
 }
 
-/** What is found in a log of so many entries, of which 20 are read at a time; and how many were read. */
+/** Searches a log of `last` entries that returns 20 per read. Returns the result and the number of entries read. */
 function find(
   last: number,
   vectors: ReadonlyMap<number, number>,

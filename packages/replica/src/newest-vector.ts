@@ -1,16 +1,17 @@
 /**
- * The newest match vector in a log. Its entry is applied once a leader says that it is committed; who votes for that
- * leader, and for whom, is to know it before: an old copy of a disk may ask.
+ * Finds the newest match vector in the log at startup. Its entry is applied only after a leader is elected, but the
+ * node needs the vector for that election, in which a node on a stale disk may take part.
  */
 import { type LogIndex, logIndex } from "@kqueuey/base";
 import { readMatchVector } from "@kqueuey/queue";
 import type { Entry, RecordedMatch } from "@kqueuey/raft";
 import type { GroupStore } from "@kqueuey/storage";
 
-/** Vectors come once a second: mostly one is among so many entries. Else four times as many are looked at. */
+/** The size of the first search window. A vector is logged every second. Each further window is four times larger. */
 const ENTRIES = 64;
 const READ_BYTES = 4 * 1_048_576;
 
+/** A match vector and the index of its entry. */
 export interface NewestVector {
   readonly index: LogIndex;
   readonly vector: readonly RecordedMatch[];
@@ -19,7 +20,7 @@ export interface NewestVector {
 type Log = Pick<GroupStore, "readEntries">;
 type Done = (found: NewestVector | undefined) => void;
 
-/** Looks at the entries after `after`, from `last` back. A log that can't be read has none: the start will say so. */
+/** Searches backwards from `last` to `after`, exclusive. Read errors are ignored here and reported later in startup. */
 export function findNewestVector(
   log: Log,
   { after, last }: Readonly<Record<"after" | "last", number>>,

@@ -1,4 +1,4 @@
-/** What a node is told before it starts, and whom it tells what happens. */
+/** The configuration of a node engine, and the events that it reports to its host. */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { Entry, RaftConfig, SoftState } from "@kqueuey/raft";
@@ -6,62 +6,63 @@ import type { GroupStoreLimits, MemberAddress, OpenRejection, SyncMode } from "@
 import type { ServedCall } from "./engine-request.ts";
 import type { ReplicaLimits } from "./outside.ts";
 
+/** The settings of one node. */
 export interface NodeConfig {
   readonly id: NodeId;
-  /** 16 bytes. */
+  /** The 16-byte cluster id. */
   readonly clusterId: Uint8Array;
-  /** Every node that founds the cluster, this one included. Once nodes came or went, the directory knows better. */
+  /** The initial members, including this node. After a membership change, the data directory takes precedence. */
   readonly founders: readonly NodeId[];
-  /** Where they are reached. Given, the directory keeps it, and is refused under other founders. */
+  /** The initial members' addresses. If given, they are stored, and opening with different members fails. */
   readonly addresses?: readonly MemberAddress[];
-  /** They are there without this node, which joins them if its directory is empty. */
+  /** True if the cluster already exists without this node, which joins it if its data directory is empty. */
   readonly joins?: boolean;
   readonly groups: readonly GroupId[];
-  /** What this node says that its program understands; for tests of clusters in which some are older. */
+  /** Overrides the features that this node advertises, for tests of mixed-version clusters. */
   readonly features?: readonly string[];
-  /** Begin a cluster from an empty directory when a majority is empty too and the others stay silent. */
+  /** Allows bootstrapping from an empty directory when a majority is empty and the other nodes do not respond. */
   readonly bootstrap: boolean;
   readonly raft: Partial<Omit<RaftConfig, "id">>;
   readonly limits: ReplicaLimits;
   readonly store: Partial<GroupStoreLimits>;
   readonly walSegmentBytes: number;
-  /** How the log's writes are made durable; asked when the directory is opened. */
+  /** Returns how WAL writes are made durable. It is called when the data directory is opened. */
   walSyncMode(): SyncMode;
-  /** How long a call waits for a leader's answer. */
+  /** How long a call waits for the leader's response. */
   readonly requestTimeoutMs: number;
-  /** Calls under way at once. */
+  /** The maximum number of calls in flight. */
   readonly callsMax: number;
-  /** What other nodes are told of this one. */
+  /** Returns the client URL that this node advertises to its peers. */
   clientUrl(): string;
-  /** What is wrong with this node, by name, for the others to show; without commas. */
+  /** Returns the names of this node's current conditions, for its peers to display. They must not contain commas. */
   conditions?(): readonly string[];
-  /** More of this node, for people: the engine passes it on unread. Short, since it goes out twice a second. */
+  /** Returns opaque node information for operators. It must be short, because it is sent twice a second. */
   about?(): string;
 }
 
-/** What the host is told. */
+/** The callbacks through which the engine notifies its host. */
 export interface NodeEvents {
-  /** The engine must not go on; the process is to end with this reason. */
+  /** The engine has stopped on a fatal error, and the process must exit. */
   fatal(reason: string): void;
   /**
-   * The directory cannot be used; the process is to end. That it holds something of a later program may only
-   * be found while the node runs.
+   * The data directory cannot be used, and the process must exit. Data in a newer format may be found only after the
+   * node has started.
    */
   refused(refusal: OpenRejection): void;
-  /** These are the nodes, by id, and where each is reached: told at the start, and when it changes. */
+  /** Reports the members and their addresses, ordered by id, at startup and after each change. */
   members?(members: readonly MemberAddress[]): void;
-  /** Something for the log. */
+  /** Writes an event to the log output. */
   log(
     level: "info" | "warn" | "error",
     event: string,
     fields: Readonly<Record<string, string | number>>,
   ): void;
-  /** A request that another node passed on was answered. */
+  /** Reports the completion of a request that another node forwarded. */
   served?(call: ServedCall): void;
-  /** Role, leader or term of a group changed. */
+  /** Reports a change of a group's role, leader or term. */
   roleChanged(group: GroupId, state: SoftState): void;
-  /** A checkpoint of a group began, or ended well or not. */
+  /** Reports that a checkpoint started, or that it ended, successfully or not. */
   checkpointing?(group: GroupId, running: boolean): void;
-  /** An entry was applied, and `machine` is the state after it: for auditors. Read only. */
+  /** Reports an applied entry, for auditing. `machine` is the state after it and must not be modified. */
   applied?(group: GroupId, entry: Entry, machine: QueueMachine): void;
 }

@@ -1,3 +1,4 @@
+/** Tests the record of when each queue last got a receive. */
 import { monotonic } from "@kqueuey/base";
 import { type QueueId, queueId } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
@@ -5,7 +6,7 @@ import { AskedTimes } from "./asked-times.ts";
 
 describe("when a queue was last asked for messages", () => {
   let times = new AskedTimes();
-  /** Queues that are there. */
+  /** The existing queues. */
   let alive: readonly QueueId[] = [];
   let looks = 0;
   const machine = {

@@ -1,10 +1,13 @@
-/** When each queue was last asked for messages: what tells a queue without workers from one whose workers are busy. */
+/**
+ * Tracks when each queue last got a receive, which distinguishes a queue without workers from one with busy workers.
+ */
 import type { MonotonicMs } from "@kqueuey/base";
 import type { QueueId, QueueMachine } from "@kqueuey/queue";
 
-/** Queues that are gone are forgotten when there are so many more than live ones. */
+/** Deleted queues are pruned each time the map grows past a multiple of this size. */
 const SPARE = 1_000;
 
+/** The time of the last receive on this leader, by queue. */
 export class AskedTimes {
   readonly #times = new Map<QueueId, MonotonicMs>();
 
@@ -16,7 +19,7 @@ export class AskedTimes {
     for (const id of this.#times.keys()) if (!alive.has(id)) this.#times.delete(id);
   }
 
-  /** Undefined: not since this node leads. */
+  /** Returns the time of the queue's last receive, or undefined if there was none since this node became leader. */
   of(queue: QueueId): MonotonicMs | undefined {
     return this.#times.get(queue);
   }

@@ -1,3 +1,4 @@
+/** Tests the filtering, sorting and pagination of queue statistics. */
 import { type QueueStats, queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { type FigureSources, listFigures } from "./figures.ts";
@@ -16,10 +17,10 @@ const ALL: Question = {
   limit: 100,
 };
 
-/** Queues of these names, each with its own figures: its number and a multiple of a power of ten. */
+/** Fake queues whose statistics are distinct multiples of their ids. */
 class Queues implements FigureSources {
   readonly all: readonly QueueStats[];
-  /** How often a queue's rates were worked out. */
+  /** The number of rate calculations. */
   asked = 0;
 
   constructor(...names: readonly string[]) {
@@ -117,7 +118,7 @@ describe("the figures of all queues", () => {
   test("have each queue's rates worked out once, however many are sorted by them", () => {
     const queues = new Queues(...Array.from({ length: 100 }, (_, at) => `q${(at * 37) % 100}`));
     queues.list({ sort: "sent", limit: 1 });
-    // For the order, for the page and for the total.
+    // For the sort, the page and the total.
     expect(queues.asked).toBe(100 + 1 + 1);
   });
 });

@@ -1,20 +1,22 @@
 /**
- * All queues at once, for lists of thousands: sorted here, where they are, and told a page at a time. What is told of a
- * queue is put together for those of the page alone.
+ * Lists the statistics of all queues. The leader filters, sorts and paginates them, because there may be thousands, and
+ * builds the full statistics only for the requested page.
  */
 import type { QueueId, QueueStats } from "@kqueuey/queue";
 import { firstOf } from "./first-of.ts";
 import type { FigureSort, LookAnswer, LookQuestion, SeenQueue } from "./look.ts";
 import type { Rates } from "./queue-rates.ts";
 
+/** The data from which queue statistics are built. */
 export interface FigureSources {
   readonly all: readonly QueueStats[];
-  /** Of them together. */
+  /** Returns the combined rates of these queues. */
   ratesOf(queues: readonly QueueStats[]): Rates;
   oldestSecond(queue: QueueId): number | undefined;
   waiting(queue: QueueId): number;
 }
 
+/** Returns one page of queue statistics and the totals of all queues. */
 export function listFigures(
   sources: FigureSources,
   question: Extract<LookQuestion, { kind: "figures" }>,
@@ -64,7 +66,9 @@ function byName(a: QueueStats, b: QueueStats): number {
   return a.name < b.name ? -1 : 1;
 }
 
-/** By age, what was sent last comes first, and empty queues before it. */
+/**
+ * Returns the ascending comparator for `sort`. By age, empty queues come first, then those with the newest messages.
+ */
 function comparisonBy(
   sort: FigureSort,
   { ratesOf, oldestSecond }: FigureSources,
@@ -91,7 +95,7 @@ function comparisonBy(
   }
 }
 
-/** Sorting asks for each many times. */
+/** Memoizes a sort key, because sorting requests each one many times. */
 function remembered(look: (queue: QueueStats) => number): (queue: QueueStats) => number {
   const known = new Map<QueueId, number>();
   return (queue) => {

@@ -1,3 +1,4 @@
+/** Tests the partial sort against a full sort. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { firstOf } from "./first-of.ts";

@@ -1,6 +1,8 @@
+/** Partial sorting, which selects one page from thousands of items without sorting all of them. */
+
 /**
- * The first `count` of `all` in the order of `compare`, in that order. Of thousands a page is wanted: most are compared
- * once, with the last that is still on it.
+ * Returns the first `count` items in the order of `compare`. Most items are compared only once, with the last item that
+ * is currently selected.
  */
 export function firstOf<T>(
   all: readonly T[],
@@ -10,7 +12,7 @@ export function firstOf<T>(
   if (count <= 0) return [];
   if (all.length <= 2 * count) return all.toSorted(compare).slice(0, count);
   const first: T[] = [];
-  /** Whatever comes after it is not among them. */
+  /** An item that sorts after this one cannot be in the result. */
   let last: T | undefined;
   for (const each of all) {
     if (last !== undefined && compare(each, last) >= 0) continue;

@@ -1,4 +1,4 @@
-/** What a leader is asked by who wants to see queues and messages, and takes none. */
+/** The read-only inspection queries that a leader serves (peek, explain, queue statistics), and their results. */
 import type {
   ExplainView,
   MessageView,
@@ -8,6 +8,7 @@ import type {
   Sequence,
 } from "@kqueuey/queue";
 
+/** A query about queues or messages that does not receive any message. */
 export type LookQuestion =
   | {
       readonly kind: "peek";
@@ -15,20 +16,20 @@ export type LookQuestion =
       readonly order: PeekOrder;
       readonly after: number;
       readonly limit: number;
-      /** How much of each body is wanted. */
+      /** The maximum number of bytes to return of each body. */
       readonly bodyBytes: number;
     }
   | {
       readonly kind: "explain";
       readonly queueId: QueueId;
-      /** The message's id, 16 bytes. */
+      /** The 16-byte message id. */
       readonly id: Uint8Array;
     }
   | {
       readonly kind: "figures";
-      /** Part of a name, whatever its case. */
+      /** A case-insensitive substring of the queue name. */
       readonly search: string;
-      /** Only these, by their whole names; none: all. */
+      /** The exact names of the queues to include. An empty list includes all queues. */
       readonly names: readonly string[];
       readonly sort: FigureSort;
       readonly descending: boolean;
@@ -36,6 +37,7 @@ export type LookQuestion =
       readonly limit: number;
     };
 
+/** The sort keys of the queue statistics. Their positions are the wire codes. */
 export const FIGURE_SORTS = [
   "name",
   "available",
@@ -46,28 +48,31 @@ export const FIGURE_SORTS = [
   "received",
   "deleted",
 ] as const;
+/** A sort key of the queue statistics. */
 export type FigureSort = (typeof FIGURE_SORTS)[number];
 
-/** A message as the index has it, and its body record as far as it is wanted. */
+/** A message's index state and its body record, truncated as requested. */
 export interface SeenMessage {
   readonly view: Omit<MessageView, "entry" | "offset">;
-  /** Without the end of its body; undefined when no disk has it any more. */
+  /** The record with its body truncated, or undefined if the body is lost on all replicas. */
   readonly record: Uint8Array | undefined;
-  /** Of the whole body. */
+  /** The length of the complete body. */
   readonly bodyLength: number;
 }
 
+/** The statistics of one queue. */
 export type SeenQueue = Omit<QueueStats, "taken" | "granted" | "gone"> & {
-  /** Cluster second in which the first message that is still there was sent; undefined when there is none. */
+  /** When the oldest remaining message was sent, in seconds of cluster time. Undefined if the queue is empty. */
   readonly oldestSecond: number | undefined;
-  /** Thousandths of a message a second. */
+  /** The rates, in thousandths of a message per second. */
   readonly sent: number;
   readonly received: number;
   readonly deleted: number;
-  /** Receives that wait. */
+  /** The number of waiting receives. */
   readonly waiting: number;
 };
 
+/** The result of an inspection query. */
 export type LookAnswer =
   | { readonly kind: "no-queue" }
   | {
@@ -78,19 +83,19 @@ export type LookAnswer =
   | {
       readonly kind: "explained";
       readonly why: Omit<ExplainView, "message" | "blocker">;
-      /** Undefined: it is gone. No body comes with it. */
+      /** The message without its body, or undefined if it no longer exists. */
       readonly message: SeenMessage | undefined;
       readonly blocker: SeenMessage["view"] | undefined;
-      /** Receives of the queue that wait. */
+      /** The number of receives waiting on the queue. */
       readonly waiting: number;
-      /** How long ago the last receive of the queue came to this leader; undefined when none did. */
+      /** The time since this leader got the queue's last receive, or undefined if it got none. */
       readonly askedAgoMs: number | undefined;
     }
   | {
       readonly kind: "figures";
       readonly queues: readonly SeenQueue[];
       readonly found: number;
-      /** Of all queues; its id and name say nothing. */
+      /** The totals of all queues, regardless of the filter. */
       readonly total: Omit<SeenQueue, "id" | "name" | "deadLetterQueue">;
       readonly queueCount: number;
     };

@@ -1,3 +1,4 @@
+/** Tests the peek, explain and queue statistics queries on a leader. */
 import { ByteWriter, encodeUtf8, monotonic, must, wallTime } from "@kqueuey/base";
 import {
   encodeBodyRecord,
@@ -20,7 +21,7 @@ const NOBODY = queueId(7);
 const SECRET = new Uint8Array(32);
 const BODIES = ["0123456789", "abc"];
 
-/** What a disk has of a message with this body. */
+/** Encodes the stored record of a message with this body. */
 function recordOf(body: string): Uint8Array {
   const about = { sentAtMs: wallTime(1), bodyMd5: new Uint8Array(16), sender: "" };
   const record = { ...about, traceHeader: undefined, attributes: [], body: encodeUtf8(body) };
@@ -29,11 +30,11 @@ function recordOf(body: string): Uint8Array {
   return writer.take();
 }
 
-/** A leader whose queue has two messages, three receives that wait, and one that came at 400 ms. */
+/** A leader whose queue has two messages and three waiting receives, the last of which arrived at 400 ms. */
 class Leader {
   readonly log = new HandLog();
   readonly looks: Looks;
-  /** What the disk gives; undefined: it can't be read. */
+  /** The records that the disk returns, or undefined if the read fails. */
   records: readonly Uint8Array[] | undefined = BODIES.map(recordOf);
   askedMs: number | undefined = 400;
 
@@ -50,7 +51,7 @@ class Leader {
     this.log.write(creationOf(QUEUE, "orders"), sendOf(QUEUE, BODIES));
   }
 
-  /** What people are told; the reply itself when that is none. */
+  /** Runs a query and returns its result, or the reply itself if it failed. */
   answer(question: LookQuestion): LookAnswer | EngineReply {
     const replies: EngineReply[] = [];
     this.looks.answer(question, (reply) => replies.push(reply));
@@ -69,14 +70,14 @@ class Leader {
     return this.answer({ kind: "explain", queueId: queue, id: must(id, "an id") });
   }
 
-  /** Thousandths of a message a second that were sent. */
+  /** The send rate, in thousandths of a message per second. */
   get sent(): number {
     const about = { search: "", names: [], sort: "name", descending: false } as const;
     const answer = this.answer({ kind: "figures", ...about, offset: 0, limit: 1 });
     return answer.kind === "figures" ? answer.total.sent : -1;
   }
 
-  /** Sends so many messages more. */
+  /** Sends `count` more messages. */
   send(count: number): void {
     this.log.write(
       sendOf(

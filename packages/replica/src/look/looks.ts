@@ -1,4 +1,6 @@
-/** Answers those who look, on the leader: from its index, with bodies read as those of answers are. */
+/**
+ * Serves inspection queries on the leader from its index. Bodies are read within the same budget as those of receives.
+ */
 import type { MonotonicMs } from "@kqueuey/base";
 import { type MessageView, type QueueMachine, readBodyRecord } from "@kqueuey/queue";
 import { LOST_BODY } from "@kqueuey/storage";
@@ -10,11 +12,13 @@ import { QueueRates, STILL } from "./queue-rates.ts";
 
 type Reply = (reply: EngineReply) => void;
 
+/** The collaborators of {@link Inspector}. */
 export interface LooksOutside {
   machine(): QueueMachine;
   readonly receives: Pick<Receives, "readBodies" | "waitingFor" | "askedMs">;
 }
 
+/** Executes peek, explain and queue statistics queries. */
 export class Looks {
   readonly #outside: LooksOutside;
   readonly #rates = new QueueRates();
@@ -24,7 +28,7 @@ export class Looks {
     this.#outside = outside;
   }
 
-  /** With every request that this leader gets. */
+  /** Samples the queues' counters if a sample is due. The leader calls it for every request. */
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     if (this.#rates.isDue(nowMs)) this.#rates.note(nowMs, this.#outside.machine().stats());
@@ -106,7 +110,7 @@ export class Looks {
     return listFigures(sources, question);
   }
 
-  /** The messages with what is wanted of their bodies, copied: the records have other users. */
+  /** Reads the messages' bodies and truncates them. The bytes are copied because the records are shared. */
   #see(
     views: readonly MessageView[],
     { bodyBytes, reply }: { readonly bodyBytes: number; readonly reply: Reply },

@@ -1,9 +1,10 @@
+/** Tests the calculation of send, receive and delete rates from sampled counters. */
 import { monotonic } from "@kqueuey/base";
 import { type QueueStats, queueId } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
 import { QueueRates, type Rates } from "./queue-rates.ts";
 
-/** A queue that so many messages came to, and went from; of leases it gave `granted`. */
+/** Builds a queue with these cumulative counts of sent, granted and deleted messages. */
 function queue(id: number, taken: number, granted = 0, gone = 0): QueueStats {
   const counts = { available: 0, inFlight: 0, delayed: 0, taken, granted, gone };
   return { id: queueId(id), name: `q${id}`, deadLetterQueue: 0, ...counts };

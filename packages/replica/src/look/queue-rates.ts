@@ -1,7 +1,7 @@
 /**
- * How fast queues take messages in and give them out. What they did since their creation is in their state already; two
- * notes of it, five to ten seconds old, are all that this keeps. Nothing runs for it: a leader notes when it is asked
- * for something, and where nobody asks nothing happens that would have a rate.
+ * Computes the send, receive and delete rates of queues. The state machine already has cumulative counters, so only the
+ * last two samples of them are kept, five seconds apart. There is no timer: the leader samples when it gets a request,
+ * and without requests there is no activity to measure.
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import type { QueueId, QueueStats } from "@kqueuey/queue";
@@ -15,21 +15,23 @@ interface Note {
   readonly counters: ReadonlyMap<QueueId, Counters>;
 }
 
-/** Thousandths of a message a second. */
+/** Rates in thousandths of a message per second. */
 export interface Rates {
   readonly sent: number;
   readonly received: number;
   readonly deleted: number;
 }
 
+/** The rates of an idle queue. */
 export const STILL: Rates = { sent: 0, received: 0, deleted: 0 };
 const NEW: Counters = { taken: 0, granted: 0, gone: 0 };
 
+/** The last two samples of all queues' counters. */
 export class QueueRates {
   #before: Note | undefined;
   #last: Note | undefined;
 
-  /** Whether the last note is five seconds old. */
+  /** Returns true if there is no sample yet or the last one is five seconds old. */
   isDue(nowMs: MonotonicMs): boolean {
     return this.#last === undefined || nowMs - this.#last.atMs >= NOTE_EVERY_MS;
   }
@@ -40,7 +42,7 @@ export class QueueRates {
     this.#last = { atMs: nowMs, counters };
   }
 
-  /** Those of the queues together: zeroes until there is something to compare with. */
+  /** Returns the combined rates of `queues`, which are zero until there is an earlier sample. */
   of(queues: readonly QueueStats[], nowMs: MonotonicMs): Rates {
     const note = this.#before ?? this.#last;
     const tookMs = nowMs - (note?.atMs ?? nowMs);
@@ -56,7 +58,7 @@ export class QueueRates {
     return { sent: rate(taken), received: rate(granted), deleted: rate(gone) };
   }
 
-  /** Another node leads, or another state came in place of this one. */
+  /** Drops all samples. */
   clear(): void {
     this.#before = undefined;
     this.#last = undefined;
