@@ -79,7 +79,7 @@ interface Transfer {
 
 const IDS = 7;
 const MESSAGES_MAX = 400;
-const PEACE_ROUNDS = 32;
+const FAULT_FREE_ROUNDS = 32;
 
 export class Schedule {
   readonly #random: Prng;
@@ -92,7 +92,7 @@ export class Schedule {
   /** The nodes that run on a restored disk, with the incarnation that is no longer valid. */
   readonly #restored = new Map<NodeId, number>();
   readonly #config: Omit<RaftConfig, "id">;
-  readonly #cut = new Set<NodeId>();
+  readonly #partitioned = new Set<NodeId>();
   #flights: Flight[] = [];
   /** The node that has just sent a vote or an acknowledgement and will crash next. */
   #bouncing: NodeId | undefined;
@@ -181,9 +181,9 @@ export class Schedule {
     if (roll <= 500) this.#deliverOne();
     else if (roll <= 640) this.#finishOneWrite();
     else if (roll <= 800) this.#tickOne();
-    else if (roll <= 900) this.#work();
+    else if (roll <= 900) this.#submitRequest();
     else if (roll <= 940) this.#moveData();
-    else this.#disturb();
+    else this.#injectFaults();
   }
 
   /** Delivers one message, usually the oldest, and sometimes duplicates it. */
@@ -198,7 +198,7 @@ export class Schedule {
   }
 
   #deliver(message: RaftMessage): void {
-    if (this.#cut.has(message.from) !== this.#cut.has(message.to)) return;
+    if (this.#partitioned.has(message.from) !== this.#partitioned.has(message.to)) return;
     const node = this.#node(message.to);
     node.raft?.step(monotonic(this.#nowMs), message);
     if (!this.#random.chance(this.#faults.gatherPermille, 1_000)) node.process();
@@ -218,7 +218,7 @@ export class Schedule {
     node.process();
   }
 
-  #work(): void {
+  #submitRequest(): void {
     const node = this.#random.pick(this.#leaders() ?? this.#nodes);
     const { raft } = node;
     if (raft === undefined) return;
@@ -266,8 +266,8 @@ export class Schedule {
   #arrive(lost: boolean): void {
     const transfer = must(this.#transfers.shift(), "transfer");
     const { from, to, checkpoint } = transfer;
-    if (!lost && this.#cut.has(from) === this.#cut.has(to)) {
-      this.#gatherAppends(to);
+    if (!lost && this.#partitioned.has(from) === this.#partitioned.has(to)) {
+      this.#batchAppends(to);
       if (this.#node(to).beginInstall(checkpoint)) {
         this.#counts.snapshots += 1;
         // The response travels back as a reverse transfer. If the installation fails, the leader sees a failure.
@@ -280,12 +280,12 @@ export class Schedule {
   }
 
   /** Sometimes steps pending appends just before a snapshot arrives, so that both end up in one `Ready`. */
-  #gatherAppends(to: NodeId): void {
+  #batchAppends(to: NodeId): void {
     if (!this.#random.chance(1, 2)) return;
     const node = this.#node(to);
     for (const { message } of this.#flights) {
       if (message.to !== to || message.kind !== "append-request") continue;
-      if (this.#cut.has(message.from) === this.#cut.has(to))
+      if (this.#partitioned.has(message.from) === this.#partitioned.has(to))
         node.raft?.step(monotonic(this.#nowMs), message);
     }
   }
@@ -302,23 +302,23 @@ export class Schedule {
     node.finishInstall(ok);
   }
 
-  #disturb(): void {
+  #injectFaults(): void {
     const random = this.#random;
     const faults = this.#faults;
     const node = random.pick(random.chance(1, 4) ? (this.#leaders() ?? this.#nodes) : this.#nodes);
-    const strikes = (permille: number): boolean => random.chance(permille, 1_000);
-    if (strikes(faults.crashPermille)) {
+    const occurs = (permille: number): boolean => random.chance(permille, 1_000);
+    if (occurs(faults.crashPermille)) {
       this.#crash(node);
       if (random.chance(1, 2)) this.#restart(node);
     }
     if (!node.alive && random.chance(1, 3)) this.#restart(node);
-    if (strikes(faults.wipePermille)) this.#wipe(node);
-    if (strikes(faults.restorePermille)) this.#copyOrRestore(node);
-    if (strikes(faults.membershipPermille)) this.#changeMembership();
-    if (strikes(faults.transferPermille)) this.#transfer();
-    if (strikes(faults.disconnectPermille)) this.#disconnect(node);
-    if (strikes(faults.partitionPermille)) this.#partition();
-    if (strikes(faults.compactPermille)) this.#compact(node);
+    if (occurs(faults.wipePermille)) this.#wipe(node);
+    if (occurs(faults.restorePermille)) this.#copyOrRestore(node);
+    if (occurs(faults.membershipPermille)) this.#changeMembership();
+    if (occurs(faults.transferPermille)) this.#transfer();
+    if (occurs(faults.disconnectPermille)) this.#disconnect(node);
+    if (occurs(faults.partitionPermille)) this.#partition();
+    if (occurs(faults.compactPermille)) this.#compact(node);
   }
 
   #crash(node: SimNode): void {
@@ -334,18 +334,18 @@ export class Schedule {
   }
 
   /** Returns true if `victim` may lose its state, which only a minority of the voters of any membership may at once. */
-  #mayForget(victim: SimNode): boolean {
+  #mayLoseState(victim: SimNode): boolean {
     let voters = IDS;
-    let forgetful = 0;
+    let stateLosses = 0;
     for (const node of this.#nodes) {
       const raft = node.raft;
       if (raft === undefined) return false;
       const { membership } = raft.status();
       const halves = [membership.members.filter((m) => m.role === "voter"), membership.outgoing];
       for (const half of halves) if (half.length > 0) voters = Math.min(voters, half.length);
-      if (node === victim ? this.#isMember(node) : this.#isForgetful(node)) forgetful += 1;
+      if (node === victim ? this.#isMember(node) : this.#hasLostState(node)) stateLosses += 1;
     }
-    return forgetful <= Math.floor((voters - 1) / 2);
+    return stateLosses <= Math.floor((voters - 1) / 2);
   }
 
   /** Returns true if some node's membership lists this node with another incarnation or as `joining`. */
@@ -358,7 +358,7 @@ export class Schedule {
     });
   }
 
-  #isForgetful(node: SimNode): boolean {
+  #hasLostState(node: SimNode): boolean {
     if (!this.#isMember(node)) return false;
     const status = node.raft?.status();
     if (status === undefined || status.probation || this.#isStale(node)) return true;
@@ -373,7 +373,7 @@ export class Schedule {
   }
 
   #wipe(node: SimNode): void {
-    if (!this.#mayForget(node)) return;
+    if (!this.#mayLoseState(node)) return;
     this.#counts.wipes += 1;
     this.#crash(node);
     node.disk = createDisk(undefined, this.#random.between(1, 10_000));
@@ -383,16 +383,16 @@ export class Schedule {
 
   /** Restores a disk copy that the group must detect as stale, if there is one. Otherwise it copies `node`'s disk. */
   #copyOrRestore(node: SimNode): void {
-    const old = provablyStale(this.#nodes, this.#copies).filter((each) => this.#mayForget(each));
+    const old = provablyStale(this.#nodes, this.#copies).filter((each) => this.#mayLoseState(each));
     if (old.length === 0) {
       // Keep most copies so that they have time to become stale.
       const isNew = !this.#copies.has(node.id) || this.#random.chance(1, 8);
       if (isNew) this.#copies.set(node.id, copyDisk(node.disk));
-      if (this.#random.chance(1, 4)) this.#workInPeace();
+      if (this.#random.chance(1, 4)) this.#runWithoutFaults();
       return;
     }
     const victim = this.#random.pick(old);
-    const copy = must(this.#copies.get(victim.id), "the old copy");
+    const copy = must(this.#copies.get(victim.id), "the stale copy");
     this.#counts.restores += 1;
     this.#restored.set(victim.id, copy.hardState.incarnation);
     this.#crash(victim);
@@ -401,12 +401,12 @@ export class Schedule {
   }
 
   /** Runs fault-free rounds. Copies become stale only when the group commits, which is rare during faults. */
-  #workInPeace(): void {
-    for (let round = 0; round < PEACE_ROUNDS; round++) {
+  #runWithoutFaults(): void {
+    for (let round = 0; round < FAULT_FREE_ROUNDS; round++) {
       const leader = this.#leaders()?.[0];
       if (round % 8 === 0) leader?.raft?.propose([vectorData(leader.raft.matchVector())]);
       leader?.process();
-      this.#calmRound();
+      this.#faultFreeRound();
     }
   }
 
@@ -417,7 +417,7 @@ export class Schedule {
     if (leader === undefined || raft === undefined) return;
     const change: MemberChange[] = [];
     // An operator would not remove voters while another voter has lost its state.
-    const mayShrink = !this.#nodes.some((node) => this.#isForgetful(node));
+    const mayShrink = !this.#nodes.some((node) => this.#hasLostState(node));
     for (let count = random.between(1, 3); count > 0; count--) {
       const id = nodeId(random.between(1, IDS));
       const member = raft.status().membership.members.find((candidate) => candidate.id === id);
@@ -456,13 +456,14 @@ export class Schedule {
   }
 
   #partition(): void {
-    if (this.#cut.size > 0) {
-      this.#cut.clear();
+    if (this.#partitioned.size > 0) {
+      this.#partitioned.clear();
       return;
     }
     const leader = this.#leaders()?.[0];
-    if (leader !== undefined && this.#random.chance(1, 2)) this.#cut.add(leader.id);
-    else for (const node of this.#nodes) if (this.#random.chance(1, 3)) this.#cut.add(node.id);
+    if (leader !== undefined && this.#random.chance(1, 2)) this.#partitioned.add(leader.id);
+    else
+      for (const node of this.#nodes) if (this.#random.chance(1, 3)) this.#partitioned.add(node.id);
   }
 
   #compact(node: SimNode): void {
@@ -475,7 +476,7 @@ export class Schedule {
 
   /** Stops all faults and checks that all members converge on the same log within a minute. */
   #heal(): void {
-    this.#cut.clear();
+    this.#partitioned.clear();
     this.#flights = [];
     for (const node of this.#nodes) this.#restart(node);
     const quiet = {
@@ -489,7 +490,7 @@ export class Schedule {
     const deadlineMs = this.#nowMs + 60_000;
     const before = this.#checker.committedIndex;
     for (let round = 0; this.#nowMs < deadlineMs; round++) {
-      this.#calmRound();
+      this.#faultFreeRound();
       const leader = this.#leaders()?.[0];
       if (round % 100 === 50 && this.#checker.committedIndex === before) {
         leader?.raft?.propose([encodeUtf8("healed")]);
@@ -498,16 +499,16 @@ export class Schedule {
       if (this.#checker.committedIndex > before && this.#isDone()) return;
     }
     const states = this.#nodes.map((node) => JSON.stringify(node.raft?.status()));
-    throw new LivenessViolation(`no progress in a healthy minute\n${states.join("\n")}`);
+    throw new LivenessViolation(`no progress within a minute after healing\n${states.join("\n")}`);
   }
 
-  #calmRound(): void {
+  #faultFreeRound(): void {
     this.#nowMs += 10;
     for (const node of this.#nodes) {
       node.raft?.tick(monotonic(this.#nowMs));
       node.process();
     }
-    for (let turn = 0; turn < 20 && (this.#flights.length > 0 || turn === 0); turn++) {
+    for (let pass = 0; pass < 20 && (this.#flights.length > 0 || pass === 0); pass++) {
       const batch = this.#flights;
       this.#flights = [];
       for (const { message } of batch) this.#deliver(message);
@@ -517,11 +518,11 @@ export class Schedule {
         if (node.snapshotRequests.length > 0) this.#beginTransfer(node);
         if (node.installing !== undefined) this.#finishInstall(node, true);
       }
-      while (this.#transfers.length > 0) this.#arriveCalmly();
+      while (this.#transfers.length > 0) this.#completeTransfer();
     }
   }
 
-  #arriveCalmly(): void {
+  #completeTransfer(): void {
     const { from, to, checkpoint } = must(this.#transfers.shift(), "transfer");
     const target = this.#node(to);
     if (target.beginInstall(checkpoint)) target.finishInstall(true);

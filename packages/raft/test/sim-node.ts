@@ -63,12 +63,12 @@ export interface Watcher {
   onRead(node: SimNode, read: ReadState): void;
 }
 
-const NOWHERE: LogPosition = { index: logIndex(0), term: term(0) };
-const NOBODY: Membership = { members: [], outgoing: [], lastIncarnation: incarnation(0) };
+const LOG_START: LogPosition = { index: logIndex(0), term: term(0) };
+const EMPTY_MEMBERSHIP: Membership = { members: [], outgoing: [], lastIncarnation: incarnation(0) };
 
 /** Creates the disk of a bootstrapped member or, without a membership, an empty disk that awaits admission. */
 export function createDisk(membership: Membership | undefined, boot: number): Disk {
-  const first = { index: logIndex(0), membership: membership ?? NOBODY };
+  const first = { index: logIndex(0), membership: membership ?? EMPTY_MEMBERSHIP };
   return {
     hardState: {
       term: term(0),
@@ -76,9 +76,9 @@ export function createDisk(membership: Membership | undefined, boot: number): Di
       incarnation: incarnation(membership === undefined ? 0 : 1),
       commit: logIndex(0),
     },
-    base: NOWHERE,
+    base: LOG_START,
     entries: [],
-    checkpoint: { ...NOWHERE, membership: first, recorded: [] },
+    checkpoint: { ...LOG_START, membership: first, recorded: [] },
     boot,
     probation: membership === undefined,
   };
@@ -112,7 +112,7 @@ export class SimNode {
   readonly id: NodeId;
   readonly #config: RaftConfig;
   readonly #random: Prng;
-  readonly #watcher: Watcher;
+  readonly #observer: Watcher;
   disk: Disk;
   /** Undefined while the node is down. */
   raft: Raft | undefined;
@@ -123,12 +123,12 @@ export class SimNode {
   /** The log including pending writes, as storage would read it. */
   #log: { base: LogPosition; entries: Entry[] };
 
-  constructor(options: { config: RaftConfig; disk: Disk; random: Prng }, watcher: Watcher) {
+  constructor(options: { config: RaftConfig; disk: Disk; random: Prng }, observer: Watcher) {
     this.#config = options.config;
     this.id = options.config.id;
     this.#random = options.random;
     this.disk = options.disk;
-    this.#watcher = watcher;
+    this.#observer = observer;
     this.#log = { base: this.disk.base, entries: [...this.disk.entries] };
   }
 
@@ -244,7 +244,7 @@ export class SimNode {
   /** Compacts the log up to `upTo`, which a checkpoint must cover. */
   compact(upTo: LogIndex): void {
     const { raft, disk } = this;
-    assert(upTo <= disk.checkpoint.index, "only what a checkpoint covers is dropped");
+    assert(upTo <= disk.checkpoint.index, "only checkpointed entries may be compacted");
     if (raft === undefined || upTo <= this.#log.base.index) return;
     const base = { index: upTo, term: term(must(this.entryAt(upTo), "entry").term) };
     this.#log = { base, entries: this.#log.entries.slice(upTo - this.#log.base.index) };
@@ -293,11 +293,11 @@ export class SimNode {
   #perform(raft: Raft, ready: Ready): void {
     if (ready.writeId !== undefined) {
       const { writeId, hardState, entries } = ready;
-      this.#watcher.onReady(this, ready);
+      this.#observer.onReady(this, ready);
       this.pending.push({ writeId, hardState, entries });
       appendTo(this.#log, entries);
-    } else this.#watcher.onReady(this, ready);
-    for (const message of ready.messages) this.#watcher.onSend(this, message);
+    } else this.#observer.onReady(this, ready);
+    for (const message of ready.messages) this.#observer.onSend(this, message);
     if (ready.committed !== undefined) {
       const { from, upTo, entries } = ready.committed;
       for (let at: number = from; at <= upTo; at++) {
@@ -306,13 +306,13 @@ export class SimNode {
       }
       raft.applied(upTo);
     }
-    for (const read of ready.readStates) this.#watcher.onRead(this, read);
+    for (const read of ready.readStates) this.#observer.onRead(this, read);
     this.reads.push(...ready.readEntries);
     this.snapshotRequests.push(...ready.sendSnapshots);
   }
 
   #apply(raft: Raft, entry: Entry): void {
-    this.#watcher.onApply(this, entry);
+    this.#observer.onApply(this, entry);
     const vector = readVector(entry);
     if (vector !== undefined) raft.recordMatchVector(entry, vector);
   }

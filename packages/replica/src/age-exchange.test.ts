@@ -6,7 +6,7 @@ import { AgeExchange } from "./age-exchange.ts";
 import { type AgeMessage, decodeAgeMessage, encodeAgeMessage } from "./wire/age-message.ts";
 
 /** Builds a generation whose chunks hold one record each. */
-function ageOf(
+function generationOf(
   startedAt: number,
   chunks: number,
   of: ArchivedGeneration["of"] = "calls",
@@ -61,14 +61,14 @@ class Nodes {
   /** Ticks node 1 at `nowMs`, delivers all resulting messages and returns a description of each. */
   run(nowMs: number): string[] {
     this.#exchange(nodeId(1)).tick(monotonic(nowMs));
-    const said: string[] = [];
+    const delivered: string[] = [];
     for (let next = this.sent.shift(); next !== undefined; next = this.sent.shift()) {
       const { from, to, message } = next;
-      if (said.length > 100) throw new Error("they talk for ever");
-      said.push(`${message.kind} to ${to}`);
+      if (delivered.length > 100) throw new Error("the exchange does not terminate");
+      delivered.push(`${message.kind} to ${to}`);
       if (!this.isLost(to, message)) this.deliver(from, to, message);
     }
-    return said;
+    return delivered;
   }
 
   deliver(from: NodeId, to: NodeId, message: AgeMessage): void {
@@ -86,22 +86,26 @@ class Nodes {
   }
 }
 
-describe("a replica that does not know earlier requests", () => {
+describe("DedupSync", () => {
   let nodes = new Nodes();
   beforeEach(() => {
     nodes = new Nodes();
   });
   const three = nodeId(3);
 
-  test("learns from each of the others what it lacks, each age from one of them, a chunk at a time", () => {
-    const [old, both, keys] = [ageOf(1_000, 2), ageOf(61_000, 1), ageOf(1_000, 3, "keys")];
+  test("a replica fetches each missing generation from one peer, one chunk at a time", () => {
+    const [old, both, keys] = [
+      generationOf(1_000, 2),
+      generationOf(61_000, 1),
+      generationOf(1_000, 3, "keys"),
+    ];
     nodes.give(1, old);
     nodes.give(2, old, both);
     nodes.give(3, both, keys);
-    const said = nodes.run(0);
+    const delivered = nodes.run(0);
     expect(nodes.known(1)).toEqual([old, both, keys]);
-    expect(said.slice(0, 2)).toEqual(["which to 2", "which to 3"]);
-    expect(said.filter((each) => each.startsWith("want"))).toEqual([
+    expect(delivered.slice(0, 2)).toEqual(["which to 2", "which to 3"]);
+    expect(delivered.filter((each) => each.startsWith("want"))).toEqual([
       "want to 2",
       "want to 3",
       "want to 3",
@@ -110,7 +114,7 @@ describe("a replica that does not know earlier requests", () => {
     expect(nodes.run(60_000)).toEqual([]);
   });
 
-  test("asks once a second who has not told yet, and nobody whose program does not know the question", () => {
+  test("a replica queries silent peers once a second and skips peers without the feature", () => {
     nodes.isLost = (to) => to === three;
     expect(nodes.run(0)).toEqual(["which to 2", "which to 3", "ages to 1"]);
     expect(nodes.run(999)).toEqual([]);
@@ -119,22 +123,22 @@ describe("a replica that does not know earlier requests", () => {
     expect(nodes.run(2_000)).toEqual([]);
   });
 
-  test("learns from one while the other is silent", () => {
-    nodes.give(2, ageOf(1_000, 1));
+  test("a replica fetches from one peer while the other is silent", () => {
+    nodes.give(2, generationOf(1_000, 1));
     nodes.isLost = (to) => to === three;
     nodes.run(0);
-    expect(nodes.known(1)).toEqual([ageOf(1_000, 1)]);
+    expect(nodes.known(1)).toEqual([generationOf(1_000, 1)]);
   });
 
-  test("asks all again when another state took the place of its own", () => {
-    nodes.give(2, ageOf(1_000, 1));
+  test("a replica queries all peers again after its state is replaced", () => {
+    nodes.give(2, generationOf(1_000, 1));
     nodes.run(0);
     nodes.restart(nodeId(1));
     nodes.run(1_000);
-    expect(nodes.known(1)).toEqual([ageOf(1_000, 1)]);
+    expect(nodes.known(1)).toEqual([generationOf(1_000, 1)]);
   });
 
-  test("does not ask for an age without records", () => {
+  test("a generation without chunks is not requested", () => {
     nodes.deliver(three, nodeId(1), {
       kind: "ages",
       ages: [{ of: "calls", startedAt: 1, endedAt: 2, chunks: 0 }],
@@ -142,47 +146,47 @@ describe("a replica that does not know earlier requests", () => {
     expect(nodes.sent).toEqual([]);
   });
 
-  test("gets all of an age although most of its questions are lost", () => {
-    nodes.give(2, ageOf(1_000, 4));
+  test("a generation is fetched completely even if most requests are lost", () => {
+    nodes.give(2, generationOf(1_000, 4));
     let count = 0;
     nodes.isLost = (_to, { kind }) => kind === "want" && ++count % 6 !== 0;
     for (let second = 0; second < 24; second++) nodes.run(second * 1_000);
-    expect(nodes.known(1)).toEqual([ageOf(1_000, 4)]);
+    expect(nodes.known(1)).toEqual([generationOf(1_000, 4)]);
   });
 
-  test("leaves alone who does not answer any more, with all that it told, and goes on with the next", () => {
-    nodes.give(2, ageOf(1_000, 1), ageOf(61_000, 1));
-    nodes.give(3, ageOf(121_000, 1));
+  test("all fetches from an unresponsive peer are abandoned and the next peer is used", () => {
+    nodes.give(2, generationOf(1_000, 1), generationOf(61_000, 1));
+    nodes.give(3, generationOf(121_000, 1));
     nodes.isLost = (to, { kind }) => kind === "want" && to === nodeId(2);
-    const said = Array.from({ length: 10 }, (_, second) => nodes.run(second * 1_000)).flat();
-    expect(said.filter((each) => each === "want to 2")).toHaveLength(6);
-    expect(nodes.known(1)).toEqual([ageOf(121_000, 1)]);
+    const delivered = Array.from({ length: 10 }, (_, second) => nodes.run(second * 1_000)).flat();
+    expect(delivered.filter((each) => each === "want to 2")).toHaveLength(6);
+    expect(nodes.known(1)).toEqual([generationOf(121_000, 1)]);
   });
 
-  test("learns from the others what the one that it asked does not give", () => {
-    const age = ageOf(1_000, 2);
+  test("a generation that the first peer does not deliver is fetched from another peer", () => {
+    const age = generationOf(1_000, 2);
     for (const id of [2, 3]) nodes.give(id, age);
     nodes.isLost = (to, { kind }) => kind === "want" && to === nodeId(2);
     for (let second = 0; second < 10; second++) nodes.run(second * 1_000);
     expect(nodes.known(1)).toEqual([age]);
   });
 
-  test("takes nothing of an age that is gone by then, and goes on with the next", () => {
-    nodes.give(2, ageOf(1_000, 2), ageOf(61_000, 1));
+  test("a generation that expires at the peer during the fetch is discarded and the next one is fetched", () => {
+    nodes.give(2, generationOf(1_000, 2), generationOf(61_000, 1));
     nodes.isLost = (_to, message) => {
       if (message.kind === "want" && message.chunk === 1) nodes.restart(nodeId(2));
-      if (message.kind === "want" && message.chunk === 1) nodes.give(2, ageOf(61_000, 1));
+      if (message.kind === "want" && message.chunk === 1) nodes.give(2, generationOf(61_000, 1));
       return false;
     };
     nodes.run(0);
-    expect(nodes.known(1)).toEqual([ageOf(61_000, 1)]);
-    nodes.deliver(nodeId(1), three, { kind: "want", age: ageOf(1_000, 2), chunk: 0 });
-    const [answer] = nodes.sent;
-    expect(answer?.message).toMatchObject({ kind: "chunk", records: new Uint8Array(0) });
+    expect(nodes.known(1)).toEqual([generationOf(61_000, 1)]);
+    nodes.deliver(nodeId(1), three, { kind: "want", age: generationOf(1_000, 2), chunk: 0 });
+    const [response] = nodes.sent;
+    expect(response?.message).toMatchObject({ kind: "chunk", records: new Uint8Array(0) });
   });
 
-  test("learns from the others what is gone by then at the one that it asked", () => {
-    const age = ageOf(1_000, 2);
+  test("a generation that expires at one peer is fetched from another peer", () => {
+    const age = generationOf(1_000, 2);
     for (const id of [2, 3]) nodes.give(id, age);
     nodes.isLost = (to, { kind }) => {
       if (kind === "want" && to === nodeId(2)) nodes.restart(to);
@@ -192,8 +196,8 @@ describe("a replica that does not know earlier requests", () => {
     expect(nodes.known(1)).toEqual([age]);
   });
 
-  test("takes only the chunk that it asked for, from whom it asked", () => {
-    const age = ageOf(1_000, 2);
+  test("a chunk is ignored unless it is the requested one from the requested peer", () => {
+    const age = generationOf(1_000, 2);
     nodes.give(2, age);
     nodes.isLost = (_to, { kind }) => kind === "want";
     nodes.run(0);
@@ -209,12 +213,12 @@ describe("a replica that does not know earlier requests", () => {
     expect(nodes.known(1)).toEqual([age]);
   });
 
-  test("hears nothing in what is no message", () => {
+  test("a malformed message is ignored", () => {
     expect(decodeAgeMessage(Uint8Array.of(99))).toBeUndefined();
     const exchange = new AgeExchange(() => new QueueMachine({ group: groupId(0) }), {
       others: () => [three],
       understands: () => true,
-      sendAges: () => expect.unreachable("nothing is answered"),
+      sendAges: () => expect.unreachable("no response is expected"),
     });
     exchange.onMessage(three, Uint8Array.of(99));
   });

@@ -10,9 +10,9 @@ import { decodeAgeMessage } from "./wire/age-message.ts";
 import { REQUEST_AGES } from "./wire/features.ts";
 
 /** The retry interval, because a request or its response may be lost. */
-const ASK_AGAIN_MS = 1_000;
+const RETRY_MS = 1_000;
 /** After this many retries without a response, the fetches from that peer are abandoned. */
-const TRIES_MAX = 5;
+const RETRIES_MAX = 5;
 
 /** The collaborators of {@link DedupSync}. */
 export interface AgeExchangeOutside {
@@ -36,9 +36,9 @@ export class AgeExchange {
   readonly #machine: () => QueueMachine;
   readonly #outside: AgeExchangeOutside;
   /** The peers that have sent their list of generations. */
-  readonly #heard = new Set<NodeId>();
+  readonly #listed = new Set<NodeId>();
   #fetches: Fetch[] = [];
-  #againAtMs = 0;
+  #retryAtMs = 0;
 
   constructor(machine: () => QueueMachine, outside: AgeExchangeOutside) {
     this.#machine = machine;
@@ -47,21 +47,21 @@ export class AgeExchange {
 
   /** Queries all peers again after a snapshot replaced the state, because a snapshot has no archived generations. */
   beginAnew(): void {
-    this.#heard.clear();
+    this.#listed.clear();
   }
 
   tick(nowMs: MonotonicMs): void {
-    if (nowMs < this.#againAtMs) return;
-    this.#againAtMs = nowMs + ASK_AGAIN_MS;
+    if (nowMs < this.#retryAtMs) return;
+    this.#retryAtMs = nowMs + RETRY_MS;
     const [fetch] = this.#fetches;
     if (fetch !== undefined) {
       fetch.tries += 1;
-      if (fetch.tries > TRIES_MAX) this.#leave(fetch.from);
-      this.#want();
+      if (fetch.tries > RETRIES_MAX) this.#abandon(fetch.from);
+      this.#requestChunk();
       return;
     }
     for (const peer of this.#outside.others()) {
-      if (this.#heard.has(peer) || !this.#outside.understands(peer, REQUEST_AGES)) continue;
+      if (this.#listed.has(peer) || !this.#outside.understands(peer, REQUEST_AGES)) continue;
       this.#outside.sendAges(peer, { kind: "which" });
     }
   }
@@ -70,83 +70,86 @@ export class AgeExchange {
     const message = decodeAgeMessage(bytes);
     switch (message?.kind) {
       case "which":
-        this.#outside.sendAges(from, { kind: "ages", ages: this.#known() });
+        this.#outside.sendAges(from, { kind: "ages", ages: this.#localGenerations() });
         return;
       case "ages":
-        this.#heard.add(from);
-        this.#choose(from, message.ages);
+        this.#listed.add(from);
+        this.#queueMissing(from, message.ages);
         return;
       case "want":
-        this.#give(from, message);
+        this.#sendChunk(from, message);
         return;
       case "chunk":
-        this.#take(from, message);
+        this.#receiveChunk(from, message);
         return;
       case undefined:
         return;
     }
   }
 
-  #leave(silent: NodeId): void {
+  #abandon(silent: NodeId): void {
     this.#fetches = this.#fetches.filter(({ from }) => from !== silent);
-    this.#askOthers(silent);
+    this.#queryOthers(silent);
   }
 
   /** Queries the other peers again after `peer` failed to deliver, because they may have the same generations. */
-  #askOthers(peer: NodeId): void {
-    this.#heard.clear();
-    this.#heard.add(peer);
+  #queryOthers(peer: NodeId): void {
+    this.#listed.clear();
+    this.#listed.add(peer);
   }
 
-  #known(): AgeOutline[] {
+  #localGenerations(): AgeOutline[] {
     return Array.from(this.#machine().archivedGenerations(), ({ chunks, ...age }) => ({
       ...age,
       chunks: chunks.length,
     }));
   }
 
-  #choose(from: NodeId, ages: readonly AgeOutline[]): void {
-    const known = [...this.#known(), ...this.#fetches.map(({ age }) => age)];
-    const names = new Set(known.map(nameOf));
-    const missing = ages.filter((age) => age.chunks > 0 && !names.has(nameOf(age)));
+  #queueMissing(from: NodeId, ages: readonly AgeOutline[]): void {
+    const known = [...this.#localGenerations(), ...this.#fetches.map(({ age }) => age)];
+    const names = new Set(known.map(keyOf));
+    const missing = ages.filter((age) => age.chunks > 0 && !names.has(keyOf(age)));
     const isIdle = this.#fetches.length === 0;
     for (const age of missing) this.#fetches.push({ from, age, chunks: [], tries: 0 });
-    if (isIdle) this.#want();
+    if (isIdle) this.#requestChunk();
   }
 
-  #want(): void {
+  #requestChunk(): void {
     const [fetch] = this.#fetches;
     if (fetch === undefined) return;
     const { age, from, chunks } = fetch;
     this.#outside.sendAges(from, { kind: "want", age, chunk: chunks.length });
   }
 
-  #give(to: NodeId, { age, chunk }: Extract<AgeMessage, { kind: "want" }>): void {
+  #sendChunk(to: NodeId, { age, chunk }: Extract<AgeMessage, { kind: "want" }>): void {
     let records = new Uint8Array(0);
     for (const known of this.#machine().archivedGenerations()) {
-      if (nameOf(known) === nameOf(age)) records = new Uint8Array(known.chunks[chunk] ?? records);
+      if (keyOf(known) === keyOf(age)) records = new Uint8Array(known.chunks[chunk] ?? records);
     }
     this.#outside.sendAges(to, { kind: "chunk", age, chunk, records });
   }
 
-  #take(from: NodeId, { age, chunk, records }: Extract<AgeMessage, { kind: "chunk" }>): void {
+  #receiveChunk(
+    from: NodeId,
+    { age, chunk, records }: Extract<AgeMessage, { kind: "chunk" }>,
+  ): void {
     const [fetch] = this.#fetches;
-    const isAsked =
-      fetch?.from === from && nameOf(fetch.age) === nameOf(age) && fetch.chunks.length === chunk;
-    if (!isAsked) return;
+    const isExpected =
+      fetch?.from === from && keyOf(fetch.age) === keyOf(age) && fetch.chunks.length === chunk;
+    if (!isExpected) return;
     fetch.tries = 0;
     // Copy the records, because the frame's buffer is reused.
     fetch.chunks.push(records.slice());
     const isGone = records.length === 0;
     if (isGone || fetch.chunks.length === fetch.age.chunks) {
       this.#fetches.shift();
-      if (isGone) this.#askOthers(from);
+      if (isGone) this.#queryOthers(from);
       else this.#machine().restoreGeneration({ ...fetch.age, chunks: fetch.chunks });
     }
-    this.#want();
+    this.#requestChunk();
   }
 }
 
-function nameOf({ of, startedAt }: AgeName): string {
+function keyOf({ of, startedAt }: AgeName): string {
   return `${of}-${startedAt}`;
 }

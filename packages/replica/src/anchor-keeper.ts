@@ -6,7 +6,7 @@ import type { MonotonicMs, WallTimeMs } from "@kqueuey/base";
 import type { ClusterClock } from "./cluster-clock.ts";
 import type { ReplicaOutside } from "./outside.ts";
 
-const EVERY_MS = 1_000;
+const WRITE_INTERVAL_MS = 1_000;
 
 /** Schedules anchor writes, with one write in flight at a time. */
 export class AnchorKeeper {
@@ -31,7 +31,7 @@ export class AnchorKeeper {
     this.#outside.keepAnchor(anchor, (ok) =>
       this.#outside.later(() => {
         this.#isWriting = false;
-        this.#nextMs = this.#nowMs + EVERY_MS;
+        this.#nextMs = this.#nowMs + WRITE_INTERVAL_MS;
         if (!ok) this.#clock.anchorFailed();
       }),
     );

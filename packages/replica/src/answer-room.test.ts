@@ -2,11 +2,11 @@
 import { logIndex, monotonic } from "@kqueuey/base";
 import type { BodyRef, GroupStore } from "@kqueuey/storage";
 import { expect, test } from "vitest";
-import { AnswerRoom } from "./answer-room.ts";
+import { AnswerRoom } from "./completeReads-budget.ts";
 
 const MIB = 1_048_576;
 /** The peak number of 1 MiB responses: the budget plus the reads that were in flight when it filled up. */
-const MOST = 32 + 15;
+const PEAK_RESPONSES = 32 + 15;
 type Records = readonly Uint8Array[];
 
 /** Creates a budget over a store whose bodies have `bytes` each. Reads complete when `completeReads` is called. */
@@ -14,16 +14,16 @@ function setUp(
   bytes: number,
   fails = false,
 ): {
-  readonly room: AnswerRoom;
+  readonly budget: AnswerRoom;
   readonly got: Records[];
   /** Whether the waiting grants have expired, and how many were dropped. */
   readonly over: { is: boolean; count: number };
   /** Returns the number of reads in flight. */
   readonly reading: () => number;
-  readonly answer: () => void;
+  readonly completeReads: () => void;
   receive(count: number): void;
 } {
-  const room = new AnswerRoom();
+  const budget = new AnswerRoom();
   const got: Records[] = [];
   const reads: (() => void)[] = [];
   const store: Pick<GroupStore, "readBodies"> = {
@@ -38,17 +38,17 @@ function setUp(
     },
   };
   const refs: BodyRef[] = [{ entry: logIndex(1), offset: 0 }];
-  const read = room.reader(store);
+  const read = budget.reader(store);
   const over = { is: false, count: 0 };
   const dropped = (): void => {
     over.count += 1;
   };
   return {
-    room,
+    budget,
     got,
     over,
     reading: () => reads.length,
-    answer: () => {
+    completeReads: () => {
       for (let count = 0; count < 20_000 && reads.length > 0; count++) reads.shift()?.();
     },
     receive: (count) => {
@@ -62,15 +62,15 @@ function setUp(
   };
 }
 
-test("large answers are read as others are out, in their order, until all are", () => {
-  const { room, got, answer, receive } = setUp(MIB);
+test("large responses are read in order as earlier ones are released, until all are served", () => {
+  const { budget, got, completeReads, receive } = setUp(MIB);
   receive(200);
-  answer();
-  expect(got.length).toBe(MOST);
+  completeReads();
+  expect(got.length).toBe(PEAK_RESPONSES);
   for (let i = 0; i < 200; i++) {
-    room.release(got[i] ?? []);
-    answer();
-    expect(got.length - i - 1).toBeLessThanOrEqual(MOST);
+    budget.release(got[i] ?? []);
+    completeReads();
+    expect(got.length - i - 1).toBeLessThanOrEqual(PEAK_RESPONSES);
   }
   expect(got.length).toBe(200);
 });
@@ -78,91 +78,91 @@ test("large answers are read as others are out, in their order, until all are", 
 test.each([
   [32 * MIB - 1, 1],
   [32 * MIB, 0],
-])("while answers of %i bytes are held %i more are read", (bytes, more) => {
-  const { reading, answer, receive } = setUp(bytes);
+])("while %i bytes of responses are held, %i more reads start", (bytes, more) => {
+  const { reading, completeReads, receive } = setUp(bytes);
   receive(1);
-  answer();
+  completeReads();
   receive(1);
   expect(reading()).toBe(more);
 });
 
-test("bodies of a grant that is over by then are not asked for", () => {
-  const { room, got, over, answer, receive } = setUp(MIB);
+test("the bodies of a grant that expired while waiting are not read", () => {
+  const { budget, got, over, completeReads, receive } = setUp(MIB);
   receive(60);
-  answer();
+  completeReads();
   const count = got.length;
   over.is = true;
-  for (const records of [...got]) room.release(records);
-  answer();
+  for (const records of [...got]) budget.release(records);
+  completeReads();
   expect([got.length, over.count]).toEqual([count, 60 - count]);
 });
 
-test("small answers never wait for each other", () => {
-  const { got, answer, receive } = setUp(1_000);
+test("small responses never wait for the budget", () => {
+  const { got, completeReads, receive } = setUp(1_000);
   receive(10_000);
-  answer();
+  completeReads();
   expect(got.length).toBe(10_000);
 });
 
-test("an answer that nobody releases holds the others up for some seconds", () => {
-  const { room, got, answer, receive } = setUp(40 * MIB);
+test("an unreleased response blocks others for at most ten seconds", () => {
+  const { budget, got, completeReads, receive } = setUp(40 * MIB);
   receive(17);
-  answer();
+  completeReads();
   expect(got.length).toBe(16);
-  room.tick(monotonic(9_999));
+  budget.tick(monotonic(9_999));
   expect(got.length).toBe(16);
-  room.tick(monotonic(10_000));
-  answer();
+  budget.tick(monotonic(10_000));
+  completeReads();
   expect(got.length).toBe(17);
 });
 
-test("answers of 64 KiB count, smaller ones don't", () => {
+test("a response counts against the budget from 64 KiB on", () => {
   for (const [bytes, counts] of [
     [65_535, false],
     [65_536, true],
   ] as const) {
-    const { room, got, answer, receive } = setUp(bytes);
+    const { budget, got, completeReads, receive } = setUp(bytes);
     receive(1);
-    answer();
+    completeReads();
     const [records = []] = got;
-    expect(room.holds(records)).toBe(counts);
-    room.release(records);
-    expect(room.holds(records)).toBe(false);
+    expect(budget.holds(records)).toBe(counts);
+    budget.release(records);
+    expect(budget.holds(records)).toBe(false);
   }
 });
 
-test("what is forgotten is let go when its own time is over, and not before", () => {
-  const { room, got, answer, receive } = setUp(MIB);
-  room.tick(monotonic(5_000));
+test("each unreleased response is released after its own timeout", () => {
+  const { budget, got, completeReads, receive } = setUp(MIB);
+  budget.tick(monotonic(5_000));
   receive(1);
-  answer();
-  room.tick(monotonic(8_000));
+  completeReads();
+  budget.tick(monotonic(8_000));
   receive(1);
-  answer();
-  const held = (): boolean[] => got.map((records) => room.holds(records));
-  room.tick(monotonic(14_999));
+  completeReads();
+  const held = (): boolean[] => got.map((records) => budget.holds(records));
+  budget.tick(monotonic(14_999));
   expect(held()).toEqual([true, true]);
-  room.tick(monotonic(15_000));
+  budget.tick(monotonic(15_000));
   expect(held()).toEqual([false, true]);
-  room.tick(monotonic(18_000));
+  budget.tick(monotonic(18_000));
   expect(held()).toEqual([false, false]);
 });
 
-test("sixteen are read at a time, and those that can't be read make room for the next", () => {
-  const { got, reading, answer, receive } = setUp(MIB, true);
+test("at most sixteen reads run at once, and a failed read frees its slot", () => {
+  const { got, reading, completeReads, receive } = setUp(MIB, true);
   receive(40);
   expect(reading()).toBe(16);
-  answer();
+  completeReads();
   expect(reading()).toBe(0);
   receive(17);
   expect(reading()).toBe(16);
   expect(got.length).toBe(0);
 });
 
-test("however many small answers had to wait, all are read when there is room", () => {
-  const room = new AnswerRoom();
+test("thousands of waiting cached reads all complete once the budget is released", () => {
+  const budget = new AnswerRoom();
   let bytes = 32 * MIB;
-  const read = room.reader({
+  const read = budget.reader({
     // Completes synchronously, like a cached read.
     readBodies: (refs, done) => done({ ok: true, value: refs.map(() => new Uint8Array(bytes)) }),
   });
@@ -179,6 +179,6 @@ test("however many small answers had to wait, all are read when there is room", 
   bytes = 10;
   for (let i = 0; i < 5_000; i++) receive();
   expect(got).toHaveLength(1);
-  room.release(got[0] ?? []);
+  budget.release(got[0] ?? []);
   expect(got).toHaveLength(5_001);
 });

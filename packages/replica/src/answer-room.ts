@@ -23,7 +23,7 @@ export interface LateGrant {
 export type ReadAnswer = (
   refs: readonly BodyRef[],
   done: StoreDone<Records>,
-  late: LateGrant,
+  queued: LateGrant,
 ) => void;
 
 /** The budget for the bodies of responses that are being sent. */
@@ -45,23 +45,23 @@ export class AnswerRoom {
   readonly #waiting = new Set<() => void>();
   #heldBytes = 0;
   #reading = 0;
-  #isBeginning = false;
+  #isDraining = false;
   #nowMs: MonotonicMs = monotonic(0);
 
   /** Returns a function that reads from `store` within this budget. */
   reader(store: Pick<GroupStore, "readBodies">): ReadAnswer {
-    return (refs, done, late) => {
+    return (refs, done, queued) => {
       const begin = (): void => {
         this.#reading += 1;
         store.readBodies(refs, (result) => {
           this.#reading -= 1;
           if (result.ok) this.#hold(result.value);
           done(result);
-          this.#next();
+          this.#startWaiting();
         });
       };
-      if (this.#waiting.size === 0 && this.#hasRoom) begin();
-      else this.#waiting.add(() => (late.isVoid() ? late.dropped() : begin()));
+      if (this.#waiting.size === 0 && this.#hasBudget) begin();
+      else this.#waiting.add(() => (queued.isVoid() ? queued.dropped() : begin()));
     };
   }
 
@@ -76,7 +76,7 @@ export class AnswerRoom {
     if (held === undefined) return;
     this.#held.delete(records);
     this.#heldBytes -= held.bytes;
-    this.#next();
+    this.#startWaiting();
   }
 
   tick(nowMs: MonotonicMs): void {
@@ -87,7 +87,7 @@ export class AnswerRoom {
     }
   }
 
-  get #hasRoom(): boolean {
+  get #hasBudget(): boolean {
     return this.#heldBytes < HELD_BYTES_MAX && this.#reading < READS_MAX;
   }
 
@@ -99,15 +99,15 @@ export class AnswerRoom {
     this.#held.set(records, { bytes, untilMs: this.#nowMs + HELD_FOR_MAX_MS });
   }
 
-  #next(): void {
+  #startWaiting(): void {
     // A cached read completes synchronously and re-enters this method. Let the outer loop continue, to avoid recursion.
-    if (this.#isBeginning) return;
-    this.#isBeginning = true;
+    if (this.#isDraining) return;
+    this.#isDraining = true;
     for (const begin of this.#waiting) {
-      if (!this.#hasRoom) break;
+      if (!this.#hasBudget) break;
       this.#waiting.delete(begin);
       begin();
     }
-    this.#isBeginning = false;
+    this.#isDraining = false;
   }
 }

@@ -15,56 +15,56 @@ import { creationOf, encoded, entryOf, sendOf } from "./testing/hand-log.ts";
 const ORDERS = queueId(1);
 const NOW = monotonic(5);
 
-describe("committed entries", () => {
+describe("Applier", () => {
   /** The notifications, in order. */
-  let told: string[] = [];
+  let events: string[] = [];
   let machine = new QueueMachine({ group: groupId(0) });
-  let applying = newApplying();
+  let applier = newApplier();
   let last = 0;
   beforeEach(() => {
-    told = [];
+    events = [];
     last = 0;
     machine = new QueueMachine({ group: groupId(0) });
-    applying = newApplying();
+    applier = newApplier();
   });
 
   /** Creates an applier for which a caller waits on the second command of each entry of term 2. */
-  function newApplying(): Applying {
+  function newApplier(): Applying {
     const take = (index: number, at: number) => {
-      const settled = ({ kind }: { kind: string }) => told.push(`${kind} in ${index}`);
+      const settled = ({ kind }: { kind: string }) => events.push(`${kind} in ${index}`);
       return at === 2 ? [undefined, { settled, lost: () => undefined }] : undefined;
     };
     const parts = {
       machine,
       appliedTerm: term(1),
       store: {
-        readEntries: () => told.push("read"),
-        bodiesBorn: (entry: number, count: number) => told.push(`${count} born in ${entry}`),
-        bodiesDied: (entry: number, count: number) => told.push(`${count} died in ${entry}`),
+        readEntries: () => events.push("read"),
+        bodiesBorn: (entry: number, count: number) => events.push(`${count} born in ${entry}`),
+        bodiesDied: (entry: number, count: number) => events.push(`${count} died in ${entry}`),
       },
       raft: {
-        applied: (index: number) => told.push(`applied ${index}`),
-        noteVector: (_: unknown, vector: MatchVector) => told.push(`match ${vector[0]?.match}`),
+        applied: (index: number) => events.push(`applied ${index}`),
+        noteVector: (_: unknown, vector: MatchVector) => events.push(`match ${vector[0]?.match}`),
       },
     };
-    const learners = {
+    const observers = {
       proposals: { take },
       clock: {
-        raiseFloor: (at: number) => told.push(`time ${at}`),
-        hearSettled: (at: number) => told.push(`term ${at}`),
+        raiseFloor: (at: number) => events.push(`time ${at}`),
+        hearSettled: (at: number) => events.push(`term ${at}`),
       },
       watch: {
         reached: (index: number, hash: string, nowMs: number) =>
-          told.push(`hash ${hash === machine.chainHash} of ${index} at ${nowMs}`),
+          events.push(`hash ${hash === machine.chainHash} of ${index} at ${nowMs}`),
       },
     };
     const outside = {
-      applied: ({ index }: Entry) => told.push(`${index}`),
-      newer: ({ what }: { what: string }) => told.push(`newer: ${what}`),
+      applied: ({ index }: Entry) => events.push(`${index}`),
+      newer: ({ what }: { what: string }) => events.push(`newer: ${what}`),
       later: () => undefined,
       failed: () => undefined,
     };
-    return new Applying(parts, learners, outside, monotonic(0));
+    return new Applying(parts, observers, outside, monotonic(0));
   }
 
   /** Commits entries with this data. An undefined item becomes a no-op entry. */
@@ -75,20 +75,20 @@ describe("committed entries", () => {
       if (data === undefined) return { ...about, kind: "noop", data: new Uint8Array(0) };
       return { ...about, kind: "commands", data };
     });
-    applying.add({ from: logIndex(last - datas.length + 1), upTo: logIndex(last), entries });
+    applier.add({ from: logIndex(last - datas.length + 1), upTo: logIndex(last), entries });
   }
   const run = (upTo = last): number | undefined => {
-    applying.beginTurn(NOW, upTo);
-    return applying.run();
+    applier.beginTurn(NOW, upTo);
+    return applier.run();
   };
 
-  test("are told of in an order that never has a body read that is not known, or is gone", () => {
+  test("the store learns of new bodies before outcomes are delivered, and of dead bodies afterwards", () => {
     const match = { node: nodeId(1), incarnation: incarnation(1), boot: 1, match: logIndex(44) };
     const purge = encoded(encodePurgeQueue, { requestId: NO_REQUEST_ID, queueId: ORDERS });
     commit([entryOf([creationOf(ORDERS, "orders")], 1_000)]);
     commit([entryOf([sendOf(ORDERS, ["a"]), purge], 2_000, [match]), undefined], 2);
     expect(run()).toBe(3);
-    expect(told).toEqual([
+    expect(events).toEqual([
       ...["time 1000", "term 1", "1"],
       ...["match 44", "time 2000", "term 2", "2"],
       "3",
@@ -97,27 +97,27 @@ describe("committed entries", () => {
       "1 died in 2",
       "applied 3",
     ]);
-    expect(applying.lastTerm).toBe(2);
+    expect(applier.lastTerm).toBe(2);
   });
 
-  test("wait while they may not be applied, and nobody is told then", () => {
-    expect(applying.lastTerm).toBe(1);
+  test("entries beyond the iteration's index limit are not applied and cause no notifications", () => {
+    expect(applier.lastTerm).toBe(1);
     commit([undefined, undefined, undefined]);
     expect(run(2)).toBe(2);
-    told = [];
+    events = [];
     expect(run(2)).toBeUndefined();
-    expect(told).toEqual([]);
+    expect(events).toEqual([]);
     expect(run(3)).toBe(3);
   });
 
-  test("are applied for 1 MiB or 1,024 operations in a turn, and what the last of them has more", () => {
+  test("one iteration stops after the entry that reaches 1 MiB or 1,024 operations", () => {
     const withBody = (bytes: number) => entryOf([sendOf(ORDERS, ["x".repeat(bytes)])], 0);
     const bodyBytes = 1_048_576 - withBody(524_288).length;
     const half = withBody(bodyBytes);
     expect(half.length).toBe(524_288);
     commit([half, half, half, half.slice(0, 20)]);
     expect(run()).toBe(2);
-    expect(applying.mayGoOn).toBe(false);
+    expect(applier.mayGoOn).toBe(false);
     expect(run()).toBe(4);
     commit([half, withBody(bodyBytes - 1), undefined]);
     expect(run()).toBe(7);
@@ -136,37 +136,37 @@ describe("committed entries", () => {
     expect(run()).toBe(11);
   });
 
-  test("of a later program end it: neither they nor what follows is applied", () => {
+  test("an entry in a newer format stops applying at that entry", () => {
     const later = entryOf([], 0);
     later[0] = 99;
     commit([undefined, later, undefined]);
     expect(run()).toBe(1);
-    expect(told).toContain("newer: entry 2");
+    expect(events).toContain("newer: entry 2");
     expect(run()).toBeUndefined();
-    expect(told.filter((each) => each.startsWith("newer"))).toHaveLength(1);
+    expect(events.filter((each) => each.startsWith("newer"))).toHaveLength(1);
   });
 
-  test("have the state's hash compared every 1,024 entries", () => {
+  test("the state hash is reported every 1,024 entries", () => {
     commit(Array.from({ length: 2_050 }, () => undefined));
     run();
-    expect(told.filter((each) => each.startsWith("hash"))).toEqual([
+    expect(events.filter((each) => each.startsWith("hash"))).toEqual([
       "hash true of 1024 at 5",
       "hash true of 2048 at 5",
     ]);
   });
 
-  test("wait for a snapshot that comes in, which takes the place of all that were to come", () => {
+  test("applying pauses during a snapshot installation, and the snapshot supersedes pending entries", () => {
     const age = { of: "calls", startedAt: 1, endedAt: 2, chunks: [new Uint8Array(0)] } as const;
     machine.restoreGeneration(age);
     commit([undefined, undefined]);
-    applying.isInstalling = true;
+    applier.isInstalling = true;
     expect(run()).toBeUndefined();
     const installed = new QueueMachine({ group: groupId(0) });
     installed.skip(logIndex(10));
-    applying.replaceMachine(installed, term(7));
+    applier.replaceMachine(installed, term(7));
     expect([...installed.archivedGenerations()]).toEqual([age]);
-    expect(applying.machine).toBe(installed);
-    expect(applying.lastTerm).toBe(7);
+    expect(applier.machine).toBe(installed);
+    expect(applier.lastTerm).toBe(7);
     last = 10;
     commit([undefined]);
     expect(run()).toBe(11);

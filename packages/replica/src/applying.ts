@@ -22,13 +22,13 @@ const BYTES_MAX = 1024 * 1024;
 const OPERATIONS_MAX = 1_024;
 
 /** The components of the replica that are notified of each applied entry. */
-interface Learners {
+interface EntryObservers {
   readonly proposals: Pick<Proposals, "take">;
   readonly clock: Pick<ClusterClock, "raiseFloor" | "hearSettled">;
   readonly watch: Pick<StateWatch, "reached">;
 }
 
-interface ApplyingParts extends Pick<ReplicaParts, "machine" | "appliedTerm"> {
+interface ApplierState extends Pick<ReplicaParts, "machine" | "appliedTerm"> {
   readonly store: Pick<GroupStore, "readEntries" | "bodiesBorn" | "bodiesDied">;
   readonly raft: Pick<Raft, "applied" | "noteVector">;
 }
@@ -42,16 +42,16 @@ export interface ApplyingOutside extends Pick<ReplicaOutside, "applied" | "newer
 export class Applying {
   /** True during a snapshot installation. Nothing is applied, because the snapshot supersedes all pending entries. */
   isInstalling = false;
-  readonly #store: ApplyingParts["store"];
-  readonly #raft: ApplyingParts["raft"];
-  readonly #learners: Learners;
+  readonly #store: ApplierState["store"];
+  readonly #raft: ApplierState["raft"];
+  readonly #observers: EntryObservers;
   readonly #outside: ApplyingOutside;
   readonly #committed: Committed;
   readonly #outcomes: { readonly pending: Pending; readonly outcome: Outcome }[] = [];
   #machine: QueueMachine;
   #lastTerm: Term;
   /** True once an entry in a newer format was found, which stops applying permanently. */
-  #isOver = false;
+  #isHalted = false;
   /** The time, index limit and counters of the current event-loop iteration. */
   #nowMs: MonotonicMs;
   #upTo = 0;
@@ -59,8 +59,8 @@ export class Applying {
   #operations = 0;
 
   constructor(
-    parts: ApplyingParts,
-    learners: Learners,
+    parts: ApplierState,
+    observers: EntryObservers,
     outside: ApplyingOutside,
     nowMs: MonotonicMs,
   ) {
@@ -68,7 +68,7 @@ export class Applying {
     this.#raft = parts.raft;
     this.#machine = parts.machine;
     this.#lastTerm = parts.appliedTerm;
-    this.#learners = learners;
+    this.#observers = observers;
     this.#outside = outside;
     this.#nowMs = nowMs;
     this.#committed = new Committed({
@@ -110,7 +110,7 @@ export class Applying {
 
   /** True if more entries may be applied in this iteration. */
   get mayGoOn(): boolean {
-    return !this.#isOver && this.#bytes < BYTES_MAX && this.#operations < OPERATIONS_MAX;
+    return !this.#isHalted && this.#bytes < BYTES_MAX && this.#operations < OPERATIONS_MAX;
   }
 
   /**
@@ -136,13 +136,13 @@ export class Applying {
   #isReadable(entry: Entry): boolean {
     const newer = entry.kind === "commands" ? newerEntry(entry.index, entry.data) : undefined;
     if (newer === undefined) return true;
-    this.#isOver = true;
+    this.#isHalted = true;
     this.#outside.newer(newer);
     return false;
   }
 
   #apply(entry: Entry): void {
-    const { proposals, watch } = this.#learners;
+    const { proposals, watch } = this.#observers;
     const pending = proposals.take(entry.index, entry.term);
     if (entry.kind === "commands") this.#applyCommands(entry, pending);
     else this.#machine.skip(entry.index);
@@ -164,7 +164,7 @@ export class Applying {
             },
           };
     this.#operations += this.#machine.apply(entry.index, entry.data, sink);
-    const { clock } = this.#learners;
+    const { clock } = this.#observers;
     const vector = readMatchVector(entry.data);
     if (vector !== undefined) this.#raft.recordMatchVector(entry, vector);
     clock.raiseFloor(this.#machine.now);

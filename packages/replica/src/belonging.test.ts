@@ -41,7 +41,7 @@ function found(data: {
       },
       readEntries: ({ from, bytesMax }, done) => {
         expect(bytesMax).toBe(1_048_576);
-        expect(from, "the log has no more").toBeLessThan(5 + log.length);
+        expect(from, "the read is within the log").toBeLessThan(5 + log.length);
         const each = log[from - 5];
         if (each === "failed") done({ ok: false, failure: { code: "io", message: "" } });
         else if (each === "compacted" || each === undefined) done({ ok: true, value: "compacted" });
@@ -61,22 +61,22 @@ function found(data: {
 }
 
 test.each([
-  ["its checkpoint names them", { members: [1, 2, 3] }, undefined],
-  ["its checkpoint names fewer", { members: [1, 2], vote: 1 }, [1, 2]],
-  ["its checkpoint names others", { members: [1, 2, 4] }, [1, 2, 4]],
+  ["its checkpoint lists the configured members", { members: [1, 2, 3] }, undefined],
+  ["its checkpoint lists fewer members", { members: [1, 2], vote: 1 }, [1, 2]],
+  ["its checkpoint lists different members", { members: [1, 2, 4] }, [1, 2, 4]],
   ["it is empty", {}, undefined],
-  ["it voted for nobody", { vote: 0 }, undefined],
-  ["it voted for one of them", { vote: 3 }, undefined],
-  ["it voted for another", { vote: 4 }, [4]],
-  ["its log names some of them", { log: [[1], "noop", [2]] }, undefined],
-  ["its log names another at its end", { vote: 5, log: [[3, 1], [], [4]] }, [1, 3, 4, 5]],
-  ["its log can't be read on", { log: [[1, 4], "failed", [5]] }, [1, 4]],
-  ["its log is gone", { log: ["compacted", [4]] }, undefined],
-] as const)("whose data a directory has when %s", (_, data, expected) => {
+  ["it has not voted", { vote: 0 }, undefined],
+  ["it voted for a configured member", { vote: 3 }, undefined],
+  ["it voted for an unknown node", { vote: 4 }, [4]],
+  ["its log lists only configured members", { log: [[1], "noop", [2]] }, undefined],
+  ["the end of its log lists an unknown node", { vote: 5, log: [[3, 1], [], [4]] }, [1, 3, 4, 5]],
+  ["its log is partly unreadable", { log: [[1, 4], "failed", [5]] }, [1, 4]],
+  ["its log is compacted", { log: ["compacted", [4]] }, undefined],
+] as const)("a directory is checked for conflicting members when %s", (_, data, expected) => {
   expect(found(data)).toEqual(expected);
 });
 
-test("a start with other nodes is refused with the names of both", () => {
+test("the mismatch error lists both the found and the expected members", () => {
   expect(otherMembers(ids(4), ids(1, 2))).toEqual({
     kind: "other-members",
     found: [{ id: 4, address: "" }],

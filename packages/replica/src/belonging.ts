@@ -30,13 +30,13 @@ export function findOtherMembers(
   const { hardState, base, last } = store.recovered;
   const seen = new Set<NodeId>();
   if (hardState !== undefined && hardState.vote !== 0) seen.add(hardState.vote);
-  const judge = (): void => {
+  const compare = (): void => {
     const isKnown = [...seen].every((id) => expected.has(id));
     done(isKnown ? undefined : [...seen].sort((one, other) => one - other));
   };
-  const readOn = (from: number): void => {
+  const readFrom = (from: number): void => {
     if (from > last.index) {
-      judge();
+      compare();
       return;
     }
     const range = { from: logIndex(from), upTo: last.index, bytesMax: CHUNK_BYTES };
@@ -47,11 +47,11 @@ export function findOtherMembers(
         const vector = kind === "commands" ? readMatchVector(data) : undefined;
         for (const { node } of vector ?? []) seen.add(node);
       }
-      if (entries.length === 0) judge();
-      else readOn(from + entries.length);
+      if (entries.length === 0) compare();
+      else readFrom(from + entries.length);
     });
   };
-  readOn(base.index + 1);
+  readFrom(base.index + 1);
 }
 
 /** Builds the startup error for a data directory that belongs to other members. */

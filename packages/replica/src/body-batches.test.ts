@@ -15,7 +15,7 @@ function machineWith(bodies: readonly [entry: number, queue: QueueId][]) {
   return machine;
 }
 
-test("every living body is in one batch, with others of its queue", () => {
+test("every live body appears in exactly one batch, grouped by queue", () => {
   const [one, two] = [queueId(1), queueId(2)];
   const entries = [1, 65_535, 65_536, 65_537, 131_071, 131_072];
   const machine = machineWith([
@@ -35,7 +35,7 @@ test("every living body is in one batch, with others of its queue", () => {
   expect(progress.at(-1)).toBe(1);
 });
 
-test("a batch has 256 bodies at most", () => {
+test("a batch contains at most 256 bodies", () => {
   const bodies = Array.from({ length: 600 }, (): [number, QueueId] => [1, queueId(1)]);
   const batches = [...bodyBatches(machineWith(bodies), logIndex(1), () => undefined)];
   expect(batches.map(({ refs }) => refs.length)).toEqual([256, 256, 88]);

@@ -4,8 +4,8 @@ import type { QueueId, QueueMachine } from "@kqueuey/queue";
 import type { BodyRef } from "@kqueuey/storage";
 
 /** The maximum number of bodies in a batch, and the number of entries scanned at a time. */
-const BODIES = 256;
-const ENTRIES = 65_536;
+const BATCH_BODIES_MAX = 256;
+const SCAN_ENTRIES = 65_536;
 
 /** References to message bodies of one queue. */
 export interface BodyBatch {
@@ -21,8 +21,8 @@ export function* bodyBatches(
   last: LogIndex,
   progress: (part: number) => void,
 ): Generator<BodyBatch, void> {
-  for (let from = 0; from <= last; from += ENTRIES) {
-    const upTo = logIndex(from + ENTRIES - 1);
+  for (let from = 0; from <= last; from += SCAN_ENTRIES) {
+    const upTo = logIndex(from + SCAN_ENTRIES - 1);
     yield* batchesOf(machine, { from: logIndex(from), upTo });
     progress(Math.min(1, upTo / last));
   }
@@ -36,7 +36,7 @@ function batchesOf(
   const batches: BodyBatch[] = [];
   machine.visitLiveBodies(range, (entry, offset, queueId) => {
     let refs = open.get(queueId);
-    if (refs === undefined || refs.length === BODIES) {
+    if (refs === undefined || refs.length === BATCH_BODIES_MAX) {
       refs = [];
       open.set(queueId, refs);
       batches.push({ queueId, refs });

@@ -5,17 +5,17 @@ import { Bootstrap, foundingMembers } from "./bootstrap.ts";
 
 const [two, three] = [nodeId(2), nodeId(3)];
 
-test("an empty directory begins a cluster only when every peer is empty too", () => {
+test("an empty node bootstraps a cluster only when every peer is empty too", () => {
   const bootstrap = new Bootstrap([two, three]);
   expect(bootstrap.decide(false, 0)).toBe("wait");
   bootstrap.onGreeting(two, "fresh", term(0));
   expect(bootstrap.decide(false, 0)).toBe("wait");
-  expect(bootstrap.whyWaiting()).toContain(`no answer yet from ${three}`);
+  expect(bootstrap.whyWaiting()).toContain(`no response yet from ${three}`);
   bootstrap.onGreeting(three, "new", term(0));
   expect(bootstrap.decide(false, 0)).toBe("begin");
 });
 
-test("a peer that ever voted makes it a node that lost its memory", () => {
+test("an empty node enters probation if any peer has taken part in an election", () => {
   const bootstrap = new Bootstrap([two, three]);
   bootstrap.onGreeting(two, "new", term(1));
   expect(bootstrap.decide(false, 0)).toBe("probation");
@@ -23,7 +23,7 @@ test("a peer that ever voted makes it a node that lost its memory", () => {
   expect(bootstrap.decide(true, 60_000)).toBe("probation");
 });
 
-test("a node that is not listed counts when it knows the cluster, and not when it is empty", () => {
+test("an unlisted node counts if it has cluster data, but not if it is empty", () => {
   const [four, five] = [nodeId(4), nodeId(5)];
   const bootstrap = new Bootstrap([two, three]);
   bootstrap.onGreeting(four, "fresh", term(0));
@@ -33,7 +33,7 @@ test("a node that is not listed counts when it knows the cluster, and not when i
   expect(bootstrap.decide(false, 0)).toBe("probation");
 });
 
-test("the operator's word replaces the answers of a minority that stays silent", () => {
+test("the bootstrap flag overrides a silent minority after a timeout", () => {
   const bootstrap = new Bootstrap([two, three]);
   expect(bootstrap.decide(true, 60_000)).toBe("wait");
   bootstrap.onGreeting(three, "fresh", term(0));
@@ -49,7 +49,7 @@ test.each([
   [4, 2],
   [5, 2],
 ])(
-  "of %i nodes %i others must speak when the operator stands for the silent ones",
+  "with the bootstrap flag, a cluster of %i nodes needs responses from %i peers",
   (count, needed) => {
     const peers = Array.from({ length: count - 1 }, (_, at) => nodeId(at + 2));
     const bootstrap = new Bootstrap(peers);
@@ -62,7 +62,7 @@ test.each([
   },
 );
 
-test("a cluster begins with all of its nodes as voters, in their order", () => {
+test("the initial membership has all nodes as voters, ordered by id", () => {
   expect(foundingMembers([three, two])).toEqual({
     members: [
       { id: 2, incarnation: 1, role: "voter" },

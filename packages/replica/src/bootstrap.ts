@@ -15,12 +15,12 @@ import type { DirectoryState } from "./wire/frame.ts";
 export type BootstrapDecision = "wait" | "begin" | "probation";
 
 /** How long to wait for silent peers before the bootstrap flag overrides them. */
-const SILENT_MS = 3_000;
+const SILENT_PEER_TIMEOUT_MS = 3_000;
 
 /** Collects the peers' directory states and makes the bootstrap decision. */
 export class Bootstrap {
   readonly #peers: readonly NodeId[];
-  readonly #answers = new Map<NodeId, "empty" | "known">();
+  readonly #responses = new Map<NodeId, "empty" | "known">();
 
   /** `peers` are all other configured nodes. */
   constructor(peers: readonly NodeId[]) {
@@ -30,7 +30,7 @@ export class Bootstrap {
   /** Records the state of a peer's data directory. */
   onGreeting(from: NodeId, state: DirectoryState, term: Term): void {
     const empty = state === "fresh" || (state === "new" && term === 0);
-    this.#answers.set(from, empty ? "empty" : "known");
+    this.#responses.set(from, empty ? "empty" : "known");
   }
 
   /**
@@ -38,17 +38,18 @@ export class Bootstrap {
    */
   decide(isForced: boolean, waitedMs: number): BootstrapDecision {
     // Any node with cluster data counts, even an unlisted one, since all configured nodes may have been replaced.
-    if ([...this.#answers.values()].includes("known")) return "probation";
-    const heard = this.#peers.filter((peer) => this.#answers.has(peer)).length;
+    if ([...this.#responses.values()].includes("known")) return "probation";
+    const responded = this.#peers.filter((peer) => this.#responses.has(peer)).length;
     const nodes = this.#peers.length + 1;
-    const needed = isForced && waitedMs >= SILENT_MS ? Math.floor(nodes / 2) : nodes - 1;
-    return heard >= needed ? "begin" : "wait";
+    const needed =
+      isForced && waitedMs >= SILENT_PEER_TIMEOUT_MS ? Math.floor(nodes / 2) : nodes - 1;
+    return responded >= needed ? "begin" : "wait";
   }
 
   /** Explains to an operator why the node is still waiting. */
   whyWaiting(): string {
-    const missing = this.#peers.filter((peer) => !this.#answers.has(peer)).join(", ");
-    return `its disk is empty: it asks the others whether theirs are too; no answer yet from ${missing}`;
+    const missing = this.#peers.filter((peer) => !this.#responses.has(peer)).join(", ");
+    return `empty data directory: checking that the peers are empty too before bootstrapping; no response yet from ${missing}`;
   }
 }
 

@@ -28,19 +28,19 @@ function readFrom(disk: MemoryDisk): ClockAnchor | undefined {
 }
 
 function writeTo(disk: MemoryDisk): boolean[] {
-  const told: boolean[] = [];
-  writeAnchor({ disk, crc32 }, { group: GROUP, anchor: ANCHOR }, (ok) => told.push(ok));
+  const results: boolean[] = [];
+  writeAnchor({ disk, crc32 }, { group: GROUP, anchor: ANCHOR }, (ok) => results.push(ok));
   disk.run();
-  return told;
+  return results;
 }
 
-describe("the anchor of cluster time", () => {
-  test("is the same bytes in every version of the program", () => {
+describe("the clock anchor file", () => {
+  test("the anchor encoding is stable across versions", () => {
     expect(toHex(BYTES)).toBe("4b514341010700000000000000020100000000010001000000a5e7141d");
     expect(decodeAnchor(BYTES, crc32)).toEqual(ANCHOR);
   });
 
-  test("is there after a restart, or the one before it when it could not be written", () => {
+  test("an anchor survives a restart, and a failed write keeps the previous one", () => {
     const disk = new MemoryDisk();
     expect(readFrom(disk)).toBeUndefined();
     expect(writeTo(disk)).toEqual([true]);
@@ -51,7 +51,7 @@ describe("the anchor of cluster time", () => {
     expect(readFrom(disk)).toBeUndefined();
   });
 
-  test("is none with another byte, with fewer or with more", () => {
+  test("an anchor with a changed, missing or extra byte is rejected", () => {
     for (let at = 0; at < BYTES.length; at++) {
       const other = BYTES.slice();
       other[at] = (BYTES[at] ?? 0) ^ 1;
@@ -61,7 +61,7 @@ describe("the anchor of cluster time", () => {
     expect(decodeAnchor(Uint8Array.of(...BYTES, 0), crc32)).toBeUndefined();
   });
 
-  test("of a later version, or what is another file, is none although its checksum is right", () => {
+  test("an anchor with a wrong magic number or a newer version is rejected despite a valid checksum", () => {
     for (const at of [0, 4]) {
       const other = BYTES.slice();
       other[at] = (BYTES[at] ?? 0) + 1;
@@ -71,39 +71,39 @@ describe("the anchor of cluster time", () => {
   });
 });
 
-describe("the keeper of the anchor", () => {
+describe("AnchorWriter", () => {
   /** Creates a writer on a single leader and records the anchors that it writes. */
   const leading = () => {
     const clock = new ClusterClock();
-    const kept: ClockAnchor[] = [];
+    const written: ClockAnchor[] = [];
     const ends: ((ok: boolean) => void)[] = [];
-    const keeper = new AnchorKeeper(clock, {
+    const writer = new AnchorKeeper(clock, {
       keepAnchor: (anchor, done) => {
-        kept.push(anchor);
+        written.push(anchor);
         ends.push(done);
       },
       later: (task) => task(),
     });
     clock.startLeading(term(3), monotonic(0));
     const tick = (nowMs: number, wallMs: number): number => {
-      keeper.tick(monotonic(nowMs), wallTime(wallMs));
-      return kept.length;
+      writer.tick(monotonic(nowMs), wallTime(wallMs));
+      return written.length;
     };
-    return { clock, kept, tick, end: (ok: boolean) => ends.shift()?.(ok) };
+    return { clock, kept: written, tick, end: (ok: boolean) => ends.shift()?.(ok) };
   };
 
-  test("writes it when a term's time is settled, and when somebody sets the wall clock", () => {
-    const { clock, kept, tick, end } = leading();
+  test("an anchor is written when the leader's clock is synchronized and when the wall clock drifts", () => {
+    const { clock, kept: written, tick, end } = leading();
     expect(tick(10, 5_010)).toBe(0);
     clock.settle([], monotonic(20));
     expect(tick(20, 5_020)).toBe(1);
-    expect(kept).toEqual([{ term: 3, clusterMs: 20, wallMs: 5_020 }]);
+    expect(written).toEqual([{ term: 3, clusterMs: 20, wallMs: 5_020 }]);
     end(true);
     expect(tick(1_100, 6_149)).toBe(1);
     expect(tick(1_200, 6_250)).toBe(2);
   });
 
-  test("has one write under way, and a second between them", () => {
+  test("anchor writes run one at a time and at least a second apart", () => {
     const { clock, tick, end } = leading();
     clock.settle([], monotonic(0));
     expect(tick(0, 0)).toBe(1);
@@ -113,7 +113,7 @@ describe("the keeper of the anchor", () => {
     expect(tick(61_000, 60_900)).toBe(2);
   });
 
-  test("writes it at once when the clock was set: the power may be gone within that second", () => {
+  test("an anchor is written immediately when the wall clock is stepped", () => {
     const { clock, tick, end } = leading();
     clock.settle([], monotonic(0));
     expect(tick(0, 0)).toBe(1);
@@ -121,10 +121,10 @@ describe("the keeper of the anchor", () => {
     expect(tick(10, 1_009)).toBe(1);
     expect(tick(10, 3_600_010)).toBe(2);
     end(false);
-    expect(tick(20, 20), "a disk that takes nothing is not asked at every tick").toBe(2);
+    expect(tick(20, 20), "a failing disk is not retried on every tick").toBe(2);
   });
 
-  test("writes it again after a second when that failed", () => {
+  test("a failed anchor write is retried after a second", () => {
     const { clock, tick, end } = leading();
     clock.settle([], monotonic(0));
     tick(0, 0);

@@ -19,22 +19,22 @@ import { majoritySize } from "@kqueuey/raft";
 import type { ClockAnchor } from "./clock-anchor.ts";
 
 /** How long a sample of the leader's time stays valid. */
-const PAIRING_WINDOW_MS = 10_000;
+const SAMPLE_WINDOW_MS = 10_000;
 /** The most that a new leader advances the clock. All leases and all SQS delays and windows expire within this time. */
 export const CATCH_UP_MS_MAX = 86_400_000;
 /** How far cluster time and the wall clock may drift apart before a new anchor is written. */
 const ANCHOR_DRIFT_MS = 50;
 /** A sudden change of at least this size means that the wall clock was stepped. */
-const SET_MS_MIN = 1_000;
+const STEP_MS_MIN = 1_000;
 /** A smaller difference is explained by message latency and anchor drift, and is not reported. */
-const RECKONING_MS_MIN = 100;
+const ESTIMATE_LEAD_MS_MIN = 100;
 /** Estimates from correct clocks differ by less than this. */
 const AGREEMENT_MS = 1_000;
 /** How long a new leader waits for further estimates when those received so far disagree. */
-const SETTLING_MS_MAX = 1_000;
+const SYNC_WAIT_MS_MAX = 1_000;
 
 /** The point from which a leader counts. */
-interface Leading {
+interface LeaderOrigin {
   readonly cluster: number;
   readonly monotonicMs: number;
   /** When this node became leader. */
@@ -52,18 +52,18 @@ export class ClusterClock {
   #olderOffset = Number.NEGATIVE_INFINITY;
   #halfBeganMs = Number.NEGATIVE_INFINITY;
   /** The term of the samples. Samples from a newer leader replace the older ones. */
-  #pairedTerm = 0;
-  #leadingFrom: Leading | undefined;
+  #sampledTerm = 0;
+  #leadingFrom: LeaderOrigin | undefined;
   /** This node's catch-up estimate as a `cluster - monotonic` offset. It is dropped once a leader has synchronized. */
-  #reckoned = Number.NEGATIVE_INFINITY;
+  #catchUpOffset = Number.NEGATIVE_INFINITY;
   /** On a new leader, the catch-up estimates of the peers, also as offsets. */
-  readonly #told = new Map<NodeId, number>();
+  readonly #peerOffsets = new Map<NodeId, number>();
   /** On a new leader, the peers that have responded, with or without an estimate. */
-  readonly #answered = new Set<NodeId>();
+  readonly #responded = new Set<NodeId>();
   /** The latest term whose leader is known to have synchronized. */
-  #settledTerm = 0;
+  #synchronizedTerm = 0;
   /** The cluster time at which this node synchronized as leader. */
-  #ledSince: number = Number.POSITIVE_INFINITY;
+  #leaderSince: number = Number.POSITIVE_INFINITY;
   #anchor: ClockAnchor | undefined;
 
   /** Records the time of a log entry, below which the clock must never fall. */
@@ -77,21 +77,21 @@ export class ClusterClock {
     now: { readonly ms: MonotonicMs; readonly wallMs: WallTimeMs },
   ): void {
     const passedMs = Math.max(0, now.wallMs - anchor.wallMs);
-    this.#reckoned = anchor.clusterMs + passedMs - ANCHOR_DRIFT_MS - now.ms;
+    this.#catchUpOffset = anchor.clusterMs + passedMs - ANCHOR_DRIFT_MS - now.ms;
   }
 
   /** Samples the time that the leader of `term` sent. `nowMs` must have been read after the message arrived. */
-  hear(heard: ClusterTimeMs, term: Term, nowMs: MonotonicMs): void {
+  hear(received: ClusterTimeMs, term: Term, nowMs: MonotonicMs): void {
     // An out-of-range time comes from a corrupt frame. This node could become leader and count on from it.
-    if (heard >= CLUSTER_TIME_END) return;
-    if (this.#leadingFrom !== undefined || term < this.#pairedTerm) return;
-    if (term > this.#pairedTerm) this.#forgetPairs(term);
-    if (nowMs - this.#halfBeganMs > PAIRING_WINDOW_MS / 2) {
+    if (received >= CLUSTER_TIME_END) return;
+    if (this.#leadingFrom !== undefined || term < this.#sampledTerm) return;
+    if (term > this.#sampledTerm) this.#resetSamples(term);
+    if (nowMs - this.#halfBeganMs > SAMPLE_WINDOW_MS / 2) {
       this.#olderOffset = this.#offset;
       this.#offset = Number.NEGATIVE_INFINITY;
       this.#halfBeganMs = nowMs;
     }
-    this.#offset = Math.max(this.#offset, heard - nowMs);
+    this.#offset = Math.max(this.#offset, received - nowMs);
   }
 
   /**
@@ -99,15 +99,16 @@ export class ClusterClock {
    * the leader has not yet synchronized.
    */
   reckoning(nowMs: MonotonicMs): ClusterTimeMs | undefined {
-    const reckoned = Math.floor(this.#reckoned + nowMs);
-    const isLater = reckoned >= this.now(nowMs) + RECKONING_MS_MIN && reckoned < CLUSTER_TIME_END;
+    const reckoned = Math.floor(this.#catchUpOffset + nowMs);
+    const isLater =
+      reckoned >= this.now(nowMs) + ESTIMATE_LEAD_MS_MIN && reckoned < CLUSTER_TIME_END;
     return isLater ? clusterTime(reckoned) : undefined;
   }
 
   /** Records a follower's response and its catch-up estimate, if any. It matters only until the leader synchronizes. */
   hearReckoning(from: NodeId, reckoned: ClusterTimeMs | undefined, nowMs: MonotonicMs): void {
-    this.#answered.add(from);
-    if (reckoned !== undefined) this.#told.set(from, reckoned - nowMs);
+    this.#responded.add(from);
+    if (reckoned !== undefined) this.#peerOffsets.set(from, reckoned - nowMs);
   }
 
   /**
@@ -118,30 +119,33 @@ export class ClusterClock {
   maySettle(others: readonly NodeId[], nowMs: MonotonicMs): boolean {
     const leading = this.#leadingFrom;
     if (leading === undefined) return false;
-    if (others.every((id) => this.#answered.has(id))) return true;
+    if (others.every((id) => this.#responded.has(id))) return true;
     const counted = this.#count(leading, nowMs);
-    const { latest, agreed } = this.#reckonings(others);
+    const { latest, agreed } = this.#catchUpOffsets(others);
     if (latest + nowMs < counted + AGREEMENT_MS) return true;
     if (latest - agreed < AGREEMENT_MS) return true;
-    return nowMs - leading.sinceMs >= SETTLING_MS_MAX;
+    return nowMs - leading.sinceMs >= SYNC_WAIT_MS_MAX;
   }
 
   /** Returns the highest offset among this node and `others`, and the highest one that a majority supports. */
-  #reckonings(others: readonly NodeId[]): { readonly latest: number; readonly agreed: number } {
-    const told = others.map((id) => this.#told.get(id) ?? Number.NEGATIVE_INFINITY);
-    const all = Float64Array.of(this.#reckoned, ...told)
+  #catchUpOffsets(others: readonly NodeId[]): { readonly latest: number; readonly agreed: number } {
+    const offsets = others.map((id) => this.#peerOffsets.get(id) ?? Number.NEGATIVE_INFINITY);
+    const all = Float64Array.of(this.#catchUpOffset, ...offsets)
       .sort()
       .reverse();
     const [latest, agreed] = [all[0], all[majoritySize(all.length) - 1]];
-    return { latest: must(latest, "this node's own"), agreed: must(agreed, "a majority's") };
+    return {
+      latest: must(latest, "the highest offset"),
+      agreed: must(agreed, "the majority's offset"),
+    };
   }
 
   /** Starts counting as the leader of `term`, from the later of the log's time and the current estimate. */
   startLeading(term: Term, nowMs: MonotonicMs): void {
     this.#leadingFrom = { cluster: this.now(nowMs), monotonicMs: nowMs, sinceMs: nowMs };
-    this.#pairedTerm = term;
-    this.#told.clear();
-    this.#answered.clear();
+    this.#sampledTerm = term;
+    this.#peerOffsets.clear();
+    this.#responded.clear();
   }
 
   /**
@@ -152,46 +156,47 @@ export class ClusterClock {
     const leading = this.#leadingFrom;
     if (leading === undefined) return;
     const counted = this.#count(leading, nowMs);
-    const { agreed } = this.#reckonings(others);
+    const { agreed } = this.#catchUpOffsets(others);
     const cluster = Math.max(
       counted,
       Math.min(Math.floor(agreed + nowMs), counted + CATCH_UP_MS_MAX, CLUSTER_TIME_END - 1),
     );
     this.#leadingFrom = { ...leading, cluster, monotonicMs: nowMs };
-    this.#ledSince = cluster;
-    this.#settled(this.#pairedTerm);
+    this.#leaderSince = cluster;
+    this.#markSynchronized(this.#sampledTerm);
   }
 
   /** Records that commands of `term` were applied, which proves that its leader had synchronized. */
   hearSettled(term: Term): void {
-    if (term === this.#pairedTerm) this.#settled(term);
+    if (term === this.#sampledTerm) this.#markSynchronized(term);
   }
 
-  #settled(term: number): void {
-    this.#settledTerm = term;
-    this.#reckoned = Number.NEGATIVE_INFINITY;
+  #markSynchronized(term: number): void {
+    this.#synchronizedTerm = term;
+    this.#catchUpOffset = Number.NEGATIVE_INFINITY;
   }
 
   /** The cluster time since which only this node has made grants. Infinity unless it is a synchronized leader. */
   get ledSince(): number {
-    return this.#ledSince;
+    return this.#leaderSince;
   }
 
   /** Returns the next anchor to write, or undefined if no change of the kind selected by `trigger` has occurred. */
   nextAnchor(
     nowMs: MonotonicMs,
     wallMs: WallTimeMs,
-    asked: "any" | "wall-clock-set" = "any",
+    trigger: "any" | "wall-clock-set" = "any",
   ): ClockAnchor | undefined {
-    if (this.#settledTerm === 0 || this.#settledTerm !== this.#pairedTerm) return undefined;
+    if (this.#synchronizedTerm === 0 || this.#synchronizedTerm !== this.#sampledTerm)
+      return undefined;
     const clusterMs = this.now(nowMs);
     const before = this.#anchor;
-    const apart = clusterMs - wallMs;
-    const movedMs = before && Math.abs(apart - (before.clusterMs - before.wallMs));
-    const isSet = movedMs !== undefined && movedMs >= SET_MS_MIN;
-    const isTold = before?.term === this.#settledTerm && (movedMs ?? 0) < ANCHOR_DRIFT_MS;
-    if (asked === "any" ? isTold : !isSet) return undefined;
-    this.#anchor = { term: this.#pairedTerm as Term, clusterMs, wallMs };
+    const offset = clusterMs - wallMs;
+    const movedMs = before && Math.abs(offset - (before.clusterMs - before.wallMs));
+    const wasStepped = movedMs !== undefined && movedMs >= STEP_MS_MIN;
+    const isCurrent = before?.term === this.#synchronizedTerm && (movedMs ?? 0) < ANCHOR_DRIFT_MS;
+    if (trigger === "any" ? isCurrent : !wasStepped) return undefined;
+    this.#anchor = { term: this.#sampledTerm as Term, clusterMs, wallMs };
     return this.#anchor;
   }
 
@@ -204,15 +209,15 @@ export class ClusterClock {
   stopLeading(nowMs: MonotonicMs): void {
     this.#offset = this.now(nowMs) - nowMs;
     this.#leadingFrom = undefined;
-    this.#ledSince = Number.POSITIVE_INFINITY;
+    this.#leaderSince = Number.POSITIVE_INFINITY;
   }
 
   /**
    * Starts sampling a new leader. The old leader's time serves as the catch-up estimate until the new one synchronizes.
    */
-  #forgetPairs(term: number): void {
-    this.#reckoned = Math.max(this.#reckoned, this.#offset, this.#olderOffset);
-    this.#pairedTerm = term;
+  #resetSamples(term: number): void {
+    this.#catchUpOffset = Math.max(this.#catchUpOffset, this.#offset, this.#olderOffset);
+    this.#sampledTerm = term;
     this.#offset = Number.NEGATIVE_INFINITY;
     this.#olderOffset = Number.NEGATIVE_INFINITY;
   }
@@ -230,7 +235,7 @@ export class ClusterClock {
    * case the count jumps to it. Stalling until the count caught up would be worse: followers would sample the stalled
    * time, and the next leader would run ahead by the length of the stall.
    */
-  #count(leading: Leading, nowMs: MonotonicMs): ClusterTimeMs {
+  #count(leading: LeaderOrigin, nowMs: MonotonicMs): ClusterTimeMs {
     const counted = Math.floor(leading.cluster + (nowMs - leading.monotonicMs));
     if (counted >= this.#floor) return clusterTime(counted);
     this.#leadingFrom = { ...leading, cluster: this.#floor, monotonicMs: nowMs };

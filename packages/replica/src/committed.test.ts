@@ -18,7 +18,7 @@ function range(from: number, upTo: number, inMemory: number) {
   return { from: logIndex(from), upTo: logIndex(upTo), entries };
 }
 
-describe("committed entries", () => {
+describe("CommittedEntries", () => {
   type Read = Parameters<GroupStore["readEntries"]>;
   let reads: Read[] = [];
   let failures: StoreFailure[] = [];
@@ -42,20 +42,20 @@ describe("committed entries", () => {
     const taken: number[] = [];
     for (let next = committed.next(); next !== undefined; next = committed.next()) {
       taken.push(next.index);
-      if (taken.length > 100) throw new Error("they never end");
+      if (taken.length > 100) throw new Error("the queue does not terminate");
     }
     return taken;
   };
   /** Completes the oldest read with `count` entries and returns the requested range. */
-  const answer = (count: number, text = ""): string => {
-    const [asked, done] = reads.shift() ?? [];
-    if (asked === undefined || done === undefined) return "nothing";
-    const value = Array.from({ length: count }, (_, at) => entryAt(asked.from + at, text));
+  const completeRead = (count: number, text = ""): string => {
+    const [request, done] = reads.shift() ?? [];
+    if (request === undefined || done === undefined) return "nothing";
+    const value = Array.from({ length: count }, (_, at) => entryAt(request.from + at, text));
     done({ ok: true, value });
-    return `${asked.from} to ${asked.upTo}`;
+    return `${request.from} to ${request.upTo}`;
   };
 
-  test("come in their order, those in memory at once and others a part at a time from the store", () => {
+  test("entries are returned in order, from memory immediately and from the store in batches", () => {
     committed.add(range(1, 2, 2));
     committed.add(range(3, 7, 0));
     committed.add(range(8, 9, 2));
@@ -63,14 +63,14 @@ describe("committed entries", () => {
     expect(takeAll()).toEqual([]);
     expect(reads).toHaveLength(1);
     expect(reads[0]?.[0].bytesMax).toBe(4 * 1_048_576);
-    expect(answer(3)).toBe("3 to 7");
+    expect(completeRead(3)).toBe("3 to 7");
     expect(takeAll()).toEqual([3, 4, 5]);
-    expect(answer(2)).toBe("6 to 7");
+    expect(completeRead(2)).toBe("6 to 7");
     expect(takeAll()).toEqual([6, 7, 8, 9]);
     expect(reads).toEqual([]);
   });
 
-  test("that can't be read are told of, and handed to nobody", () => {
+  test("a failed read is reported and returns no entries", () => {
     committed.add(range(1, 2, 0));
     takeAll();
     const failure = { code: "io", message: "" } as const;
@@ -85,31 +85,31 @@ describe("committed entries", () => {
     expect(reads).toHaveLength(1);
   });
 
-  test("are all forgotten when a snapshot takes their place, also those on their way from the store", () => {
+  test("clear drops all queued entries, including those being read from the store", () => {
     committed.add(range(1, 3, 3));
     expect(committed.next()?.index).toBe(1);
     committed.clear();
     committed.add(range(10, 12, 0));
     takeAll();
     committed.clear();
-    answer(3, "late");
+    completeRead(3, "late");
     expect(takeAll()).toEqual([]);
     committed.add(range(20, 21, 0));
     takeAll();
     committed.clear();
     committed.add(range(30, 31, 0));
-    expect(answer(2, "late")).toBe("20 to 21");
+    expect(completeRead(2, "late")).toBe("20 to 21");
     expect(takeAll()).toEqual([]);
-    expect(answer(2)).toBe("30 to 31");
+    expect(completeRead(2)).toBe("30 to 31");
     expect(takeAll()).toEqual([30, 31]);
   });
 
-  test("that are in memory by then are not replaced by what a read for others brings", () => {
+  test("a stale read does not replace entries that are now in memory", () => {
     committed.add(range(1, 2, 0));
     takeAll();
     committed.clear();
     committed.add(range(1, 1, 1));
-    answer(2, "late");
+    completeRead(2, "late");
     expect(committed.next()?.data).toHaveLength(0);
   });
 });

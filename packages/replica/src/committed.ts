@@ -78,7 +78,10 @@ export class Committed {
         const first = this.#ranges[0];
         // A snapshot superseded the range during the read.
         if (first === undefined || first.from !== from || first.entries.length > 0) return;
-        assert(result.value !== "compacted", "committed entries are kept until they are applied");
+        assert(
+          result.value !== "compacted",
+          "committed entries must not be compacted before they are applied",
+        );
         this.#ranges[0] = { ...first, entries: result.value };
       }),
     );

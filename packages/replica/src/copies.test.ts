@@ -6,18 +6,18 @@ import { CopyExchange } from "./copies.ts";
 import { type CopyMessage, decodeCopyMessage, encodeCopyMessage } from "./wire/copy-message.ts";
 
 const GROUP = groupId(0);
-const RIGHT = Uint8Array.of(1, 2, 3);
+const INTACT = Uint8Array.of(1, 2, 3);
 const WANTED = { kind: "entry", entry: logIndex(5), length: 3, crc: 9 } as const;
 
 /** The state of a repair request. It is "waits" until the request completes. */
 interface Result {
-  answer: Uint8Array | undefined | "waits";
-  answers: number;
+  response: Uint8Array | undefined | "waits";
+  responses: number;
 }
 
 /** Nodes that exchange messages in rounds. Messages to the nodes in `unreachable` are dropped. */
 class Nodes {
-  readonly deaf = new Set<NodeId>();
+  readonly unreachable = new Set<NodeId>();
   readonly older = new Set<NodeId>();
   /** The nodes whose disks were wiped and that have not caught up yet. */
   readonly emptied = new Set<NodeId>();
@@ -26,7 +26,7 @@ class Nodes {
   readonly logged: { readonly level: string; readonly event: string; readonly fields: object }[] =
     [];
   readonly #nodes = new Map<NodeId, CopyExchange>();
-  #turn: (() => void)[] = [];
+  #tasks: (() => void)[] = [];
 
   constructor(count = 3) {
     const ids = Array.from({ length: count }, (_, at) => nodeId(at + 1));
@@ -38,9 +38,9 @@ class Nodes {
         remembers: () => !this.emptied.has(id),
         send: (to, group, message) => {
           const bytes = encodeCopyMessage(message);
-          this.#turn.push(() => this.#arrive({ from: id, to, group }, bytes));
+          this.#tasks.push(() => this.#arrive({ from: id, to, group }, bytes));
         },
-        later: (task) => this.#turn.push(task),
+        later: (task) => this.#tasks.push(task),
         log: (level, event, fields) => {
           if (id === 1) this.logged.push({ level, event, fields });
         },
@@ -64,15 +64,15 @@ class Nodes {
   }
 
   askFrom(id: number, isVital = false, group = GROUP): Result {
-    const result: Result = { answer: "waits", answers: 0 };
+    const result: Result = { response: "waits", responses: 0 };
     const isRight = (bytes: Uint8Array): boolean => bytes.length === 3;
-    const ask = { wanted: WANTED, where: "x", isVital, isRight };
+    const repair = { wanted: WANTED, where: "x", isVital, isRight };
     this.#nodes
       .get(nodeId(id))
       ?.of(group)
-      .fetch(ask, (bytes) => {
-        result.answer = bytes;
-        result.answers += 1;
+      .fetch(repair, (bytes) => {
+        result.response = bytes;
+        result.responses += 1;
       });
     return result;
   }
@@ -84,101 +84,101 @@ class Nodes {
 
   run(nowMs: number): void {
     for (const node of this.#nodes.values()) node.tick(monotonic(nowMs));
-    for (let turns = 0; turns < 6; turns++) for (const task of this.#turn.splice(0)) task();
+    for (let rounds = 0; rounds < 6; rounds++) for (const task of this.#tasks.splice(0)) task();
   }
 
   #arrive(
-    way: { readonly from: NodeId; readonly to: NodeId; readonly group: typeof GROUP },
+    route: { readonly from: NodeId; readonly to: NodeId; readonly group: typeof GROUP },
     bytes: Uint8Array,
   ): void {
     const message: CopyMessage | undefined = decodeCopyMessage(bytes);
-    if (message === undefined || this.deaf.has(way.to)) return;
-    if (message.kind === "ask") this.asked.push(way.to);
-    this.#nodes.get(way.to)?.onMessage(way.from, way.group, message);
+    if (message === undefined || this.unreachable.has(route.to)) return;
+    if (message.kind === "ask") this.asked.push(route.to);
+    this.#nodes.get(route.to)?.onMessage(route.from, route.group, message);
   }
 }
 
-test("the first right answer is taken, wrong ones are not", () => {
+test("a repair uses the first response that verifies and ignores invalid ones", () => {
   const nodes = new Nodes();
   nodes.lend(2, (_, done) => done(Uint8Array.of(1)));
-  nodes.lend(3, (wanted, done) => done(wanted.entry === WANTED.entry ? RIGHT : undefined));
+  nodes.lend(3, (wanted, done) => done(wanted.entry === WANTED.entry ? INTACT : undefined));
   const result = nodes.ask();
   nodes.run(1);
-  expect(result.answer).toEqual(RIGHT);
+  expect(result.response).toEqual(INTACT);
 });
 
-test("who has all the others' no does not wait", () => {
+test("a repair fails immediately when no peer has the data", () => {
   const nodes = new Nodes();
   for (const id of [2, 3]) nodes.lend(id, (_, done) => done(undefined));
   const result = nodes.ask();
   nodes.run(1);
-  expect(result.answer).toBeUndefined();
+  expect(result.response).toBeUndefined();
 });
 
-test("a silent node is asked again, waited for once, and believed when it speaks", () => {
+test("repair waits only once for a silent peer, and uses it again when it returns", () => {
   const nodes = new Nodes();
   nodes.lend(2, (_, done) => done(undefined));
-  nodes.deaf.add(nodeId(3));
+  nodes.unreachable.add(nodeId(3));
   const first = nodes.ask();
   for (const nowMs of [1, 600, 1_200]) nodes.run(nowMs);
-  expect(first.answer).toBe("waits");
+  expect(first.response).toBe("waits");
   nodes.run(10_000);
-  expect(first.answer).toBeUndefined();
+  expect(first.response).toBeUndefined();
   const second = nodes.ask();
   nodes.run(10_001);
-  expect(second.answer).toBeUndefined();
-  nodes.deaf.clear();
+  expect(second.response).toBeUndefined();
+  nodes.unreachable.clear();
   nodes.welcome(3);
-  nodes.lend(3, (_, done) => done(RIGHT));
+  nodes.lend(3, (_, done) => done(INTACT));
   const third = nodes.ask();
   nodes.run(10_002);
-  expect(third.answer).toEqual(RIGHT);
+  expect(third.response).toEqual(INTACT);
 });
 
-test("what is vital is waited for until a majority without us can do without", () => {
+test("a repair of required data waits until a majority of the peers does not need it", () => {
   const nodes = new Nodes();
   nodes.lend(2, (_, done) => done(undefined));
   nodes.lend(3, (_, done) => done("lost"));
   const result = nodes.ask(true);
   for (const nowMs of [1, 5_000, 50_000]) nodes.run(nowMs);
-  expect(result.answer).toBe("waits");
+  expect(result.response).toBe("waits");
   nodes.lend(3, (_, done) => done(undefined));
   nodes.run(200_000);
-  expect(result.answer).toBeUndefined();
+  expect(result.response).toBeUndefined();
 });
 
 test.each([2, 3])(
-  "in a cluster of %i the last copy is kept when the others lack an entry because they forgot",
+  "in a cluster of %i, a repair of required data keeps waiting if a peer lacks it because it was wiped",
   (count) => {
     const nodes = new Nodes(count);
     for (let id = 2; id <= count; id++) nodes.lend(id, (_, done) => done(undefined));
     nodes.emptied.add(nodeId(2));
     const result = nodes.ask(true);
     for (const nowMs of [1, 5_000, 50_000]) nodes.run(nowMs);
-    expect(result.answer).toBe("waits");
-    expect(nodes.whyStuck).toContain("entry 5 of the log is damaged here and on node 2");
+    expect(result.response).toBe("waits");
+    expect(nodes.whyStuck).toContain("log entry 5 is corrupt on this node and on node 2");
     nodes.emptied.clear();
     nodes.run(200_000);
-    expect(result.answer, "it was filled again, and is past the entry").toBeUndefined();
+    expect(result.response, "the peer has caught up and is past the entry").toBeUndefined();
   },
 );
 
-test("an older program is not asked: it takes in again who gave up", () => {
+test("peers of an older version get no request, and the repair fails after the timeout", () => {
   const nodes = new Nodes();
   for (const id of [2, 3]) nodes.older.add(nodeId(id));
   const result = nodes.ask(true);
   nodes.run(1);
-  expect(result.answer).toBe("waits");
+  expect(result.response).toBe("waits");
   nodes.run(5_000);
-  expect(result.answer).toBeUndefined();
+  expect(result.response).toBeUndefined();
   expect(nodes.asked).toEqual([]);
 });
 
-describe("a node that asks", () => {
+describe("starting a repair", () => {
   /** Starts a repair with a fixed random number, and returns the immediate messages and results. */
   const ask = (drawn: number, peers: readonly number[]) => {
     const sent: CopyMessage[] = [];
-    const answers: (Uint8Array | undefined)[] = [];
+    const responses: (Uint8Array | undefined)[] = [];
     const exchange = new CopyExchange({
       random: { nextU32: () => drawn },
       peers: () => peers.map(nodeId),
@@ -189,50 +189,50 @@ describe("a node that asks", () => {
       log: () => undefined,
     });
     const question = { wanted: WANTED, where: "x", isVital: true, isRight: () => true };
-    exchange.of(GROUP).fetch(question, (answer) => answers.push(answer));
-    return { sent, answers };
+    exchange.of(GROUP).fetch(question, (response) => responses.push(response));
+    return { sent, responses };
   };
 
-  test("has a million numbers of its own for questions, and so no answer to its last process", () => {
+  test("each process uses its own range of 2^20 request serials", () => {
     const serials = [0, 1, 2].map((drawn) => ask(drawn, [2]).sent[0]?.serial);
     expect(serials).toEqual([1, 1_048_577, 2_097_153]);
   });
 
-  test("is told at once that nobody has it when it is alone", () => {
-    expect(ask(0, []).answers).toEqual([undefined]);
-    expect(ask(0, [2]).answers).toEqual([]);
+  test("a repair on a node without peers fails immediately", () => {
+    expect(ask(0, []).responses).toEqual([undefined]);
+    expect(ask(0, [2]).responses).toEqual([]);
   });
 });
 
-test("who is silent is asked twice a second, and left alone after three seconds", () => {
+test("a silent peer is retried twice a second and times out after three seconds", () => {
   const nodes = new Nodes();
   nodes.lend(2, (_, done) => done(undefined));
   const result = nodes.ask();
   for (const nowMs of [0, 499, 500, 999, 1_000, 2_400, 2_899]) nodes.run(nowMs);
   expect(nodes.asked).toEqual([2, 3, 3, 3, 3].map(nodeId));
-  expect(result.answer).toBe("waits");
+  expect(result.response).toBe("waits");
   nodes.run(3_000);
-  expect(result).toEqual({ answer: undefined, answers: 1 });
+  expect(result).toEqual({ response: undefined, responses: 1 });
   expect(nodes.asked).toHaveLength(5);
   const next = nodes.ask();
   nodes.run(3_001);
-  expect(next).toEqual({ answer: undefined, answers: 1 });
+  expect(next).toEqual({ response: undefined, responses: 1 });
   expect(nodes.logged.map(({ event }) => event)).toEqual(["storage.mended"]);
 });
 
-test("questions have answers of their own, which count for their group alone and come once", () => {
+test("each repair completes once, and only with a response for its own group", () => {
   const nodes = new Nodes();
   nodes.lend(2, (_, done) => {
-    done(RIGHT);
-    done(RIGHT);
+    done(INTACT);
+    done(INTACT);
   });
   const [first, second, other] = [nodes.ask(), nodes.ask(), nodes.ask(false, groupId(1))];
   nodes.run(1);
   expect([first, second]).toEqual([
-    { answer: RIGHT, answers: 1 },
-    { answer: RIGHT, answers: 1 },
+    { response: INTACT, responses: 1 },
+    { response: INTACT, responses: 1 },
   ]);
-  expect(other.answer).toBe("waits");
+  expect(other.response).toBe("waits");
 });
 
 test.each([
@@ -242,44 +242,44 @@ test.each([
   [4, 3],
   [5, 3],
 ])(
-  "in a cluster of %i what is vital is given up when %i others can do without",
+  "in a cluster of %i, a repair of required data fails once %i peers do not need it",
   (count, needed) => {
     const nodes = new Nodes(count);
     const result = nodes.ask(true);
     for (let without = 0; without < needed; without++) {
       nodes.run(without * 500);
-      expect(result.answer).toBe("waits");
+      expect(result.response).toBe("waits");
       nodes.lend(without + 2, (_, done) => done(undefined));
     }
     nodes.run(needed * 500);
-    expect(result).toEqual({ answer: undefined, answers: 1 });
+    expect(result).toEqual({ response: undefined, responses: 1 });
   },
 );
 
-test("waiting for what is vital is told at growing distances, and that others have lost it, too", () => {
+test("waiting for required data is logged at growing intervals, and as an error if peers lost it too", () => {
   const nodes = new Nodes();
   nodes.lend(2, (_, done) => done(undefined));
   nodes.ask(true);
-  const toldAt: number[] = [];
+  const loggedAt: number[] = [];
   for (let nowMs = 0; nowMs <= 220_000; nowMs += 500) {
     nodes.run(nowMs);
-    if (nodes.logged.length > toldAt.length) toldAt.push(nowMs);
+    if (nodes.logged.length > loggedAt.length) loggedAt.push(nowMs);
   }
-  expect(toldAt).toEqual([3_000, 9_000, 21_000, 45_000, 93_000, 153_000, 213_000]);
-  const what = "entry 5 is damaged and needed: this node goes on when another one gives it";
+  expect(loggedAt).toEqual([3_000, 9_000, 21_000, 45_000, 93_000, 153_000, 213_000]);
+  const what = "log entry 5 is corrupt and required: waiting for another node to supply it";
   const fields = { what, where: "x", asked: "3" };
   expect(nodes.logged[0]).toEqual({ level: "warn", event: "storage.waiting", fields });
   expect(nodes.whyStuck).toBeUndefined();
   nodes.lend(3, (_, done) => done("lost"));
   nodes.run(273_000);
   nodes.run(333_000);
-  const gone = "entry 5 of the log is damaged here and on node 3: no node has it any more";
+  const gone = "log entry 5 is corrupt on this node and on node 3: no node has an intact copy";
   expect(nodes.whyStuck).toContain(gone);
   const last = nodes.logged.at(-1);
   expect(last).toMatchObject({ level: "error", fields: { what: nodes.whyStuck } });
 });
 
-test("a node is stuck on what is vital alone, and is told who may have it", () => {
+test("only required data blocks a node, and the reason names the nodes that may have it", () => {
   const nodes = new Nodes(4);
   for (const id of [2, 3]) nodes.lend(id, (_, done) => done("lost"));
   nodes.ask();
@@ -287,15 +287,17 @@ test("a node is stuck on what is vital alone, and is told who may have it", () =
   expect(nodes.whyStuck).toBeUndefined();
   nodes.ask(true);
   nodes.run(1);
-  expect(nodes.whyStuck).toContain("here and on nodes 2, 3: start node 4, which may have it");
+  expect(nodes.whyStuck).toContain(
+    "on this node and on nodes 2, 3: start node 4, which may have an intact copy",
+  );
   for (const id of [2, 3]) nodes.lend(id, (_, done) => done(Uint8Array.of(1)));
   nodes.run(3_001);
-  expect(nodes.whyStuck, "they have something by now, which is not right").toBeUndefined();
+  expect(nodes.whyStuck, "the peers now return data, although it is invalid").toBeUndefined();
 });
 
-test("what was mended and what is missing is told once a second", () => {
+test("the numbers of repaired and missing items are logged at most once a second", () => {
   const nodes = new Nodes();
-  nodes.lend(2, (_, done) => done(RIGHT));
+  nodes.lend(2, (_, done) => done(INTACT));
   nodes.ask();
   nodes.ask();
   nodes.run(0);
@@ -316,7 +318,7 @@ test("what was mended and what is missing is told once a second", () => {
   expect(nodes.logged).toEqual([mended, missing]);
 });
 
-test("who was silent and says anything is waited for again", () => {
+test("repair waits again for a timed-out peer once it sends any message", () => {
   const nodes = new Nodes();
   nodes.lend(2, (_, done) => done(undefined));
   nodes.ask();
@@ -324,43 +326,43 @@ test("who was silent and says anything is waited for again", () => {
   nodes.lend(3, (_, done) => done(undefined));
   nodes.askFrom(3);
   nodes.run(3_001);
-  nodes.lend(3, (_, done) => done(RIGHT));
+  nodes.lend(3, (_, done) => done(INTACT));
   const result = nodes.ask();
   nodes.run(3_002);
-  expect(result.answer).toEqual(RIGHT);
+  expect(result.response).toEqual(INTACT);
 });
 
-test("who is welcomed is asked at once", () => {
+test("a peer that becomes available is retried immediately", () => {
   const nodes = new Nodes();
   nodes.lend(2, (_, done) => done(undefined));
   const result = nodes.ask();
   nodes.run(0);
-  nodes.lend(3, (_, done) => done(RIGHT));
+  nodes.lend(3, (_, done) => done(INTACT));
   nodes.run(100);
-  expect(result.answer).toBe("waits");
+  expect(result.response).toBe("waits");
   nodes.welcome(3);
   nodes.run(101);
-  expect(result.answer).toEqual(RIGHT);
+  expect(result.response).toEqual(INTACT);
 });
 
-test("a node that comes back with what it had lost is asked at once, however long the others waited", () => {
+test("a peer that had lost the data is retried immediately when it reconnects, regardless of the backoff", () => {
   const nodes = new Nodes();
   for (const id of [2, 3]) nodes.lend(id, (_, done) => done("lost"));
   const result = nodes.ask(true);
   for (const nowMs of [0, 3_000, 9_000, 21_000]) nodes.run(nowMs);
-  nodes.lend(3, (_, done) => done(RIGHT));
+  nodes.lend(3, (_, done) => done(INTACT));
   nodes.run(22_000);
-  expect(result.answer).toBe("waits");
+  expect(result.response).toBe("waits");
   nodes.welcome(3);
   nodes.run(22_010);
-  expect(result.answer).toEqual(RIGHT);
+  expect(result.response).toEqual(INTACT);
 });
 
-test("a question that comes when a paused process goes on has all the time that others have", () => {
+test("a repair started right after a process pause gets the full timeout", () => {
   const nodes = new Nodes();
-  for (const id of [2, 3]) nodes.lend(id, (_, done) => done(RIGHT));
+  for (const id of [2, 3]) nodes.lend(id, (_, done) => done(INTACT));
   nodes.run(0);
   const result = nodes.ask();
   nodes.run(60_000);
-  expect(result.answer).toEqual(RIGHT);
+  expect(result.response).toEqual(INTACT);
 });

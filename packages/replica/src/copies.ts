@@ -9,15 +9,15 @@ import type { RepairPeers, RepairRequest, RepairSource } from "@kqueuey/storage"
 import type { CopyMessage } from "./wire/copy-message.ts";
 
 /** How long to wait for a silent peer, unless the node cannot run without the data. */
-const PATIENCE_MS = 3_000;
+const TIMEOUT_MS = 3_000;
 /** A request for required data never times out. The wait is logged at growing intervals, up to this one. */
-const PATIENCE_MS_MAX = 60_000;
+const TIMEOUT_MS_MAX = 60_000;
 /** The retry interval, because a message may be lost or the peer may still be starting. */
-const ASK_AGAIN_MS = 500;
+const RETRY_MS = 500;
 /** The minimum interval between log messages about repairs. */
-const TELL_EVERY_MS = 1_000;
+const LOG_INTERVAL_MS = 1_000;
 /** Each process starts its request serials at a random multiple of this. All serials stay below 2^53. */
-const SERIALS_OF_A_PROCESS = 2 ** 20;
+const SERIALS_PER_PROCESS = 2 ** 20;
 
 /** The collaborators of {@link PeerRepair}. */
 export interface CopiesOutside {
@@ -37,7 +37,7 @@ export interface CopiesOutside {
   ): void;
 }
 
-interface Question extends RepairRequest {
+interface PendingRepair extends RepairRequest {
   readonly group: GroupId;
   /** The peers that have not responded yet. */
   readonly open: Set<NodeId>;
@@ -55,47 +55,48 @@ interface Question extends RepairRequest {
 /** Sends this node's repair requests and serves those of its peers. */
 export class CopyExchange {
   readonly #outside: CopiesOutside;
-  readonly #lenders = new Map<GroupId, RepairSource>();
-  readonly #questions = new Map<number, Question>();
+  readonly #sources = new Map<GroupId, RepairSource>();
+  readonly #pending = new Map<number, PendingRepair>();
   /** The peers that let a request time out. Later requests do not wait for them. */
   readonly #silent = new Set<NodeId>();
   /** The serial of the last request. */
   #serial: number;
   #nowMs: MonotonicMs = monotonic(0);
-  #mended = 0;
+  #repaired = 0;
   #lost = 0;
   #where = "";
-  #toldAtMs = Number.NEGATIVE_INFINITY;
+  #loggedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(outside: CopiesOutside) {
     this.#outside = outside;
     // A response to the previous process may still be in flight. Its bytes would verify but belong to another message.
-    this.#serial = outside.random.nextU32() * SERIALS_OF_A_PROCESS;
+    this.#serial = outside.random.nextU32() * SERIALS_PER_PROCESS;
   }
 
   /** Returns the repair interface for one group's store. */
   of(group: GroupId): RepairPeers {
     return {
-      fetch: (ask, done) => this.#ask(group, ask, done),
-      serveFrom: (lender) => this.#lenders.set(group, lender),
+      fetch: (ask, done) => this.#request(group, ask, done),
+      serveFrom: (source) => this.#sources.set(group, source),
     };
   }
 
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    for (const [serial, question] of this.#questions) {
-      question.patientUntilMs ??= nowMs + question.patienceMs;
-      if (nowMs >= question.patientUntilMs) this.#loseThePatience(question);
-      if (this.#endIfHopeless(serial, question)) continue;
-      if (nowMs >= question.againAtMs) this.#send(serial, question);
+    for (const [serial, repair] of this.#pending) {
+      repair.patientUntilMs ??= nowMs + repair.patienceMs;
+      if (nowMs >= repair.patientUntilMs) this.#onTimeout(repair);
+      if (this.#failIfUnrepairable(serial, repair)) continue;
+      if (nowMs >= repair.againAtMs) this.#send(serial, repair);
     }
-    if (this.#mended + this.#lost > 0 && nowMs - this.#toldAtMs >= TELL_EVERY_MS) this.#tell();
+    if (this.#repaired + this.#lost > 0 && nowMs - this.#loggedAtMs >= LOG_INTERVAL_MS)
+      this.#logSummary();
   }
 
   /** Explains to an operator which required data is also lost on other nodes, or returns undefined if none is. */
   whyStuck(): string | undefined {
-    for (const question of this.#questions.values()) {
-      if (question.isRequired && question.lost.size > 0) return this.#describe(question);
+    for (const repair of this.#pending.values()) {
+      if (repair.isRequired && repair.lost.size > 0) return this.#describe(repair);
     }
     return undefined;
   }
@@ -103,22 +104,22 @@ export class CopyExchange {
   /** Retries all open requests immediately, because `peer` has become available. */
   welcome(peer: NodeId): void {
     this.#silent.delete(peer);
-    for (const question of this.#questions.values()) {
-      question.againAtMs = this.#nowMs;
+    for (const repair of this.#pending.values()) {
+      repair.againAtMs = this.#nowMs;
       // Its disk may have been restored meanwhile.
-      if (question.lost.has(peer)) question.open.add(peer);
+      if (repair.lost.has(peer)) repair.open.add(peer);
     }
   }
 
   onMessage(from: NodeId, group: GroupId, message: CopyMessage): void {
     this.#silent.delete(from);
     if (message.kind === "answer") {
-      this.#answered(from, group, message);
+      this.#onResponse(from, group, message);
       return;
     }
     const { serial, wanted } = message;
     // A node that has not read its log yet does not respond, and the peer retries.
-    this.#lenders.get(group)?.(wanted, (found) => {
+    this.#sources.get(group)?.(wanted, (found) => {
       // A wiped node lacks everything. That must not count as "not needed", or the peer could discard the last copy.
       const isLost = found === undefined && !this.#outside.remembers(group, wanted.entry);
       const lent = isLost ? "lost" : found;
@@ -126,111 +127,112 @@ export class CopyExchange {
     });
   }
 
-  #ask(group: GroupId, ask: RepairRequest, done: Question["done"]): void {
+  #request(group: GroupId, ask: RepairRequest, done: PendingRepair["done"]): void {
     this.#serial += 1;
     const serial = this.#serial;
-    const question: Question = {
+    const repair: PendingRepair = {
       ...ask,
       group,
       open: new Set(this.#outside.peers()),
       without: new Set(),
       lost: new Set(),
       done,
-      patienceMs: PATIENCE_MS,
+      patienceMs: TIMEOUT_MS,
       patientUntilMs: undefined,
       againAtMs: Number.POSITIVE_INFINITY,
     };
-    this.#questions.set(serial, question);
+    this.#pending.set(serial, repair);
     this.#outside.later(() => {
       // The members in the data directory may have been reported in this event-loop iteration.
-      for (const peer of this.#outside.peers()) question.open.add(peer);
-      this.#send(serial, question);
+      for (const peer of this.#outside.peers()) repair.open.add(peer);
+      this.#send(serial, repair);
       // A tick may have ended the request already.
-      if (this.#questions.has(serial)) this.#endIfHopeless(serial, question);
+      if (this.#pending.has(serial)) this.#failIfUnrepairable(serial, repair);
     });
   }
 
-  #send(serial: number, question: Question): void {
-    question.againAtMs = this.#nowMs + ASK_AGAIN_MS;
-    const { group, target } = question;
-    for (const to of question.open) {
+  #send(serial: number, repair: PendingRepair): void {
+    repair.againAtMs = this.#nowMs + RETRY_MS;
+    const { group, target } = repair;
+    for (const to of repair.open) {
       if (this.#outside.understands(to) !== true) continue;
       this.#outside.send(to, group, { kind: "ask", serial, wanted: target });
     }
   }
 
-  #answered(
+  #onResponse(
     from: NodeId,
     group: GroupId,
     { serial, lent }: Extract<CopyMessage, { kind: "answer" }>,
   ): void {
-    const question = this.#questions.get(serial);
-    if (question?.group !== group) return;
-    question.open.delete(from);
-    if (lent === undefined) question.without.add(from);
-    if (lent === "lost") question.lost.add(from);
-    else question.lost.delete(from);
-    if (lent instanceof Uint8Array && question.isValid(lent)) this.#end(serial, question, lent);
-    else this.#endIfHopeless(serial, question);
+    const repair = this.#pending.get(serial);
+    if (repair?.group !== group) return;
+    repair.open.delete(from);
+    if (lent === undefined) repair.without.add(from);
+    if (lent === "lost") repair.lost.add(from);
+    else repair.lost.delete(from);
+    if (lent instanceof Uint8Array && repair.isValid(lent)) this.#end(serial, repair, lent);
+    else this.#failIfUnrepairable(serial, repair);
   }
 
   /** Handles a timeout. For required data, it logs the wait and asks every peer again that may yet have the data. */
-  #loseThePatience(question: Question): void {
-    const { open, without, target, where, isRequired } = question;
+  #onTimeout(repair: PendingRepair): void {
+    const { open, without: notNeededBy, target, where, isRequired } = repair;
     for (const peer of open) {
       this.#silent.add(peer);
       // An older version cannot serve repairs, but it readmits a node that starts again with an empty log.
-      if (this.#outside.understands(peer) === false) without.add(peer);
+      if (this.#outside.understands(peer) === false) notNeededBy.add(peer);
     }
     if (!isRequired) return;
-    question.patienceMs = Math.min(2 * question.patienceMs, PATIENCE_MS_MAX);
-    question.patientUntilMs = this.#nowMs + question.patienceMs;
-    for (const peer of this.#outside.peers()) if (!without.has(peer)) open.add(peer);
-    const isLost = question.lost.size > 0;
+    repair.patienceMs = Math.min(2 * repair.patienceMs, TIMEOUT_MS_MAX);
+    repair.patientUntilMs = this.#nowMs + repair.patienceMs;
+    for (const peer of this.#outside.peers()) if (!notNeededBy.has(peer)) open.add(peer);
+    const isLost = repair.lost.size > 0;
     const what = isLost
-      ? this.#describe(question)
-      : `entry ${target.entry} is damaged and needed: this node goes on when another one gives it`;
+      ? this.#describe(repair)
+      : `log entry ${wanted.entry} is corrupt and required: waiting for another node to supply it`;
     const asked = [...open].join(", ");
     this.#outside.log(isLost ? "error" : "warn", "storage.waiting", { what, where, asked });
   }
 
-  #describe({ target, lost, without }: Question): string {
+  #describe({ target, lost, without: notNeededBy }: PendingRepair): string {
     const names = (ids: readonly NodeId[]): string =>
       `node${ids.length === 1 ? "" : "s"} ${ids.join(", ")}`;
     const others = this.#outside.peers();
-    const damaged = others.filter((id) => lost.has(id));
-    const silent = others.filter((id) => !lost.has(id) && !without.has(id));
-    const what = `entry ${target.entry} of the log is damaged here and on ${names(damaged)}`;
-    if (silent.length > 0) return `${what}: start ${names(silent)}, which may have it`;
-    const next = "put back a copy of one node's directory that has it, or begin anew";
-    return `${what}: no node has it any more, and this one can't go on without; ${next}`;
+    const corrupt = others.filter((id) => lost.has(id));
+    const silent = others.filter((id) => !lost.has(id) && !notNeededBy.has(id));
+    const what = `log entry ${wanted.entry} is corrupt on this node and on ${names(corrupt)}`;
+    if (silent.length > 0) return `${what}: start ${names(silent)}, which may have an intact copy`;
+    const next =
+      "restore a copy of a node's data directory that contains it, or start a new cluster";
+    return `${what}: no node has an intact copy, and this node cannot run without it; ${next}`;
   }
 
-  #endIfHopeless(serial: number, question: Question): boolean {
-    const { open, without, isRequired } = question;
+  #failIfUnrepairable(serial: number, repair: PendingRepair): boolean {
+    const { open, without: notNeededBy, isRequired } = repair;
     const others = this.#outside.peers().length;
     const majority = Math.min(others, majoritySize(others + 1));
-    const isHopeless = isRequired
-      ? without.size >= majority
+    const isUnrepairable = isRequired
+      ? notNeededBy.size >= majority
       : [...open].every((peer) => this.#silent.has(peer));
-    if (isHopeless) this.#end(serial, question, undefined);
-    return isHopeless;
+    if (isUnrepairable) this.#end(serial, repair, undefined);
+    return isUnrepairable;
   }
 
-  #end(serial: number, question: Question, bytes: Uint8Array | undefined): void {
-    this.#questions.delete(serial);
-    this.#where = `${question.where}, entry ${question.target.entry}`;
+  #end(serial: number, repair: PendingRepair, bytes: Uint8Array | undefined): void {
+    this.#pending.delete(serial);
+    this.#where = `${repair.where}, entry ${repair.target.entry}`;
     if (bytes === undefined) this.#lost += 1;
-    else this.#mended += 1;
-    question.done(bytes);
+    else this.#repaired += 1;
+    repair.done(bytes);
   }
 
-  #tell(): void {
-    this.#toldAtMs = this.#nowMs;
+  #logSummary(): void {
+    this.#loggedAtMs = this.#nowMs;
     const level = this.#lost > 0 ? "warn" : "info";
-    const counts = { mended: this.#mended, missing: this.#lost, last: this.#where };
+    const counts = { mended: this.#repaired, missing: this.#lost, last: this.#where };
     this.#outside.log(level, "storage.mended", counts);
-    this.#mended = 0;
+    this.#repaired = 0;
     this.#lost = 0;
   }
 }

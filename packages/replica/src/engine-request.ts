@@ -17,9 +17,13 @@ import type { LookAnswer, LookQuestion } from "./look/look.ts";
 /** A write, receive or read for a group's leader. */
 export type EngineRequest =
   /** Any command except a receive, encoded by the queue package. */
-  | ({ readonly kind: "command"; readonly command: Uint8Array } & Judged)
+  | ({ readonly kind: "command"; readonly command: Uint8Array } & Conditional)
   /** A receive command, and how long it may wait for the first message. */
-  | ({ readonly kind: "receive"; readonly command: Uint8Array; readonly waitMs: number } & Judged)
+  | ({
+      readonly kind: "receive";
+      readonly command: Uint8Array;
+      readonly waitMs: number;
+    } & Conditional)
   /** Linearizable reads. */
   | { readonly kind: "describe"; readonly queueId: QueueId }
   | { readonly kind: "moveTasks"; readonly queueId: QueueId }
@@ -48,7 +52,7 @@ export interface ServedCall {
   readonly answer: string;
 }
 
-interface Judged {
+interface Conditional {
   /** See attribute-precondition.ts. On a mismatch, the leader does nothing and replies with `described`. */
   readonly terms?: number | undefined;
 }

@@ -15,17 +15,17 @@ const NOW = monotonic(70);
 /** A malformed message, and a message of a kind from a newer version. */
 const [GARBAGE, LATER] = [new Uint8Array(0), Uint8Array.of(200)];
 
-describe("a frame of another node", () => {
+describe("FrameDispatcher", () => {
   /** The calls that the handlers received. */
-  let told: unknown[][] = [];
-  let intake = intakeOf(() => undefined);
+  let calls: unknown[][] = [];
+  let dispatcher = dispatcherOf(() => undefined);
   beforeEach(() => {
-    told = [];
-    intake = intakeOf((...what) => told.push(what));
+    calls = [];
+    dispatcher = dispatcherOf((...what) => calls.push(what));
   });
-  const take = (frame: Frame, channel: "main" | "bulk" = "main"): unknown[][] => {
-    intake.take({ from: PEER, channel }, frame, NOW);
-    return told.splice(0);
+  const dispatch = (frame: Frame, channel: "main" | "bulk" = "main"): unknown[][] => {
+    dispatcher.take({ from: PEER, channel }, frame, NOW);
+    return calls.splice(0);
   };
 
   test.each<[Frame, unknown[]]>([
@@ -39,32 +39,32 @@ describe("a frame of another node", () => {
     [{ kind: "hash", group: GROUP, index: logIndex(9), hash: "ab" }, ["hash", GROUP, PEER, "ab"]],
     [{ kind: "ages", group: GROUP, message: LATER }, ["ages", GROUP, PEER, LATER]],
     [{ kind: "conditions", names: ["slow"] }, ["conditions", PEER, ["slow"]]],
-  ])("goes to whom it is for: %o", (frame, expected) => {
-    expect(take(frame)).toEqual([expected]);
+  ])("a frame is passed to its handler: %o", (frame, expected) => {
+    expect(dispatch(frame)).toEqual([expected]);
   });
 
-  test("of its status is news for people, too", () => {
+  test("a status frame updates the peer's status and triggers the status callback", () => {
     const status = { role: "leader", term: term(1), applied: logIndex(3), clientUrl: "" } as const;
-    expect(take({ kind: "status", ...status })).toEqual([
+    expect(dispatch({ kind: "status", ...status })).toEqual([
       ["status", PEER, "leader", NOW],
       ["toldStatus"],
     ]);
   });
 
-  test("of a snapshot comes by the bulk connection alone", () => {
+  test("a snapshot frame is accepted only on the bulk channel", () => {
     const message = encodeSnapshotMessage({ kind: "gone", id: new Uint8Array(16) });
     const frame = { kind: "snapshot", group: GROUP, message } as const;
-    expect(take(frame, "bulk")).toEqual([["snapshot", GROUP, PEER, "gone", NOW]]);
-    expect(take(frame, "main")).toEqual([["newer", PEER, "snapshot messages", undefined]]);
-    expect(take({ ...frame, message: LATER }, "bulk")).toEqual([
+    expect(dispatch(frame, "bulk")).toEqual([["snapshot", GROUP, PEER, "gone", NOW]]);
+    expect(dispatch(frame, "main")).toEqual([["newer", PEER, "snapshot messages", undefined]]);
+    expect(dispatch({ ...frame, message: LATER }, "bulk")).toEqual([
       ["newer", PEER, "snapshot messages", 200],
     ]);
   });
 
-  test("of raft has messages of several groups; those that speak for another node are passed over", () => {
+  test("a Raft frame is dispatched per group, and messages with a different sender are dropped", () => {
     const identity = { incarnation: incarnation(1), boot: 1, bootLastIndex: logIndex(0) };
     const about = { from: PEER, to: nodeId(1), term: term(1), round: 1 } as const;
-    const answer: RaftMessage = { kind: "heartbeat-response", ...about, identity };
+    const response: RaftMessage = { kind: "heartbeat-response", ...about, identity };
     const heartbeat: RaftMessage = { kind: "heartbeat", ...about, commit: logIndex(0) };
     const packet = (group: number, message: RaftMessage | Uint8Array) => ({
       group: groupId(group),
@@ -73,13 +73,13 @@ describe("a frame of another node", () => {
       message: message instanceof Uint8Array ? message : Buffer.concat(encodeRaftMessage(message)),
     });
     const packets = [
-      packet(0, { ...answer, from: nodeId(3) }),
+      packet(0, { ...response, from: nodeId(3) }),
       packet(0, LATER),
-      packet(1, answer),
+      packet(1, response),
       packet(2, heartbeat),
       packet(9, heartbeat),
     ];
-    expect(take({ kind: "raft", packets })).toEqual([
+    expect(dispatch({ kind: "raft", packets })).toEqual([
       ["newer", PEER, "raft messages", 200],
       ["answered", PEER, NOW],
       ["raft", 1, "heartbeat-response", NOW],
@@ -87,64 +87,64 @@ describe("a frame of another node", () => {
     ]);
   });
 
-  test("that asks for lost bytes is heard when it can be read", () => {
+  test("a repair frame is dispatched if it decodes and dropped otherwise", () => {
     const message = encodeCopyMessage({ kind: "answer", serial: 1, lent: undefined });
     const frame = { kind: "copy", group: GROUP, message } as const;
-    expect(take(frame)).toEqual([["copy", PEER, GROUP, "answer"]]);
-    expect(take({ ...frame, message: GARBAGE })).toEqual([]);
+    expect(dispatch(frame)).toEqual([["copy", PEER, GROUP, "answer"]]);
+    expect(dispatch({ ...frame, message: GARBAGE })).toEqual([]);
   });
 
-  test("that says for the first time that its program gives copies has it asked at once", () => {
+  test("a peer that first reports the repair feature triggers an immediate repair retry", () => {
     const features = { kind: "features", members: [], about: "x" } as const;
-    const heard = [
+    const baseCalls = [
       ["members", PEER],
       ["about", PEER, "x"],
     ];
-    expect(take({ ...features, names: [] })).toEqual(heard);
-    expect(take({ ...features, names: [COPIES] })).toEqual([...heard, ["welcome", PEER]]);
-    expect(take({ ...features, names: [COPIES] })).toEqual(heard);
+    expect(dispatch({ ...features, names: [] })).toEqual(baseCalls);
+    expect(dispatch({ ...features, names: [COPIES] })).toEqual([...baseCalls, ["welcome", PEER]]);
+    expect(dispatch({ ...features, names: [COPIES] })).toEqual(baseCalls);
   });
 
-  test("for a group that is not here is passed over", () => {
+  test("a frame for an unknown group is dropped", () => {
     const message = encodeSnapshotMessage({ kind: "gone", id: new Uint8Array(16) });
     const group = groupId(9);
-    expect(take({ kind: "snapshot", group, message }, "bulk")).toEqual([]);
-    expect(take({ kind: "ages", group, message })).toEqual([]);
-    expect(take({ kind: "hash", group, index: logIndex(1), hash: "" })).toEqual([]);
+    expect(dispatch({ kind: "snapshot", group, message }, "bulk")).toEqual([]);
+    expect(dispatch({ kind: "ages", group, message })).toEqual([]);
+    expect(dispatch({ kind: "hash", group, index: logIndex(1), hash: "" })).toEqual([]);
   });
 });
 
 /** Creates a dispatcher that hosts groups 0 to 8 and records every handler call. */
-function intakeOf(tell: (...what: unknown[]) => void): FrameIntake {
+function dispatcherOf(record: (...what: unknown[]) => void): FrameIntake {
   return new FrameIntake({
     router: {
-      onRequest: (from, { serial }) => tell("request", from, serial),
-      onReply: (from, serial, reply) => tell("reply", from, serial, reply),
-      onCancel: (from, serial) => tell("cancel", from, serial),
+      onRequest: (from, { serial }) => record("request", from, serial),
+      onReply: (from, serial, reply) => record("reply", from, serial, reply),
+      onCancel: (from, serial) => record("cancel", from, serial),
     },
     features: new PeerFeatures(() => undefined),
     peers: {
-      onStatus: (from, { role }, nowMs) => tell("status", from, role, nowMs),
-      onConditions: (from, names) => tell("conditions", from, names),
-      onAbout: (from, text) => tell("about", from, text),
-      trips: { answered: (from, nowMs) => tell("answered", from, nowMs) },
+      onStatus: (from, { role }, nowMs) => record("status", from, role, nowMs),
+      onConditions: (from, names) => record("conditions", from, names),
+      onAbout: (from, text) => record("about", from, text),
+      trips: { answered: (from, nowMs) => record("answered", from, nowMs) },
     },
-    roster: { hear: (from) => tell("members", from) },
+    roster: { hear: (from) => record("members", from) },
     copies: () => ({
-      onMessage: (from, group, { kind }) => tell("copy", from, group, kind),
-      welcome: (peer) => tell("welcome", peer),
+      onMessage: (from, group, { kind }) => record("copy", from, group, kind),
+      welcome: (peer) => record("welcome", peer),
     }),
     replica: (group) => {
       if (group > 8) return undefined;
       return {
-        onMessage: ({ kind }, _packet, nowMs) => tell("raft", group, kind, nowMs),
-        onSnapshotMessage: (from, { kind }, nowMs) => tell("snapshot", group, from, kind, nowMs),
-        onHash: (from, { hash }) => tell("hash", group, from, hash),
-        ages: { onMessage: (from, message) => tell("ages", group, from, message) },
+        onMessage: ({ kind }, _packet, nowMs) => record("raft", group, kind, nowMs),
+        onSnapshotMessage: (from, { kind }, nowMs) => record("snapshot", group, from, kind, nowMs),
+        onHash: (from, { hash }) => record("hash", group, from, hash),
+        ages: { onMessage: (from, message) => record("ages", group, from, message) },
       };
     },
-    greeted: (from, { state }) => tell("greeted", from, state),
-    toldStatus: () => tell("toldStatus"),
-    nameNewer: (from, of, kind) => tell("newer", from, of, kind),
+    greeted: (from, { state }) => record("greeted", from, state),
+    toldStatus: () => record("toldStatus"),
+    nameNewer: (from, of, kind) => record("newer", from, of, kind),
   });
 }

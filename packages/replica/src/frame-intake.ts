@@ -13,7 +13,7 @@ import { decodeRaftMessage, newerRaftTag } from "./wire/raft-message.ts";
 import { decodeSnapshotMessage, newerSnapshotKind } from "./wire/snapshot-message.ts";
 
 /** The methods of a replica that handle messages from peers. */
-type GroupIntake = Pick<Replica, "onMessage" | "onSnapshotMessage" | "onHash"> & {
+type GroupHandlers = Pick<Replica, "onMessage" | "onSnapshotMessage" | "onHash"> & {
   readonly ages: Pick<Replica["ages"], "onMessage">;
 };
 
@@ -26,7 +26,7 @@ export interface FrameIntakeParts {
   };
   readonly roster: Pick<Roster, "hear">;
   copies(): Pick<CopyExchange, "onMessage" | "welcome">;
-  replica(group: GroupId): GroupIntake | undefined;
+  replica(group: GroupId): GroupHandlers | undefined;
   greeted(from: NodeId, frame: Extract<Frame, { kind: "greet" }>): void;
   /** Called after a peer reported its status. */
   toldStatus(): void;
@@ -36,22 +36,22 @@ export interface FrameIntakeParts {
 
 /** Decodes the payload of a frame and passes it to its handler. */
 export class FrameIntake {
-  readonly #parts: FrameIntakeParts;
+  readonly #deps: FrameIntakeParts;
 
-  constructor(parts: FrameIntakeParts) {
-    this.#parts = parts;
+  constructor(deps: FrameIntakeParts) {
+    this.#deps = deps;
   }
 
   take(
-    by: { readonly from: NodeId; readonly channel: Channel },
+    source: { readonly from: NodeId; readonly channel: Channel },
     frame: Frame,
     nowMs: MonotonicMs,
   ): void {
-    const { from } = by;
-    const { peers, replica, router } = this.#parts;
+    const { from } = source;
+    const { peers, replica, router } = this.#deps;
     switch (frame.kind) {
       case "raft":
-        this.#takeRaft(from, frame, nowMs);
+        this.#dispatchRaft(from, frame, nowMs);
         return;
       case "request":
         router.onRequest(from, frame);
@@ -63,17 +63,18 @@ export class FrameIntake {
         router.onCancel(from, frame.serial);
         return;
       case "greet":
-        this.#parts.greeted(from, frame);
+        this.#deps.greeted(from, frame);
         return;
       case "snapshot": {
-        const message = by.channel === "bulk" ? decodeSnapshotMessage(frame.message) : undefined;
+        const message =
+          source.channel === "bulk" ? decodeSnapshotMessage(frame.message) : undefined;
         if (message !== undefined) replica(frame.group)?.onSnapshotMessage(from, message, nowMs);
-        else this.#parts.nameNewer(from, "snapshot messages", newerSnapshotKind(frame.message));
+        else this.#deps.nameNewer(from, "snapshot messages", newerSnapshotKind(frame.message));
         return;
       }
       case "copy": {
         const message = decodeCopyMessage(frame.message);
-        if (message !== undefined) this.#parts.copies().onMessage(from, frame.group, message);
+        if (message !== undefined) this.#deps.copies().onMessage(from, frame.group, message);
         return;
       }
       case "ages":
@@ -84,10 +85,10 @@ export class FrameIntake {
         return;
       case "status":
         peers.onStatus(from, frame, nowMs);
-        this.#parts.toldStatus();
+        this.#deps.toldStatus();
         return;
       case "features":
-        this.#takeFeatures(from, frame);
+        this.#dispatchFeatures(from, frame);
         return;
       case "conditions":
         peers.onConditions(from, frame.names);
@@ -95,20 +96,24 @@ export class FrameIntake {
     }
   }
 
-  #takeRaft(from: NodeId, { packets }: Extract<Frame, { kind: "raft" }>, nowMs: MonotonicMs): void {
+  #dispatchRaft(
+    from: NodeId,
+    { packets }: Extract<Frame, { kind: "raft" }>,
+    nowMs: MonotonicMs,
+  ): void {
     for (const packet of packets) {
       const message = decodeRaftMessage(packet.message);
       if (message === undefined) {
-        this.#parts.nameNewer(from, "raft messages", newerRaftTag(packet.message));
+        this.#deps.nameNewer(from, "raft messages", newerRaftTag(packet.message));
       }
       if (message === undefined || message.from !== from) continue;
-      if (message.kind === "heartbeat-response") this.#parts.peers.trips.answered(from, nowMs);
-      this.#parts.replica(packet.group)?.onMessage(message, packet, nowMs);
+      if (message.kind === "heartbeat-response") this.#deps.peers.trips.answered(from, nowMs);
+      this.#deps.replica(packet.group)?.onMessage(message, packet, nowMs);
     }
   }
 
-  #takeFeatures(from: NodeId, frame: Extract<Frame, { kind: "features" }>): void {
-    const { copies, features, peers, roster } = this.#parts;
+  #dispatchFeatures(from: NodeId, frame: Extract<Frame, { kind: "features" }>): void {
+    const { copies, features, peers, roster } = this.#deps;
     const before = features.understands(from, COPIES);
     features.told(from, frame.names);
     roster.hear(from, frame.members);

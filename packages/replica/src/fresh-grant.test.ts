@@ -31,15 +31,30 @@ function grantUntil(...deadlines: number[]): GrantedOutcome {
   };
 }
 
-describe("a grant is handed on while at least half of every lease is left", () => {
+describe("isFreshGrant", () => {
   test.each([
-    ["half is left", grantUntil(1_000), clusterTime(500), true],
-    ["less than half is left", grantUntil(1_000), clusterTime(501), false],
-    ["the earliest deadline counts", grantUntil(1_000, 900), clusterTime(450), false],
-    ["a later deadline does not", grantUntil(900, 1_000), clusterTime(450), false],
-    ["it has no lease to lose", NO_LEASE, clusterTime(9_999), true],
-    ["nothing was granted", grantUntil(), clusterTime(9_999), true],
-    ["there is no cluster time", grantUntil(1_000), undefined, true],
+    ["a grant with half of its lease left is fresh", grantUntil(1_000), clusterTime(500), true],
+    [
+      "a grant with less than half of its lease left is stale",
+      grantUntil(1_000),
+      clusterTime(501),
+      false,
+    ],
+    [
+      "a grant is stale if its last deadline is too close",
+      grantUntil(1_000, 900),
+      clusterTime(450),
+      false,
+    ],
+    [
+      "a grant is stale if its first deadline is too close",
+      grantUntil(900, 1_000),
+      clusterTime(450),
+      false,
+    ],
+    ["a grant with a zero lease is always fresh", NO_LEASE, clusterTime(9_999), true],
+    ["an empty grant is always fresh", grantUntil(), clusterTime(9_999), true],
+    ["a grant is fresh if cluster time is unknown", grantUntil(1_000), undefined, true],
   ])("%s", (_, grant, now, fresh) => {
     expect(isFreshGrant(grant, now)).toBe(fresh);
   });

@@ -13,11 +13,11 @@ import {
 import type { GroupStore } from "@kqueuey/storage";
 
 /** The minimum interval between leadership transfers. A transfer blocks proposals, so retries must be spaced out. */
-const HAND_OVER_EVERY_MS = 5_000;
+const TRANSFER_INTERVAL_MS = 5_000;
 /** A follower that lags by more entries might not catch up before the transfer times out. */
 const SUCCESSOR_LAG_MAX = 256;
 /** How long a full follower ignores appends. Each response would make the leader resend entries that do not fit. */
-const SILENT_MS = 2_000;
+const IGNORE_APPENDS_MS = 2_000;
 /** An upper bound of the WAL's overhead per entry. */
 const ENTRY_BYTES = 64;
 
@@ -40,47 +40,47 @@ export interface FullDisksParts {
 
 /** Rejects sends, transfers leadership and drops appends when disks are full. */
 export class FullDisks {
-  readonly #parts: FullDisksParts;
-  readonly #outside: FullDisksOutside;
+  readonly #deps: FullDisksParts;
+  readonly #space: FullDisksOutside;
   /** Cached on each tick, because computing it costs more than a send. */
-  #hadRoom = false;
-  #nextHandOverMs = 0;
+  #majorityHadSpace = false;
+  #nextTransferMs = 0;
   #lastSuccessor = 0;
   /** The bytes of admitted appends that have not been submitted to the WAL yet. */
   #admittedBytes = 0;
   #dropped: { readonly bytes: number; readonly untilMs: number } | undefined;
 
-  constructor(parts: FullDisksParts, outside: FullDisksOutside) {
-    this.#parts = parts;
-    this.#outside = outside;
+  constructor(deps: FullDisksParts, space: FullDisksOutside) {
+    this.#deps = deps;
+    this.#space = space;
   }
 
   /** On the leader, true if its own disk and those of a majority have free space. */
   get takesSends(): boolean {
-    if (this.#outside.isStorageFull()) return false;
-    return this.#outside.fullPeers.size === 0 || this.#hadRoom || this.#hasMajorityRoom();
+    if (this.#space.isStorageFull()) return false;
+    return this.#space.fullPeers.size === 0 || this.#majorityHadSpace || this.#majorityHasSpace();
   }
 
   /**
    * Returns true if both disks are full. A snapshot would pin bodies on the leader's disk and not fit on the peer's.
    */
   withholdsSnapshot(to: NodeId): boolean {
-    return this.#outside.isStorageFull() && this.#outside.fullPeers.has(to);
+    return this.#space.isStorageFull() && this.#space.fullPeers.has(to);
   }
 
   /** Transfers leadership away from a full leader if the other voters can accept sends without it. */
   tick(nowMs: MonotonicMs, isLeader: boolean): void {
-    this.#hadRoom = isLeader && this.#outside.fullPeers.size > 0 && this.#hasMajorityRoom();
-    if (!isLeader || !this.#outside.isStorageFull() || nowMs < this.#nextHandOverMs) return;
-    const { raft } = this.#parts;
+    this.#majorityHadSpace = isLeader && this.#space.fullPeers.size > 0 && this.#majorityHasSpace();
+    if (!isLeader || !this.#space.isStorageFull() || nowMs < this.#nextTransferMs) return;
+    const { raft } = this.#deps;
     const { roomy, needed } = this.#otherVoters();
     const { lastIndex } = raft.status();
-    const able = roomy.filter(({ match }) => lastIndex - match <= SUCCESSOR_LAG_MAX);
+    const candidates = roomy.filter(({ match }) => lastIndex - match <= SUCCESSOR_LAG_MAX);
     // Rotate through the candidates, because a drained node transfers leadership back.
-    const successor = able.find(({ id }) => id > this.#lastSuccessor) ?? able[0];
+    const successor = candidates.find(({ id }) => id > this.#lastSuccessor) ?? candidates[0];
     if (successor === undefined || roomy.length < needed) return;
     this.#lastSuccessor = successor.id;
-    this.#nextHandOverMs = nowMs + HAND_OVER_EVERY_MS;
+    this.#nextTransferMs = nowMs + TRANSFER_INTERVAL_MS;
     raft.transferLeadership(successor.id);
   }
 
@@ -89,16 +89,17 @@ export class FullDisks {
    * the WAL would block all later writes, including votes and the snapshot that would free this node's space.
    */
   admit(append: AppendRequest, nowMs: MonotonicMs): AppendRequest | undefined {
-    if (!this.#outside.isStorageFull()) return append;
-    const room = Math.max(0, this.#parts.store.logHeadroomBytes() - this.#admittedBytes);
+    if (!this.#space.isStorageFull()) return append;
+    const freeBytes = Math.max(0, this.#deps.store.logHeadroomBytes() - this.#admittedBytes);
     const dropped = this.#dropped;
-    if (dropped !== undefined && room < dropped.bytes && nowMs < dropped.untilMs) return undefined;
+    if (dropped !== undefined && freeBytes < dropped.bytes && nowMs < dropped.untilMs)
+      return undefined;
     const bytes = append.entries.reduce((sum, { data }) => sum + ENTRY_BYTES + data.length, 0);
-    if (bytes <= room) {
+    if (bytes <= freeBytes) {
       this.#admittedBytes += bytes;
       return append;
     }
-    this.#dropped = { bytes, untilMs: nowMs + SILENT_MS };
+    this.#dropped = { bytes, untilMs: nowMs + IGNORE_APPENDS_MS };
     // Accept it without entries, so that the response still tells the leader where this log ends.
     return { ...append, entries: [] };
   }
@@ -109,7 +110,7 @@ export class FullDisks {
   }
 
   /** Returns true unless full disks are what prevents a majority. Other causes produce a different error. */
-  #hasMajorityRoom(): boolean {
+  #majorityHasSpace(): boolean {
     const { roomy, needed, isAnyFull } = this.#otherVoters();
     return !isAnyFull || roomy.length + 1 >= needed;
   }
@@ -120,8 +121,8 @@ export class FullDisks {
     readonly needed: number;
     readonly isAnyFull: boolean;
   } {
-    const { fullPeers } = this.#outside;
-    const { id: self, peers } = this.#parts.raft.status();
+    const { fullPeers } = this.#space;
+    const { id: self, peers } = this.#deps.raft.status();
     const voters = peers.filter(({ id, role }) => id !== self && role === "voter");
     return {
       roomy: voters.filter(({ id, active }) => active && !fullPeers.has(id)),

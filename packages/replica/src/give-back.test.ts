@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { giveBackCommand } from "./give-back.ts";
 import { creationOf, HandLog, sendOf } from "./testing/hand-log.ts";
 
-test("a grant that is given back leaves its messages as if nobody had received them", () => {
+test("undoing a grant makes its messages available again and restores their receive counts", () => {
   const log = new HandLog();
   const orders = queueId(1);
   log.write(creationOf(orders, "orders"), sendOf(orders, ["a", "b", "c"]));

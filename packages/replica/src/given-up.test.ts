@@ -31,17 +31,17 @@ function diskWith(...refs: readonly BodyRef[]): MemoryDisk {
   return disk;
 }
 
-describe("messages that an operator gave up", () => {
-  test("count at once, and after a restart once that was told", () => {
+describe("DiscardedMessages", () => {
+  test("a discard takes effect immediately and survives a restart once it is confirmed", () => {
     const disk = new MemoryDisk();
     const givenUp = open(disk);
     expect(givenUp.has(ref(5, 16))).toBe(false);
-    const told: boolean[] = [];
-    givenUp.add([ref(5, 16), ref(6)], (ok) => told.push(ok));
+    const results: boolean[] = [];
+    givenUp.add([ref(5, 16), ref(6)], (ok) => results.push(ok));
     expect(givenUp.has(ref(5, 16))).toBe(true);
-    expect(told).toEqual([]);
+    expect(results).toEqual([]);
     finish(disk);
-    expect(told).toEqual([true]);
+    expect(results).toEqual([true]);
     const again = open(disk);
     expect([ref(5, 16), ref(6), ref(5), ref(16, 5)].map((each) => again.has(each))).toEqual([
       true,
@@ -51,35 +51,35 @@ describe("messages that an operator gave up", () => {
     ]);
   });
 
-  test("count until a restart when they can't be written down, which is told", () => {
+  test("a discard that cannot be written is reported and lasts only until a restart", () => {
     const disk = diskWith(ref(1));
     const givenUp = open(disk);
     disk.fault = (request) => (request === "sync" ? { code: "io", message: "" } : undefined);
-    const told: boolean[] = [];
-    givenUp.add([ref(2)], (ok) => told.push(ok));
+    const results: boolean[] = [];
+    givenUp.add([ref(2)], (ok) => results.push(ok));
     finish(disk);
-    expect(told).toEqual([false]);
+    expect(results).toEqual([false]);
     expect(givenUp.has(ref(2))).toBe(true);
     expect([1, 2].map((entry) => open(disk).has(ref(entry)))).toEqual([true, false]);
   });
 
-  test("wait for a write that began after them: one for all that came in the meantime", () => {
+  test("discards that arrive during a write are batched into the next write", () => {
     const writes: { readonly entries: number[]; readonly done: (ok: boolean) => void }[] = [];
     const givenUp = new GivenUp([], (refs, done) =>
       writes.push({ entries: refs.map(({ entry }) => entry), done }),
     );
-    const told: number[] = [];
-    for (const entry of [1, 2, 3]) givenUp.add([ref(entry)], () => told.push(entry));
+    const results: number[] = [];
+    for (const entry of [1, 2, 3]) givenUp.add([ref(entry)], () => results.push(entry));
     expect(writes.map(({ entries }) => entries)).toEqual([[1]]);
     writes[0]?.done(true);
-    expect(told).toEqual([1]);
+    expect(results).toEqual([1]);
     expect(writes.map(({ entries }) => entries)).toEqual([[1], [1, 2, 3]]);
     writes[1]?.done(true);
-    expect(told).toEqual([1, 2, 3]);
+    expect(results).toEqual([1, 2, 3]);
     expect(writes).toHaveLength(2);
   });
 
-  test("are forgotten past 100,000, first those that were given up first", () => {
+  test("the oldest discards are evicted beyond 100,000", () => {
     const many = Array.from({ length: 99_999 }, (_, at) => ref(at + 1));
     const givenUp = new GivenUp(many, () => undefined);
     const known = (): boolean[] => [1, 2, 3, 4].map((entry) => givenUp.has(ref(entry)));
@@ -90,13 +90,13 @@ describe("messages that an operator gave up", () => {
   });
 });
 
-describe("the file of what was given up", () => {
-  test("is the same bytes in every version of the program", () => {
+describe("the discard file", () => {
+  test("the discard file's encoding is stable across versions", () => {
     const bytes = diskWith(ref(258, 3)).contents(PATH);
     expect(toHex(bytes)).toBe("4b5147550101020100000000000003000000fd79f0fc");
   });
 
-  test("says nothing when any of it is damaged, missing or of a later version", () => {
+  test("a corrupt, truncated or newer discard file counts as empty", () => {
     const whole = diskWith(ref(5), ref(6)).contents(PATH).slice();
     const isReadable = (bytes: Uint8Array): boolean => {
       const disk = diskWith(ref(5), ref(6));
@@ -119,7 +119,7 @@ describe("the file of what was given up", () => {
     }
   });
 
-  test("says nothing when it is too short for a checksum", () => {
+  test("a discard file that is too short for a checksum counts as empty", () => {
     const disk = new MemoryDisk();
     disk.open(PATH, { mode: "create" }, () => undefined);
     finish(disk);

@@ -14,7 +14,7 @@ import { readWholeFile, writeWholeFile } from "@kqueuey/storage";
 const MAGIC = 0x5547_514b;
 const VERSION = 1;
 /** The maximum length of the list. The oldest items are evicted first. */
-const GIVEN_UP_MAX = 100_000;
+const DISCARDED_MAX = 100_000;
 
 interface Ports {
   readonly disk: Disk;
@@ -26,7 +26,7 @@ type Write = (refs: readonly BodyRef[], done: (ok: boolean) => void) => void;
 
 /** The discarded messages of one group, identified by the location of their bodies. */
 export class GivenUp {
-  readonly #refs = new RecentMap<string, BodyRef>(GIVEN_UP_MAX);
+  readonly #refs = new RecentMap<string, BodyRef>(DISCARDED_MAX);
   readonly #write: Write;
   #isWriting = false;
   /** The callbacks that wait for the write after the one in flight. */
@@ -45,18 +45,18 @@ export class GivenUp {
   add(refs: readonly BodyRef[], done: (ok: boolean) => void): void {
     for (const ref of refs) this.#refs.set(keyOf(ref), ref);
     this.#waiting.push(done);
-    this.#keep();
+    this.#persist();
   }
 
-  #keep(): void {
+  #persist(): void {
     if (this.#isWriting || this.#waiting.length === 0) return;
     this.#isWriting = true;
-    const told = this.#waiting;
+    const callbacks = this.#waiting;
     this.#waiting = [];
     this.#write([...this.#refs.values()], (ok) => {
       this.#isWriting = false;
-      for (const tell of told) tell(ok);
-      this.#keep();
+      for (const callback of callbacks) callback(ok);
+      this.#persist();
     });
   }
 }
@@ -66,16 +66,16 @@ export function openGivenUp(ports: Ports, group: GroupId, done: (givenUp: GivenU
   const { disk, crc32 } = ports;
   const path = `given-up-${group}`;
   const write: Write = (refs, written) => {
-    const bytes = encodeGivenUp(refs, crc32);
+    const bytes = encodeList(refs, crc32);
     writeWholeFile(disk, { path, bytes }, (failure) => written(failure === undefined));
   };
   readWholeFile(disk, path, (read) => {
     const bytes = read.ok ? read.value : undefined;
-    done(new GivenUp(bytes === undefined ? [] : decodeGivenUp(bytes, crc32), write));
+    done(new GivenUp(bytes === undefined ? [] : decodeList(bytes, crc32), write));
   });
 }
 
-function encodeGivenUp(refs: readonly BodyRef[], crc32: Crc32): Uint8Array {
+function encodeList(refs: readonly BodyRef[], crc32: Crc32): Uint8Array {
   const writer = new ByteWriter();
   writer.u32(MAGIC);
   writer.u8(VERSION);
@@ -88,7 +88,7 @@ function encodeGivenUp(refs: readonly BodyRef[], crc32: Crc32): Uint8Array {
   return writer.take();
 }
 
-function decodeGivenUp(bytes: Uint8Array, crc32: Crc32): readonly BodyRef[] {
+function decodeList(bytes: Uint8Array, crc32: Crc32): readonly BodyRef[] {
   const end = Math.max(0, bytes.length - 4);
   if (new ByteReader(bytes, end).u32() !== crc32(bytes.subarray(0, end))) return [];
   const reader = new ByteReader(bytes, 0, end);

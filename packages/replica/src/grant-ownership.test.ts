@@ -29,12 +29,12 @@ describe("GrantOwnership", () => {
   test("a lease can be undone when this leader granted it and no retry received it", () => {
     expect(mayUndo(1)).toBe(true);
     expect(mayUndo(1, 1_000)).toBe(true);
-    expect(mayUndo(1, 1_001), "another leader made it").toBe(false);
-    expect(mayUndo(5), "nobody has it").toBe(false);
-    expect(mayUndo(1, 0, queueId(2)), "the queue is gone").toBe(false);
+    expect(mayUndo(1, 1_001), "another leader granted it").toBe(false);
+    expect(mayUndo(5), "the message is not leased").toBe(false);
+    expect(mayUndo(1, 0, queueId(2)), "the queue does not exist").toBe(false);
   });
 
-  test("lasts when another try was answered with it, as those beside it do not", () => {
+  test("a lease that a retry received cannot be undone, while adjacent leases can", () => {
     ownership.share(QUEUE, grantOf(2, 2), log.machine);
     ownership.share(queueId(2), grantOf(1, 4), log.machine);
     expect([1, 2, 3, 4].map((n) => mayUndo(n))).toEqual([true, false, false, true]);
@@ -44,7 +44,7 @@ describe("GrantOwnership", () => {
     expect([1, 2, 3, 4].map((n) => mayUndo(n))).toEqual([true, true, true, true]);
   });
 
-  test("lasts when it was made before so many were shared that they could not be remembered", () => {
+  test("no earlier lease can be undone after the record of retried grants overflows", () => {
     ownership.share(QUEUE, grantOf(100, 1), log.machine);
     ownership.clear(); // Records from an earlier term do not count toward the limit.
     for (let i = 0; i < 10_000; i++) ownership.share(QUEUE, grantOf(100 + i, 1), log.machine);
@@ -59,11 +59,11 @@ describe("GrantOwnership", () => {
     expect(mayUndo(1)).toBe(true);
   });
 
-  test("is looked for among few of those that are shared, however many there are", () => {
-    let looks = 0;
+  test("a lookup examines only a logarithmic number of retried grants", () => {
+    let reads = 0;
     const watched = (first: number): GrantOfRequest => ({
       get first() {
-        looks += 1;
+        reads += 1;
         return fencingToken(first);
       },
       count: 2,
@@ -74,12 +74,12 @@ describe("GrantOwnership", () => {
       ownership.share(QUEUE, watched(first), log.machine);
     }
     ownership.share(QUEUE, watched(3), log.machine);
-    const forAll = looks;
+    const forAll = reads;
     expect([1, 2, 3, 4].map((n) => mayUndo(n))).toEqual([true, true, false, false]);
-    expect([forAll / 5_000 < 50, (looks - forAll) / 4 < 50]).toEqual([true, true]);
+    expect([forAll / 5_000 < 50, (reads - forAll) / 4 < 50]).toEqual([true, true]);
   });
 
-  test("may end however often another one is asked for again", () => {
+  test("repeated retries of one grant do not overflow the record", () => {
     for (let i = 0; i < 10_001; i++) ownership.share(QUEUE, grantOf(2, 1), log.machine);
     expect([mayUndo(1), mayUndo(2)]).toEqual([true, false]);
   });

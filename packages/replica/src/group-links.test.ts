@@ -25,22 +25,22 @@ function recorder() {
   return { net, sent };
 }
 
-test("replicas speak by the connection that delays nobody", () => {
+test("large messages use the bulk channel and all others use the main channel", () => {
   const { net, sent } = recorder();
   const beats: number[] = [];
   const heartbeatSent = (to: number) => beats.push(to);
-  const links = linksOf(GROUP, net, { others: () => [two, three], heartbeatSent });
+  const senders = linksOf(GROUP, net, { others: () => [two, three], heartbeatSent });
   const about = { from: nodeId(1), to: two, term: term(1) };
-  links.sendRaft({ kind: "timeout-now", ...about }, undefined, undefined);
+  senders.sendRaft({ kind: "timeout-now", ...about }, undefined, undefined);
   expect(beats).toEqual([]);
   const commit = logIndex(0);
-  links.sendRaft({ kind: "heartbeat", ...about, commit, round: 1 }, undefined, undefined);
+  senders.sendRaft({ kind: "heartbeat", ...about, commit, round: 1 }, undefined, undefined);
   expect(beats).toEqual([2]);
-  links.sendSnapshot(three, { kind: "gone", id: ID });
-  links.sendHash(logIndex(1_024), "ab");
+  senders.sendSnapshot(three, { kind: "gone", id: ID });
+  senders.sendHash(logIndex(1_024), "ab");
   const age = { of: "calls", startedAt: 1 } as const;
-  links.sendAges(two, { kind: "want", age, chunk: 0 });
-  links.sendAges(two, { kind: "chunk", age, chunk: 0, records: ID });
+  senders.sendAges(two, { kind: "want", age, chunk: 0 });
+  senders.sendAges(two, { kind: "chunk", age, chunk: 0, records: ID });
   expect(sent).toEqual([
     "2 main raft 3",
     "2 main raft 3",
@@ -52,16 +52,16 @@ test("replicas speak by the connection that delays nobody", () => {
   ]);
 });
 
-test("a heartbeat that finds no connection is not waited for", () => {
+test("a heartbeat that could not be sent is not timed", () => {
   const beats: number[] = [];
   const heartbeatSent = (to: number) => beats.push(to);
-  const links = linksOf(GROUP, { send: () => false }, { others: () => [two], heartbeatSent });
+  const senders = linksOf(GROUP, { send: () => false }, { others: () => [two], heartbeatSent });
   const about = { from: nodeId(1), to: two, term: term(1), commit: logIndex(0), round: 1 };
-  links.sendRaft({ kind: "heartbeat", ...about }, undefined, undefined);
+  senders.sendRaft({ kind: "heartbeat", ...about }, undefined, undefined);
   expect(beats).toEqual([]);
 });
 
-test("lost bytes are asked for by the one connection, and given by the other", () => {
+test("repair requests use the main channel and repair responses use the bulk channel", () => {
   const { net, sent } = recorder();
   const copies = copiesFrom(
     { net, random: new Prng(1) },

@@ -76,7 +76,7 @@ class StoppedNode {
       store.checkpoint(machine, { ...meta, membership: bytes }, ({ ok }) => {
         isDone = ok;
       });
-      for (let turn = 0; turn < 100 && !isDone; turn++) {
+      for (let round = 0; round < 100 && !isDone; round++) {
         store.pump(MIB);
         this.#tick((nowMs) => storage.tick(nowMs));
       }
@@ -113,22 +113,22 @@ class StoppedNode {
   }
 
   inspect(): { readonly found: Inspected; readonly progress: readonly number[] } {
-    const ends: Inspected[] = [];
+    const results: Inspected[] = [];
     const progress: number[] = [];
-    const inspection = new Inspection(
+    const verifier = new Inspection(
       this.ports,
       (part) => progress.push(part),
-      (found) => ends.push(found),
+      (found) => results.push(found),
     );
-    inspection.begin();
-    this.pass((nowMs) => inspection.tick(nowMs));
-    expect(ends).toHaveLength(1);
-    return { found: must(ends[0], "an end"), progress };
+    verifier.begin();
+    this.pass((nowMs) => verifier.tick(nowMs));
+    expect(results).toHaveLength(1);
+    return { found: must(results[0], "a result"), progress };
   }
 
   /** Advances the clock by 100 ms. */
   pass(tick: (nowMs: MonotonicMs) => void): void {
-    for (let turn = 0; turn < 10; turn++) this.#tick(tick);
+    for (let round = 0; round < 10; round++) this.#tick(tick);
   }
 
   #tick(tick: (nowMs: MonotonicMs) => void): void {
@@ -167,13 +167,13 @@ class StoppedNode {
 
 const send = (...texts: readonly string[]): Uint8Array => sendOf(ORDERS, texts, { crc32 });
 
-describe("the directory of a node that does not run", () => {
+describe("DirectoryVerifier", () => {
   let node = new StoppedNode();
   beforeEach(() => {
     node = new StoppedNode();
   });
 
-  test("is read as a start reads it: the checkpoint, and the log that goes on from it", () => {
+  test("verification loads the checkpoint and applies the log after it", () => {
     const read = { kind: "read", node: 3 };
     const orders = { name: "orders", messages: 2, damaged: 0 };
     const empty = { name: "empty", messages: 0, damaged: 0 };
@@ -187,7 +187,7 @@ describe("the directory of a node that does not run", () => {
     expect(node.inspect().found).toMatchObject({ ...read, queues });
   });
 
-  test("has messages that wait, are delayed, are with a worker or on their way to another group", () => {
+  test("the message count includes available, delayed, leased and outbound messages", () => {
     const deadLetter = { queueId: queueId(9), group: groupId(1), maximumReceives: 1 };
     const receive = (visibilityTimeoutMs: number): Uint8Array =>
       encoded(encodeReceive, {
@@ -198,16 +198,16 @@ describe("the directory of a node that does not run", () => {
         visibilityTimeoutMs,
       });
     const attributes = { ...DEFAULT_ATTRIBUTES, deadLetter };
-    node.run([creationOf(ORDERS, "orders", { attributes }), send("on its way", "leased", "waits")]);
+    node.run([creationOf(ORDERS, "orders", { attributes }), send("outbound", "leased", "waits")]);
     node.run([receive(0), receive(60_000), sendOf(ORDERS, ["delayed"], { crc32, delayMs: 9_000 })]);
     expect(node.inspect().found).toMatchObject({ queues: [{ name: "orders", messages: 4 }] });
   });
 
-  test("can be copied with the body of every message", () => {
+  test("a snapshot salvaged from a verified directory contains every message body", () => {
     node.run([creationOf(ORDERS, "orders"), send("old body")], true);
     node.run([send("new body")]);
     const { found } = node.inspect();
-    if (found.kind !== "read") throw new Error("it can be read");
+    if (found.kind !== "read") throw new Error("expected a readable directory");
     const { salvage } = found;
     const pieces: Uint8Array[] = [];
     salvage.copy((copied) => {
@@ -222,7 +222,7 @@ describe("the directory of a node that does not run", () => {
     expect(text).toContain("new body");
   });
 
-  test("says how many messages of each queue are damaged, many as they may be", () => {
+  test("verification counts the corrupt messages of each queue across batches", () => {
     const texts = Array.from({ length: 600 }, (_, at) => `message ${at}.`);
     node.run([creationOf(ORDERS, "orders"), creationOf(queueId(2), "mails")]);
     const other = sendOf(queueId(2), ["a mail"], { crc32 });
@@ -237,7 +237,7 @@ describe("the directory of a node that does not run", () => {
     });
   });
 
-  test("is refused when it does not say whose it is, or a later program wrote it", () => {
+  test("a directory with a missing, corrupt or newer node.meta is rejected", () => {
     const unnamed = { kind: "refused", refusal: { kind: "damaged-identity" } };
     expect(node.inspect().found).toMatchObject(unnamed);
     node.run([]);
@@ -251,13 +251,13 @@ describe("the directory of a node that does not run", () => {
     expect(node.inspect().found).toMatchObject(unnamed);
   });
 
-  test("fails at what a later program wrote into the log", () => {
+  test("verification fails at a log entry in a newer format", () => {
     node.run([creationOf(ORDERS, "orders"), "later"]);
     const failure = { code: "newer-format", newer: { what: "entry 2", found: 99 } };
     expect(node.inspect().found).toMatchObject({ kind: "failed", node: 3, failure });
   });
 
-  test("fails when its log is gone, or its checkpoint is damaged", () => {
+  test("verification fails if the WAL is missing or the checkpoint is corrupt", () => {
     const damaged = { kind: "failed", failure: { code: "damaged" } };
     node.run([creationOf(ORDERS, "orders")], true);
     node.disk.remove("wal", () => undefined);
@@ -268,7 +268,7 @@ describe("the directory of a node that does not run", () => {
     expect(node.inspect().found).toMatchObject(damaged);
   });
 
-  test("is not read when any read of its disk fails, which is told once", () => {
+  test("verification fails, and reports it once, whichever disk read fails", () => {
     let hasFailed = true;
     for (let failing = 0; hasFailed; failing++) {
       node = new StoppedNode();

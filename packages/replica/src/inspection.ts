@@ -59,7 +59,7 @@ export class Inspection {
   readonly #progress: (part: number) => void;
   #storage: NodeStorage | undefined;
   #nodeId = 0;
-  #isOver = false;
+  #isDone = false;
 
   /** `done` is called once. `progress` receives the verified fraction of the log, from 0 to 1. */
   constructor(
@@ -83,7 +83,7 @@ export class Inspection {
       const found =
         read.ok && read.value !== undefined ? decodeNodeMeta(read.value, crc32) : undefined;
       if (found === undefined) {
-        const message = "node.meta is missing or can't be read";
+        const message = "node.meta is missing or unreadable";
         this.#end({ kind: "refused", refusal: { kind: "damaged-identity", message } });
       } else if ("kind" in found) this.#end({ kind: "refused", refusal: found });
       else this.#open(found);
@@ -122,12 +122,12 @@ export class Inspection {
     const from = logIndex(machine.appliedIndex + 1);
     const upTo = store.recovered.last.index;
     if (from > upTo) {
-      this.#look(store, machine);
+      this.#verifyBodies(store, machine);
       return;
     }
     store.readEntries({ from, upTo, bytesMax: ENTRY_BYTES_MAX }, (read) => {
       if (!read.ok || read.value === "compacted") {
-        const message = `the log begins after entry ${from}, which the state needs next`;
+        const message = `the log starts after entry ${from}, which is the next entry to apply`;
         this.#fail(read.ok ? { code: "io", message } : read.failure);
         return;
       }
@@ -148,17 +148,17 @@ export class Inspection {
   }
 
   /** Reads and verifies every message body. */
-  #look(store: GroupStore, machine: QueueMachine): void {
-    const damaged: Damaged = new Map();
+  #verifyBodies(store: GroupStore, machine: QueueMachine): void {
+    const damaged: CorruptCounts = new Map();
     const batches = bodyBatches(machine, store.recovered.last.index, this.#progress);
     // A cached read completes synchronously and re-enters this function. Let the loop continue, to avoid recursion.
     let isReading = false;
     let isLooping = false;
-    const goOn = (): void => {
+    const readNext = (): void => {
       isReading = false;
       if (isLooping) return;
       isLooping = true;
-      while (!isReading && !this.#isOver) {
+      while (!isReading && !this.#isDone) {
         const next = batches.next();
         if (next.done === true) {
           this.#finish(store, machine, damaged);
@@ -168,12 +168,12 @@ export class Inspection {
         isReading = true;
         this.#readBatch(store, next.value, (lost) => {
           damaged.set(queueId, (damaged.get(queueId) ?? 0) + lost);
-          goOn();
+          readNext();
         });
       }
       isLooping = false;
     };
-    goOn();
+    readNext();
   }
 
   #readBatch(store: GroupStore, { refs }: BodyBatch, done: (lost: number) => void): void {
@@ -183,10 +183,10 @@ export class Inspection {
     });
   }
 
-  #finish(store: GroupStore, machine: QueueMachine, damaged: Damaged): void {
+  #finish(store: GroupStore, machine: QueueMachine, damaged: CorruptCounts): void {
     const storage = must(this.#storage, "the storage is open");
     const queues = machine.queueIds().map((id): InspectedQueue => {
-      const queue = must(machine.describe(id), "a queue of the state");
+      const queue = must(machine.describe(id), "an existing queue");
       const messages = queue.available + queue.inFlight + queue.delayed + queue.outbox;
       return { name: queue.name, messages, damaged: damaged.get(id) ?? 0 };
     });
@@ -201,10 +201,10 @@ export class Inspection {
   }
 
   #end(found: Inspected): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isDone) return;
+    this.#isDone = true;
     this.#done(found);
   }
 }
 
-type Damaged = Map<QueueId, number>;
+type CorruptCounts = Map<QueueId, number>;

@@ -8,7 +8,7 @@ import { encodeAge, KeptRequests } from "./kept-requests.ts";
 import { creationOf, encoded, HandLog } from "./testing/hand-log.ts";
 
 /** Builds a generation whose chunks hold one record each. */
-function ageOf(
+function generationOf(
   startedAt: number,
   chunks: number,
   of: ArchivedGeneration["of"] = "calls",
@@ -26,8 +26,8 @@ function machineWith(...ages: readonly ArchivedGeneration[]): QueueMachine {
 }
 
 /** Runs the store until all generations of the state machine are written. */
-function keepAll(kept: KeptRequests, disk: MemoryDisk, machine: QueueMachine): void {
-  for (let turn = 0; turn < 10; turn++) {
+function persistAll(kept: KeptRequests, disk: MemoryDisk, machine: QueueMachine): void {
+  for (let round = 0; round < 10; round++) {
     kept.keep(machine);
     kept.keep(machine);
     disk.run();
@@ -66,10 +66,10 @@ function put(disk: MemoryDisk, path: string, ...chunks: readonly Uint8Array[]): 
   disk.run();
 }
 
-describe("earlier requests", () => {
-  const [one, two, keys] = [ageOf(1, 2), ageOf(2, 1), ageOf(1, 1, "keys")];
+describe("DedupStore", () => {
+  const [one, two, keys] = [generationOf(1, 2), generationOf(2, 1), generationOf(1, 1, "keys")];
 
-  test("are known after a restart, and written once", () => {
+  test("generations are loaded after a restart and are written only once", () => {
     const disk = new MemoryDisk();
     const { kept } = restart(disk);
     const synced: string[] = [];
@@ -77,15 +77,15 @@ describe("earlier requests", () => {
       if (request === "rename") synced.push(path);
       return undefined;
     };
-    keepAll(kept, disk, machineWith(one, two, keys));
+    persistAll(kept, disk, machineWith(one, two, keys));
     expect(namesOn(disk)).toEqual(["keys-0-1", "requests-0-1", "requests-0-2"]);
     const again = restart(disk);
     expect(again.known).toEqual([one, two, keys]);
-    keepAll(again.kept, disk, machineWith(one, two, keys));
+    persistAll(again.kept, disk, machineWith(one, two, keys));
     expect(synced).toHaveLength(3);
   });
 
-  test("of a busy minute are on the disk before a quiet one is over", () => {
+  test("the records of a busy minute are written within the following idle minute", () => {
     const log = new HandLog();
     const queue = queueId(1);
     log.write(creationOf(queue, "orders"));
@@ -103,7 +103,7 @@ describe("earlier requests", () => {
     const { kept } = restart(disk);
     // A full minute has a thousand chunks, and three hundred maintenance runs happen before it is dropped.
     const chunks = 50_000 / 2_500;
-    for (let look = 0; look < chunks * 0.3; look++) {
+    for (let run = 0; run < chunks * 0.3; run++) {
       kept.keep(log.machine);
       disk.run();
     }
@@ -111,18 +111,18 @@ describe("earlier requests", () => {
     expect(records.reduce((bytes, { length }) => bytes + length, 0)).toBeGreaterThan(50_000 * 13);
   });
 
-  test("go from the disk when nobody asks for them any more, and nothing else does", () => {
+  test("the files of expired generations are removed and unrelated files are kept", () => {
     const disk = new MemoryDisk();
     const others = ["requests-1-1", "requests-0-x", "requests-1-3.tmp", "other-0-1", "requests-0"];
     for (const name of others) put(disk, name);
     const { kept } = restart(disk);
-    keepAll(kept, disk, machineWith(one, two, keys));
+    persistAll(kept, disk, machineWith(one, two, keys));
     const removed: string[] = [];
     disk.fault = (request, path) => {
       if (request === "remove") removed.push(path);
       return undefined;
     };
-    keepAll(kept, disk, machineWith(two));
+    persistAll(kept, disk, machineWith(two));
     expect(removed).toEqual(["requests-0-1", "keys-0-1"]);
     expect(namesOn(disk)).toEqual([...others, "requests-0-2"].sort());
   });
@@ -131,7 +131,7 @@ describe("earlier requests", () => {
     [16, 1],
     [17, 2],
   ])(
-    "of %i chunks are written in %i parts, each synced: the log's own syncs seldom wait",
+    "a generation of %i chunks is written in %i batches, each followed by an fsync",
     (chunks, parts) => {
       const disk = new MemoryDisk();
       const { kept } = restart(disk);
@@ -140,15 +140,15 @@ describe("earlier requests", () => {
         requests.push(request);
         return undefined;
       };
-      keepAll(kept, disk, machineWith(ageOf(1, chunks)));
+      persistAll(kept, disk, machineWith(generationOf(1, chunks)));
       const written = requests.filter((each) => each === "write" || each === "sync");
       const synced = Array.from({ length: parts }, () => ["write", "sync"]).flat();
       expect(written).toEqual(["write", ...synced, "sync"]);
-      expect(restart(disk).known).toEqual([ageOf(1, chunks)]);
+      expect(restart(disk).known).toEqual([generationOf(1, chunks)]);
     },
   );
 
-  test("that can't be written are left out, and nothing of them stays", () => {
+  test("a generation that cannot be written is skipped and leaves no file", () => {
     const disk = new MemoryDisk();
     const { kept } = restart(disk);
     let writes = 0;
@@ -157,19 +157,19 @@ describe("earlier requests", () => {
       writes += 1;
       return writes === 2 ? { code: "no-space", message: "" } : undefined;
     };
-    keepAll(kept, disk, machineWith(one, two));
+    persistAll(kept, disk, machineWith(one, two));
     expect(namesOn(disk)).toEqual(["requests-0-2"]);
     expect(writes).toBe(2);
   });
 
-  test("are written over what a crash left of them", () => {
+  test("a generation is written despite a partial file left by a crash", () => {
     const disk = new MemoryDisk();
     put(disk, "requests-0-1.tmp", new Uint8Array(1_000));
-    keepAll(restart(disk).kept, disk, machineWith(one));
+    persistAll(restart(disk).kept, disk, machineWith(one));
     expect(restart(disk).known).toEqual([one]);
   });
 
-  test("leave nothing half-written behind when a crash was the last that was heard of them", () => {
+  test("a partial file left by a crash is removed at startup", () => {
     const disk = new MemoryDisk();
     put(disk, "requests-0-1.tmp", new Uint8Array(1_000));
     put(disk, "requests-0-2", ...encodeAge(two, crc32));
@@ -177,7 +177,7 @@ describe("earlier requests", () => {
     expect(namesOn(disk)).toEqual(["requests-0-2"]);
   });
 
-  test("are known as far as their file is whole", () => {
+  test("a corrupt or truncated file is loaded up to its last intact chunk", () => {
     const bytes = Buffer.concat(encodeAge(one, crc32));
     const first = 21 + 8 + 14;
     expect(bytes).toHaveLength(first + 8 + 14);
@@ -200,12 +200,12 @@ describe("earlier requests", () => {
       const other = Uint8Array.from(bytes);
       other[at] = (bytes[at] ?? 0) + 1;
       new DataView(other.buffer).setUint32(17, crc32(other.subarray(0, 17)), true);
-      expect(knownFrom(other), "another kind of file, or a later version").toBe(-1);
+      expect(knownFrom(other), "a wrong magic number or a newer version").toBe(-1);
     }
   });
 
-  test("are taken from another replica as a whole when their file is damaged", () => {
-    for (const age of [one, ageOf(1, 2, "keys")]) {
+  test("a corrupt file is rewritten once the complete generation arrives from a peer", () => {
+    for (const age of [one, generationOf(1, 2, "keys")]) {
       const disk = new MemoryDisk();
       const bytes = Buffer.concat(encodeAge(age, crc32));
       bytes[bytes.length - 1] = 0;
@@ -215,16 +215,16 @@ describe("earlier requests", () => {
       kept.recall(machine, () => undefined);
       disk.run();
       const chunks = [...machine.archivedGenerations()].flatMap((known) => known.chunks);
-      expect(chunks, "what is whole counts until then").toEqual(age.chunks.slice(0, 1));
+      expect(chunks, "the intact chunks are used meanwhile").toEqual(age.chunks.slice(0, 1));
       machine.restoreGeneration(age);
       expect([...machine.archivedGenerations()]).toContainEqual(age);
-      keepAll(kept, disk, machine);
+      persistAll(kept, disk, machine);
       expect(restart(disk).known).toContainEqual(age);
     }
   });
 
-  test("have a file that is the same bytes in every version of the program", () => {
-    expect(encodeAge(ageOf(3, 1), crc32).map(toHex)).toEqual([
+  test("the generation file's encoding is stable across versions", () => {
+    expect(encodeAge(generationOf(3, 1), crc32).map(toHex)).toEqual([
       "4b5152510103000000000063ea00000000110f059d",
       "0e0000006cc41cfa",
       "0003050505050505050505050109",

@@ -18,15 +18,15 @@ import { FileAppender, readWholeFile, renameDurably, runSteps } from "@kqueuey/s
 const MAGIC = 0x5152_514b;
 const VERSION = 1;
 /** The number of 64 KiB chunks per write and fsync. Small batches rarely delay the WAL's own fsyncs. */
-const CHUNKS_AT_A_TIME = 16;
+const CHUNKS_PER_WRITE = 16;
 /**
  * How many chunks of a finished minute are archived per maintenance run, which happens five times a second. A full
  * minute has a thousand chunks, and the checkpointed state drops it a minute later. Applying entries also archives
  * chunks, but there may be few entries after a busy minute.
  */
-const TAKEN_OVER_AT_A_LOOK = 5;
+const ARCHIVE_CHUNKS_PER_RUN = 5;
 /** The suffix of a file that is still being written. */
-const UNFINISHED = ".tmp";
+const TEMP_SUFFIX = ".tmp";
 const PREFIXES = { calls: "requests", keys: "keys" } as const;
 
 interface Ports {
@@ -39,9 +39,9 @@ export class KeptRequests {
   readonly #ports: Ports;
   readonly #group: GroupId;
   /** The files that exist on disk. */
-  readonly #kept = new Set<string>();
+  readonly #files = new Set<string>();
   /** The corrupt files. Each is rewritten once its complete generation is available. */
-  readonly #damaged = new Set<string>();
+  readonly #corrupt = new Set<string>();
   #isBusy = false;
 
   constructor(ports: Ports, group: GroupId) {
@@ -55,7 +55,7 @@ export class KeptRequests {
     disk.list("", (listed) => {
       const names = listed.ok ? listed.value.map(({ name }) => name) : [];
       const own = names.filter((name) => {
-        const whole = name.endsWith(UNFINISHED) ? name.slice(0, -UNFINISHED.length) : name;
+        const whole = name.endsWith(TEMP_SUFFIX) ? name.slice(0, -TEMP_SUFFIX.length) : name;
         return this.#kindOf(whole) !== undefined;
       });
       const next = (): void => {
@@ -64,13 +64,13 @@ export class KeptRequests {
           done();
           return;
         }
-        if (name.endsWith(UNFINISHED)) {
+        if (name.endsWith(TEMP_SUFFIX)) {
           disk.remove(name, next);
           return;
         }
         readWholeFile(disk, name, (read) => {
           const bytes = read.ok ? read.value : undefined;
-          const age = bytes === undefined ? undefined : decodeAge(bytes, crc32);
+          const age = bytes === undefined ? undefined : decodeGeneration(bytes, crc32);
           const of = this.#kindOf(name);
           if (age !== undefined && of !== undefined) {
             const { startedAt, endedAt, chunks, isWhole } = age;
@@ -78,8 +78,8 @@ export class KeptRequests {
             const knownAs = isWhole ? startedAt : startedAt + 1;
             machine.restoreGeneration({ of, startedAt: knownAs, endedAt, chunks });
           }
-          this.#kept.add(name);
-          if (age?.isWhole !== true) this.#damaged.add(name);
+          this.#files.add(name);
+          if (age?.isWhole !== true) this.#corrupt.add(name);
           next();
         });
       };
@@ -89,21 +89,21 @@ export class KeptRequests {
 
   /** Writes the next generation that is not yet on disk, or else removes one expired file. */
   keep(machine: QueueMachine): void {
-    for (let chunk = 0; chunk < TAKEN_OVER_AT_A_LOOK; chunk++) machine.archiveNextChunk();
+    for (let chunk = 0; chunk < ARCHIVE_CHUNKS_PER_RUN; chunk++) machine.archiveNextChunk();
     if (this.#isBusy) return;
-    const past = new Set(this.#kept);
+    const expired = new Set(this.#files);
     for (const age of machine.archivedGenerations()) {
       const path = pathOfAge(this.#group, age);
-      if (!past.delete(path) || this.#damaged.has(path)) {
+      if (!expired.delete(path) || this.#corrupt.has(path)) {
         this.#write(age);
         return;
       }
     }
-    for (const path of past) {
+    for (const path of expired) {
       this.#isBusy = true;
       this.#ports.disk.remove(path, () => {
-        this.#kept.delete(path);
-        this.#damaged.delete(path);
+        this.#files.delete(path);
+        this.#corrupt.delete(path);
         this.#isBusy = false;
       });
       return;
@@ -114,22 +114,22 @@ export class KeptRequests {
     this.#isBusy = true;
     const { disk, crc32 } = this.#ports;
     const path = pathOfAge(this.#group, age);
-    const temporary = `${path}${UNFINISHED}`;
+    const temporary = `${path}${TEMP_SUFFIX}`;
     const file = new FileAppender(disk, temporary);
     const finish: StepDone = (failure) => {
       // A failed write is not retried, because a failing disk has more important data to write.
-      this.#kept.add(path);
-      this.#damaged.delete(path);
+      this.#files.add(path);
+      this.#corrupt.delete(path);
       this.#isBusy = false;
       if (failure !== undefined) file.discard(() => {});
     };
     const steps = [
       (next: StepDone): void => disk.remove(temporary, () => next(undefined)),
       (next: StepDone): void => file.create(next),
-      (next: StepDone): void => file.write([encodeHead(age, crc32)], next),
+      (next: StepDone): void => file.write([encodeHeader(age, crc32)], next),
     ];
-    for (let at = 0; at < age.chunks.length; at += CHUNKS_AT_A_TIME) {
-      const chunks = age.chunks.slice(at, at + CHUNKS_AT_A_TIME);
+    for (let at = 0; at < age.chunks.length; at += CHUNKS_PER_WRITE) {
+      const chunks = age.chunks.slice(at, at + CHUNKS_PER_WRITE);
       steps.push(
         (next) => file.write(framed(chunks, crc32), next),
         (next) => file.sync(next),
@@ -158,10 +158,10 @@ export function pathOfAge(group: GroupId, { of, startedAt }: ArchivedGeneration)
 
 /** Encodes the complete file of a generation. */
 export function encodeAge(age: ArchivedGeneration, crc32: Crc32): readonly Uint8Array[] {
-  return [encodeHead(age, crc32), ...framed(age.chunks, crc32)];
+  return [encodeHeader(age, crc32), ...framed(age.chunks, crc32)];
 }
 
-function encodeHead(age: ArchivedGeneration, crc32: Crc32): Uint8Array {
+function encodeHeader(age: ArchivedGeneration, crc32: Crc32): Uint8Array {
   const writer = new ByteWriter();
   writer.u32(MAGIC);
   writer.u8(VERSION);
@@ -181,7 +181,7 @@ function framed(chunks: readonly Uint8Array[], crc32: Crc32): Uint8Array[] {
 }
 
 /** Decodes the intact prefix of a file. Returns undefined if its header is invalid. */
-function decodeAge(
+function decodeGeneration(
   bytes: Uint8Array,
   crc32: Crc32,
 ): (Omit<ArchivedGeneration, "of"> & { readonly isWhole: boolean }) | undefined {

@@ -21,54 +21,57 @@ const BYTES_MAX = 64 * 1_048_576;
 
 /** The buffered responses to all peers, keyed by request. */
 export class LateAnswers {
-  readonly #answers = new Map<string, { readonly answer: LateAnswer; readonly bytes: number }>();
+  readonly #responses = new Map<
+    string,
+    { readonly response: LateAnswer; readonly bytes: number }
+  >();
   #bytes = 0;
 
   /** Buffers a response, replacing any earlier one to the same request. Returns false if the backlog is full. */
-  add(key: string, answer: LateAnswer): boolean {
+  add(key: string, response: LateAnswer): boolean {
     this.lose(key);
     let bytes = 0;
-    for (const chunk of answer.frame) bytes += chunk.length;
+    for (const chunk of response.frame) bytes += chunk.length;
     if (this.#bytes + bytes > BYTES_MAX) return false;
     this.#bytes += bytes;
-    this.#answers.set(key, { answer, bytes });
+    this.#responses.set(key, { response, bytes });
     return true;
   }
 
   /** Tries to send each peer's responses in order, stopping at the first one that its connection rejects. */
-  run(send: (answer: LateAnswer) => boolean): void {
-    if (this.#answers.size === 0) return;
+  run(send: (response: LateAnswer) => boolean): void {
+    if (this.#responses.size === 0) return;
     const full = new Set<NodeId>();
-    for (const [key, { answer }] of this.#answers) {
-      if (full.has(answer.peer)) continue;
-      if (send(answer)) {
-        this.#drop(key);
-        answer.sent();
-      } else full.add(answer.peer);
+    for (const [key, { response }] of this.#responses) {
+      if (full.has(response.peer)) continue;
+      if (send(response)) {
+        this.#remove(key);
+        response.sent();
+      } else full.add(response.peer);
     }
   }
 
   /** Drops a response that is no longer needed. */
   lose(key: string): void {
-    this.#drop(key)?.lost();
+    this.#remove(key)?.lost();
   }
 
   /** Drops and returns all responses to a peer whose connection closed. */
   loseAllOf(peer: NodeId): readonly LateAnswer[] {
     const lost: LateAnswer[] = [];
-    for (const [key, { answer }] of this.#answers) {
-      if (answer.peer !== peer) continue;
+    for (const [key, { response }] of this.#responses) {
+      if (response.peer !== peer) continue;
       this.lose(key);
-      lost.push(answer);
+      lost.push(response);
     }
     return lost;
   }
 
-  #drop(key: string): LateAnswer | undefined {
-    const found = this.#answers.get(key);
+  #remove(key: string): LateAnswer | undefined {
+    const found = this.#responses.get(key);
     if (found === undefined) return undefined;
-    this.#answers.delete(key);
+    this.#responses.delete(key);
     this.#bytes -= found.bytes;
-    return found.answer;
+    return found.response;
   }
 }

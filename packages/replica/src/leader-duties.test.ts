@@ -81,7 +81,7 @@ class Leader {
 }
 
 describe("a new cluster", () => {
-  test("gets its secret once, and then the newest level", () => {
+  test("a new cluster gets its secret once and then the newest feature level", () => {
     const leader = new Leader();
     expect(leader.run(0)).toEqual(["initCluster"]);
     expect(leader.run(10)).toEqual([]);
@@ -93,7 +93,7 @@ describe("a new cluster", () => {
     expect(leader.log.machine.level).toBe(LEVEL_MAX);
   });
 
-  test("gets its secret from the next leader when the first one's was lost", () => {
+  test("the next leader sets the secret if the first leader's proposal was lost", () => {
     const leader = new Leader();
     leader.run(0);
     leader.lose();
@@ -101,7 +101,7 @@ describe("a new cluster", () => {
     expect(leader.run(10)).toEqual(["initCluster"]);
   });
 
-  test("gets both from the same leader when that could not write them down at first", () => {
+  test("a leader retries the secret and the feature level if its proposals are lost", () => {
     const leader = new Leader();
     leader.run(0);
     leader.lose();
@@ -117,17 +117,20 @@ describe("a new cluster", () => {
   test.each([
     ["soon", 29_999, ["raiseLevel"]],
     ["late", 30_000, []],
-  ])("gets its level if all members can read it %s: %i ms", (_, nowMs, proposed) => {
-    const leader = new Leader();
-    leader.isLevelCommon = false;
-    leader.run(0);
-    leader.commit();
-    expect(leader.run(20_000)).toEqual([]);
-    leader.isLevelCommon = true;
-    expect(leader.run(nowMs)).toEqual(proposed);
-  });
+  ])(
+    "the feature level is raised only within 30 s, when all members support it %s: %i ms",
+    (_, nowMs, proposed) => {
+      const leader = new Leader();
+      leader.isLevelCommon = false;
+      leader.run(0);
+      leader.commit();
+      expect(leader.run(20_000)).toEqual([]);
+      leader.isLevelCommon = true;
+      expect(leader.run(nowMs)).toEqual(proposed);
+    },
+  );
 
-  test("leaves its level to an operator when another leader comes before it", () => {
+  test("a later leader does not raise the feature level automatically", () => {
     const leader = new Leader();
     leader.run(0);
     leader.commit();
@@ -135,14 +138,14 @@ describe("a new cluster", () => {
     expect(leader.run(10)).toEqual([]);
   });
 
-  test("has one secret, which other groups don't ask for", () => {
+  test("no secret is proposed by other groups or when one already exists", () => {
     expect(new Leader(groupId(1)).run(0)).toEqual([]);
     expect(Leader.ofOldCluster().run(0)).toEqual([]);
   });
 });
 
-describe("a queue whose creation or deletion was left half-way", () => {
-  test("is created and confirmed after some seconds", () => {
+describe("abandoned queue creations and deletions", () => {
+  test("an abandoned queue creation is completed after three seconds", () => {
     const leader = Leader.ofOldCluster();
     leader.reserve();
     expect(leader.run(0)).toEqual([]);
@@ -157,7 +160,7 @@ describe("a queue whose creation or deletion was left half-way", () => {
     expect(leader.run(60_000)).toEqual([]);
   });
 
-  test("is deleted and forgotten after some seconds", () => {
+  test("an abandoned queue deletion is completed after three seconds", () => {
     const leader = Leader.ofOldCluster();
     leader.reserve();
     leader.log.write(creationOf(QUEUE, "orders"), encoded(encodeConfirmQueue, ABOUT));
@@ -171,7 +174,7 @@ describe("a queue whose creation or deletion was left half-way", () => {
     expect(leader.log.machine.findQueue("orders")).toBeUndefined();
   });
 
-  test("is looked at once a second, and finished again when that was lost", () => {
+  test("abandoned changes are checked once a second and retried if the proposal is lost", () => {
     const leader = Leader.ofOldCluster();
     leader.reserve();
     leader.run(500);
@@ -184,20 +187,20 @@ describe("a queue whose creation or deletion was left half-way", () => {
     expect(leader.run(6_900)).toEqual(["createQueue"]);
   });
 
-  test("is finished with fifteen others at a time", () => {
+  test("at most sixteen abandoned changes are completed at a time", () => {
     const leader = Leader.ofOldCluster();
     for (let i = 0; i < 20; i++) leader.reserve(groupId(0), `queue-${i}`);
     leader.run(0);
     expect(leader.run(3_000)).toHaveLength(16);
   });
 
-  test("is another group's when it lives there", () => {
+  test("an abandoned creation of another group's queue is left alone", () => {
     const leader = Leader.ofOldCluster();
     leader.reserve(groupId(1));
     for (const nowMs of [0, 3_000, 6_000]) expect(leader.run(nowMs)).toEqual([]);
   });
 
-  test("has its seconds counted by each leader, and for each step that its caller takes", () => {
+  test("the abandonment timer restarts with each leader and with each new change", () => {
     const leader = Leader.ofOldCluster();
     leader.reserve();
     leader.run(0);
@@ -212,16 +215,16 @@ describe("a queue whose creation or deletion was left half-way", () => {
   });
 });
 
-describe("time is let pass in the log", () => {
+describe("time entries", () => {
   /** Returns true if a time entry is needed at this cluster time. */
   const wants = ({ duties }: Leader, clusterMs: number, inFlight = 0): boolean =>
     duties.run(monotonic(0), clusterTime(clusterMs), inFlight);
 
-  test("not while nothing is due ever", () => {
+  test("no time entry is needed while no timer is pending", () => {
     expect(wants(Leader.ofOldCluster(), 10_000_000)).toBe(false);
   });
 
-  test("when a delay ends, and now and then before, unless an entry is under way", () => {
+  test("a time entry is needed when a delay expires and every ten seconds before, unless an entry is in flight", () => {
     const leader = Leader.ofOldCluster();
     leader.log.write(creationOf(QUEUE, "orders"), sendOf(QUEUE, ["later"], { delayMs: 60_000 }));
     expect(wants(leader, 1_001)).toBe(false);
@@ -236,7 +239,7 @@ describe("time is let pass in the log", () => {
     expect(wants(leader, due, 1)).toBe(false);
   });
 
-  test("at once while more is due than one entry does", () => {
+  test("a time entry is needed immediately while more work is due than one entry processes", () => {
     const leader = Leader.ofOldCluster();
     leader.log.write(creationOf(QUEUE, "orders"));
     const texts = Array.from({ length: 1_000 }, () => "");
@@ -249,7 +252,7 @@ describe("time is let pass in the log", () => {
   });
 });
 
-test("how far the members' logs are is written down once a second, at once by a new leader", () => {
+test("a match vector is logged once a second, and immediately by a new leader", () => {
   const { duties } = new Leader();
   const takes = (nowMs: number): boolean =>
     duties.takeMatchVector(monotonic(nowMs), () => []) !== undefined;

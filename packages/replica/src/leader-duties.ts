@@ -66,12 +66,12 @@ export class LeaderDuties {
       const writer = new ByteWriter();
       const secret = this.#outside.randomBytes(32);
       encodeInitCluster(writer, { requestId: NO_REQUEST_ID, secret });
-      this.#proposeOrRepeat(writer.take(), () => {
+      this.#proposeWithRetry(writer.take(), () => {
         this.#initProposed = false;
       });
       this.#levelUntilMs = nowMs + LEVEL_WITHIN_MS;
     }
-    if (nowMs < this.#levelUntilMs && machine.secret !== undefined) this.#giveLevel();
+    if (nowMs < this.#levelUntilMs && machine.secret !== undefined) this.#raiseLevel();
     if (nowMs >= this.#nextUnfinishedMs) {
       this.#nextUnfinishedMs = nowMs + UNFINISHED_CHECK_EVERY_MS;
       this.#resumeUnfinished(machine, nowMs);
@@ -84,13 +84,13 @@ export class LeaderDuties {
   }
 
   /** Raises a new cluster to the newest feature level once all members support it. */
-  #giveLevel(): void {
+  #raiseLevel(): void {
     if (!this.#outside.isLevelCommon()) return;
     const untilMs = this.#levelUntilMs;
     this.#levelUntilMs = -Infinity;
     const writer = new ByteWriter();
     encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: LEVEL_MAX });
-    this.#proposeOrRepeat(writer.take(), () => {
+    this.#proposeWithRetry(writer.take(), () => {
       this.#levelUntilMs = untilMs;
     });
   }
@@ -98,7 +98,7 @@ export class LeaderDuties {
   /**
    * Proposes a command, calling `lost` so that it is retried. A leader rejects entries during a transfer that may fail.
    */
-  #proposeOrRepeat(command: Uint8Array, lost: () => void): void {
+  #proposeWithRetry(command: Uint8Array, lost: () => void): void {
     this.#outside.propose(command, 1, { settled: () => undefined, lost });
   }
 

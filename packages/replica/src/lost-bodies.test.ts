@@ -91,7 +91,7 @@ function refOf(grant: GrantedOutcome, at: number): BodyRef {
   return { entry: logIndex(grant.entries[at] ?? 0), offset: grant.offsets[at] ?? 0 };
 }
 
-describe("a message whose body is lost", () => {
+describe("LostBodies", () => {
   let leader = new Leader();
   beforeEach(() => {
     leader = new Leader();
@@ -99,7 +99,7 @@ describe("a message whose body is lost", () => {
   /** The queue's visibility timeout. */
   const LEASE_MS = 30_000;
 
-  test("is not handed out, and comes back before its lease ends", () => {
+  test("a lost message is not delivered, and its lease is undone before it expires", () => {
     expect(leader.receive(0, 2)).toEqual([1, 3]);
     leader.bodies.tick(monotonic(0));
     leader.bodies.tick(monotonic(0.8 * LEASE_MS - 501));
@@ -111,7 +111,7 @@ describe("a message whose body is lost", () => {
     expect(leader.ended).toHaveLength(2);
   });
 
-  test("comes back a moment later when the log takes nothing just then", () => {
+  test("undoing a held lease is retried after 500 ms if the proposal is lost", () => {
     leader.receive(1);
     leader.isHandingOver = true;
     leader.bodies.tick(monotonic(0.8 * LEASE_MS));
@@ -122,22 +122,22 @@ describe("a message whose body is lost", () => {
     expect(leader.ended).toEqual(["undelivered"]);
   });
 
-  test("is looked for no more once it is back, unless a receive met it again meanwhile", () => {
-    const looksLater = (isMetAgain: boolean): number => {
+  test("polling stops once a lease is undone, unless a receive was granted the message again", () => {
+    const pollsLater = (isGrantedAgain: boolean): number => {
       const it = new Leader();
       it.receive(1);
       it.bodies.tick(monotonic(0.8 * LEASE_MS));
       it.commit();
-      if (isMetAgain) it.receive(0);
+      if (isGrantedAgain) it.receive(0);
       it.pending?.settled({ kind: "done", changed: true, replayed: false });
       it.looks = 0;
       it.bodies.tick(monotonic(LEASE_MS));
       return it.looks;
     };
-    expect([looksLater(false), looksLater(true)]).toEqual([0, 1]);
+    expect([pollsLater(false), pollsLater(true)]).toEqual([0, 1]);
   });
 
-  test("comes back when it was found, which is looked at twice a second", () => {
+  test("a held lease is undone within 500 ms after the body is found", () => {
     leader.receive(1);
     leader.bodies.tick(monotonic(0));
     leader.lost = [];
@@ -147,7 +147,7 @@ describe("a message whose body is lost", () => {
     expect(leader.ended).toEqual(["undelivered"]);
   });
 
-  test("has its lease counted from when it was met", () => {
+  test("the hold time of a lease counts from the receive that found the loss", () => {
     leader.bodies.tick(monotonic(10_000));
     leader.receive(1);
     leader.bodies.tick(monotonic(10_000 + 0.8 * LEASE_MS - 1));
@@ -156,7 +156,7 @@ describe("a message whose body is lost", () => {
     expect(leader.ended).toEqual(["undelivered"]);
   });
 
-  test("comes back before a lease of one second ends", () => {
+  test("a one-second lease is undone before it expires", () => {
     const grant = leader.log.receive(QUEUE, 1);
     leader.lost = [refOf(grant, 0)];
     leader.bodies.sift({ ...grant, leaseMs: duration(1_000) }, [LOST_BODY]);
@@ -166,7 +166,7 @@ describe("a message whose body is lost", () => {
     expect(leader.ended).toEqual(["undelivered"]);
   });
 
-  test("comes back before its lease ends when the others were asked for it for a part of that", () => {
+  test("the time spent reading a body counts towards the hold time", () => {
     const grant = leader.log.receive(QUEUE, 1);
     leader.lost = [refOf(grant, 0)];
     leader.bodies.sift(grant, [LOST_BODY], 10_000);
@@ -176,17 +176,17 @@ describe("a message whose body is lost", () => {
     expect(leader.ended).toEqual(["undelivered"]);
   });
 
-  test("is its client's when another try of the receive finds it whole", () => {
+  test("a retried receive that can read the body takes over the held lease", () => {
     const grant = leader.log.receive(QUEUE, 2);
     leader.bodies.sift(grant, [BODY, LOST_BODY]);
     const again = leader.bodies.sift(grant, [BODY, BODY]);
     expect(again).toEqual({ kind: "granted", grant, records: [BODY, BODY], checked: true });
-    expect(again.grant, "what is whole is handed on as it is").toBe(grant);
+    expect(again.grant, "an intact grant is returned unchanged").toBe(grant);
     leader.bodies.tick(monotonic(60_000));
     expect(leader.ended).toEqual([]);
   });
 
-  test("stays with a client that may have it by an earlier answer to the same receive", () => {
+  test("a lease from a replayed grant is not undone, because the client may have it", () => {
     const grant = leader.log.receive(QUEUE, 2);
     const again = leader.bodies.sift({ ...grant, replayed: true }, [BODY, LOST_BODY]);
     expect(again.grant.count).toBe(1);
@@ -194,14 +194,14 @@ describe("a message whose body is lost", () => {
     expect(leader.ended).toEqual([]);
   });
 
-  test("stays leased when it is met after another node may have led", () => {
+  test("a lease is not undone if another node may have been leader since the grant", () => {
     leader.ledSince = Number.POSITIVE_INFINITY;
     leader.receive(1);
     leader.bodies.tick(monotonic(0.8 * LEASE_MS));
     expect(leader.ended).toEqual([]);
   });
 
-  test("is no client's any more once it is on its way back to the others", () => {
+  test("a retried receive does not get a lease that is already being undone", () => {
     const grant = leader.log.receive(QUEUE, 2);
     leader.bodies.sift(grant, [BODY, LOST_BODY]);
     leader.bodies.tick(monotonic(500));
@@ -211,27 +211,27 @@ describe("a message whose body is lost", () => {
     expect(again.records).toEqual([BODY]);
   });
 
-  test("is another leader's to give back when that one leads", () => {
+  test("held leases are not undone after a step-down", () => {
     leader.receive(1);
     leader.bodies.clear();
     leader.bodies.tick(monotonic(60_000));
     expect(leader.ended).toEqual([]);
   });
 
-  test("is gone at once when an operator gives it up, which a restart will know", () => {
+  test("discarding a held message tombstones it immediately and records the discard", () => {
     leader.receive(1);
-    const unmet = { entry: logIndex(3), offset: 0 };
-    const told: boolean[] = [];
-    leader.bodies.giveUp([...leader.lost, unmet], true, (ok) => told.push(ok));
-    expect(told).toEqual([true]);
+    const notHeld = { entry: logIndex(3), offset: 0 };
+    const results: boolean[] = [];
+    leader.bodies.giveUp([...leader.lost, notHeld], true, (ok) => results.push(ok));
+    expect(results).toEqual([true]);
     expect(leader.ended).toEqual(["tombstone"]);
     expect(leader.commit()).toEqual([3, 3]);
-    expect([...leader.lost, unmet].every((ref) => leader.givenUp.has(ref))).toBe(true);
+    expect([...leader.lost, notHeld].every((ref) => leader.givenUp.has(ref))).toBe(true);
     leader.bodies.tick(monotonic(60_000));
     expect(leader.ended).toEqual(["tombstone"]);
   });
 
-  test("is gone as soon as a receive meets it when a follower was told, who leads by then", () => {
+  test("a message discarded on a follower is tombstoned when that node leads and a receive finds it", () => {
     leader.receive(1);
     leader.bodies.giveUp(leader.lost, false, () => undefined);
     expect(leader.ended).toEqual([]);
@@ -243,10 +243,10 @@ describe("a message whose body is lost", () => {
     expect(leader.commit()).toEqual([3, 3]);
   });
 
-  test("is named for people while it lives", () => {
+  test("lost messages are listed with queue name and id until they are deleted", () => {
     leader.receive(0, 2, 3);
     const { secret } = leader.log.machine;
-    if (secret === undefined) throw new Error("the cluster has a secret");
+    if (secret === undefined) throw new Error("expected the cluster to have a secret");
     const named = (at: number) => ({
       ...leader.lost[[0, 2, 3].indexOf(at)],
       queue: "orders",
@@ -261,7 +261,7 @@ describe("a message whose body is lost", () => {
     expect(leader.bodies.list(10)).toEqual([named(0), named(3)]);
   });
 
-  test("has no name in a cluster without a secret", () => {
+  test("no lost messages are listed before the cluster has a secret", () => {
     const log = new HandLog();
     log.write(creationOf(QUEUE, "orders"), sendOf(QUEUE, ["a"]));
     const grant = log.receive(QUEUE, 1);
@@ -276,7 +276,7 @@ describe("a message whose body is lost", () => {
   });
 });
 
-test("a grant without a lost message has all that was said of the others", () => {
+test("removing a lost message from a grant keeps all fields of the other messages", () => {
   const leader = new Leader();
   const wide = (first: number): Float64Array => Float64Array.of(first, first + 1, first + 2);
   const narrow = (first: number): Uint32Array => Uint32Array.of(first, first + 1, first + 2);
@@ -302,7 +302,7 @@ test("a grant without a lost message has all that was said of the others", () =>
     failures: ["x", "y", "z"],
   };
   const given = leader.bodies.sift(grant, [BODY, LOST_BODY, BODY]);
-  expect(given.checked, "what the store read was checked there").toBe(true);
+  expect(given.checked, "the store verified the records").toBe(true);
   expect(given.grant).toEqual({
     ...grant,
     count: 2,

@@ -21,9 +21,9 @@ import type { Granted } from "./engine-request.ts";
 import { type GivenUp, keyOf } from "./given-up.ts";
 import type { Pending } from "./proposals.ts";
 
-const LOOK_EVERY_MS = 500;
+const POLL_INTERVAL_MS = 500;
 /** The fraction of a lease after which it is undone. */
-const HELD_PART = 0.8;
+const HOLD_FRACTION = 0.8;
 
 /** The collaborators of {@link LostBodies}. */
 export interface LostBodiesOutside {
@@ -42,7 +42,7 @@ export interface LostMessage extends BodyRef {
   readonly messageId: string;
 }
 
-interface Held extends BodyRef {
+interface HeldLease extends BodyRef {
   readonly queueId: QueueId;
   readonly sequence: Sequence;
   readonly token: FencingToken;
@@ -54,9 +54,9 @@ interface Held extends BodyRef {
 /** Lists lost messages and, on the leader, holds their leases. */
 export class LostBodies {
   readonly #outside: LostBodiesOutside;
-  readonly #held = new Map<string, Held>();
+  readonly #held = new Map<string, HeldLease>();
   #nowMs = 0;
-  #nextLookMs = 0;
+  #nextPollMs = 0;
 
   constructor(outside: LostBodiesOutside) {
     this.#outside = outside;
@@ -65,29 +65,29 @@ export class LostBodies {
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     if (this.#held.size === 0) return;
-    const lost = this.#look(nowMs);
+    const lost = this.#pollLost(nowMs);
     for (const [key, held] of this.#held) {
       // Check the deadline on every tick, because a short lease may expire before the next poll.
       const isLost = lost?.has(key) ?? true;
       if (held.isReturning || (isLost && nowMs < held.untilMs)) continue;
       held.isReturning = true;
-      this.#settle(held, encodeUndelivered, {
+      this.#endLease(held, encodeUndelivered, {
         settled: () => {
           if (this.#held.get(key) === held) this.#held.delete(key);
         },
         // If the proposal is lost, hold the lease a little longer and retry.
         lost: () => {
           held.isReturning = false;
-          held.untilMs = this.#nowMs + LOOK_EVERY_MS;
+          held.untilMs = this.#nowMs + POLL_INTERVAL_MS;
         },
       });
     }
   }
 
   /** Returns the keys of the currently lost bodies, or undefined if the next poll is not due. */
-  #look(nowMs: MonotonicMs): ReadonlySet<string> | undefined {
-    if (nowMs < this.#nextLookMs) return undefined;
-    this.#nextLookMs = nowMs + LOOK_EVERY_MS;
+  #pollLost(nowMs: MonotonicMs): ReadonlySet<string> | undefined {
+    if (nowMs < this.#nextPollMs) return undefined;
+    this.#nextPollMs = nowMs + POLL_INTERVAL_MS;
     return new Set(this.#outside.store.lostBodies().map(keyOf));
   }
 
@@ -98,24 +98,24 @@ export class LostBodies {
 
   /** Removes the messages with lost bodies from a grant that is `passedMs` old, and holds their leases. */
   sift(grant: GrantedOutcome, records: readonly Uint8Array[], passedMs = 0): Granted {
-    const kept = new Set<number>();
+    const withheld = new Set<number>();
     for (let at = 0; at < records.length; at++) {
       if (records[at] === LOST_BODY) {
         this.#hold(grant, at, passedMs);
-        kept.add(at);
-      } else if (this.#held.size > 0 && !this.#handOver(grant, at)) kept.add(at);
+        withheld.add(at);
+      } else if (this.#held.size > 0 && !this.#releaseToClient(grant, at)) withheld.add(at);
     }
-    if (kept.size === 0) return { kind: "granted", grant, records, checked: true };
+    if (withheld.size === 0) return { kind: "granted", grant, records, checked: true };
     return {
       kind: "granted",
-      grant: without(grant, (at) => kept.has(at)),
-      records: records.filter((_, at) => !kept.has(at)),
+      grant: without(grant, (at) => withheld.has(at)),
+      records: records.filter((_, at) => !withheld.has(at)),
       checked: true,
     };
   }
 
   /** Passes a held lease to a retried receive that could read the body. Returns false if the lease is being undone. */
-  #handOver(grant: GrantedOutcome, at: number): boolean {
+  #releaseToClient(grant: GrantedOutcome, at: number): boolean {
     const key = keyOf(refOf(grant, at));
     const held = this.#held.get(key);
     if (held?.isReturning === true && held.token === grant.tokens[at]) return false;
@@ -156,7 +156,7 @@ export class LostBodies {
       const held = isLeader ? this.#held.get(key) : undefined;
       if (held !== undefined) {
         this.#held.delete(key);
-        this.#settle(held, encodeTombstone);
+        this.#endLease(held, encodeTombstone);
       }
     }
     // Always record the discard, because the tombstone may be lost in a leader change.
@@ -167,20 +167,20 @@ export class LostBodies {
     // Another node may have been leader since the grant, and may have delivered the message to the client.
     if (grant.nowMs < this.#outside.ledSince()) return;
     const ref = refOf(grant, at);
-    const held: Held = {
+    const held: HeldLease = {
       ...ref,
       queueId: grant.queueId,
       sequence: sequence(must(grant.sequences[at], "a sequence")),
       token: fencingToken(must(grant.tokens[at], "a token")),
-      untilMs: this.#nowMs + grant.leaseMs * HELD_PART - passedMs,
+      untilMs: this.#nowMs + grant.leaseMs * HOLD_FRACTION - passedMs,
       isReturning: false,
     };
-    if (this.#outside.givenUp.has(ref)) this.#settle(held, encodeTombstone);
+    if (this.#outside.givenUp.has(ref)) this.#endLease(held, encodeTombstone);
     // A replayed grant may have reached the client earlier. If not, the lease is held already or will expire.
     else if (!grant.replayed) this.#held.set(keyOf(ref), held);
   }
 
-  #settle(held: Held, encode: typeof encodeTombstone, pending?: Pending): void {
+  #endLease(held: HeldLease, encode: typeof encodeTombstone, pending?: Pending): void {
     const { queueId, sequence: at, token } = held;
     const writer = new ByteWriter();
     encode(writer, { requestId: NO_REQUEST_ID, queueId, leases: [{ sequence: at, token }] });

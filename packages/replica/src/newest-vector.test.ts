@@ -38,7 +38,7 @@ function find(
   return { found, read };
 }
 
-test("the last of several is found, and few entries are read for it", () => {
+test("the newest of several vectors is found by reading only the last 64 entries", () => {
   const { found, read } = find(
     10_000,
     new Map([
@@ -51,7 +51,7 @@ test("the last of several is found, and few entries are read for it", () => {
   expect(read).toBe(64);
 });
 
-test("one that lies far back is found, and none at or before what is applied", () => {
+test("a vector far back in the log is found, but not one at or before the applied index", () => {
   const vectors = new Map([[100, 5]]);
   expect(find(1_000, vectors).found).toMatchObject({ index: 100, vector: [{ match: 5 }] });
   expect(find(1_000, vectors, 99).found?.index).toBe(100);
@@ -59,7 +59,7 @@ test("one that lies far back is found, and none at or before what is applied", (
   expect(find(0, vectors)).toEqual({ found: undefined, read: 0 });
 });
 
-test("a log that can't be read has none", () => {
+test("an unreadable log yields no vector", () => {
   let found: NewestVector | "none" = "none";
   findNewestVector(
     { readEntries: (_, done) => done({ ok: false, failure: { code: "io", message: "no" } }) },

@@ -5,7 +5,7 @@ import type { MonotonicMs } from "@kqueuey/base";
 import type { QueueId, QueueMachine } from "@kqueuey/queue";
 
 /** Deleted queues are pruned each time the map grows past a multiple of this size. */
-const SPARE = 1_000;
+const PRUNE_EVERY = 1_000;
 
 /** The time of the last receive on this leader, by queue. */
 export class AskedTimes {
@@ -14,7 +14,7 @@ export class AskedTimes {
   note(queue: QueueId, nowMs: MonotonicMs, machine: Pick<QueueMachine, "queueIds">): void {
     const known = this.#times.size;
     this.#times.set(queue, nowMs);
-    if (this.#times.size === known || known % SPARE !== 0) return;
+    if (this.#times.size === known || known % PRUNE_EVERY !== 0) return;
     const alive = new Set(machine.queueIds());
     for (const id of this.#times.keys()) if (!alive.has(id)) this.#times.delete(id);
   }

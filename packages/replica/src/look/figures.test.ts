@@ -4,10 +4,10 @@ import { describe, expect, test } from "vitest";
 import { type FigureSources, listFigures } from "./figures.ts";
 import type { FigureSort, LookAnswer, LookQuestion } from "./look.ts";
 
-type Question = Extract<LookQuestion, { kind: "figures" }>;
-type Answer = Extract<LookAnswer, { kind: "figures" }>;
+type Query = Extract<LookQuestion, { kind: "figures" }>;
+type Result = Extract<LookAnswer, { kind: "figures" }>;
 
-const ALL: Question = {
+const ALL: Query = {
   kind: "figures",
   search: "",
   names: [],
@@ -44,19 +44,19 @@ class Queues implements FigureSources {
 
   waiting = (queue: number): number => 5 * queue;
 
-  list(question: Partial<Question>): Answer {
-    const answer = listFigures(this, { ...ALL, ...question });
-    if (answer.kind !== "figures") throw new Error(`the answer is ${answer.kind}`);
-    return answer;
+  list(query: Partial<Query>): Result {
+    const result = listFigures(this, { ...ALL, ...query });
+    if (result.kind !== "figures") throw new Error(`unexpected result kind ${result.kind}`);
+    return result;
   }
 
-  names(question: Partial<Question>): readonly string[] {
-    return this.list(question).queues.map(({ name }) => name);
+  names(query: Partial<Query>): readonly string[] {
+    return this.list(query).queues.map(({ name }) => name);
   }
 }
 
-describe("the figures of all queues", () => {
-  test("say of each what it has and does, and the same of all together", () => {
+describe("listQueueStats", () => {
+  test("the result has each queue's counts and rates, and the totals of all queues", () => {
     const { queues, total, found, queueCount } = new Queues("a", "b").list({});
     const one = { id: 1, name: "a", deadLetterQueue: 9, available: 10, inFlight: 100 };
     const rates = { sent: 2, received: 3, deleted: 4 };
@@ -77,7 +77,7 @@ describe("the figures of all queues", () => {
     expect(new Queues("a").list({}).total.oldestSecond).toBeUndefined();
   });
 
-  test("are found by a part of the name in any case, or by whole names", () => {
+  test("queues are filtered by a case-insensitive substring or by exact names", () => {
     const queues = new Queues("Orders", "reorder", "mails");
     expect(queues.names({ search: "oRDER" })).toEqual(["Orders", "reorder"]);
     expect(queues.names({ names: ["mails", "order"] })).toEqual(["mails"]);
@@ -86,7 +86,7 @@ describe("the figures of all queues", () => {
   });
 
   test.each<FigureSort>(["available", "in_flight", "delayed", "sent", "received", "deleted"])(
-    "are sorted by what is %s, either way",
+    "queues are sorted by %s in either direction",
     (sort) => {
       const queues = new Queues("b", "c", "a");
       expect(queues.names({ sort })).toEqual(["b", "c", "a"]);
@@ -94,7 +94,7 @@ describe("the figures of all queues", () => {
     },
   );
 
-  test("are sorted by name, and by age with what waits longest last", () => {
+  test("queues are sorted by name, or by age with the oldest message last", () => {
     const queues = new Queues("c", "a", "b");
     expect(queues.names({})).toEqual(["a", "b", "c"]);
     expect(queues.names({ descending: true })).toEqual(["c", "b", "a"]);
@@ -102,20 +102,20 @@ describe("the figures of all queues", () => {
     expect(queues.names({ sort: "oldest", descending: true })).toEqual(["a", "c", "b"]);
   });
 
-  test("are sorted by name where they are alike, whichever way the rest goes", () => {
+  test("ties are sorted by ascending name in either direction", () => {
     const queues = new Queues("b", "c", "a");
     queues.ratesOf = () => ({ sent: 1, received: 1, deleted: 1 });
     expect(queues.names({ sort: "sent" })).toEqual(["a", "b", "c"]);
     expect(queues.names({ sort: "sent", descending: true })).toEqual(["a", "b", "c"]);
   });
 
-  test("come a page at a time", () => {
+  test("the result is paginated by offset and limit", () => {
     const queues = new Queues("a", "b", "c", "d", "e");
     const pages = [0, 2, 4, 6].map((offset) => queues.names({ offset, limit: 2 }));
     expect(pages).toEqual([["a", "b"], ["c", "d"], ["e"], []]);
   });
 
-  test("have each queue's rates worked out once, however many are sorted by them", () => {
+  test("sorting by rate calculates each queue's rates only once", () => {
     const queues = new Queues(...Array.from({ length: 100 }, (_, at) => `q${(at * 37) % 100}`));
     queues.list({ sort: "sent", limit: 1 });
     // For the sort, the page and the total.

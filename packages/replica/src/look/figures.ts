@@ -19,16 +19,16 @@ export interface FigureSources {
 /** Returns one page of queue statistics and the totals of all queues. */
 export function listFigures(
   sources: FigureSources,
-  question: Extract<LookQuestion, { kind: "figures" }>,
+  query: Extract<LookQuestion, { kind: "figures" }>,
 ): LookAnswer {
   const { all } = sources;
-  const { search, sort, descending, offset, limit } = question;
+  const { search, sort, descending, offset, limit } = query;
   const wanted = search.toLowerCase();
-  const names = new Set(question.names);
+  const names = new Set(query.names);
   const found = all.filter(
     ({ name }) => name.toLowerCase().includes(wanted) && (names.size === 0 || names.has(name)),
   );
-  const compare = comparisonBy(sort, sources);
+  const compare = comparatorFor(sort, sources);
   const end = offset + limit;
   const first = firstOf(
     found,
@@ -37,14 +37,14 @@ export function listFigures(
   );
   return {
     kind: "figures",
-    queues: first.slice(offset, end).map((queue) => seenQueue(queue, sources)),
+    queues: first.slice(offset, end).map((queue) => statsOf(queue, sources)),
     found: found.length,
     total: totalOf(sources),
     queueCount: all.length,
   };
 }
 
-function seenQueue(queue: QueueStats, sources: FigureSources): SeenQueue {
+function statsOf(queue: QueueStats, sources: FigureSources): SeenQueue {
   const { id, name, deadLetterQueue, available, inFlight, delayed } = queue;
   const { sent, received, deleted } = sources.ratesOf([queue]);
   return {
@@ -69,7 +69,7 @@ function byName(a: QueueStats, b: QueueStats): number {
 /**
  * Returns the ascending comparator for `sort`. By age, empty queues come first, then those with the newest messages.
  */
-function comparisonBy(
+function comparatorFor(
   sort: FigureSort,
   { ratesOf, oldestSecond }: FigureSources,
 ): (a: QueueStats, b: QueueStats) => number {
@@ -77,7 +77,7 @@ function comparisonBy(
     case "name":
       return byName;
     case "oldest": {
-      const secondOf = remembered(({ id }) => oldestSecond(id) ?? Number.MAX_VALUE);
+      const secondOf = memoized(({ id }) => oldestSecond(id) ?? Number.MAX_VALUE);
       return (a, b) => secondOf(b) - secondOf(a);
     }
     case "available":
@@ -89,19 +89,19 @@ function comparisonBy(
     case "sent":
     case "received":
     case "deleted": {
-      const rateOf = remembered((queue) => ratesOf([queue])[sort]);
+      const rateOf = memoized((queue) => ratesOf([queue])[sort]);
       return (a, b) => rateOf(a) - rateOf(b);
     }
   }
 }
 
 /** Memoizes a sort key, because sorting requests each one many times. */
-function remembered(look: (queue: QueueStats) => number): (queue: QueueStats) => number {
+function memoized(compute: (queue: QueueStats) => number): (queue: QueueStats) => number {
   const known = new Map<QueueId, number>();
   return (queue) => {
     let value = known.get(queue.id);
     if (value === undefined) {
-      value = look(queue);
+      value = compute(queue);
       known.set(queue.id, value);
     }
     return value;

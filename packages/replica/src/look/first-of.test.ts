@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { firstOf } from "./first-of.ts";
 
-test("is the beginning of the sorted list", () => {
+test("a partial sort equals the start of the fully sorted list", () => {
   const compare = (a: number, b: number): number => a - b;
   const numbers = fc.array(fc.integer({ min: 0, max: 50 }), { maxLength: 200 });
   fc.assert(
@@ -13,7 +13,7 @@ test("is the beginning of the sorted list", () => {
   );
 });
 
-test("most of thousands are compared once", () => {
+test("a partial sort of thousands of items compares most of them only once", () => {
   let compared = 0;
   const numbers = Array.from({ length: 10_000 }, (_, at) => (at * 7_919) % 10_007);
   firstOf(numbers, 50, (a, b) => {

@@ -17,7 +17,7 @@ import type { LookAnswer, LookQuestion } from "./look.ts";
 import { Looks } from "./looks.ts";
 
 const QUEUE = queueId(1);
-const NOBODY = queueId(7);
+const MISSING_QUEUE = queueId(7);
 const SECRET = new Uint8Array(32);
 const BODIES = ["0123456789", "abc"];
 
@@ -52,9 +52,9 @@ class Leader {
   }
 
   /** Runs a query and returns its result, or the reply itself if it failed. */
-  answer(question: LookQuestion): LookAnswer | EngineReply {
+  answer(request: LookQuestion): LookAnswer | EngineReply {
     const replies: EngineReply[] = [];
-    this.looks.answer(question, (reply) => replies.push(reply));
+    this.looks.answer(request, (reply) => replies.push(reply));
     expect(replies).toHaveLength(1);
     const reply = must(replies[0], "a reply");
     return reply.kind === "looked" ? reply.answer : reply;
@@ -73,8 +73,8 @@ class Leader {
   /** The send rate, in thousandths of a message per second. */
   get sent(): number {
     const about = { search: "", names: [], sort: "name", descending: false } as const;
-    const answer = this.answer({ kind: "figures", ...about, offset: 0, limit: 1 });
-    return answer.kind === "figures" ? answer.total.sent : -1;
+    const query = this.answer({ kind: "figures", ...about, offset: 0, limit: 1 });
+    return query.kind === "figures" ? query.total.sent : -1;
   }
 
   /** Sends `count` more messages. */
@@ -88,13 +88,13 @@ class Leader {
   }
 }
 
-describe("who looks at a queue", () => {
+describe("Inspector", () => {
   let leader = new Leader();
   beforeEach(() => {
     leader = new Leader();
   });
 
-  test("sees its messages, each body as far as it is wanted, in memory of its own", () => {
+  test("peek returns the messages with truncated copies of their bodies", () => {
     const disk = leader.records ?? [];
     const cut = (from: Uint8Array | undefined, less: number): unknown =>
       from?.slice(0, from.length - less);
@@ -109,7 +109,7 @@ describe("who looks at a queue", () => {
     expect(answer).toEqual({ kind: "peeked", messages, nextAfter: undefined });
   });
 
-  test("is told where a body is that no disk has any more, and that none can be read now", () => {
+  test("peek marks lost bodies, and a failed read returns UNAVAILABLE", () => {
     leader.records = [LOST_BODY];
     const lost = { record: undefined, bodyLength: 0 };
     expect(leader.peek(4)).toMatchObject({ messages: [lost, lost] });
@@ -118,12 +118,12 @@ describe("who looks at a queue", () => {
     expect([leader.peek(4), leader.explain(1)]).toMatchObject([unavailable, unavailable]);
   });
 
-  test("is told that there is no such queue", () => {
+  test("peek and explain report a queue that does not exist", () => {
     const none = { kind: "no-queue" };
-    expect([leader.peek(4, NOBODY), leader.explain(1, NOBODY)]).toEqual([none, none]);
+    expect([leader.peek(4, MISSING_QUEUE), leader.explain(1, MISSING_QUEUE)]).toEqual([none, none]);
   });
 
-  test("is told of a message who waits and how long ago the last one asked, without its body", () => {
+  test("explain returns the message without its body, the waiting receives and the time since the last one", () => {
     expect(leader.explain(1)).toMatchObject({ askedAgoMs: undefined });
     leader.looks.tick(monotonic(1_000));
     expect(leader.explain(2)).toEqual({
@@ -142,7 +142,7 @@ describe("who looks at a queue", () => {
     expect(leader.explain(3)).toMatchObject({ message: undefined, askedAgoMs: undefined });
   });
 
-  test("is told how fast messages came in the last five to ten seconds, as long as this node leads", () => {
+  test("the send rate covers the last five to ten seconds", () => {
     leader.send(10);
     expect(leader.sent).toBe(0);
     leader.looks.tick(monotonic(0));
@@ -158,7 +158,7 @@ describe("who looks at a queue", () => {
     expect(leader.sent).toBe(0);
   });
 
-  test("sees how many receives wait, and how old a queue's first message is", () => {
+  test("queue statistics include the waiting receives and the time of the oldest message", () => {
     const about = { search: "", names: [], sort: "name", descending: false } as const;
     const figures = leader.answer({ kind: "figures", ...about, offset: 0, limit: 1 });
     const queues = [{ name: "orders", available: 2, waiting: 3, oldestSecond: 1 }];

@@ -38,66 +38,66 @@ export class Looks {
     this.#rates.clear();
   }
 
-  answer(question: LookQuestion, reply: Reply): void {
-    const told = (answer: LookAnswer): void => reply({ kind: "looked", answer });
-    switch (question.kind) {
+  answer(query: LookQuestion, reply: Reply): void {
+    const respond = (execute: LookAnswer): void => reply({ kind: "looked", answer: execute });
+    switch (query.kind) {
       case "peek":
-        this.#peek(question, told, reply);
+        this.#peek(query, respond, reply);
         return;
       case "explain":
-        this.#explain(question, told, reply);
+        this.#explain(query, respond, reply);
         return;
       case "figures":
-        told(this.#figures(question));
+        respond(this.#queueStats(query));
         return;
     }
   }
 
   #peek(
-    question: Extract<LookQuestion, { kind: "peek" }>,
-    told: (answer: LookAnswer) => void,
+    query: Extract<LookQuestion, { kind: "peek" }>,
+    respond: (execute: LookAnswer) => void,
     reply: Reply,
   ): void {
-    const { queueId, bodyBytes, ...options } = question;
+    const { queueId, bodyBytes, ...options } = query;
     const peeked = this.#outside.machine().peek(queueId, options);
     if (peeked === undefined) {
-      told({ kind: "no-queue" });
+      respond({ kind: "no-queue" });
       return;
     }
     const { messages: views, nextAfter } = peeked;
-    this.#see(views, { bodyBytes, reply }, (messages) =>
-      told({ kind: "peeked", messages, nextAfter }),
+    this.#readMessages(views, { bodyBytes, reply }, (messages) =>
+      respond({ kind: "peeked", messages, nextAfter }),
     );
   }
 
   #explain(
     { queueId, id }: Extract<LookQuestion, { kind: "explain" }>,
-    told: (answer: LookAnswer) => void,
+    respond: (execute: LookAnswer) => void,
     reply: Reply,
   ): void {
     const { receives } = this.#outside;
     const explained = this.#outside.machine().explain(queueId, id);
     if (explained === undefined) {
-      told({ kind: "no-queue" });
+      respond({ kind: "no-queue" });
       return;
     }
     const { message: view, blocker, ...why } = explained;
-    const askedMs = receives.askedMs(queueId);
+    const receivedMs = receives.askedMs(queueId);
     const askedAgoMs =
-      askedMs === undefined || this.#nowMs === undefined ? undefined : this.#nowMs - askedMs;
-    this.#see(view === undefined ? [] : [view], { bodyBytes: 0, reply }, ([message]) =>
-      told({
+      receivedMs === undefined || this.#nowMs === undefined ? undefined : this.#nowMs - receivedMs;
+    this.#readMessages(view === undefined ? [] : [view], { bodyBytes: 0, reply }, ([message]) =>
+      respond({
         kind: "explained",
         why,
         message,
-        blocker: blocker && withoutPlace(blocker),
+        blocker: blocker && withoutBodyRef(blocker),
         waiting: receives.waitingFor(queueId),
         askedAgoMs,
       }),
     );
   }
 
-  #figures(question: Extract<LookQuestion, { kind: "figures" }>): LookAnswer {
+  #queueStats(query: Extract<LookQuestion, { kind: "figures" }>): LookAnswer {
     const machine = this.#outside.machine();
     const { receives } = this.#outside;
     const sources: FigureSources = {
@@ -107,31 +107,37 @@ export class Looks {
       oldestSecond: (queue) => machine.oldestSecond(queue),
       waiting: (queue) => receives.waitingFor(queue),
     };
-    return listFigures(sources, question);
+    return listFigures(sources, query);
   }
 
   /** Reads the messages' bodies and truncates them. The bytes are copied because the records are shared. */
-  #see(
+  #readMessages(
     views: readonly MessageView[],
     { bodyBytes, reply }: { readonly bodyBytes: number; readonly reply: Reply },
-    seen: (messages: readonly SeenMessage[]) => void,
+    done: (messages: readonly SeenMessage[]) => void,
   ): void {
     this.#outside.receives.readBodies(views, (records) => {
       if (records === undefined) {
-        reply(failure("UNAVAILABLE", "the bodies cannot be read here: try again"));
+        reply(
+          failure("UNAVAILABLE", "the leader could not read the message bodies: retry the request"),
+        );
         return;
       }
-      seen(views.map((view, at) => seeMessage(view, records[at] ?? LOST_BODY, bodyBytes)));
+      done(views.map((view, at) => toInspectedMessage(view, records[at] ?? LOST_BODY, bodyBytes)));
     });
   }
 }
 
-function withoutPlace({ entry: _, offset: __, ...view }: MessageView): SeenMessage["view"] {
+function withoutBodyRef({ entry: _, offset: __, ...view }: MessageView): SeenMessage["view"] {
   return view;
 }
 
-function seeMessage(message: MessageView, record: Uint8Array, bodyBytes: number): SeenMessage {
-  const view = withoutPlace(message);
+function toInspectedMessage(
+  message: MessageView,
+  record: Uint8Array,
+  bodyBytes: number,
+): SeenMessage {
+  const view = withoutBodyRef(message);
   const read = record === LOST_BODY ? undefined : readBodyRecord(record);
   if (read === undefined) return { view, record: undefined, bodyLength: 0 };
   const bodyLength = read.body.length;

@@ -6,11 +6,11 @@
 import type { MonotonicMs } from "@kqueuey/base";
 import type { QueueId, QueueStats } from "@kqueuey/queue";
 
-const NOTE_EVERY_MS = 5_000;
+const SAMPLE_INTERVAL_MS = 5_000;
 
 type Counters = Pick<QueueStats, "taken" | "granted" | "gone">;
 
-interface Note {
+interface Sample {
   readonly atMs: MonotonicMs;
   readonly counters: ReadonlyMap<QueueId, Counters>;
 }
@@ -24,37 +24,37 @@ export interface Rates {
 
 /** The rates of an idle queue. */
 export const STILL: Rates = { sent: 0, received: 0, deleted: 0 };
-const NEW: Counters = { taken: 0, granted: 0, gone: 0 };
+const ZERO_COUNTERS: Counters = { taken: 0, granted: 0, gone: 0 };
 
 /** The last two samples of all queues' counters. */
 export class QueueRates {
-  #before: Note | undefined;
-  #last: Note | undefined;
+  #before: Sample | undefined;
+  #last: Sample | undefined;
 
   /** Returns true if there is no sample yet or the last one is five seconds old. */
   isDue(nowMs: MonotonicMs): boolean {
-    return this.#last === undefined || nowMs - this.#last.atMs >= NOTE_EVERY_MS;
+    return this.#last === undefined || nowMs - this.#last.atMs >= SAMPLE_INTERVAL_MS;
   }
 
-  note(nowMs: MonotonicMs, figures: readonly QueueStats[]): void {
+  note(nowMs: MonotonicMs, queues: readonly QueueStats[]): void {
     this.#before = this.#last;
-    const counters = new Map(figures.map((queue) => [queue.id, queue]));
+    const counters = new Map(queues.map((queue) => [queue.id, queue]));
     this.#last = { atMs: nowMs, counters };
   }
 
   /** Returns the combined rates of `queues`, which are zero until there is an earlier sample. */
   of(queues: readonly QueueStats[], nowMs: MonotonicMs): Rates {
-    const note = this.#before ?? this.#last;
-    const tookMs = nowMs - (note?.atMs ?? nowMs);
-    if (note === undefined || tookMs <= 0) return STILL;
+    const sample = this.#before ?? this.#last;
+    const elapsedMs = nowMs - (sample?.atMs ?? nowMs);
+    if (sample === undefined || elapsedMs <= 0) return STILL;
     let [taken, granted, gone] = [0, 0, 0];
     for (const queue of queues) {
-      const before = note.counters.get(queue.id) ?? NEW;
+      const before = sample.counters.get(queue.id) ?? ZERO_COUNTERS;
       taken += Math.max(0, queue.taken - before.taken);
       granted += Math.max(0, queue.granted - before.granted);
       gone += Math.max(0, queue.gone - before.gone);
     }
-    const rate = (count: number): number => Math.round((count * 1_000_000) / tookMs);
+    const rate = (count: number): number => Math.round((count * 1_000_000) / elapsedMs);
     return { sent: rate(taken), received: rate(granted), deleted: rate(gone) };
   }
 
