@@ -1,4 +1,4 @@
-/** How nodes find each other when they start, and what they say while they do. */
+/** Tests node startup: bootstrapping, joining, recovery from corruption, and the readiness and log output meanwhile. */
 import { incarnation, logIndex, nodeId, term } from "@kqueuey/base";
 import { encodeRaiseLevel, NO_REQUEST_ID } from "@kqueuey/queue";
 import { openFilesOf } from "@kqueuey/storage/testing";
@@ -19,7 +19,7 @@ import { decodeCopyMessage, encodeCopyMessage } from "./wire/copy-message.ts";
 import { FEATURES, LEVEL_2 } from "./wire/features.ts";
 import { controlFrame, decodeFrame } from "./wire/frame.ts";
 
-/** All that its disk has is gone. */
+/** Deletes everything on the node's disk. */
 function empty({ disk }: DeskNode): void {
   disk.crash();
   disk.list("", (listed) => {
@@ -32,7 +32,7 @@ function phasesOf({ nodes }: DeskCluster): string[] {
   return nodes.map(({ engine }) => engine.phase);
 }
 
-/** Starts it; what it is told before its disk answers is lost on it. */
+/** Starts a node with a stalled disk, so that it misses the greetings that arrive while it is opening. */
 function startLate(cluster: DeskCluster, node: DeskNode): void {
   node.isDiskStuck = true;
   cluster.start(node);
@@ -221,7 +221,7 @@ test("a node that its leader does not count yet is not ready either when its con
   for (const each of followers) cluster.end(each);
   cluster.start(node);
   expect(cluster.pass(1_000, () => node.engine.phase === "running")).toBe(true);
-  // Without it nothing is committed, so that no entry names its start.
+  // Nothing commits without this node, so no applied entry records its boot.
   node.isDiskStuck = true;
   const isUncounted = (): boolean => /does not count/.test(node.engine.unreadyReason() ?? "");
   expect(cluster.pass(2_000, isUncounted)).toBe(true);
@@ -250,7 +250,7 @@ test("a node that meets damage ends once its next start knows of it, and no soon
   node.isDiskStuck = false;
   cluster.start(node);
   cluster.pass(1_000);
-  // Alone, it would wait for ever: whoever looks is told what to do.
+  // A single node would wait forever, so the message gives the recovery steps.
   const way = expect.stringMatching(/no other node can fill it again.*kqueuey restore/);
   expect(node.take("error storage.damaged")).toEqual([way]);
   expect(node.engine.unreadyReason()).toMatch(/^in probation/);
@@ -450,7 +450,7 @@ test("a node that was emptied starts again under the founders' configuration whe
   const four = { id: nodeId(4), address: "4" };
   const said = { kind: "features", names: FEATURES, members: [four], about: "" } as const;
   node.engine.onFrame(four.id, "main", new Uint8Array(Buffer.concat(controlFrame(said))));
-  // It is still being filled: its log does not name the fourth one yet.
+  // The node is still catching up, so its log does not contain the fourth member yet.
   cluster.pass(200);
   expect(node.engine.members).toContainEqual(four);
   cluster.end(node);

@@ -1,4 +1,4 @@
-/** A node's life as its host sees it: how it starts, what it says, how it ends. */
+/** Tests the node engine through its host interface: startup, requests, failover and shutdown. */
 import { monotonic, nodeId } from "@kqueuey/base";
 import { encodeReceive, NO_REQUEST_ID } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";

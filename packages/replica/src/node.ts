@@ -1,8 +1,7 @@
 /**
- * One node's engine: its storage, its replicas, its router. Everything that happens to it is put in
- * line and worked off by `run`, which is the engine's one step: nothing inside it waits, and the same
- * inputs at the same times give the same outputs. The server drives it with sockets and disks, the
- * simulator with a virtual clock.
+ * The engine of one node, which owns its storage, its replicas and its request router. Every input is queued and
+ * processed by `run`. Nothing in it blocks, and the same inputs at the same times produce the same outputs. The server
+ * drives it with real sockets and disks, and the simulator with a virtual clock.
  */
 import type {
   ClusterTimeMs,
@@ -41,11 +40,12 @@ import { decodeFrame, newerFrameKind } from "./wire/frame.ts";
 import { SlowDiskLog } from "./write-watch.ts";
 
 const TICK_EVERY_MS = 10;
-/** Bytes that a checkpoint copies in one turn: well under a millisecond. */
+/** The bytes that a checkpoint copies per tick, which takes well under a millisecond. */
 const PUMP_BYTES = 128 * 1024;
 
+/** One node of a cluster. See index.ts for the host's contract. */
 export class NodeEngine {
-  /** The host keeps it up to date. */
+  /** The paused queues. The host keeps this set up to date. */
   readonly paused: PausedQueues = new PausedQueues();
   readonly #config: NodeConfig;
   readonly #ports: EnginePorts;
@@ -106,7 +106,7 @@ export class NodeEngine {
       peers: () => this.#roster.others,
       understands: (peer) => this.#isUnderstoodBy(peer, COPIES),
       remembers: (group, entry) => {
-        // Before its copy is loaded a node can't tell, and is asked again.
+        // Until its replica is loaded, the node cannot tell. The peer will ask again.
         const replica = this.#replicas.get(group);
         return replica !== undefined && remembers(replica.raft.status(), entry);
       },
@@ -118,14 +118,14 @@ export class NodeEngine {
 
   // --- inputs -----------------------------------------------------------------------------------
 
-  /** Opens the directory; the rest follows by itself. */
+  /** Opens the data directory. Startup then proceeds in later runs. */
   open(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
     this.#start.open();
   }
 
-  /** A frame of a peer that proved who it is. */
+  /** Queues a frame from an authenticated peer. */
   onFrame(from: NodeId, channel: Channel, bytes: Uint8Array): void {
     this.#later(() => {
       const frame = decodeFrame(bytes);
@@ -154,8 +154,8 @@ export class NodeEngine {
   }
 
   /**
-   * Asks a group's leader, wherever it is; `done` is called once, inside a run or at once. An
-   * unreadable or unroutable request is answered with a failure.
+   * Sends a request to a group's leader, local or remote. `done` is called once, either synchronously or during a run.
+   * A malformed or unroutable request gets a failure reply.
    */
   call(group: GroupId, request: AskedRequest, done: (reply: EngineReply) => void): RequestHandle {
     if (this.#dead || this.phase === "stopped") {
@@ -166,20 +166,20 @@ export class NodeEngine {
     return this.#router.call(group, request, done);
   }
 
-  /** The bodies of a grant were written, or nobody wants them: there is room for others. */
+  /** Returns the bodies of a grant to the response budget after they were sent or are no longer needed. */
   released(records: readonly Uint8Array[]): void {
     if (!this.#answers.holds(records)) return;
     this.#later(() => this.#answers.release(records));
     this.#ports.wake();
   }
 
-  /** Whoever made the call is gone. */
+  /** Cancels a call whose caller has gone. */
   cancel(handle: RequestHandle): void {
     this.#router.cancel(handle);
     this.#ports.wake();
   }
 
-  /** Ends waiting receives with empty answers and hands leadership to the most caught-up voter. */
+  /** Starts a graceful shutdown: ends long polls with empty responses and transfers leadership. */
   beginStop(): void {
     this.#later(() => {
       for (const replica of this.#replicas.values()) {
@@ -189,7 +189,7 @@ export class NodeEngine {
     });
   }
 
-  /** Ends polls that wait for messages, those at other nodes too. */
+  /** Ends all long polls, including those forwarded to other nodes. */
   endPolls(): void {
     this.#later(() => {
       for (const replica of this.#replicas.values()) replica.endPolls();
@@ -197,24 +197,24 @@ export class NodeEngine {
     });
   }
 
-  /** Answers every call under way with a failure: for a node that stops and reaches no majority. */
+  /** Fails all calls in flight. A stopping node uses it when it cannot reach a quorum. */
   endCalls(): void {
     this.#later(() => this.#router.endCalls());
   }
 
-  /** Gives leadership to another node: this one is too slow to be trusted with it, or is not to lead. */
+  /** Transfers leadership to another node, because this one is too slow or should not lead. */
   handOver(reason: StepDownReason): void {
     this.#later(() => {
       for (const replica of this.#replicas.values()) replica.raft.stepDownFor(reason);
     });
   }
 
-  /** Finishes what is being written and stops for good. */
+  /** Completes pending writes and stops permanently. */
   stop(done: () => void): void {
     this.#start.stop(done);
   }
 
-  /** Works off everything that arrived; to be called soon after each `wake`, and every 10 ms. */
+  /** Processes all queued inputs. Call it soon after each `wake`, and at least every 10 ms. */
   run(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
     if (this.#dead || this.phase === "stopped") return;
     this.#nowMs = nowMs;
@@ -233,14 +233,14 @@ export class NodeEngine {
     if (more || this.#inbox.length > 0) this.#ports.wake();
   }
 
-  // --- for the edge and for people --------------------------------------------------------------
+  // --- queries for endpoints and operators ------------------------------------------------------
 
-  /** This node's copy of a group, once it is open. */
+  /** Returns this node's replica of a group, once it is open. */
   replica(group: GroupId): Replica | undefined {
     return this.#replicas.get(group);
   }
 
-  /** Why requests should go elsewhere, and no other node be stopped yet; undefined when all is well. */
+  /** Returns why this node is not ready, or undefined if it is. No other node should be stopped until it is ready. */
   unreadyReason(): string | undefined {
     const { phase } = this.#start;
     if (phase.kind === "greeting") return phase.bootstrap.whyWaiting();
@@ -256,7 +256,7 @@ export class NodeEngine {
     });
   }
 
-  /** Under which admission this node speaks; 0 before it has one. */
+  /** This node's incarnation, or 0 before it is admitted. */
   get incarnation(): Incarnation {
     return this.#replicas.get(groupId(0))?.raft.status().incarnation ?? incarnation(0);
   }
@@ -265,50 +265,50 @@ export class NodeEngine {
     return this.#start.phase.kind;
   }
 
-  /** Synced writes of the log since this process started, and up to where group 0 has applied its entries. */
+  /** The number of WAL fsyncs since the process started, and the applied index of group 0. */
   get log(): { readonly syncs: number; readonly appliedIndex: number } {
     const syncs = this.#start.storage?.walStats().syncs ?? 0;
     return { syncs, appliedIndex: this.#replicas.get(groupId(0))?.raft.status().applied ?? 0 };
   }
 
-  /** The disk has no room for more of the log. */
+  /** True if the disk has no space to extend the WAL. */
   get isStorageFull(): boolean {
     return this.#start.storage?.isLogFull === true;
   }
 
-  /** Runs `task` in the engine's next turn: replicas are to be asked in none but those. */
+  /** Runs `task` in the engine's next run. Replicas may only be accessed from within a run. */
   inTurn(task: () => void): void {
     this.#later(task);
   }
 
-  /** The best known cluster time of a group, for how much of a lease is left. */
+  /** Returns the best estimate of a group's cluster time, from which the remaining time of a lease is computed. */
   clusterNow(group: GroupId, nowMs: MonotonicMs): ClusterTimeMs | undefined {
     return this.#replicas.get(group)?.clusterNow(nowMs);
   }
 
-  /** What this node knows of every node, itself included. */
+  /** Returns the latest known status of every node, including this one. */
   reports(nowMs: MonotonicMs): readonly NodeReport[] {
     return this.#roster.members.map(({ id }) =>
       id === this.#config.id ? this.#self.make() : this.#peers.report(id, nowMs),
     );
   }
 
-  /** Every node, this one included, and where it is reached. */
+  /** All members, including this node, and their addresses. */
   get members(): readonly MemberAddress[] {
     return this.#roster.members;
   }
 
-  /** Whether the program that runs as `peer` now reads what goes by this name. */
+  /** Returns true if the process currently running as `peer` supports the named feature. */
   understands(peer: NodeId, feature: string): boolean {
     return this.#features.understands(peer, feature);
   }
 
-  /** Who may connect, and where everybody is. */
+  /** Decides which nodes may connect, and records the addresses of new members. */
   get roster(): Pick<Roster, "introduce" | "judge"> {
     return this.#roster;
   }
 
-  // --- the crank --------------------------------------------------------------------------------
+  // --- internals --------------------------------------------------------------------------------
 
   #tick(): void {
     this.#nextTickMs = this.#nowMs + TICK_EVERY_MS;
@@ -339,14 +339,16 @@ export class NodeEngine {
     this.#unready.tell(why, this.#nowMs, this.#events);
   }
 
-  /** To be asked when this node begins to lead, and whenever another one says how far it is. */
+  /**
+   * Logs an error if this leader lacks entries that a peer has applied. Runs on role changes and peer status reports.
+   */
   #tellForgotten(): void {
     const status = this.#replicas.get(groupId(0))?.raft.status();
     const forgotten = status && this.#peers.whatIsForgotten(status);
     if (forgotten !== undefined) this.#events.log("error", "log.forgotten", forgotten);
   }
 
-  /** False of an older program; undefined while a peer has not said what it understands, on this connection. */
+  /** Returns whether a peer supports a feature, or undefined if it has not reported its features on this connection. */
   #isUnderstoodBy(peer: NodeId, feature: string): boolean | undefined {
     if (this.#features.understands(peer, feature)) return true;
     return this.#peers.isKnown(peer, this.#nowMs) ? false : undefined;
@@ -440,7 +442,7 @@ export class NodeEngine {
       membership: () => this.#replicas.get(group)?.raft.membership,
       isSet: (name) => this.#replicas.get(group)?.machine.setting(name) !== undefined,
       isReached: (peer) => this.#peers.report(peer, this.#nowMs).healthy,
-      // Members that are heard of before the log names them are no founders, for whom 0 stands.
+      // Index 0 denotes the initial members, so members learned before the log lists them are stored with index 1.
       keep: (members, index) => this.#start.storage?.updateMembers(members, Math.max(1, index)),
       changed: () => this.#events.members?.(this.#roster.members),
     });
@@ -451,7 +453,7 @@ export class NodeEngine {
     this.#ports.wake();
   }
 
-  /** Of damage the store tells us itself, when it has left word for the next start. */
+  /** Ignores corruption, which the store reports itself after it has marked the directory for the next start. */
   #loadFailed(what: StoreFailure): void {
     if (what.code !== "damaged") this.#storeFailed(what);
   }
@@ -466,7 +468,7 @@ export class NodeEngine {
     }
   }
 
-  /** What is here is not for this program or this configuration: it ends, and leaves everything as it is. */
+  /** Stops the engine, leaving the directory unchanged, because it does not fit this version or this configuration. */
   #refuse(refusal: OpenRejection): void {
     if (this.#dead) return;
     this.#dead = true;

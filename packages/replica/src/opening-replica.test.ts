@@ -1,4 +1,4 @@
-/** What a replica begins with: its checkpoint, its log and its vote, as the disk has them. */
+/** Tests `openReplica`, which restores a replica from the checkpoint, the log and the hard state on disk. */
 import { incarnation, logIndex, monotonic, nodeId, term } from "@kqueuey/base";
 import { QueueMachine, queueId } from "@kqueuey/queue";
 import { bootstrapMembership, type Entry, type HardState, raftConfig } from "@kqueuey/raft";
@@ -34,7 +34,7 @@ function storageOn(disk: MemoryDisk): NodeStorage {
   return storage;
 }
 
-/** Two entries, of which a checkpoint has the first. `membership`: what it says of the group's nodes. */
+/** Writes two entries and a checkpoint that covers the first. `membership` is the checkpoint's group metadata. */
 function written(membership: Uint8Array): MemoryDisk {
   const disk = new MemoryDisk();
   const storage = storageOn(disk);

@@ -1,3 +1,4 @@
+/** Tests `loadMachine`, which loads a checkpoint into a queue state machine. */
 import { groupId, type LogIndex, logIndex, term } from "@kqueuey/base";
 import { type CheckpointUnit, queueId } from "@kqueuey/queue";
 import type { CheckpointMeta, StoreFailure } from "@kqueuey/storage";
@@ -13,7 +14,7 @@ const META: CheckpointMeta = {
   hardState: undefined,
 };
 
-/** What a checkpoint has of a queue with one message. */
+/** Returns the checkpoint units of a queue with one message. */
 function unitsOfOne(): readonly CheckpointUnit[] {
   const log = new HandLog();
   log.write(creationOf(QUEUE, "orders"));
@@ -25,7 +26,7 @@ function unitsOfOne(): readonly CheckpointUnit[] {
   return units;
 }
 
-/** Loads what a store has, and gives what came of it and what the store was told. */
+/** Loads these units and returns the results and the calls that the store received. */
 function load(
   units: readonly CheckpointUnit[] | undefined,
   failure?: StoreFailure,

@@ -1,6 +1,6 @@
 /**
- * From a group's store to a running replica's parts: loads the checkpoint into a machine, tells the
- * store which bodies are alive, and makes raft's view of the log.
+ * Opens a replica from its group's store: loads the checkpoint into a state machine, tells the store which bodies are
+ * live, and creates the Raft instance from the recovered log.
  */
 import type { MonotonicMs, NewerFormat, NodeId, Random, Term } from "@kqueuey/base";
 import { incarnation, logIndex, term } from "@kqueuey/base";
@@ -16,39 +16,44 @@ import { KeptRequests } from "./kept-requests.ts";
 import { findNewestVector, type NewestVector } from "./newest-vector.ts";
 import { decodeGroupMeta, type GroupMeta, newerGroupMeta } from "./wire/group-meta.ts";
 
+/** The recovered state from which a `Replica` is constructed. */
 export interface ReplicaParts {
   readonly raft: Raft;
   readonly machine: QueueMachine;
   readonly appliedTerm: Term;
-  /** Undefined when nothing was written down yet. */
+  /** Undefined if no anchor has been stored. */
   readonly anchor: ClockAnchor | undefined;
   readonly givenUp: GivenUp;
   readonly keptRequests: KeptRequests;
 }
 
+/** The recovered state, or the reason why the replica cannot be opened. */
 export type OpeningResult =
   | { readonly ok: true; readonly parts: ReplicaParts }
   | { readonly ok: false; readonly failure: StoreFailure }
-  /** The data belongs to a cluster of other nodes. */
+  /** The data belongs to a cluster with these other members. */
   | { readonly ok: false; readonly others: readonly NodeId[] };
 
+/** The inputs of {@link openReplica}. */
 export interface OpeningOptions {
   readonly store: GroupStore;
   readonly raft: RaftConfig;
   readonly random: Random;
   readonly boot: number;
-  /** Nothing on this disk may be voted with. */
+  /** True if the node must not vote based on the data on this disk. */
   readonly probation: boolean;
-  /** The members a new cluster begins with; used when there is no checkpoint. */
+  /** The initial membership, which is used if there is no checkpoint. */
   readonly founders: Membership;
-  /** The directory itself says that it belongs to them. */
+  /** True if the directory has a members file, which makes the membership check unnecessary. */
   readonly namesMembers: boolean;
-  /** Where the cluster clock's anchor is kept, and what was given up. */
+  /** The I/O for the clock anchor, the discarded messages and the deduplication files. */
   readonly anchors: AnchorPorts;
   nowMs(): MonotonicMs;
 }
 
-/** A machine as the store's checkpoint has it, the store told what is alive; empty without a checkpoint. */
+/**
+ * Loads the store's checkpoint into a new state machine, if there is one, and tells the store which bodies are live.
+ */
 export function loadMachine(
   store: Pick<
     GroupStore,
@@ -83,7 +88,7 @@ export function loadMachine(
         return;
       }
       if (newer !== undefined) {
-        // A later program's state is no damage: it is left for it.
+        // A newer format is not corruption, so the data is left for a newer version.
         done(newerFailure(newer));
         return;
       }
@@ -94,7 +99,7 @@ export function loadMachine(
   );
 }
 
-/** Opens one group for business. */
+/** Recovers the state of one group's replica. */
 export function openReplica(options: OpeningOptions, done: (result: OpeningResult) => void): void {
   const { store } = options;
   loadMachine(store, (loaded) => {
@@ -140,8 +145,8 @@ export function openReplica(options: OpeningOptions, done: (result: OpeningResul
 }
 
 /**
- * A checkpoint whose checksums hold and that is no state here is no damage of the disk: another program reads it, or
- * this one has a fault. Either way it stays as it is.
+ * Describes a checkpoint that has valid checksums but cannot be loaded. The disk is not corrupt: either another version
+ * wrote it or this version has a bug. In both cases the checkpoint is left unchanged.
  */
 function unreadable(store: Pick<GroupStore, "group">, problem: string): StoreFailure {
   const what = `the checkpoint of group ${store.group} is whole, but this program can't read it (${problem})`;
@@ -186,7 +191,7 @@ function makeRaft(
   );
 }
 
-/** What the disk said, or, for a founder, the state before the first election. */
+/** Returns the recovered hard state or, if there is none, the initial one. */
 function hardStateFor(
   options: OpeningOptions,
   recovered: HardState | undefined,

@@ -1,4 +1,4 @@
-/** One replica's bounds, and where its effects go. */
+/** The limits of a replica, and the callbacks through which it performs its effects. */
 import type { ClusterTimeMs, LogIndex, NewerFormat, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { Entry, RaftMessage, SoftState } from "@kqueuey/raft";
@@ -9,26 +9,26 @@ import type { ClockAnchor } from "./clock-anchor.ts";
 import type { PausedQueues } from "./paused-queues.ts";
 import type { SnapshotMessage } from "./wire/snapshot-message.ts";
 
-/** Bounds of one replica. */
+/** The limits of one replica. */
 export interface ReplicaLimits {
-  /** Receives that wait on this leader at once. */
+  /** The maximum number of long polls waiting on the leader. */
   readonly waitingPollsMax: number;
-  /** Bytes of commands taken and not yet applied; past it callers are throttled. */
+  /** The maximum bytes of accepted commands that are not yet applied. Beyond it, callers are throttled. */
   readonly proposedBytesMax: number;
-  /** Data of entries above the last checkpoint that make the next one due. */
+  /** A checkpoint is due when this many bytes of entries have been written since the last one. */
   readonly checkpointEveryBytes: number;
-  /** A write that is not durable after this many ms makes the leader hand over, if the others are faster. */
+  /** If a write takes longer than this, the leader transfers leadership, provided that its followers are faster. */
   readonly slowSyncMs: number;
 }
 
-/** Where a replica's effects go. */
+/** The collaborators and callbacks that the node engine supplies to a replica. */
 export interface ReplicaOutside extends AgeExchangeOutside {
-  /** Reads the bodies of answers: waits while too many are in hand. */
+  /** Reads the bodies for a response, waiting while the response budget is exhausted. */
   readonly readAnswer: ReadAnswer;
   readonly paused: PausedQueues;
-  /** Bodies that came by it are of no use any more. */
+  /** Returns bodies to the response budget. */
   released(records: readonly Uint8Array[]): void;
-  /** With the leader's time, or with what a follower reckons that it is. */
+  /** Sends a Raft message with the leader's cluster time or with a follower's catch-up estimate. */
   sendRaft(
     message: RaftMessage,
     clusterTime: ClusterTimeMs | undefined,
@@ -36,28 +36,30 @@ export interface ReplicaOutside extends AgeExchangeOutside {
   ): void;
   sendSnapshot(to: NodeId, message: SnapshotMessage): void;
   sendHash(index: LogIndex, hash: string): void;
-  /** A completion: `task` is to run in the engine's next run, never inside the completion. */
+  /**
+   * Schedules `task` for the engine's next run. I/O completions use it so that they never run replica code directly.
+   */
   later(task: () => void): void;
-  /** Writes the cluster clock's anchor in the place of the last; `done` is told whether it is there. */
+  /** Replaces the stored clock anchor. `done` receives true if the write is durable. */
   keepAnchor(anchor: ClockAnchor, done: (ok: boolean) => void): void;
-  /** A write takes longer than `slowSyncMs`. */
+  /** Reports that a write is taking longer than `slowSyncMs`. */
   slowDisk(): void;
-  /** The log cannot be made longer: what is left is for tombstones and for what frees space. */
+  /** Returns true if the WAL cannot grow. The remaining space is reserved for commands that free space. */
   isStorageFull(): boolean;
-  /** Other nodes that say so of their logs. */
+  /** The peers that report a full disk. */
   readonly fullPeers: ReadonlySet<NodeId>;
-  /** Random bytes for a secret. */
+  /** Returns cryptographically random bytes. */
   randomBytes(count: number): Uint8Array;
-  /** Role, leader or term changed. */
+  /** Reports a change of role, leader or term. */
   roleChanged(state: SoftState): void;
-  /** A checkpoint began, or ended well or not. */
+  /** Reports that a checkpoint started, or that it ended, successfully or not. */
   checkpointing(running: boolean): void;
-  /** An entry was applied. */
+  /** Reports an applied entry. */
   applied(entry: Entry, machine: QueueMachine): void;
-  /** The replica must not go on: the process stops. */
+  /** Reports a fatal error, on which the process exits. */
   fatal(reason: string): void;
-  /** An entry needs a later program: this one must not go on. */
+  /** Reports an entry in a newer format, on which the process exits. */
   newer(newer: NewerFormat): void;
-  /** A snapshot was installed: load it into a new machine and call `replaceMachine`. */
+  /** Reports an installed snapshot. The callee loads it into a new state machine and calls `replaceMachine`. */
   reload(meta: CheckpointMeta): void;
 }

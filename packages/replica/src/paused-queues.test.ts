@@ -1,3 +1,4 @@
+/** Tests the set of paused queues. */
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { PausedQueues } from "./paused-queues.ts";

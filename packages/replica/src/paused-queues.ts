@@ -1,11 +1,12 @@
 /**
- * Queues whose receives get nothing for now. Every node has the list, and the leader holds receives back by it: they
- * wait as if the queue were empty, so that workers have messages the moment it is resumed.
+ * The set of paused queues. Every node has it, and the leader makes receives on those queues wait as if they were
+ * empty, so that workers get messages as soon as a queue is resumed.
  */
 import type { QueueId } from "@kqueuey/queue";
 
 const NONE: readonly QueueId[] = [];
 
+/** The paused queues, and those that were recently resumed. */
 export class PausedQueues {
   #paused: ReadonlySet<QueueId> = new Set();
   #resumed: QueueId[] = [];
@@ -14,14 +15,14 @@ export class PausedQueues {
     return this.#paused.has(queue);
   }
 
-  /** These are paused from now on, and no others. */
+  /** Replaces the set of paused queues. */
   set(queues: Iterable<QueueId>): void {
     const paused = new Set(queues);
     for (const queue of this.#paused) if (!paused.has(queue)) this.#resumed.push(queue);
     this.#paused = paused;
   }
 
-  /** Queues that were resumed since the last call: who waits for their messages is to look. */
+  /** Returns the queues that were resumed since the last call, whose waiting receives must be woken. */
   takeResumed(): readonly QueueId[] {
     return this.#resumed.length === 0 ? NONE : this.#resumed.splice(0);
   }

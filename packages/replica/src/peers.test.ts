@@ -1,3 +1,4 @@
+/** Tests the tracking of peer status and the detection of acknowledged entries that a leader lacks. */
 import { incarnation, logIndex, monotonic, nodeId, term } from "@kqueuey/base";
 import type { MemberRole, RoleKind } from "@kqueuey/raft";
 import { expect, test } from "vitest";

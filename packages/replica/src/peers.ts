@@ -1,17 +1,18 @@
-/** What each node last said of itself: for people and for load balancers. Nothing that is promised rests on it. */
+/** Tracks the status that each peer last reported, for operators and load balancers. No guarantee depends on it. */
 import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { logIndex, term } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
 import { RoundTrips } from "./round-trips.ts";
 import type { NodeRole } from "./wire/frame.ts";
 
-/** Twice a second every node tells the others. */
+/** The interval at which every node sends its status to its peers. */
 export const STATUS_EVERY_MS = 500;
-/** Among the conditions of a node whose log has no room. */
+/** The condition of a node whose WAL has no free space. */
 export const DISK_FULL = "disk.full";
-/** A node not heard from for this long is called unhealthy. */
+/** A node that has not reported for this long is unhealthy. */
 const HEALTHY_WITHIN_MS = 2_000;
 
+/** The latest known status of one node. */
 export interface NodeReport {
   readonly id: NodeId;
   readonly role: NodeRole;
@@ -19,11 +20,11 @@ export interface NodeReport {
   readonly applied: LogIndex;
   readonly clientUrl: string;
   readonly healthy: boolean;
-  /** What is wrong with it, by name; undefined when it does not say. */
+  /** The names of the node's conditions, or undefined if it does not report them. */
   readonly conditions: readonly string[] | undefined;
-  /** How long a message there and back takes; known to the leader alone. */
+  /** The round-trip time to the node. Only the leader measures it. */
   readonly roundTripMs?: number | undefined;
-  /** What its host tells people of it; empty when it does not say. */
+  /** Opaque information for operators from the node's host, or an empty string. */
   readonly about: string;
 }
 
@@ -35,27 +36,28 @@ interface Heard {
   readonly atMs: MonotonicMs;
 }
 
+/** The last reported status of every peer. */
 export class Peers {
   readonly trips: RoundTrips = new RoundTrips();
   readonly #heard = new Map<NodeId, Heard>();
   readonly #conditions = new Map<NodeId, readonly string[]>();
   readonly #full = new Set<NodeId>();
   readonly #about = new Map<NodeId, string>();
-  /** Who said anything of itself over this connection. */
+  /** The peers that have sent a status on the current connection. */
   readonly #told = new Set<NodeId>();
-  /** Who said over this connection that its copy is open: before that nobody answers heartbeats. */
+  /** The peers whose replica is open on the current connection. Before that, they do not respond to heartbeats. */
   readonly #open = new Set<NodeId>();
-  /** The last term in which it was said that its leader had forgotten something. */
+  /** The last term for which lost entries were reported. */
   #forgetfulTerm = 0;
 
-  /** A peer's status frame arrived. */
+  /** Records a peer's status frame. */
   onStatus(from: NodeId, status: Omit<Heard, "atMs">, nowMs: MonotonicMs): void {
     this.#heard.set(from, { atMs: nowMs, ...status });
     this.#told.add(from);
     if (status.role !== "unknown") this.#open.add(from);
   }
 
-  /** Those whose disks are full; it changes as they say. */
+  /** A live view of the peers whose disks are full. */
   get full(): ReadonlySet<NodeId> {
     return this.#full;
   }
@@ -74,7 +76,7 @@ export class Peers {
     if (this.#open.has(to)) this.trips.sent(to, nowMs);
   }
 
-  /** Its next process may be of a version that does not tell. */
+  /** Forgets the peer's per-connection state, because its next process may be a version that does not report it. */
   onDown(peer: NodeId): void {
     this.#told.delete(peer);
     this.#open.delete(peer);
@@ -85,8 +87,9 @@ export class Peers {
   }
 
   /**
-   * Of a leader: who has applied more than the leader's log has, once a term. What was applied was acknowledged, and
-   * every later leader has it, unless old or empty disks made up the majority that elected it. Gives a line's fields.
+   * On the leader, detects a peer that has applied more entries than the leader's log contains, and returns the fields
+   * to log, once per term. Applied entries were acknowledged, so every later leader has them unless the majority that
+   * elected it ran on stale or empty disks.
    */
   whatIsForgotten({
     role,
@@ -97,7 +100,7 @@ export class Peers {
     | undefined {
     if (role !== "leader" || at === this.#forgetfulTerm) return undefined;
     for (const [peer, { applied, term: peerTerm }] of this.#heard) {
-      // A leader that stood still may hear how far the others came before it hears that another one leads.
+      // A paused leader may see its peers' progress before it learns that it was deposed.
       if (applied <= last || peerTerm > at) continue;
       this.#forgetfulTerm = at;
       const next = `entries ${last + 1} to ${applied} were acknowledged and are missing here; node ${peer} has them: to keep them, stop all nodes now and save its directory`;
@@ -106,12 +109,12 @@ export class Peers {
     return undefined;
   }
 
-  /** Whether it is there and has said what it is, which it does after what it understands. */
+  /** Returns true if the peer is healthy and has sent its status, which always follows its features. */
   isKnown(id: NodeId, nowMs: MonotonicMs): boolean {
     return this.#told.has(id) && this.report(id, nowMs).healthy;
   }
 
-  /** What is known of a node. */
+  /** Returns the latest known status of a peer. */
   report(id: NodeId, nowMs: MonotonicMs): NodeReport {
     const heard = this.#heard.get(id);
     if (heard === undefined) {
@@ -129,7 +132,7 @@ export class Peers {
   }
 }
 
-/** What a node calls itself. */
+/** Returns the role that a node reports for itself. */
 export function roleOf(
   status: Pick<RaftStatus, "id" | "probation" | "role" | "membership">,
 ): NodeRole {

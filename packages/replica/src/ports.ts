@@ -1,33 +1,35 @@
-/** Everything outside the engine. Shells and the simulator implement these. */
+/** The I/O interfaces of the node engine. The server and the simulator implement them. */
 import type { NodeId, Random } from "@kqueuey/base";
 import type { StoragePorts } from "@kqueuey/storage";
 
-/** Which connection carries a frame: `bulk` is the one for snapshots, so that they delay nobody. */
+/** The connection that carries a frame. Large transfers such as snapshots use `bulk`, so they do not delay `main`. */
 export type Channel = "main" | "bulk";
 
 /**
- * Whether a frame waits: `prompt` ones (raft's own, and all that are small) go out in order and always have room.
- * `patient` ones, large requests and answers, go out behind them, in order among themselves, and may be refused.
+ * The priority of a frame. `prompt` frames (Raft messages and all small frames) are sent in order and are never
+ * rejected for lack of buffer space. `patient` frames (large requests and responses) are sent after them, in order
+ * among themselves, and may be rejected.
  */
 export type Urgency = "prompt" | "patient";
 
 /**
- * Frames to peers: in order per peer, channel and urgency, lost when the connection breaks, which both ends are told.
+ * Sends frames to peers, in order per peer, channel and urgency. Frames are lost when a connection breaks, and both
+ * ends are notified of that.
  */
 export interface Net {
   /**
-   * Queues one frame (the chunks one after another, without length prefix). The bytes stay unchanged
-   * afterwards. False when there is no connection, or no room for a patient frame: nothing was queued then.
+   * Queues one frame, given as consecutive chunks without a length prefix. The caller must not modify the bytes
+   * afterwards. Returns false, and queues nothing, if there is no connection or no buffer space for a `patient` frame.
    */
   send(to: NodeId, channel: Channel, frame: readonly Uint8Array[], urgency?: Urgency): boolean;
 }
 
-/** The whole outside of a node's engine. */
+/** All the I/O that a node engine needs. */
 export interface EnginePorts extends StoragePorts {
   readonly net: Net;
   readonly random: Random;
-  /** Unpredictable bytes, for secrets. */
+  /** Returns cryptographically random bytes, for secrets. */
   randomBytes(count: number): Uint8Array;
-  /** Something is in line: call `run` soon. May be called many times. */
+  /** Asks the host to call `run` soon, because input is queued. It may be called many times. */
   wake(): void;
 }

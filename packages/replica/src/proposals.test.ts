@@ -1,3 +1,4 @@
+/** Tests how the leader batches commands into entries and tracks their callers. */
 import { clusterTime, logIndex, term, wallTime } from "@kqueuey/base";
 import type { Outcome } from "@kqueuey/queue";
 import { expect, test } from "vitest";
@@ -7,7 +8,7 @@ const STAMP = { clusterTimeMs: clusterTime(1), wallTimeMs: wallTime(2) };
 const COMMAND = new Uint8Array(100);
 const EMPTY_ENTRY_BYTES = new Proposals().bytes;
 
-/** Somebody who notes what he is told. */
+/** Creates a caller that records its result in `events`. */
 function waiting(name: string, told: string[]): Pending {
   return {
     settled: (outcome: Outcome) => told.push(`${name} ${outcome.kind}`),

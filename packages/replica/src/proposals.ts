@@ -1,16 +1,16 @@
 /**
- * What the leader has proposed and not yet applied: the open entry that commands are copied into, and
- * the entries in flight with who waits for which of their commands.
+ * Tracks the leader's commands from submission until they are applied: the open entry that batches new commands, and
+ * the proposed entries with the callers that wait for each command.
  */
 import type { LogIndex, Term } from "@kqueuey/base";
 import { assert, clusterTime, TransientMap, wallTime } from "@kqueuey/base";
 import type { EntryStamp, Outcome } from "@kqueuey/queue";
 import { EntryBuilder } from "@kqueuey/queue";
 
-/** Somebody who waits for one command's outcome. Exactly one of the two is called, once. */
+/** The callbacks of a caller that waits for a command's outcome. Exactly one of them is called, once. */
 export interface Pending {
   settled(outcome: Outcome): void;
-  /** Leadership went before the command was applied here: it may or may not take effect. */
+  /** Called if leadership was lost before the command was applied here. The command may still take effect. */
   lost(): void;
 }
 
@@ -20,47 +20,50 @@ interface InFlight {
   readonly pending: readonly (Pending | undefined)[];
 }
 
-/** An entry that is full, waiting for raft to take it. */
+/** A closed entry that is ready to be proposed to Raft. */
 export interface Closed {
   readonly data: Uint8Array;
   readonly pending: readonly (Pending | undefined)[];
 }
 
 const ENTRY_BYTES_FULL: number = 256 * 1024;
-/** An entry is applied in one turn of the event loop, so this bounds the turn. */
+/** An entry is applied within one event-loop iteration, so this bounds the length of an iteration. */
 const ENTRY_OPERATIONS_FULL = 1_024;
 
-/** For entries that are thrown away. */
+/** The stamp of an entry that is closed only to be discarded. */
 const NO_STAMP: EntryStamp = { clusterTimeMs: clusterTime(0), wallTimeMs: wallTime(0) };
 
+/** The open entry and the proposed entries that are not yet applied. */
 export class Proposals {
   readonly #builder = new EntryBuilder();
   #open: (Pending | undefined)[] = [];
   readonly #inFlight = new TransientMap<LogIndex, InFlight>();
   #inFlightBytes = 0;
 
-  /** Bytes of commands taken and not yet applied. */
+  /** The bytes of accepted commands that are not yet applied. */
   get bytes(): number {
     return this.#builder.bytes + this.#inFlightBytes;
   }
 
-  /** The open entry holds so much that it is to be closed although a write is in flight. */
+  /** True if the open entry is large enough to be closed even while a write is in flight. */
   get isFull(): boolean {
     const { bytes, operations } = this.#builder;
     return bytes >= ENTRY_BYTES_FULL || operations >= ENTRY_OPERATIONS_FULL;
   }
 
-  /** True while commands wait in the open entry. */
+  /** True if the open entry contains commands. */
   get hasOpen(): boolean {
     return !this.#builder.empty;
   }
 
-  /** Entries proposed and not yet applied. */
+  /** The number of proposed entries that are not yet applied. */
   get inFlight(): number {
     return this.#inFlight.size;
   }
 
-  /** Copies a validated command into the open entry; false when it has no room left: flush first. */
+  /**
+   * Copies a validated command into the open entry. Returns false if it does not fit, so the caller must flush first.
+   */
   add(command: Uint8Array, operations: number, pending: Pending | undefined): boolean {
     const ordinal = this.#builder.append(command, operations);
     if (ordinal === undefined) return false;
@@ -69,26 +72,28 @@ export class Proposals {
     return true;
   }
 
-  /** Closes the open entry (which may be empty: a time entry) for `proposed` or `refused`. */
+  /** Closes the open entry, which is a time entry if it is empty. The caller then calls `proposed` or `rejected`. */
   close(stamp: EntryStamp): Closed {
     const pending = this.#open;
     this.#open = [];
     return { data: this.#builder.finish(stamp), pending };
   }
 
-  /** Raft took the closed entry at `index`. */
+  /** Records that Raft appended the closed entry at `index`. */
   proposed(closed: Closed, index: LogIndex, term: Term): void {
     const bytes = closed.data.length;
     this.#inFlight.set(index, { term, bytes, pending: closed.pending });
     this.#inFlightBytes += bytes;
   }
 
-  /** Raft did not take it: nobody's command will happen. */
+  /** Fails the commands of a closed entry that Raft rejected. */
   refused(closed: Closed): void {
     for (const each of closed.pending) each?.lost();
   }
 
-  /** Who waits for the entry that was committed at `index`; those of another entry are told that theirs is lost. */
+  /**
+   * Returns the callers of the entry committed at `index`. If its term differs, it fails them and returns undefined.
+   */
   take(index: LogIndex, term: Term): readonly (Pending | undefined)[] | undefined {
     const found = this.#inFlight.get(index);
     if (found === undefined) return undefined;
@@ -99,7 +104,7 @@ export class Proposals {
     return undefined;
   }
 
-  /** Leadership is gone: everybody is told. */
+  /** Fails all commands after a step-down. */
   loseAll(): void {
     const lost = this.#inFlight.values().map((each) => each.pending);
     this.#inFlight.clear();

@@ -1,3 +1,4 @@
+/** Tests when the leader serves or fails its pending linearizable reads. */
 import { logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { Reads } from "./reads.ts";

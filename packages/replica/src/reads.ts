@@ -1,31 +1,32 @@
-/** Linearizable reads on the leader: each waits for its round of heartbeats, then for the state to be that far. */
+/** Linearizable reads on the leader. Each waits for Raft's ReadIndex round and then for that index to be applied. */
 import { type LogIndex, TransientMap } from "@kqueuey/base";
 
-/** Answers once; either `answer` when the state is fresh enough, or `lost` when leadership went. */
+/** The callbacks of a read. Exactly one is called: `serve` once the state is current, or `lost` on a step-down. */
 export interface PendingRead {
   answer(): void;
   lost(): void;
 }
 
+/** The leader's pending reads. */
 export class Reads {
   #nextContext = 1;
   readonly #asked = new TransientMap<number, PendingRead>();
-  /** Confirmed reads that wait for the state machine, ascending by index. */
+  /** The confirmed reads that wait for the state machine, ordered by index. */
   readonly #confirmed: { readonly index: LogIndex; readonly read: PendingRead }[] = [];
 
-  /** Registers a read; the context goes to raft. */
+  /** Registers a read and returns the context to pass to Raft. */
   add(read: PendingRead): number {
     const context = this.#nextContext++;
     this.#asked.set(context, read);
     return context;
   }
 
-  /** Raft would not take the read. */
+  /** Removes a read that Raft rejected. */
   remove(context: number): void {
     this.#asked.delete(context);
   }
 
-  /** Raft confirmed: the read may be answered at `index`. */
+  /** Records that Raft confirmed the read, which may be served once `index` is applied. */
   confirmed(context: number, index: LogIndex): void {
     const read = this.#asked.get(context);
     if (read === undefined) return;
@@ -33,7 +34,7 @@ export class Reads {
     this.#confirmed.push({ index, read });
   }
 
-  /** The state is at `applied`: answers all reads that it is fresh enough for. */
+  /** Serves all confirmed reads up to the applied index. */
   answerUpTo(applied: LogIndex): void {
     for (;;) {
       const later = this.#confirmed.findIndex((each) => each.index > applied);
@@ -43,7 +44,7 @@ export class Reads {
     }
   }
 
-  /** Leadership is gone. */
+  /** Fails all reads after a step-down. */
   loseAll(): void {
     const lost = [...this.#asked.values(), ...this.#confirmed.map((each) => each.read)];
     this.#asked.clear();

@@ -1,3 +1,4 @@
+/** Tests receives on the leader: retries, long polls, body reads and the undoing of undelivered grants. */
 import { logIndex, monotonic, nodeId } from "@kqueuey/base";
 import { type GrantedOutcome, NO_REQUEST_ID, type Outcome, queueId } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test, vi } from "vitest";
@@ -300,7 +301,7 @@ describe("a receive that gets no message", () => {
       bench.send([]);
       bench.receives.tick(monotonic(ms - 1));
       bench.loseSends();
-      // The state is applied at that time.
+      // The entry is applied at this time.
       bench.receives.wake(monotonic(ms));
       bench.commit();
       expect([ms, bench.receives.waiting, replies.length]).toEqual(

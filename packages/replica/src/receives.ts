@@ -1,6 +1,6 @@
 /**
- * Receives on the leader, from arrival to answer: wait until messages are there or on their way, go through the log,
- * read the bodies, answer; and undo a grant whose asker is gone before the answer left.
+ * Handles receives on the leader. A receive waits until messages are available or about to be stored, goes through the
+ * log, has its bodies read, and gets its response. If the caller has gone by then, the grant is undone.
  */
 import type { LogIndex, MonotonicMs, NodeId } from "@kqueuey/base";
 import { clusterTime, duration, logIndex, monotonic, TransientMap } from "@kqueuey/base";
@@ -24,13 +24,14 @@ import type { Pending } from "./proposals.ts";
 import type { Ticket } from "./ticket.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
 
+/** The collaborators of {@link ReceiveHandler}. */
 export interface ReceivesOutside {
   machine(): QueueMachine;
   readonly readAnswer: ReadAnswer;
   readonly paused: Pick<PausedQueues, "has" | "takeResumed">;
-  /** Bodies that were read are of no use to anybody. */
+  /** Returns bodies that are no longer needed to the response budget. */
   released(records: readonly Uint8Array[]): void;
-  /** Cluster time from which on this node alone has granted. */
+  /** Returns the cluster time since which only this node has made grants. */
   ledSince(): number;
   readonly lost: Pick<LostBodies, "sift">;
   propose(command: Uint8Array, operations: number, pending: Pending | undefined): void;
@@ -38,7 +39,7 @@ export interface ReceivesOutside {
   failed(failure: StoreFailure): void;
 }
 
-/** A receive as it arrives. */
+/** A validated receive command and its parameters. */
 export interface ReceiveRequest {
   readonly command: Uint8Array;
   readonly queue: QueueId;
@@ -48,24 +49,25 @@ export interface ReceiveRequest {
 }
 
 interface Receive {
-  /** Of the last try of the request. */
+  /** The ticket of the request's latest attempt. */
   ticket: Ticket;
   readonly command: Uint8Array;
   readonly maxMessages: number;
-  /** Equal for all tries of a request; undefined when it can't be recognised. */
+  /** Identifies all attempts of one request. Undefined if the command has no request id or attempt key. */
   readonly requestKey: string | undefined;
-  /** How long the last try waits. */
+  /** The wait deadline of the latest attempt. */
   untilMs: MonotonicMs;
   waiter: Waiter;
 }
 
+/** The receives in progress on a leader. */
 export class Receives {
   readonly #outside: ReceivesOutside;
   readonly #waiters: Waiters;
   readonly #bySerial = new TransientMap<number, Receive>();
   readonly #byRequest = new TransientMap<string, Receive>();
   readonly #woken = new Set<QueueId>();
-  /** Grants to give back that the log did not take. */
+  /** The grants whose undo proposal was lost. They are retried on the next tick. */
   #refused: GrantedOutcome[] = [];
   readonly #handOvers = new GrantOwnership();
   readonly #asked = new AskedTimes();
@@ -77,22 +79,22 @@ export class Receives {
     this.#outside = outside;
   }
 
-  /** Receives that wait for messages. */
+  /** The number of receives that are waiting for messages. */
   get waiting(): number {
     return this.#waiters.waiting;
   }
 
-  /** Receives of a queue that wait for messages. */
+  /** Returns the number of receives that are waiting on a queue. */
   waitingFor(queue: QueueId): number {
     return this.#waiters.waitingFor(queue);
   }
 
-  /** When the last receive of a queue came; undefined: none since this node leads. */
+  /** Returns when the queue's last receive arrived, or undefined if none did since this node became leader. */
   askedMs(queue: QueueId): MonotonicMs | undefined {
     return this.#asked.of(queue);
   }
 
-  /** Bodies for who takes no message: in the turn of those that are delivered. Undefined when they can't be read. */
+  /** Reads bodies for an inspection, within the response budget. `done` receives undefined if the read fails. */
   readBodies(
     refs: readonly BodyRef[],
     done: (records: readonly Uint8Array[] | undefined) => void,
@@ -111,8 +113,8 @@ export class Receives {
 
   submit(ticket: Ticket, request: ReceiveRequest): void {
     this.#nowMs = request.nowMs;
-    // Messages may have come since the last turn: they are for those who wait already, and they get them together with
-    // what else comes until the next one. Who wants an answer at once has what these leave.
+    // Messages that arrived since the last iteration belong to the waiting receives, which normally get them in one
+    // batch in the next iteration. Serve those now, so that a short poll sees only what they leave.
     if (request.waitMs === 0) this.wake(request.nowMs);
     const machine = this.#outside.machine();
     const { queue, maxMessages } = request;
@@ -124,7 +126,7 @@ export class Receives {
     this.#serial += 1;
     const waiter: Waiter = {
       queue,
-      // Of a FIFO queue it is promised a group, however many messages that has.
+      // On a FIFO queue, a receive reserves one message group, regardless of the group's size.
       maxMessages: machine.attributes(queue)?.fifo === undefined ? maxMessages : 1,
       deadlineMs,
       serial: this.#serial,
@@ -134,7 +136,7 @@ export class Receives {
     const { command } = request;
     const untilMs = deadlineMs;
     const receive: Receive = { ticket, command, maxMessages, requestKey, untilMs, waiter };
-    // Who wants an answer at once is not kept waiting for a send that is being written.
+    // A short poll does not wait for a send that is still being written.
     const coming = request.waitMs > 0 ? this.#waiters.coming(queue) : 0;
     const isLeft = !this.#outside.paused.has(queue) && !this.#isForOthers(queue);
     const available = isLeft ? machine.receivable(queue) + coming : 0;
@@ -142,7 +144,7 @@ export class Receives {
     const before = isKnown ? machine.grantOfRequest(command) : undefined;
     if (before !== undefined) this.#handOvers.share(queue, before, machine);
     const isRetry = isKnown || (attempt !== undefined && machine.isKnownAttempt(queue, attempt));
-    // A retry goes through the log although nothing is available: what it was granted is in flight.
+    // A retry goes through the log even if nothing is available, because the messages granted to it are in flight.
     if (available > this.#waiters.promised(queue) || isRetry) {
       this.#keep(receive);
       this.#waiters.promise(waiter, available);
@@ -160,9 +162,10 @@ export class Receives {
   }
 
   /**
-   * A retry of a receive that is still in hand takes its place: one request has one answer. Were both in the log, the
-   * first could be undone, because its asker is gone, after the second was answered with the same leases. One that
-   * only waits for messages makes way instead: the retry may wait for another time, or not at all.
+   * Attaches a retry to its receive if that is still in progress, so that one request has one response. If both
+   * attempts were in the log, the first could be undone, because its caller has gone, after the second had returned the
+   * same leases. An attempt that is only waiting for messages is ended instead, since the retry may have a different
+   * wait time. Returns true if the retry was attached.
    */
   #takeOver(requestKey: string | undefined, ticket: Ticket, untilMs: MonotonicMs): boolean {
     const receive = requestKey === undefined ? undefined : this.#byRequest.get(requestKey);
@@ -183,13 +186,13 @@ export class Receives {
   }
 
   /**
-   * A send is about to be proposed. Receives that wait for its messages follow it into the same entry, so that they
-   * are delivered by the write that stores them; those that come while it is being written follow it as soon as they
-   * are here. Gives whom to tell of the outcome in place of `pending`.
+   * Announces a send that is about to be proposed. Receives that wait for its messages are added to the same entry, so
+   * one write both stores and grants them. Receives that arrive during that write are proposed immediately. Returns the
+   * callbacks to use instead of `pending`.
    */
   expect(queue: QueueId, send: Uint8Array, pending: Pending): Pending {
     const machine = this.#outside.machine();
-    // Where other messages are there for whoever comes, nobody will wait for these.
+    // If unreserved messages are already available, no receive will wait for these.
     const isEmpty = machine.receivable(queue) <= this.#waiters.promised(queue);
     if (!isEmpty && !this.#waiters.isAwaited(queue)) return pending;
     const attributes = machine.attributes(queue);
@@ -209,19 +212,19 @@ export class Receives {
     };
   }
 
-  /** Messages of the queue became available, or promised ones free again, or the queue went. */
+  /** Marks a queue for `wake`, because messages became available, reservations ended or the queue was deleted. */
   woke(queue: QueueId): void {
     this.#woken.add(queue);
   }
 
-  /** Proposes the receives that messages are there for, and ends those whose queue is gone. */
+  /** Proposes the waiting receives for which messages are available, and fails those whose queue was deleted. */
   wake(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     this.#takeResumed();
     if (this.#woken.size === 0) return;
     const machine = this.#outside.machine();
     for (const queue of this.#woken) {
-      // First: what happens here may wake it again.
+      // Delete it first, because the steps below may mark the queue again.
       this.#woken.delete(queue);
       if (this.#waiters.isAwaited(queue) && machine.attributes(queue) === undefined) {
         for (const waiter of this.#waiters.takeAllOf(queue)) this.#answer(waiter, notFound());
@@ -240,7 +243,7 @@ export class Receives {
     for (const queue of this.#outside.paused.takeResumed()) this.#woken.add(queue);
   }
 
-  /** Whether what the queue has is for those who wait already: they get it in the next turn. */
+  /** Returns true if the queue's messages are due to the waiting receives, which get them in the next iteration. */
   #isForOthers(queue: QueueId): boolean {
     this.#takeResumed();
     return this.#woken.has(queue) && this.#waiters.isAwaited(queue);
@@ -256,18 +259,18 @@ export class Receives {
     }
   }
 
-  /** The asker is gone. */
+  /** Drops a waiting receive whose caller has gone. */
   cancel(ticket: Ticket): void {
     const receive = this.#bySerial.get(ticket.receive);
     if (receive !== undefined && this.#waiters.cancel(receive.waiter)) this.#forget(receive);
   }
 
-  /** Answers every waiting receive with nothing. */
+  /** Ends every waiting receive with an empty response. */
   endAll(): void {
     for (const waiter of this.#waiters.takeAll()) this.#answer(waiter, nothing(waiter.queue));
   }
 
-  /** Leadership is gone: whoever waits asks the next leader. */
+  /** Redirects all waiting receives to the next leader after a step-down. */
   loseAll(leader: NodeId | 0): void {
     for (const waiter of this.#waiters.takeAll()) {
       const receive = this.#bySerial.get(waiter.serial);
@@ -293,7 +296,7 @@ export class Receives {
     if (receive.requestKey !== undefined) this.#byRequest.delete(receive.requestKey);
   }
 
-  /** Of a receive that left the line. */
+  /** Replies to a receive that has been removed from its wait queue. */
   #answer(waiter: Waiter, reply: EngineReply): void {
     const receive = this.#bySerial.get(waiter.serial);
     if (receive === undefined) return;
@@ -306,7 +309,7 @@ export class Receives {
       settled: (outcome) => this.#settled(receive, outcome),
       lost: () => {
         this.#waiters.settle(receive.waiter);
-        // This node may lead on, and what was promised here is there for those who wait.
+        // This node may remain leader, in which case the reserved messages are available to other receives.
         this.#woken.add(receive.waiter.queue);
         this.#forget(receive);
         receive.ticket.reply({ kind: "not-leader", leader: 0 });
@@ -337,7 +340,7 @@ export class Receives {
     }
   }
 
-  /** The receive stays known until it is answered: whoever tries again until then is answered in its place. */
+  /** Reads the bodies and replies. The receive stays registered until then, so that a retry can attach to it. */
   #deliver(receive: Receive, grant: GrantedOutcome): void {
     if (receive.ticket.cancelled) {
       this.#forget(receive);
@@ -363,15 +366,15 @@ export class Receives {
           this.#outside.released(result.value);
           this.undo(grant);
         } else {
-          // Reading may take seconds: the others are asked for what is damaged here.
+          // The read may take seconds if corrupt bodies have to be repaired from peers.
           const passedMs = this.#nowMs - grantedMs;
           const reply = this.#outside.lost.sift(grant, result.value, passedMs);
-          // What is left beside lost ones is a list of its own: nobody will let go of the one that was read.
+          // If lost bodies were removed, the reply has a new array, so the caller cannot release the original one.
           if (reply.records !== result.value) this.#outside.released(result.value);
           ticket.reply(reply);
         }
       };
-      // From memory the store answers before it returns; from disk the answer is an event.
+      // The store completes a cached read synchronously. A disk read completes outside a run and must be deferred.
       if (returned) this.#outside.later(answer);
       else answer();
     };
@@ -387,7 +390,7 @@ export class Receives {
     returned = true;
   }
 
-  /** Whether all messages of a grant are still there and leased by it. */
+  /** Returns true if all messages of a grant still exist and are leased under its tokens. */
   #isHeld({ queueId, sequences, tokens }: GrantedOutcome): boolean {
     const machine = this.#outside.machine();
     return sequences.every((number, i) => {
@@ -396,7 +399,7 @@ export class Receives {
     });
   }
 
-  /** Whether leases that somebody could not hand over are still his to give back. */
+  /** Returns true if these undelivered leases may still be undone. See grant-ownership.ts. */
   mayGiveBack(queue: QueueId, leases: Pick<GrantedOutcome, "sequences" | "tokens">): boolean {
     const at = { machine: this.#outside.machine(), ledSince: this.#outside.ledSince() };
     return leases.sequences.every((number, i) => {
@@ -406,9 +409,9 @@ export class Receives {
   }
 
   /**
-   * Gives back what nobody saw: the messages are available at once and their counts are as before. Not what a retry
-   * was answered with again: another try of the same request may have been answered before, and its client holds
-   * these leases; if none was, their deadlines end them.
+   * Undoes an undelivered grant, which makes its messages available and restores their receive counts. A replayed grant
+   * is never undone, because an earlier attempt may have delivered it to the client. If none did, its leases expire at
+   * their deadlines.
    */
   undo(grant: GrantedOutcome): void {
     if (grant.replayed || !this.mayGiveBack(grant.queueId, grant)) return;
@@ -419,7 +422,7 @@ export class Receives {
   }
 }
 
-/** The attempt's or else the request id's bytes, as a key; undefined when the command has neither. */
+/** Returns a map key from the attempt key or else the request id, or undefined if the command has neither. */
 function requestKeyOf(
   command: Uint8Array,
   of: { readonly queue: QueueId; readonly attempt: Uint8Array | undefined },
@@ -430,7 +433,7 @@ function requestKeyOf(
   return id === undefined ? undefined : textOf(id);
 }
 
-/** Two bytes in each character. */
+/** Packs bytes into a string, two per character. */
 function textOf(bytes: Uint8Array): string {
   let text = "";
   for (let at = 0; at < bytes.length; at += 2) {
@@ -443,7 +446,7 @@ function notFound(): EngineReply {
   return { kind: "outcome", outcome: { kind: "refused", reason: "queue-not-found" } };
 }
 
-/** The answer without messages. */
+/** Builds an empty response. */
 function nothing(queue: QueueId): Granted {
   const grant: GrantedOutcome = {
     kind: "granted",

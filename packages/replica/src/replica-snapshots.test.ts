@@ -1,4 +1,4 @@
-/** A replica's state that goes to another one as a whole, and bodies that its disk lost. */
+/** Tests a whole replica's snapshot transfers and its handling of lost message bodies. */
 import { crc32 } from "node:zlib";
 import { logIndex, nodeId, term } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
@@ -13,7 +13,7 @@ import type { SnapshotMessage } from "./wire/snapshot-message.ts";
 const QUEUE = queueId(1);
 const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];
 
-/** A leader whose log begins after what node 3 has: it has offered its state, with so many messages. */
+/** Creates a leader with `messages` messages whose log is compacted past node 3, to which it has offered a snapshot. */
 function offering(messages = 12): PlayedReplica {
   const it = new PlayedReplica(3, {
     limits: { checkpointEveryBytes: 50_000 },
@@ -39,7 +39,7 @@ function offering(messages = 12): PlayedReplica {
   return it;
 }
 
-/** A follower that takes the leader's state, as far as `until`. What it says may get lost. */
+/** Exchanges snapshot messages until `until` holds. The follower's messages that satisfy `isLost` are dropped. */
 function follow(
   leader: PlayedReplica,
   follower: PlayedReplica,
@@ -166,7 +166,7 @@ test("offers end with leadership", () => {
   expect(leader.snapshots).toEqual([]);
 });
 
-/** Changes a byte of this text on the disk. */
+/** Corrupts one byte of this text in the WAL. */
 function damage({ disk }: PlayedReplica, text: string): void {
   const log = disk.contents("wal/0000000001.seg");
   const at = Buffer.from(log.buffer, log.byteOffset, log.length).indexOf(text);
@@ -175,7 +175,7 @@ function damage({ disk }: PlayedReplica, text: string): void {
 }
 
 describe("a message whose body is lost", () => {
-  /** Of a leader that has just met it. */
+  /** Creates a leader on which a receive has just found a lost body. */
   function met(size: number): { readonly it: PlayedReplica; available(): number | undefined } {
     const it = new PlayedReplica(size);
     it.lead();

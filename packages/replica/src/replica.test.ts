@@ -1,4 +1,4 @@
-/** One replica among peers that a test plays: what it says, writes and answers, and when. */
+/** Tests one replica against scripted peers: the messages it sends, the entries it writes and the replies it gives. */
 import {
   clusterTime,
   incarnation,
@@ -22,7 +22,7 @@ const QUEUE = queueId(1);
 const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];
 const READ = { kind: "describe", queueId: QUEUE } as const;
 
-/** A leader that has an empty queue, and nothing left to do. */
+/** Creates an idle leader with one empty queue. */
 function leading(...how: ConstructorParameters<typeof PlayedReplica>): PlayedReplica {
   const it = new PlayedReplica(...how);
   it.lead();
@@ -32,7 +32,7 @@ function leading(...how: ConstructorParameters<typeof PlayedReplica>): PlayedRep
   return it;
 }
 
-/** What it answers while the others agree with it. */
+/** Submits a request, lets the peers acknowledge everything, and returns the reply. */
 function answerOf(it: PlayedReplica, request: EngineRequest): EngineReply | undefined {
   const { replies } = it.ask(request);
   it.agree();
@@ -43,7 +43,7 @@ function heartbeat(from: NodeId, at: Term): RaftMessage {
   return { kind: "heartbeat", from, to: one, term: at, commit: logIndex(0), round: 0 };
 }
 
-/** The kinds of what was said to a peer since the last time. */
+/** Returns the kinds of the messages sent to `peer` since the last call. */
 function saidTo(it: PlayedReplica, peer: NodeId): string[] {
   return it.sent.splice(0).flatMap(({ message }) => (message.to === peer ? message.kind : []));
 }
@@ -289,7 +289,10 @@ describe("commands that a leader is given", () => {
 describe("a new leader", () => {
   const HOUR = { reckoned: clusterTime(3_600_000) };
 
-  /** Node 2 has elected it, and says that an hour has passed. Gives the answers to who came early. */
+  /**
+   * Creates a leader elected by node 2, which estimates that an hour has passed. Also returns an early request's
+   * replies.
+   */
   function elected(): { readonly it: PlayedReplica; readonly replies: readonly EngineReply[] } {
     const it = new PlayedReplica(3);
     const isLeading = (): boolean => {
@@ -299,7 +302,7 @@ describe("a new leader", () => {
     expect(it.pass(5_000, isLeading)).toBe(true);
     const { replies } = it.ask({ kind: "find", name: "orders" });
     it.agree([two], HOUR);
-    // Its vote comes late, and says nothing of the time.
+    // Node 3's vote arrives late and carries no estimate.
     const identity = { incarnation: incarnation(1), boot: 5, bootLastIndex: logIndex(0) };
     const about = { from: three, to: one, term: it.replica.role.term, identity };
     it.hear({ kind: "vote-response", granted: true, ...about });
@@ -398,7 +401,7 @@ describe("a follower", () => {
     const old = { node: three, incarnation: incarnation(1), boot: 5, match: logIndex(2) };
     const vector = [old, { ...old, node: two }];
     const last = { index: logIndex(3), term: term(1) };
-    // Nobody says that the entry is committed.
+    // The entry with the vector is not committed.
     it.hear({
       kind: "append-request",
       ...{ from: two, to: one, term: term(1), prevIndex: logIndex(2), prevTerm: term(1) },
@@ -429,7 +432,7 @@ describe("a follower", () => {
     expect(saidTo(it, three)).toContain("pre-vote-request");
   });
 
-  /** It has 1,024 entries of its leader's, and has told the others the hash of its state then. */
+  /** Creates a follower that has applied 1,024 entries and sent its state hash. */
   function compared(): PlayedReplica {
     const it = new PlayedReplica(3);
     it.hearEntries(1_024);

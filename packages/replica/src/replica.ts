@@ -1,12 +1,12 @@
 /**
- * One Raft group's engine on one node: raft decides, the queue machine knows, the store keeps. All of
- * it synchronous: events come in by method calls, `run` works them off, effects go out through
- * `ReplicaOutside` and the store, and completions come back as events (`later`).
+ * One node's replica of a Raft group, which connects Raft, the queue state machine and the store. It is entirely
+ * synchronous: events arrive as method calls, `run` processes them, effects leave through `ReplicaDeps` and the store,
+ * and I/O completions return as new events through `later`.
  *
- * Life of a command on the leader: `submit` copies it into the open entry; `run` closes the entry and
- * proposes it; raft's Ready has it written here and sent there in parallel; a majority has it on disk,
- * so it is committed; it is applied, and its outcome answers the one who asked. A receive takes the same
- * way once messages are there for it, and its answer waits for the bodies to be read.
+ * On the leader, `submit` copies a command into the open entry, and `run` closes and proposes that entry. Raft's
+ * `Ready` then has it written locally and sent to the followers in parallel. Once it is durable on a quorum, it is
+ * committed and applied, and the caller gets its outcome. A receive takes the same path once messages are available,
+ * and its response also waits for the bodies to be read.
  */
 import type {
   ClusterTimeMs,
@@ -56,18 +56,19 @@ import { decodeGroupMeta } from "./wire/group-meta.ts";
 import type { SnapshotMessage } from "./wire/snapshot-message.ts";
 import { WriteWatch } from "./write-watch.ts";
 
-/** What a follower says once it knows its leader. */
+/** The messages that a follower sends once it knows its leader. */
 const ANSWERS: ReadonlySet<RaftMessage["kind"]> = new Set([
   "append-accepted",
   "append-rejected",
   "heartbeat-response",
 ]);
-/** Rounds of one run; what is left waits for the next, so that I/O gets its turn. */
+/** The maximum rounds per run. Remaining work waits for the next run, so that I/O is not starved. */
 const ROUNDS_MAX = 64;
 
+/** The replica of one group on this node. */
 export class Replica {
   readonly group: GroupId;
-  /** What this and the other replicas know of earlier requests. */
+  /** Exchanges archived deduplication records with the other replicas. */
   readonly ages: AgeExchange;
   readonly #limits: ReplicaLimits;
   readonly #outside: ReplicaOutside;
@@ -227,29 +228,29 @@ export class Replica {
     return this.#role.role === "leader";
   }
 
-  /** Messages whose bodies are damaged here, and that no replica had when they were last asked. */
+  /** The messages whose bodies are corrupt here and that no peer could supply at the last repair attempt. */
   get lost(): Pick<LostBodies, "count" | "list"> {
     return this.#lost;
   }
 
-  /** An operator does without bodies that are lost; `done` is told whether a restart will know it. */
+  /** Discards lost messages at an operator's request. `done` receives true once the request is durable. */
   giveUpLost(refs: readonly BodyRef[], done: (ok: boolean) => void): void {
     this.#lost.giveUp(refs, this.isLeader, done);
   }
 
-  /** Receives waiting on this leader. */
+  /** The number of long polls waiting on this node. */
   get waitingPolls(): number {
     return this.#receives.waiting;
   }
 
-  /** The leader's cluster time, or the best lower bound of it. */
+  /** Returns the leader's cluster time, or its best lower bound. */
   clusterNow(nowMs: MonotonicMs): ClusterTimeMs {
     return this.#clock.now(nowMs);
   }
 
   // --- events -----------------------------------------------------------------------------------
 
-  /** Lets time pass; call every 10 to 50 ms. */
+  /** Advances the clock and fires due timers. Call it every 10 to 50 ms. */
   tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
@@ -271,7 +272,7 @@ export class Replica {
     }
   }
 
-  /** A peer's raft message, with what it says of cluster time. */
+  /** Processes a Raft message from a peer, with the cluster time or catch-up estimate that accompanied it. */
   onMessage(
     message: RaftMessage,
     { clusterTime: heard, reckoned }: Pick<RaftPacket, "clusterTime" | "reckoned">,
@@ -301,43 +302,47 @@ export class Replica {
     }
   }
 
-  /** A peer's state had this hash. */
+  /** Records a peer's state hash at an index. */
   onHash(from: NodeId, said: { readonly index: LogIndex; readonly hash: string }): void {
     this.#watch.told(from, said, this.#nowMs);
   }
 
-  /** The state of now, and of `from` at least, in pieces: for who keeps a copy. */
+  /** Creates a snapshot for a backup that covers the current applied index and at least `from`. */
   snapshot(done: StoreDone<SnapshotSender>, from: LogIndex = logIndex(0)): void {
     this.#upkeep.snapshot(logIndex(Math.max(from, this.machine.appliedIndex)), done);
   }
 
-  /** The connection to or from a peer is gone: it waits for nothing any more. */
+  /** Reports that the connection to or from a peer has closed. */
   peerDown(peer: NodeId, nowMs: MonotonicMs): void {
     this.#raft.peerDisconnected(nowMs, peer);
   }
 
-  /** Takes a request; the ticket is answered once, perhaps at once. */
+  /** Submits a request. The ticket gets one reply, possibly synchronously. */
   submit(ticket: Ticket, request: EngineRequest): void {
     this.#requests.submit(ticket, request, this.#nowMs);
   }
 
-  /** The asker is gone. A waiting receive is forgotten; one in the log is undone when it is granted. */
+  /**
+   * Cancels a request whose caller has gone. A waiting receive is dropped, and a proposed one is undone when granted.
+   */
   cancel(ticket: Ticket): void {
     ticket.cancelled = true;
     this.#receives.cancel(ticket);
   }
 
-  /** A grant's answer could not be handed on: the messages come back as if it had not been made. */
+  /** Undoes a grant that could not be delivered, which makes its messages available again. */
   undo(grant: GrantedOutcome): void {
     if (this.isLeader && grant.count > 0) this.#receives.undo(grant);
   }
 
-  /** Ends all long polls with an empty answer: the node is stopping. */
+  /** Ends all long polls with an empty response, for shutdown. */
   endPolls(): void {
     this.#receives.endAll();
   }
 
-  /** The installed snapshot was loaded into `machine`; a checkpoint of the state before it is over. */
+  /**
+   * Switches to the state machine loaded from an installed snapshot, which also ends any checkpoint of the old state.
+   */
   replaceMachine(machine: QueueMachine, appliedTerm: Term): void {
     this.#applying.replaceMachine(machine, appliedTerm);
     this.#clock.raiseFloor(machine.now);
@@ -348,13 +353,13 @@ export class Replica {
     this.#receiving.loaded();
   }
 
-  // --- the crank --------------------------------------------------------------------------------
+  // --- main loop --------------------------------------------------------------------------------
 
-  /** Works off what came in; true when there is more to do at once. */
+  /** Processes pending work. Returns true if more work remains, so that it should be called again immediately. */
   run(nowMs: MonotonicMs, wallMs: WallTimeMs): boolean {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
-    // A checkpoint counts once the log is durable as far as the state is: on a full disk that might never be.
+    // A checkpoint needs the log to be durable up to the applied index. On a full disk, apply only durable entries.
     const isFull = this.#outside.isStorageFull();
     const upTo = isFull ? this.#store.stats().durableIndex : Number.POSITIVE_INFINITY;
     this.#applying.beginTurn(nowMs, upTo);
@@ -381,22 +386,22 @@ export class Replica {
     return true;
   }
 
-  /** Gives the machine's copying for a checkpoint a turn. */
+  /** Lets a running checkpoint copy up to `bytesMax` bytes. */
   pump(bytesMax: number): void {
     this.#store.pump(bytesMax);
   }
 
-  /** An election may have been won on a log whose end is not applied yet: until it is, nobody is answered. */
+  /** True once this leader has applied all earlier terms and synchronized its clock. Requests wait until then. */
   get #isSettled(): boolean {
     return this.isLeader && this.#clock.ledSince < Number.POSITIVE_INFINITY;
   }
 
-  /** Settles this leader, if it has heard enough of the others. */
+  /** Synchronizes a new leader's clock if enough voters have responded, and then admits the waiting requests. */
   #settle(): boolean {
     const others = otherVoters(this.#raft.status());
     if (!this.#clock.maySettle(others, this.#nowMs)) return false;
     this.#clock.settle(others, this.#nowMs);
-    // From this entry the others know it, too.
+    // This entry tells the followers that the clock is synchronized.
     this.#flush();
     this.#requests.admit(this.#nowMs);
     return true;
@@ -411,7 +416,7 @@ export class Replica {
     const wantsTimeEntry = this.#duties.run(this.#nowMs, clusterNow, this.#proposals.inFlight);
     const open = this.#proposals.hasOpen;
     if (!open && !wantsTimeEntry && !this.#startsAreNews) return;
-    // While a write is in flight the open entry gathers: the next write takes all of it.
+    // While a write is in flight, the open entry keeps batching commands for the next write.
     if (this.#writes.isIdle || this.#proposals.isFull) this.#flush();
   }
 
@@ -432,7 +437,7 @@ export class Replica {
     if (vector !== undefined) this.#starts.named(vector);
   }
 
-  /** For the entry that is closed now: once a second, and as soon as somebody started anew. */
+  /** Returns a match vector for the entry being closed, once a second and whenever a member has restarted. */
   #takeMatchVector(): readonly RecordedMatch[] | undefined {
     const vector = this.#startsAreNews
       ? this.#raft.matchVector()
@@ -445,13 +450,13 @@ export class Replica {
     if (ready.softState !== undefined) this.#roleChanged(ready.softState);
     if (ready.writeId !== undefined) this.#write(ready, ready.writeId);
     for (const message of ready.messages) {
-      // Stamped here, before the frame is queued: a follower's estimate is never ahead of us.
+      // Read the time before the frame is queued, so that a follower's estimate is never ahead of the leader.
       if (this.isLeader) this.#outside.sendRaft(message, this.#clock.now(this.#nowMs), undefined);
       else this.#outside.sendRaft(message, undefined, this.#reckoningFor(message));
     }
     if (ready.committed !== undefined) this.#applying.add(ready.committed);
     for (const { context, index } of ready.readStates) this.#reads.confirmed(context, index);
-    // The state may be far enough already: with nothing new to apply nobody else would answer.
+    // The read index may be applied already, in which case no later apply would serve these reads.
     if (ready.readStates.length > 0) this.#reads.answerUpTo(this.machine.appliedIndex);
     for (const request of ready.readEntries) {
       this.#store.readEntries(request, (result) =>
@@ -486,7 +491,9 @@ export class Replica {
     );
   }
 
-  /** What the others had is known before it is applied: an old copy of a disk may ask for votes until then. */
+  /**
+   * Records match vectors as soon as they are durable, because a node on a stale disk may campaign before they apply.
+   */
   #noteVectors(entries: readonly Entry[]): void {
     for (const entry of entries) {
       const vector = entry.kind === "commands" ? readMatchVector(entry.data) : undefined;
@@ -537,7 +544,7 @@ export class Replica {
     if (group === undefined) return false;
     const { index, term } = meta;
     const begun = this.#raft.beginSnapshotInstall({ index, term, ...group });
-    // One that is refused may come while the state of the one before is being loaded.
+    // A rejected snapshot must not clear the flag, because an earlier one may still be loading.
     if (begun) this.#applying.isInstalling = true;
     return begun;
   }
@@ -554,8 +561,8 @@ export class Replica {
   }
 
   #storeFailed(what: StoreFailure): void {
-    // The first is tried again, the second means that we are stopping, and of damage the store itself tells the
-    // node once the next start knows of it: who dies before that meets it again, and again.
+    // "no-space" is retried and "closed" means shutdown. The store reports corruption to the node itself, after marking
+    // the directory. Exiting before that would make every restart hit the same corruption.
     if (what.code === "no-space" || what.code === "closed" || what.code === "damaged") return;
     this.#outside.fatal(`storage: ${what.message}`);
   }

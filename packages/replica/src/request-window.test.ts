@@ -1,3 +1,4 @@
+/** Tests the choice of the deduplication window in a mixed-version cluster. */
 import { nodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { RequestWindow } from "./request-window.ts";
@@ -11,7 +12,7 @@ test("entries are for older programs until every member says that it knows bette
   });
   expect(window.isNarrow(0)).toBe(true);
   known.add(3);
-  // It looks ten times a second.
+  // The features are checked every 100 ms.
   expect([window.isNarrow(99), window.isNarrow(100)]).toEqual([true, false]);
   known.delete(2);
   expect(window.isNarrow(2_000)).toBe(true);

@@ -1,19 +1,21 @@
 /**
- * How many request ids all replicas remember for what this leader writes. A program from before `WIDE_WINDOW` keeps a
- * quarter of today's, and would execute a retry that the others recognise. So while one of the members may run such a
- * program, or is not heard, entries say that it applies them, too.
+ * Chooses the size of the request id deduplication window for the entries that this leader writes. A version without
+ * `WIDE_WINDOW` remembers a quarter as many ids and would execute a retry that the other replicas deduplicate. Entries
+ * therefore specify the narrow window while any member is such a version or has not reported its features.
  */
 import type { NodeId } from "@kqueuey/base";
 import { WIDE_WINDOW } from "./wire/features.ts";
 
-/** ms between two looks at the members' programs. */
+/** The interval between checks of the members' features. */
 const LOOK_EVERY_MS = 100;
 
+/** Provides the members and their features. */
 export interface RequestWindowOutside {
   members(): readonly { readonly id: NodeId }[];
   understands(peer: NodeId, feature: string): boolean;
 }
 
+/** Tracks whether all members support the wide deduplication window. */
 export class RequestWindow {
   readonly #outside: RequestWindowOutside;
   #isNarrow = true;
@@ -23,7 +25,7 @@ export class RequestWindow {
     this.#outside = outside;
   }
 
-  /** Whether an entry that is written now is for older programs, too. */
+  /** Returns true if an entry written now must use the narrow window. */
   isNarrow(nowMs: number): boolean {
     if (nowMs < this.#nextLookMs) return this.#isNarrow;
     this.#nextLookMs = nowMs + LOOK_EVERY_MS;
@@ -31,7 +33,7 @@ export class RequestWindow {
     return this.#isNarrow;
   }
 
-  /** Whether the programs of all members, heard now, understand what goes by this name. */
+  /** Returns true if all members currently report the named feature. */
   isCommon(feature: string): boolean {
     return this.#outside.members().every(({ id }) => this.#outside.understands(id, feature));
   }

@@ -1,3 +1,4 @@
+/** Tests how the leader validates, throttles and dispatches commands, receives and reads. */
 import { ByteWriter, monotonic, nodeId, term } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
@@ -55,13 +56,13 @@ interface Asked {
   readonly ticket: Ticket;
 }
 
-/** What a leader is asked; its log, its reads and its receives are played by hand. */
+/** A leader's admission control with a fake log, fake reads and fake receives. */
 class Bench {
   readonly log = new HandLog();
   readonly proposed: Pending[] = [];
   readonly reads = new Map<number, PendingRead>();
   readonly receives: ReceiveRequest[] = [];
-  /** Sends that waiting receives were told of. */
+  /** The number of sends that were announced to the waiting receives. */
   expected = 0;
   role: SoftState = { role: "leader", leader: nodeId(1), term: term(1) };
   isSettled = true;
@@ -109,7 +110,7 @@ class Bench {
     );
   }
 
-  /** Asks; gives where the answers come, and a ticket whose asker may go. */
+  /** Submits a request and returns its ticket and the array that collects its replies. */
   ask(request: EngineRequest, nowMs = 5): Asked {
     const replies: EngineReply[] = [];
     const reply = (said: EngineReply): void => void replies.push(said);
@@ -118,7 +119,7 @@ class Bench {
     return { replies, ticket };
   }
 
-  /** The code or the reason of an answer that is given at once; its kind when it is neither. */
+  /** Submits a request and returns the error code, rejection reason or kind of its synchronous reply. */
   told(request: EngineRequest): string | undefined {
     const [reply] = this.ask(request).replies;
     if (reply?.kind === "failed") return reply.code;

@@ -1,6 +1,6 @@
 /**
- * What is asked of a group's leader, on its way in: checked, held back while there is too much in hand or no
- * room on the disk, then put into the log or into a round of reads.
+ * Admission control on the leader. Each request is validated, rejected if too much is in flight or the disks are full,
+ * and then proposed to the log or queued as a linearizable read.
  */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
@@ -16,20 +16,21 @@ import type { Receives } from "./receives.ts";
 import { isMisjudged } from "./terms.ts";
 import type { Ticket } from "./ticket.ts";
 
+/** The collaborators of {@link RequestAdmission}. */
 export interface RequestsOutside {
   readonly raft: Pick<Raft, "readIndex">;
   readonly receives: Pick<Receives, "submit" | "expect" | "mayGiveBack"> & LooksOutside["receives"];
   readonly reads: Pick<Reads, "add" | "remove">;
   role(): SoftState;
-  /** A leader whose state is as new as its term. */
+  /** Returns true once the leader has applied all earlier terms and synchronized its clock. */
   isSettled(): boolean;
   machine(): QueueMachine;
-  /** Bytes of commands taken and not yet applied. */
+  /** Returns the bytes of accepted commands that are not yet applied. */
   proposedBytes(): number;
   propose(command: Uint8Array, operations: number, pending: Pending | undefined): void;
-  /** Here, or on so many nodes that no majority has room. */
+  /** Returns true if this node's disk is full, or so many disks that no quorum has free space. */
   isStorageFull(): boolean;
-  /** All members read what comes with the newest level of features. */
+  /** Returns true if all members support the newest feature level. */
   isLevelCommon(): boolean;
 }
 
@@ -37,22 +38,23 @@ const STORAGE_FULL = failure(
   "STORAGE_FULL",
   "the disk of the leader or of a node that it needs is full: drain queues, free space or add some",
 );
-/** What a request that waits takes beside its command, roughly. */
+/** The approximate memory that a waiting request uses in addition to its command. */
 const REQUEST_BYTES = 200;
-/** From this level of features on, every member's program reads why work on a message failed. */
+/** The feature level from which all members support the `fail` command, which records why processing failed. */
 const LEVEL_OF_FAIL = 2;
 
-/** A request that changes nothing. */
+/** A read-only request. */
 type Read = Exclude<EngineRequest, { kind: "command" | "receive" | "look" }>;
 
+/** Validates, throttles and dispatches the requests that reach a leader. */
 export class Requests {
   readonly #proposedBytesMax: number;
   readonly #outside: RequestsOutside;
   readonly #looks: Looks;
-  /** What came before this leader was settled. */
+  /** The requests that arrived before this leader was ready. */
   #early: { readonly ticket: Ticket; readonly request: EngineRequest }[] = [];
   #earlyBytes = 0;
-  /** Sends in the log whose outcome isn't known yet. */
+  /** The number of proposed sends whose outcome is not yet known. */
   #storing = 0;
 
   constructor(limits: { readonly proposedBytesMax: number }, outside: RequestsOutside) {
@@ -61,7 +63,7 @@ export class Requests {
     this.#looks = new Looks(outside);
   }
 
-  /** Takes a request; the ticket is answered once, perhaps at once. */
+  /** Submits a request. The ticket gets one reply, possibly synchronously. */
   submit(ticket: Ticket, request: EngineRequest, nowMs: MonotonicMs): void {
     const { role, leader } = this.#outside.role();
     if (role !== "leader") {
@@ -104,7 +106,7 @@ export class Requests {
     this.#early.push({ ticket, request });
   }
 
-  /** This leader is settled: who came early is served in turn. */
+  /** Processes the early requests in order, once the leader is ready. */
   admit(nowMs: MonotonicMs): void {
     const early = this.#early;
     this.#early = [];
@@ -114,7 +116,7 @@ export class Requests {
     }
   }
 
-  /** Leadership went before that. */
+  /** Redirects the early requests to the next leader after a step-down. */
   loseAll(leader: NodeId | 0): void {
     this.#earlyBytes = 0;
     this.#looks.clear();
@@ -131,7 +133,7 @@ export class Requests {
     const { operations, queueId } = valid;
     const isRefused = valid.kind === "undelivered" && !this.#mayGiveBack(queueId, command);
     if (isRefused || !this.#isForAll(valid.kind)) {
-      // Whoever asks does not mind: he says it in older words, or the leases last until their deadlines.
+      // The caller tolerates this: it falls back to an older command, or the leases last until their deadlines.
       ticket.reply({ kind: "outcome", outcome: { kind: "refused", reason: "wrong-state" } });
       return;
     }
@@ -140,14 +142,14 @@ export class Requests {
       ticket.reply({ kind: "outcome", outcome: before });
       return;
     }
-    // A node that has messages for nobody gives them back once: refused, they would stay leased to nobody.
+    // A node sends an undo only once, so it is exempt from throttling. Otherwise the messages would stay leased.
     const isNodes = valid.kind === "undelivered" && requestIdBytes(command) === undefined;
     if (!isNodes && this.#throttled(ticket, command.length)) return;
     if (this.#toldOtherwise(ticket, queueId, request)) return;
-    // A retry stores nothing: it is told what became of its first try.
+    // A retry stores nothing. It gets the outcome of the first attempt.
     const stores = SENDS.has(valid.kind) && !this.#outside.machine().isKnownRequest(command);
     if (stores && this.#outside.isStorageFull()) {
-      // The same send may be among those, and must not be called refused. They are few: no more are taken.
+      // An earlier attempt of this send may still be in flight, so a definite rejection must wait until none are.
       const isSure = this.#storing === 0;
       ticket.reply(
         isSure ? STORAGE_FULL : failure("THROTTLED", "the cluster's disks are filling up"),
@@ -174,15 +176,15 @@ export class Requests {
     );
   }
 
-  /** Whether the program of every member reads such a command. */
+  /** Returns true if every member supports this kind of command. */
   #isForAll(kind: CommandKind): boolean {
     if (kind === "raiseLevel") return this.#outside.isLevelCommon();
     return kind !== "fail" || this.#outside.machine().level >= LEVEL_OF_FAIL;
   }
 
   /**
-   * A client names its request, and gives back what it holds itself. A node doesn't: it has an answer that nobody took,
-   * and can't know whether another try of the same request was answered.
+   * Returns true if an `undelivered` command is allowed. A client, which sends a request id, may undo the leases that
+   * it holds. A node cannot know whether another attempt delivered its grant, so the leader checks that.
    */
   #mayGiveBack(queueId: QueueId | 0, command: Uint8Array): boolean {
     if (requestIdBytes(command) !== undefined) return true;
@@ -213,7 +215,7 @@ export class Requests {
     });
   }
 
-  /** True when the asker judged by other attributes than the queue has: it is told them instead. */
+  /** Returns true if the caller validated against stale attributes, in which case it is sent the current ones. */
   #toldOtherwise(
     ticket: Ticket,
     queueId: QueueId | 0,
@@ -225,7 +227,7 @@ export class Requests {
     return true;
   }
 
-  /** Calls `answer` once this node is known to lead still, with the state of at least now. */
+  /** Calls `serve` once leadership is confirmed and all entries committed before this call are applied. */
   #submitRead(ticket: Ticket, answer: () => void): void {
     const context = this.#outside.reads.add({
       answer,

@@ -1,4 +1,4 @@
-/** A cluster made from a copy of another's state, or from what the disk of one of its nodes has. */
+/** Tests restoring a cluster from a backup, or from the salvaged data directory of one node. */
 import { monotonic, nodeId, type WallTimeMs, wallTime } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import type { SnapshotSender, StoreFailure } from "@kqueuey/storage";
@@ -25,7 +25,7 @@ interface Copy {
   readonly pieces: readonly Uint8Array[];
 }
 
-/** Calls `tick` and lets the disk work until `found` gives something. */
+/** Calls `tick` and runs the disk until `found` returns a value. */
 function waitFor<T>(disk: MemoryDisk, tick: (ms: number) => void, found: () => T | undefined): T {
   for (let ms = 0; ms < 60_000; ms += 10) {
     disk.run();
@@ -48,10 +48,10 @@ function readCopy(disk: MemoryDisk, sender: SnapshotSender, tick: (ms: number) =
   return { manifest: sender.manifest, pieces };
 }
 
-/** Puts a copy into a node's empty directory; gives why not, if it fails. */
+/** Restores a backup into a node's directory step by step, and returns any failure. */
 class Filling {
   readonly restoration: Restoration;
-  /** To `begin` and `finish`. */
+  /** The number of completions of `begin` and `finish`. */
   answers = 0;
   readonly #disk: MemoryDisk;
   #failure: StoreFailure | "none" | undefined;
@@ -86,7 +86,7 @@ class Filling {
   }
 }
 
-/** A cluster of three whose directories were made from `copy`. */
+/** Starts a three-node cluster that was restored from a backup taken `agoMs` ago. */
 function clusterFrom(copy: Copy, agoMs: number): DeskCluster {
   const cluster = new DeskCluster(3);
   const madeAtMs = wallTime(cluster.wall - agoMs);
@@ -108,7 +108,7 @@ function clusterFrom(copy: Copy, agoMs: number): DeskCluster {
 
 let before = new DeskCluster(1);
 let [node] = before.nodes as [DeskNode];
-/** Of a grant from before the copy. */
+/** The last fencing token granted before the backup. */
 let lastToken = 0;
 
 beforeEach(() => {
@@ -131,11 +131,11 @@ function expectAllOf(cluster: DeskCluster): void {
   if (granted?.kind !== "granted") throw new Error("messages were to be there");
   expect(granted.grant.count).toBe(4);
   expect(granted.records.map(({ length }) => length > 1_000)).toEqual([true, true, true, true]);
-  // Receipts of the cluster that was copied are good for nothing here.
+  // Receipts from the original cluster must be invalid in the restored one.
   expect(granted.grant.grantFirst).toBeGreaterThan(lastToken + 1_000);
 }
 
-/** A copy of the running node's state, to be read. */
+/** Takes a snapshot of a running node. */
 function senderOf({ engine }: DeskNode): SnapshotSender {
   let sender: SnapshotSender | undefined;
   engine.inTurn(() =>
@@ -210,7 +210,7 @@ test.each(["write", "sync", "rename"] as const)("a disk that refuses to %s ends 
 
 test("it ends with a failure, once, whichever request of its last step is the first refused", () => {
   const copy = readCopy(node.disk, senderOf(node), () => before.pass(10));
-  /** How it ends when the disk refuses all after so many requests, and whether there were more. */
+  /** Runs a restore whose disk fails after `taken` requests. Returns the failure and whether any request failed. */
   const finished = (taken: number): readonly [StoreFailure | undefined, boolean] => {
     const disk = new MemoryDisk();
     const filling = new Filling(disk, 1, copy.manifest, before.wall);

@@ -1,9 +1,9 @@
 /**
- * Makes a node's directory from a copy of a cluster's state. Every node of the new cluster is made from the same copy,
- * so they begin equal: nothing is elected or agreed here. Fencing tokens go on far above those of the copy, and the
- * time since it was made counts as time that passed.
+ * Creates a node's data directory from a backup. Every node of the new cluster is restored from the same backup, so
+ * they start identical and no consensus is needed here. Fencing tokens continue far above those in the backup, and
+ * cluster time advances by the time since the backup was taken.
  *
- *     open -> pieces -> install -> load -> tokens and members -> checkpoint -> term and clock -> close
+ *     open -> chunks -> install -> load -> tokens and members -> checkpoint -> term and clock -> close
  */
 import type { MonotonicMs, NodeId, WallTimeMs } from "@kqueuey/base";
 import { assert, clusterTime, groupId, must } from "@kqueuey/base";
@@ -24,14 +24,15 @@ import { writeAnchor } from "./clock-anchor.ts";
 import { loadMachine } from "./opening.ts";
 import { encodeGroupMeta } from "./wire/group-meta.ts";
 
+/** The identity of the restored node, and the backup to restore. */
 export interface RestorationOptions {
-  /** 16 bytes. */
+  /** The 16-byte cluster id. */
   readonly clusterId: Uint8Array;
   readonly nodeId: NodeId;
   /** All nodes of the new cluster. */
   readonly members: readonly NodeId[];
   readonly manifest: Uint8Array;
-  /** When the copy was made. */
+  /** When the backup was taken. */
   readonly madeAtMs: WallTimeMs;
 }
 
@@ -44,6 +45,7 @@ const NO_TIME: StoreFailure = {
   message: "the disk did not take the time of the copy: is it full?",
 };
 
+/** Restores one data directory. Call `begin`, then `accept` for each chunk, then `finish`. */
 export class Restoration {
   readonly #options: RestorationOptions;
   readonly #ports: StoragePorts;
@@ -56,14 +58,14 @@ export class Restoration {
     this.#ports = ports;
   }
 
-  /** To be called every 10 ms or so, until `finish` is done. */
+  /** Drives the storage layer. Call it about every 10 ms until `finish` completes. */
   tick(nowMs: MonotonicMs): void {
-    // Before the tick, which begins a smaller turn by itself.
+    // Pump before the tick, which would otherwise start a smaller step of its own.
     this.#storage?.group(GROUP).pump(PUMP_BYTES);
     this.#storage?.tick(nowMs);
   }
 
-  /** Begins in an empty directory; any other is refused, and left as it is. */
+  /** Starts the restore. It fails, and changes nothing, unless the directory is empty. */
   begin(done: Done): void {
     const { clusterId, nodeId, manifest } = this.#options;
     const config = {
@@ -92,12 +94,12 @@ export class Restoration {
     });
   }
 
-  /** One of the copy's pieces; refused when it is not what the manifest says. */
+  /** Stores one chunk of the backup. It is not accepted if it does not match the manifest. */
   accept(number: number, bytes: Uint8Array, done: StoreDone<{ readonly accepted: boolean }>): void {
     must(this.#installer, "the restoration has begun").accept(number, bytes, done);
   }
 
-  /** With every piece here: makes the directory one that a node starts on. */
+  /** Turns the stored chunks into a data directory from which a node can start. */
   finish(done: Done): void {
     const storage = must(this.#storage, "the restoration has begun");
     const store = storage.group(GROUP);

@@ -1,3 +1,4 @@
+/** Tests how a node tracks the cluster's members and their addresses. */
 import { incarnation, logIndex, type NodeId, nodeId } from "@kqueuey/base";
 import type { MembershipAt } from "@kqueuey/raft";
 import type { MemberAddress } from "@kqueuey/storage";
@@ -50,7 +51,7 @@ test("a new member is known at once, one that went only once this node is up to 
   roster.settle();
   expect(roster.others).toEqual([two, four]);
   expect(kept.at(-1)).toEqual(["1@a:1 2@b:1 4@d:1", 9]);
-  // The entry was cut from the log again.
+  // The membership entry is truncated.
   log.now = membershipOf(8, [one, two, three]);
   roster.look();
   expect(roster.members).toContainEqual(at(three, "c:1"));
@@ -111,7 +112,7 @@ test("who is about to come or go is known where it is, founders as long as the l
   };
   roster.look();
   expect(roster.members).toEqual([...FOUNDERS, at(four, "d:1")]);
-  // It is being opened anew.
+  // The replica is opening.
   log.now = undefined;
   roster.look();
   roster.settle();

@@ -1,37 +1,39 @@
 /**
- * Which nodes there are and where each is reached. The log says who is a member, and a node that lags knows too few: so
- * a member that it hears of is taken in at once, and one is dropped only when this node is known to be up to date.
- * Every node says itself where it is; what it says of others counts while they are not reached.
+ * Tracks the cluster's members and their addresses. The log defines the membership, but a lagging node has an outdated
+ * one. A member is therefore added as soon as it is learned of, and removed only once this node is up to date. Each
+ * node is the authority on its own address, and other nodes' reports of it are used only while it is unreachable.
  */
 import type { Incarnation, NodeId } from "@kqueuey/base";
 import { nodeId } from "@kqueuey/base";
 import type { MembershipAt } from "@kqueuey/raft";
 import type { KnownMembers, MemberAddress } from "@kqueuey/storage";
 
-/** What becomes of a node that connects. */
+/** Whether a connecting node is accepted, or the reason why not. */
 export type Admission = "welcome" | "unknown-node" | "removed-node";
 
-/** Settings of this name and a node's id: it was removed, and its id is given to nobody again. */
+/** The prefix of the cluster setting that marks a node id as removed. Such an id is never reused. */
 export const REMOVED = "removed/";
 
+/** The collaborators of {@link AddressBook}. */
 export interface RosterOutside {
-  /** Of group 0, as far as this node's log goes; undefined while it is being opened. */
+  /** Returns group 0's latest membership in this node's log, or undefined while the replica is opening. */
   membership(): MembershipAt | undefined;
-  /** Whether a setting of the cluster is there. */
+  /** Returns true if the named cluster setting exists. */
   isSet(name: string): boolean;
   isReached(peer: NodeId): boolean;
-  /** For the next start. */
+  /** Persists the members for the next start. */
   keep(members: readonly MemberAddress[], index: number): void;
-  /** Others, or elsewhere. */
+  /** Reports a change of the members or their addresses. */
   changed(): void;
 }
 
+/** The members that this node knows of, and their addresses. */
 export class Roster {
   readonly #self: NodeId;
   readonly #outside: RosterOutside;
   #members: ReadonlyMap<NodeId, string>;
   #others: readonly NodeId[] = [];
-  /** What was heard of nodes that are no members yet, as far as is known here. */
+  /** The reported addresses of nodes that are not known to be members yet. */
   readonly #hints = new Map<NodeId, string>();
   #seen: MembershipAt | undefined;
 
@@ -42,22 +44,22 @@ export class Roster {
     this.#setOthers();
   }
 
-  /** Every node but this one, by id. */
+  /** All members except this node, ordered by id. */
   get others(): readonly NodeId[] {
     return this.#others;
   }
 
-  /** All of them, this one included, by id; the address is "" where it is not known. */
+  /** All members including this node, ordered by id. An unknown address is "". */
   get members(): readonly MemberAddress[] {
     return [...this.#members].map(([id, address]) => ({ id, address }));
   }
 
-  /** The directory was opened, and knows more than the configuration. */
+  /** Adopts the members stored in the data directory, which take precedence over the configuration. */
   recall(known: Pick<KnownMembers, "members"> | undefined): void {
     if (known !== undefined) this.#take(mapOf(known.members));
   }
 
-  /** Takes in the members that the log has got. */
+  /** Adds the members of the log's latest membership. */
   look(): void {
     const at = this.#outside.membership();
     if (at === undefined || at === this.#seen) return;
@@ -67,7 +69,7 @@ export class Roster {
     this.#take(next);
   }
 
-  /** This node is up to date, and the last membership committed: whoever is no member by it is none. */
+  /** Drops the nodes outside the latest membership. Call it only when this node is up to date and that is committed. */
   settle(): void {
     this.look();
     const at = this.#outside.membership();
@@ -77,7 +79,7 @@ export class Roster {
     this.#take(next);
   }
 
-  /** `from` says where nodes are reached. */
+  /** Records the addresses that `from` reported. */
   hear(from: NodeId, told: readonly MemberAddress[]): void {
     const next = new Map(this.#members);
     for (const { id, address } of told) {
@@ -89,22 +91,22 @@ export class Roster {
     this.#take(next);
   }
 
-  /** Where a node will be that is about to be a member. */
+  /** Records the address of a node that is about to be added. */
   introduce({ id, address }: MemberAddress): void {
     this.#hints.set(id, address);
   }
 
-  /** Whether a node that connects under this admission belongs here. */
+  /** Decides whether to accept a connection from a node with this incarnation. */
   judge(from: NodeId, admission: Incarnation): Admission {
     const isMember = this.#outside.membership()?.membership.members.some(({ id }) => id === from);
     if (isMember !== true && this.#outside.isSet(`${REMOVED}${from}`)) return "removed-node";
     if (this.#members.has(from)) return "welcome";
-    // Founders have the first admission. Whoever has a later one was admitted by a log that goes further than ours.
+    // Initial members have incarnation 1. A higher one was assigned by an entry that this log does not have yet.
     return admission > 1 ? "welcome" : "unknown-node";
   }
 
   #take(next: ReadonlyMap<NodeId, string>): void {
-    // The entry that removed it may be cut from the log again.
+    // Keep a removed node's address, because the entry that removed it may still be truncated.
     for (const [id, address] of this.#members) if (!next.has(id)) this.#hints.set(id, address);
     const sorted = new Map([...next].sort(([one], [other]) => one - other));
     if (isSame(sorted, this.#members)) return;
@@ -119,7 +121,7 @@ export class Roster {
   }
 }
 
-/** Those that a configuration without addresses names. */
+/** Converts node ids to members with unknown addresses. */
 export function withoutAddresses(ids: readonly NodeId[]): readonly MemberAddress[] {
   return ids.map((id) => ({ id: nodeId(id), address: "" }));
 }

@@ -1,10 +1,11 @@
+/** Tests the measurement of round-trip times from heartbeats. */
 import { monotonic, nodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { RoundTrips } from "./round-trips.ts";
 
 const PEER = nodeId(2);
 
-/** Heartbeats every 100 ms, each answered after `awayMs`, or later where a disk was busy. */
+/** Simulates 50 heartbeats 100 ms apart, each with the latency that `latencyMs` returns. */
 function beat(trips: RoundTrips, fromMs: number, awayMs: (beat: number) => number): void {
   const events = Array.from({ length: 50 }, (_, at) => [
     { ms: fromMs + at * 100, isAnswer: false },
@@ -44,7 +45,7 @@ test("an answer that never comes spoils the times of others for seconds only", (
   expect(trips.quickestMs(PEER)).toBe(5);
 });
 
-/** A heartbeat that is answered at `atMs`, after so long. */
+/** Simulates a heartbeat whose response arrives at `atMs`, after `tookMs`. */
 function trip(trips: RoundTrips, atMs: number, tookMs: number): void {
   trips.sent(PEER, monotonic(atMs - tookMs));
   trips.answered(PEER, monotonic(atMs));

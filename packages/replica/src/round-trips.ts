@@ -1,25 +1,27 @@
 /**
- * How far away each peer is, as the leader's heartbeats tell. A peer answers every heartbeat in its order, so the n-th
- * answer is to the n-th of them. An answer may wait for a disk or a busy process: the quickest of a while is the way.
+ * Measures the round-trip time to each peer from the leader's heartbeats. A peer responds to every heartbeat in order,
+ * so the n-th response belongs to the n-th heartbeat. A response may be delayed by a disk or a busy process, so the
+ * minimum over a time window is reported.
  */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 
-/** For so long a quick answer counts. */
+/** The length of a measurement window. */
 const WINDOW_MS = 30_000;
-/** No answer comes this late: one was lost, and counting begins anew. */
+/** After this long, a response is considered lost and the counters restart. */
 const LOST_MS = 10_000;
 
 interface Way {
   sent: number;
   answered: number;
-  /** The heartbeat whose answer is timed: which it was, and when it left. */
+  /** The sequence number and the send time of the heartbeat that is being timed. */
   timed: { readonly number: number; readonly sinceMs: MonotonicMs } | undefined;
-  /** The quickest since `windowMs`, and in the window before. */
+  /** The minimum in the window that started at `windowMs`, and in the previous window. */
   quickestMs: number | undefined;
   beforeMs: number | undefined;
   windowMs: MonotonicMs;
 }
 
+/** The round-trip time measurements of all peers. */
 export class RoundTrips {
   readonly #ways = new Map<NodeId, Way>();
 
@@ -49,12 +51,12 @@ export class RoundTrips {
     way.quickestMs = Math.min(way.quickestMs ?? Number.POSITIVE_INFINITY, nowMs - timed.sinceMs);
   }
 
-  /** What was under way is lost, and the next process may be elsewhere. */
+  /** Drops a disconnected peer's measurements. Its heartbeats in flight are lost, and it may return on another host. */
   forget(peer: NodeId): void {
     this.#ways.delete(peer);
   }
 
-  /** Undefined until a heartbeat was answered. */
+  /** Returns the minimum recent round-trip time, or undefined until a heartbeat has had a response. */
   quickestMs(peer: NodeId): number | undefined {
     const way = this.#ways.get(peer);
     const known = [way?.quickestMs, way?.beforeMs].flatMap((ms) => ms ?? []);

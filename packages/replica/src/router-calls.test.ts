@@ -1,4 +1,4 @@
-/** A call from its beginning to its end: where it goes, how long it may take, and who is told that nobody waits. */
+/** Tests the life cycle of a call in one router: routing, retries, timeouts and cancellation. */
 import { ByteReader, groupId, monotonic, type NodeId, nodeId, Prng, term } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
@@ -30,7 +30,7 @@ const RECEIVE = {
 } as const satisfies EngineRequest;
 const NOT_THERE: EngineReply = { kind: "found", entry: undefined };
 
-/** Node 4 of some, which follows node 2 at first. */
+/** The router of node 4, whose leader is initially node 2. */
 class Bench {
   readonly router: Router;
   readonly sent: { to: NodeId; frame: Frame | undefined; urgency: string }[] = [];
@@ -38,7 +38,7 @@ class Bench {
   readonly told: EngineReply[] = [];
   readonly served: ServedCall[] = [];
   readonly understood = new Set<string>([LOOKS, CALL_IDS]);
-  /** Whether the other node said what it understands since it was connected. */
+  /** Whether the peer has reported its features on the current connection. */
   hasSaid = true;
   leader: NodeId | 0 = two;
   isOpen = true;
@@ -79,7 +79,7 @@ class Bench {
     return this.router.call(GROUP, request, (reply) => this.told.push(reply));
   }
 
-  /** What went out since the last time, in a word each. */
+  /** Returns a summary of each frame sent since the last call. */
   take(): string[] {
     return this.sent.splice(0).map(({ to, frame }) => `${frame?.kind} to ${to}`);
   }
@@ -217,7 +217,7 @@ describe("a call", () => {
   });
 
   test("says what people find it by to who reads that, and may be refused when it is large", () => {
-    // With its head it has 64 KiB, or a byte more.
+    // With the frame header, these are exactly 64 KiB and one byte more.
     const [full, large] = [65_520, 65_521].map((bytes) => new Uint8Array(bytes));
     bench.call({ ...FIND, caller: { callId: "c1" } });
     bench.understood.delete(CALL_IDS);
@@ -305,7 +305,7 @@ describe("a request of a peer", () => {
     const about = { serial, group: GROUP, terms: undefined, callId };
     bench.router.onRequest(two, { ...about, request: encodeRequest(request) });
   };
-  /** What peers were answered since the last time. */
+  /** Returns the responses sent to peers since the last call. */
   const answers = (): (string | undefined)[] =>
     bench.sent.splice(0).map(({ to, frame }) => {
       if (frame?.kind !== "reply") return undefined;

@@ -1,3 +1,4 @@
+/** Tests forwarding between a follower's and a leader's router, including broken connections and backpressure. */
 import {
   clusterTime,
   duration,
@@ -25,7 +26,7 @@ const FOLLOWER = nodeId(2);
 const FIND = { kind: "find", name: "orders" } as const satisfies EngineRequest;
 const NOT_THERE: EngineReply = { kind: "found", entry: undefined };
 
-/** Length and checksum before a body record. */
+/** The length and checksum that precede a body record. */
 const RECORD_PREFIX_BYTES = 8;
 
 const RECEIVE = {
@@ -34,7 +35,7 @@ const RECEIVE = {
   waitMs: 1_000,
 } as const satisfies EngineRequest;
 
-/** One message of so many bytes. */
+/** Builds a grant of one message of this size. */
 function grantOf(bytes: number): Granted {
   const grant: GrantedOutcome = {
     kind: "granted",
@@ -61,15 +62,15 @@ function grantOf(bytes: number): Granted {
   return { kind: "granted", grant, records: [record], checked: true };
 }
 
-/** One node's router; what it sends is kept, what it has carried out is answered by the test. */
+/** One node's router. Its frames are recorded, and the test replies to the requests that it executes. */
 class Bench {
   readonly router: Router;
   readonly sent: Frame[] = [];
   readonly tickets: Ticket[] = [];
   readonly undone: GrantedOutcome[] = [];
-  /** Grants whose bodies are of no use any more. */
+  /** The number of grants whose bodies were released. */
   released = 0;
-  /** What the connection to the other node has room for. */
+  /** The frames that the connection to the peer accepts. */
   takes: "everything" | "prompt frames" | "nothing" = "everything";
 
   constructor(id: NodeId, seed: number) {
@@ -109,7 +110,7 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
   return Uint8Array.from(parts.flatMap((part) => [...part]));
 }
 
-/** The leader says that it gave no answer; the follower asks once more, and has one. */
+/** Delivers the leader's request to retry, the follower's retry, and the response to it. */
 function askAgain(follower: Bench, leader: Bench): void {
   forward(leader.sent[0], follower);
   follower.router.run(monotonic(100));
@@ -237,7 +238,7 @@ describe("an answer to a request that was forwarded", () => {
     forward(follower.sent[0], leader);
     leader.takes = "nothing";
     leader.tickets[0]?.reply(NOT_THERE);
-    // This connection is gone before anybody could use it.
+    // This connection closes before it can be used.
     leader.router.peerUp(FOLLOWER);
     leader.takes = "everything";
     leader.router.peerUp(FOLLOWER);

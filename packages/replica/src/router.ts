@@ -1,6 +1,6 @@
 /**
- * Finds the leader for each request of this node's edges: carried out here, forwarded over one hop, or
- * kept until there is a leader. Mutating requests carry ids, so asking again after a lost answer is safe.
+ * Routes each request from this node's endpoints to the group's leader. A request is executed locally, forwarded over
+ * one hop, or held until there is a leader. Mutating requests carry ids, so retrying after a lost response is safe.
  */
 import type { GroupId, MonotonicMs, NodeId, Random } from "@kqueuey/base";
 import { ByteReader, between, monotonic, RecentMap, TransientMap } from "@kqueuey/base";
@@ -16,61 +16,62 @@ import { controlFrame, type Frame } from "./wire/frame.ts";
 import { decodeReply, encodeReply } from "./wire/reply.ts";
 import { decodeRequest, encodeRequest } from "./wire/request.ts";
 
-/** A request that found no leader, or the wrong one, tries again after a pause in this range, ms. */
+/** The range of the random delay before retrying a request that found no leader or the wrong one. */
 const PAUSE_MS = { from: 5, to: 25 };
 
-/** So soon after a connection is made a peer has said what it understands. */
+/** A peer reports its features within this time after connecting. */
 const FEATURES_WITHIN_MS = 1_000;
 
-/** A frame with more bytes than this may wait, and be refused: nobody else shall stand behind it. */
+/** A larger frame has low priority and may be rejected, so that it cannot block other frames. */
 const PROMPT_BYTES_MAX = 64 * 1_024;
 
-/** Refusals that are remembered: their requests may come once more, and nothing may come of them then. */
+/** How many rejections are remembered. A duplicate of a rejected request must not be executed. */
 const REFUSED_MAX = 1_000;
 
-/** Each process numbers its calls from a random multiple of this on; all of them are below 2^53. */
+/** Each process starts its call serials at a random multiple of this. All serials stay below 2^53. */
 const SERIALS_OF_A_PROCESS = 2 ** 20;
 
-/** What of a replica is needed to carry a request out. */
+/** The part of a replica that the router uses. */
 export type RoutedReplica = Pick<Replica, "isLeader" | "role" | "submit" | "cancel" | "undo">;
 
+/** The collaborators of {@link Router}. */
 export interface RouterOutside {
   readonly id: NodeId;
   readonly random: Random;
   replica(group: GroupId): RoutedReplica | undefined;
   send(to: NodeId, frame: readonly Uint8Array[], urgency: Urgency): boolean;
-  /** Whether a peer's program knows what goes by this name; undefined while the peer has yet to say so. */
+  /** Returns whether a peer supports the named feature, or undefined if it has not reported its features yet. */
   understands(peer: NodeId, feature: string): boolean | undefined;
-  /** A request of a peer that has an id was answered. */
+  /** Reports the completion of a forwarded request that has a call id. */
   served?(call: ServedCall): void;
-  /** The bodies of a grant went to a peer, or nobody wants them. */
+  /** Returns the bodies of a grant to the response budget after they were sent or are no longer needed. */
   released(records: readonly Uint8Array[]): void;
 }
 
-/** How a request is known to the one who made it. */
+/** Identifies a call so that its caller can cancel it. */
 export type RequestHandle = number;
 
 interface Call {
   readonly serial: number;
   readonly group: GroupId;
   readonly request: AskedRequest;
-  /** When its receive stops waiting for messages; the call itself may take longer. */
+  /** When a receive stops waiting for messages. The call itself may take longer. */
   waitUntilMs: number;
   deadlineMs: number;
   readonly done: (reply: EngineReply) => void;
   at: CallPlace;
-  /** A try is without an answer that says what became of it: it may have been carried out. */
+  /** True if an earlier attempt ended without a definite outcome, so it may have been executed. */
   mayHaveHappened: boolean;
 }
 
-/** A call that nobody waits for, and until when its answer is looked at. */
+/** An abandoned receive, and the time until which a late response to it is still handled. */
 interface Left {
   readonly serial: number;
   readonly group: GroupId;
   readonly untilMs: number;
 }
 
-/** A request that a peer sent here, by its name and serial there. */
+/** A request that a peer forwarded to this node. `key` combines the peer's id and its serial. */
 interface Forwarded {
   readonly key: string;
   readonly asker: Asker;
@@ -78,7 +79,7 @@ interface Forwarded {
   readonly ticket: Ticket;
 }
 
-/** Who forwarded a request, and its number there. */
+/** The peer that forwarded a request, and its serial for it. */
 interface Asker {
   readonly peer: NodeId;
   readonly serial: number;
@@ -89,30 +90,31 @@ type CallPlace =
   | { readonly kind: "here"; readonly ticket: Ticket }
   | { readonly kind: "there"; readonly node: NodeId };
 
+/** Routes this node's calls and serves the requests that peers forward to it. */
 export class Router {
   readonly #outside: RouterOutside;
   readonly #timeoutMs: number;
   readonly #callsMax: number;
   readonly #calls = new TransientMap<number, Call>();
-  /** Calls that wait for a leader or for their pause to end. */
+  /** The calls that are waiting for a leader or for their retry delay. */
   readonly #pausing = new Set<Call>();
-  /** Calls that were made since the last turn began. */
+  /** The calls made since the last run started. */
   #begun: Call[] = [];
-  /** Requests that peers forwarded to us, by peer and their serial. */
+  /** The forwarded requests in progress, by peer and serial. */
   readonly #forwarded = new TransientMap<string, Forwarded>();
-  /** What peers' requests were refused with last, by the same key. */
+  /** The recent rejections of forwarded requests, by the same key. */
   readonly #refused = new RecentMap<string, EngineReply>(REFUSED_MAX);
   readonly #late = new LateAnswers();
-  /** Requests whose answer found no connection to the peer, by the same key: it is to ask again when there is one. */
+  /** The requests whose response could not be sent, by the same key. The peer is told to retry when it reconnects. */
   readonly #unanswered = new Map<string, Asker>();
-  /** Receives that were given up while a peer had them: what it granted before it heard of that is given back. */
+  /** The receives that were abandoned after being forwarded. A grant that still arrives for one is undone. */
   readonly #left = new TransientMap<number, Left>();
-  /** Of the last call. */
+  /** The serial of the last call. */
   #serial: number;
   #nowMs: MonotonicMs = monotonic(0);
   #nextExpiryMs = 0;
 
-  /** `timeoutMs`: how long a call (beyond a receive's own wait) may take before it is told "unavailable". */
+  /** A call fails with UNAVAILABLE after `timeoutMs`, in addition to any wait time of a receive. */
   constructor(
     limits: { readonly timeoutMs: number; readonly callsMax: number },
     outside: RouterOutside,
@@ -120,16 +122,16 @@ export class Router {
     this.#timeoutMs = limits.timeoutMs;
     this.#callsMax = limits.callsMax;
     this.#outside = outside;
-    // An answer to this node's last process may be under way still: it must not pass for one of ours.
+    // A response to the previous process may still be in flight, and must not match a call of this one.
     this.#serial = outside.random.nextU32() * SERIALS_OF_A_PROCESS;
   }
 
-  /** Calls under way. */
+  /** The number of calls in flight. */
   get calls(): number {
     return this.#calls.size;
   }
 
-  /** Starts a call; `done` is called once, perhaps at once, unless the call is cancelled. */
+  /** Starts a call. Unless it is cancelled, `done` is called once, possibly synchronously. */
   call(group: GroupId, request: AskedRequest, done: (reply: EngineReply) => void): RequestHandle {
     this.#serial += 1;
     const serial = this.#serial;
@@ -155,7 +157,7 @@ export class Router {
     return serial;
   }
 
-  /** Whoever made the call is gone: a receive is granted to nobody. */
+  /** Cancels a call whose caller has gone. If it is a receive, its grant is undone. */
   cancel(handle: RequestHandle): void {
     const call = this.#calls.get(handle);
     if (call === undefined) return;
@@ -163,8 +165,8 @@ export class Router {
   }
 
   /**
-   * The first of each turn. Calls come between turns and are dated by the last one, which is long past when the process
-   * was paused: their time begins now.
+   * Starts an engine run. Calls made between runs were dated with the previous run's time, which is long past if the
+   * process was paused, so their deadlines are shifted to count from now.
    */
   beginTurn(nowMs: MonotonicMs): void {
     const lateMs = nowMs - this.#nowMs;
@@ -190,10 +192,10 @@ export class Router {
     }
   }
 
-  /** A peer forwarded a request: it is carried out here or refused, never sent on. */
+  /** Handles a forwarded request. It is executed or rejected here, and never forwarded again. */
   onRequest(from: NodeId, frame: Omit<Extract<Frame, { kind: "request" }>, "kind">): void {
     const key = `${from}/${frame.serial}`;
-    // It came twice: whoever carries the first one out answers, since what is said of the second may differ.
+    // Ignore a duplicate. The first copy produces the response, and a second outcome could differ from it.
     if (this.#forwarded.has(key)) return;
     this.#unanswered.delete(key);
     const { serial } = frame;
@@ -213,7 +215,7 @@ export class Router {
     } else {
       const ticket: Ticket = {
         reply: (reply) => {
-          // Void since: the connection broke. Whoever has the number now asked otherwise.
+          // The request is void if the connection broke meanwhile, and its serial may now belong to another request.
           const isWanted = this.#forwarded.get(key)?.ticket === ticket;
           const lost = (): void => {
             if (reply.kind !== "granted") return;
@@ -250,7 +252,7 @@ export class Router {
       return;
     }
     if (call.at.kind === "pausing" && isAnswer(reply)) {
-      // It was to be asked again, and is answered all the same.
+      // The call was waiting to retry, but the earlier attempt succeeded after all.
       this.#answered(call, reply);
       return;
     }
@@ -267,24 +269,24 @@ export class Router {
     this.#outside.replica(found.group)?.cancel(found.ticket);
   }
 
-  /** There is a connection to a peer: it hears of the answers that could not be sent. */
+  /** Tells a reconnected peer to retry the requests whose responses could not be sent. */
   peerUp(peer: NodeId): void {
     for (const [key, asked] of this.#unanswered) {
       if (asked.peer !== peer) continue;
       const frame = controlFrame({ kind: "reply", serial: asked.serial, reply: ASK_AGAIN });
-      // The connection may be gone already: they wait for the next one.
+      // The connection may have closed again. The remaining requests wait for the next one.
       if (!this.#outside.send(peer, frame, "prompt")) return;
       this.#unanswered.delete(key);
     }
   }
 
-  /** A connection broke: what was asked there is asked again, what was asked from there is void. */
+  /** Handles a closed connection: calls forwarded to the peer are retried, and its forwarded requests are cancelled. */
   peerDown(peer: NodeId): void {
     for (const call of this.#calls.values()) {
       if (call.at.kind === "there" && call.at.node === peer) this.#pause(call);
     }
-    // Each way has a connection of its own: the peer may have known before us, and have asked since. It is told when
-    // there is a way back, however many connections break until then.
+    // Each direction has its own connection, so the peer may have noticed first and already sent new requests. It is
+    // told to retry once a connection to it works, however many break before then.
     for (const { serial } of this.#late.loseAllOf(peer)) {
       this.#unanswered.set(`${peer}/${serial}`, { peer, serial });
     }
@@ -296,14 +298,14 @@ export class Router {
     }
   }
 
-  /** There may be a new leader: everybody who waits for one tries now. */
+  /** Retries all waiting calls immediately, because there may be a new leader. */
   leaderChanged(): void {
     for (const call of this.#pausing) call.at = { kind: "pausing", untilMs: 0 };
   }
 
   /**
-   * Receives that wait for messages are asked again without waiting: what was granted meanwhile is granted to them once
-   * more, since the request is the same.
+   * Retries forwarded long polls without a wait time. The request id is unchanged, so the retry gets any messages that
+   * were granted meanwhile.
    */
   endPolls(): void {
     for (const call of this.#calls.values()) {
@@ -315,7 +317,7 @@ export class Router {
     }
   }
 
-  /** Answers every call under way: nobody is left who could. */
+  /** Fails every call in flight, for a shutdown without a reachable leader. */
   endCalls(): void {
     for (const call of this.#calls.values()) {
       this.#end(call, "this node is stopping and reaches no leader; ask another");
@@ -363,7 +365,7 @@ export class Router {
     this.#pause(call);
   }
 
-  /** A peer says what it understands as soon as it is connected; one that doesn't is of an older version. */
+  /** Waits briefly for the leader to report the inspection feature. A leader that does not is an older version. */
   #waitForLooks(call: Call, leader: NodeId): void {
     if (call.deadlineMs - this.#timeoutMs + FEATURES_WITHIN_MS > this.#nowMs) {
       this.#pause(call);
@@ -397,7 +399,7 @@ export class Router {
     call.done(call.mayHaveHappened ? asUncertain(reply) : reply);
   }
 
-  /** Nobody waits any more. */
+  /** Handles a response to an abandoned call by undoing its grant, if it has one. */
   #answeredLate(serial: number, reply: EngineReply | undefined): void {
     const call = this.#left.get(serial);
     if (call === undefined) return;
@@ -408,13 +410,13 @@ export class Router {
   }
 
   /**
-   * Answers a peer. A large answer that the connection has no room for waits; if too many do it is a refusal instead,
-   * which always has room. `lost` is called when the reply itself does not go out.
+   * Sends a reply to a peer. Under backpressure, a large reply is buffered. If the backlog is full too, a THROTTLED
+   * failure, which always fits, is sent instead. `lost` is called if the reply itself is not sent.
    */
   #reply(to: Asker, reply: EngineReply, lost: () => void = () => undefined): void {
     const { peer, serial } = to;
     const frame = controlFrame({ kind: "reply", serial, reply: encodeReply(reply) });
-    // What became of a command is told in any case.
+    // The outcome of a command must never be rejected for its size.
     const urgency = reply.kind === "outcome" ? "prompt" : urgencyOf(frame);
     const sent = (): void => {
       if (reply.kind === "granted") this.#outside.released(reply.records);
@@ -441,7 +443,7 @@ export class Router {
     call.done(failure("UNAVAILABLE", why));
   }
 
-  /** Nobody waits for the call any more; until then its answer may come all the same. */
+  /** Abandons a call. A late response to a receive is still handled until `untilMs`. */
   #leave(call: Call, untilMs: number): void {
     const { serial, group } = call;
     this.#forget(call);
@@ -467,7 +469,7 @@ export class Router {
   }
 }
 
-/** Made once: a connection that breaks may leave thousands without an answer. */
+/** Encoded once, because a broken connection may leave thousands of requests without a response. */
 const ASK_AGAIN = encodeReply({ kind: "not-leader", leader: 0 });
 
 const BUSY: EngineReply = failure(
@@ -481,12 +483,14 @@ function urgencyOf(frame: readonly Uint8Array[]): Urgency {
   return length > PROMPT_BYTES_MAX ? "patient" : "prompt";
 }
 
-/** Whether a reply says what came of a request, and not that it was not carried out. */
+/** Returns true if a reply is the result of an executed request rather than a failure or a redirect. */
 function isAnswer(reply: EngineReply | undefined): reply is EngineReply {
   return reply !== undefined && reply.kind !== "failed" && reply.kind !== "not-leader";
 }
 
-/** A refusal says that nothing was done: after an earlier try of what may be done that is more than is known. */
+/**
+ * Turns a rejection into UNAVAILABLE. A rejection claims that nothing was done, but an earlier attempt may have run.
+ */
 function asUncertain(reply: EngineReply): EngineReply {
   if (reply.kind !== "failed") return reply;
   if (reply.code === "UNAVAILABLE" || reply.code === "MALFORMED_REQUEST") return reply;

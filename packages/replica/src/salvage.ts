@@ -1,6 +1,6 @@
 /**
- * Makes a copy of all that the disk of one node has, as a majority would of what it agreed on: the state with the whole
- * log applied, entries included that were never known to be committed. For clusters that lost their majority for good.
+ * Creates a snapshot of everything on one node's disk, for a cluster that has permanently lost its quorum. The state
+ * has the whole log applied, including entries that were never known to be committed.
  */
 import {
   assert,
@@ -26,7 +26,7 @@ import { encodeGroupMeta } from "./wire/group-meta.ts";
 
 const PUMP_BYTES = 1024 * 1024;
 
-/** What was read of a node that does not run. */
+/** The loaded storage and state of a stopped node. */
 export interface Salvaged {
   readonly storage: NodeStorage;
   readonly store: GroupStore;
@@ -34,6 +34,7 @@ export interface Salvaged {
   readonly nodeId: NodeId;
 }
 
+/** Exports the state of a verified data directory as a snapshot. */
 export class Salvage {
   readonly #from: Salvaged;
   readonly #ports: StoragePorts;
@@ -43,19 +44,22 @@ export class Salvage {
     this.#ports = ports;
   }
 
-  /** The log's last entry. Of several nodes the one with the highest term, then index, has most. */
+  /**
+   * The position of the last log entry. Among several nodes, the one with the highest term, then index, has the most
+   * data.
+   */
   get last(): { readonly term: Term; readonly index: LogIndex } {
     return this.#from.store.recovered.last;
   }
 
-  /** To be called every 10 ms or so while a copy is made and read. */
+  /** Drives the storage layer. Call it about every 10 ms while the snapshot is created and read. */
   tick(nowMs: MonotonicMs): void {
-    // Before the tick, which begins a smaller turn by itself.
+    // Pump before the tick, which would otherwise start a smaller step of its own.
     this.#from.store.pump(PUMP_BYTES);
     this.#from.storage.tick(nowMs);
   }
 
-  /** When the last entry was written, by the node's own clock; undefined when it wrote down no time. */
+  /** Reports the node's wall-clock time of the last entry, or undefined if it has no clock anchor. */
   writtenAt(done: (atMs: WallTimeMs | undefined) => void): void {
     const { machine, store } = this.#from;
     readAnchor(this.#ports, store.group, (anchor) => {

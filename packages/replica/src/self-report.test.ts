@@ -1,3 +1,4 @@
+/** Tests the status, features and conditions that a node sends to its peers. */
 import { logIndex, type NodeId, nodeId, term } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { NodeConfig } from "./node-config.ts";

@@ -1,4 +1,4 @@
-/** What a node says of itself: to people who ask it, and to the other nodes twice a second. */
+/** Builds this node's own status, both for operators and for the report that it sends to its peers twice a second. */
 import { logIndex, type NodeId, term } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
 import type { MemberAddress } from "@kqueuey/storage";
@@ -8,23 +8,25 @@ import type { Net } from "./ports.ts";
 import { CONDITIONS, FEATURES, type PeerFeatures } from "./wire/features.ts";
 import { controlFrame } from "./wire/frame.ts";
 
+/** The collaborators of {@link StatusReporter}. */
 export interface SelfReportParts {
   readonly net: Net;
   readonly features: PeerFeatures;
-  /** Of group 0, once it is open. */
+  /** Returns the Raft status of group 0, once it is open. */
   status(): RaftStatus | undefined;
   isDead(): boolean;
   isStorageFull(): boolean;
-  /** Where all nodes are reached, as far as this one knows. */
+  /** Returns the addresses of all known members. */
   members(): readonly MemberAddress[];
 }
 
 type Told = Pick<NodeConfig, "id" | "clientUrl" | "conditions" | "features" | "about">;
 
+/** Sends this node's features, status and conditions to its peers. */
 export class SelfReport {
   readonly #config: Told;
   readonly #parts: SelfReportParts;
-  /** What the others were told of this node's disk; undefined while it was never full. */
+  /** Whether the last report said that the disk is full. Undefined if it has never been full. */
   #toldFull: boolean | undefined;
 
   constructor(config: Told, parts: SelfReportParts) {
@@ -46,12 +48,12 @@ export class SelfReport {
     };
   }
 
-  /** The disk has become full, or has room again: under load a leader can't wait half a second for that. */
+  /** True if the disk has filled up or freed up since the last report. Under load, the leader must learn it at once. */
   get hasNews(): boolean {
     return this.#parts.isStorageFull() !== (this.#toldFull ?? false);
   }
 
-  /** The host's; it learns of the log's room later than the engine. */
+  /** Returns the host's conditions with `disk.full` corrected, because the engine notices that before the host does. */
   #conditions(): readonly string[] | undefined {
     const names = this.#config.conditions?.();
     if (this.#toldFull === undefined) return names;
