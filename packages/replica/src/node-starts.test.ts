@@ -20,7 +20,7 @@ import { FEATURES, LEVEL_2 } from "./wire/features.ts";
 import { controlFrame, decodeFrame } from "./wire/frame.ts";
 
 /** Deletes everything on the node's disk. */
-function empty({ disk }: DeskNode): void {
+function wipe({ disk }: DeskNode): void {
   disk.crash();
   disk.list("", (listed) => {
     if (listed.ok) for (const { name } of listed.value) disk.remove(name, () => undefined);
@@ -41,8 +41,8 @@ function startLate(cluster: DeskCluster, node: DeskNode): void {
   node.isDiskStuck = false;
 }
 
-describe("empty nodes", () => {
-  test("begin at once when all of them are there, however long the last one took", () => {
+describe("nodes with empty data directories", () => {
+  test("empty nodes bootstrap as soon as the last one starts", () => {
     const cluster = new DeskCluster(3);
     const [one, two, three] = cluster.nodes as [DeskNode, DeskNode, DeskNode];
     cluster.start(one);
@@ -59,7 +59,7 @@ describe("empty nodes", () => {
     expect(phasesOf(alone)).toEqual(["running"]);
   });
 
-  test("begin together, also with one that hears of the others when those have begun", () => {
+  test("a node that finishes opening just after the others bootstrapped is not put in probation", () => {
     const cluster = new DeskCluster(3);
     const [one, two, last] = cluster.nodes as [DeskNode, DeskNode, DeskNode];
     cluster.start(one);
@@ -70,20 +70,20 @@ describe("empty nodes", () => {
     expect(last.log.filter((line) => line.startsWith("warn node.probation"))).toEqual([]);
   });
 
-  test("are told at once that others run, also when they were not ready to hear it at first", () => {
+  test("a wiped node enters probation promptly even if it missed the first greetings", () => {
     const { cluster, followers } = runningCluster();
     const [node] = followers;
     cluster.end(node);
-    empty(node);
+    wipe(node);
     startLate(cluster, node);
     cluster.pass(50);
     expect(node.take("warn node.probation")).toHaveLength(1);
   });
 
-  test("begin nothing beside one that is still reading what it has", () => {
+  test("wiped nodes do not bootstrap while a peer with data is still loading", () => {
     const { cluster, leader: full, followers: others } = runningCluster();
     for (const node of cluster.nodes) cluster.end(node);
-    for (const node of others) empty(node);
+    for (const node of others) wipe(node);
     cluster.start(full);
     full.isDiskStuck = true;
     while (full.engine.phase === "opening") {
@@ -100,7 +100,7 @@ describe("empty nodes", () => {
     expect(others.map((node) => node.take("warn node.probation").length)).toEqual([1, 1]);
   });
 
-  test("that join a cluster wait to be admitted", () => {
+  test("a joining node waits in probation until it is admitted", () => {
     const cluster = new DeskCluster(1, { joins: true });
     const [node] = cluster.nodes as [DeskNode];
     expect([node.engine.log, node.engine.isStorageFull]).toEqual([
@@ -115,22 +115,22 @@ describe("empty nodes", () => {
   });
 });
 
-test("a node that met damage is told of it once, and taken in again with what the others have", () => {
+test("a node marked as corrupt logs it once and is readmitted with its peers' data", () => {
   const { cluster, followers } = runningCluster();
-  const [damaged] = followers;
-  cluster.end(damaged);
-  damaged.disk.crash();
-  damaged.disk.open("groups/00000/damaged", { mode: "create" }, () => undefined);
-  damaged.disk.run();
-  cluster.start(damaged);
-  const isBack = (): boolean => damaged.engine.unreadyReason() === undefined;
+  const [corrupt] = followers;
+  cluster.end(corrupt);
+  corrupt.disk.crash();
+  corrupt.disk.open("groups/00000/damaged", { mode: "create" }, () => undefined);
+  corrupt.disk.run();
+  cluster.start(corrupt);
+  const isBack = (): boolean => corrupt.engine.unreadyReason() === undefined;
   expect(cluster.pass(20_000, isBack)).toBe(true);
-  expect(damaged.engine.incarnation).toBeGreaterThan(1);
-  expect(damaged.engine.replica(GROUP)?.machine.describe(QUEUE)?.name).toBe("orders");
-  expect(damaged.take("error storage.damaged")).toHaveLength(1);
+  expect(corrupt.engine.incarnation).toBeGreaterThan(1);
+  expect(corrupt.engine.replica(GROUP)?.machine.describe(QUEUE)?.name).toBe("orders");
+  expect(corrupt.take("error storage.damaged")).toHaveLength(1);
 });
 
-test("a node whose log is gone says so once, and is in probation until it is admitted", () => {
+test("a node whose WAL is missing logs it once and stays in probation", () => {
   const { cluster, followers } = runningCluster();
   const [node] = followers;
   cluster.pass(100);
@@ -144,7 +144,7 @@ test("a node whose log is gone says so once, and is in probation until it is adm
   expect(node.take("error storage.damaged")).toEqual([expect.stringContaining("the log is gone")]);
 });
 
-test("a node that is stopped says so once its files are closed, at once where it has none", () => {
+test("stop completes after all files are closed, and immediately if none are open", () => {
   const cluster = new DeskCluster(1);
   const [node] = cluster.nodes as [DeskNode];
   const openFiles = openFilesOf(node.disk);
@@ -159,7 +159,7 @@ test("a node that is stopped says so once its files are closed, at once where it
   expect(openAtEnd).toEqual([0, 0]);
 });
 
-test("a node that can't read its checkpoint ends with the disk's words", () => {
+test("a node that cannot read its checkpoint exits with the I/O error", () => {
   const { cluster, leader, followers } = runningCluster();
   const [node] = followers;
   for (let sent = 0; sent < 4; sent++) cluster.ask(leader, sendOf(QUEUE, 30_000));
@@ -175,9 +175,13 @@ test("a node that can't read its checkpoint ends with the disk's words", () => {
 });
 
 test.each<[string, readonly string[], object]>([
-  ["gets it from others", FEATURES, { mended: 1, incarnation: 1 }],
-  ["begins anew beside older ones, which can't give it", [LEVEL_2], { mended: 0, incarnation: 2 }],
-])("a node whose log has lost an entry that it needs %s", (_what, features, expected) => {
+  ["repairs it from its peers", FEATURES, { mended: 1, incarnation: 1 }],
+  [
+    "is readmitted if its peers are too old to serve repairs",
+    [LEVEL_2],
+    { mended: 0, incarnation: 2 },
+  ],
+])("a node with a corrupt log entry that it needs %s", (_what, features, expected) => {
   const { cluster, followers } = runningCluster({ features });
   const [node] = followers;
   cluster.pass(1_000);
@@ -192,7 +196,7 @@ test.each<[string, readonly string[], object]>([
   expect({ mended, incarnation }).toEqual(expected);
 });
 
-test("a node whose log has lost an entry waits for the others, however often those are started", () => {
+test("a node with a corrupt log entry waits for its peers across their restarts", () => {
   const { cluster, leader, followers } = runningCluster();
   const [node, ...others] = [...followers, leader];
   cluster.pass(1_000);
@@ -215,7 +219,7 @@ test("a node whose log has lost an entry waits for the others, however often tho
   expect([node.engine.incarnation, node.take("info storage.mended").length]).toEqual([1, 1]);
 });
 
-test("a node that its leader does not count yet is not ready either when its connection breaks", () => {
+test("a node that the leader does not count yet stays unready when its connection closes", () => {
   const { cluster, leader, followers } = runningCluster();
   const [node, other] = followers;
   for (const each of followers) cluster.end(each);
@@ -230,7 +234,7 @@ test("a node that its leader does not count yet is not ready either when its con
   expect([isUncounted(), other.isUp]).toEqual([true, false]);
 });
 
-test("a node that meets damage ends once its next start knows of it, and no sooner", () => {
+test("a node that finds corruption exits only after marking it for the next start", () => {
   const cluster = new DeskCluster(1);
   const [node] = cluster.nodes as [DeskNode];
   cluster.start(node);
@@ -251,14 +255,14 @@ test("a node that meets damage ends once its next start knows of it, and no soon
   cluster.start(node);
   cluster.pass(1_000);
   // A single node would wait forever, so the message gives the recovery steps.
-  const way = expect.stringMatching(/no other node can fill it again.*kqueuey restore/);
-  expect(node.take("error storage.damaged")).toEqual([way]);
+  const advice = expect.stringMatching(/no other node can repair it.*kqueuey restore/);
+  expect(node.take("error storage.damaged")).toEqual([advice]);
   expect(node.engine.unreadyReason()).toMatch(/^in probation/);
-  expect(node.engine.unreadyReason()).toEqual(way);
+  expect(node.engine.unreadyReason()).toEqual(advice);
 });
 
-describe("nodes that run", () => {
-  test("answer at once wherever they are asked", () => {
+describe("running nodes", () => {
+  test("a send through any node completes within one tick", () => {
     const { cluster } = runningCluster();
     for (const { engine } of cluster.nodes) {
       let count = 0;
@@ -270,48 +274,48 @@ describe("nodes that run", () => {
     }
   });
 
-  test("answer a receive whose answer found no connection as soon as there is one", () => {
+  test("a receive whose response could not be sent is retried when the connection returns", () => {
     const { cluster, leader, followers } = runningCluster();
-    const [asker] = followers;
+    const [requester] = followers;
     const replies: EngineReply[] = [];
-    asker.engine.call(GROUP, receiveOf(QUEUE, 3_000), (reply) => replies.push(reply));
+    requester.engine.call(GROUP, receiveOf(QUEUE, 3_000), (reply) => replies.push(reply));
     cluster.pass(20);
-    asker.isUp = false;
+    requester.isUp = false;
     cluster.ask(leader, sendOf(QUEUE));
-    asker.isUp = true;
-    leader.engine.onPeerUp(asker.id, "main");
+    requester.isUp = true;
+    leader.engine.onPeerUp(requester.id, "main");
     cluster.pass(100);
     expect(replies).toMatchObject([{ kind: "granted", grant: { count: 1 } }]);
   });
 
-  test("say what is wrong with the others while those are connected", () => {
+  test("a node reports a peer's conditions only while the main connection is up", () => {
     const { cluster, leader, followers } = runningCluster({ conditions: () => ["disk.full"] });
     cluster.pass(600);
     const { engine } = leader;
     const [{ id, engine: other }] = followers;
-    const told = (): readonly string[] | undefined =>
+    const conditions = (): readonly string[] | undefined =>
       engine.reports(cluster.now).find((report) => report.id === id)?.conditions;
-    expect(told()).toEqual(["disk.full"]);
+    expect(conditions()).toEqual(["disk.full"]);
     engine.onPeerDown(id, "main");
     cluster.pass(10);
-    expect(told()).toBeUndefined();
+    expect(conditions()).toBeUndefined();
     other.onPeerUp(leader.id, "bulk");
     cluster.pass(10);
-    expect(told()).toBeUndefined();
+    expect(conditions()).toBeUndefined();
     other.onPeerUp(leader.id, "main");
     cluster.pass(10);
-    expect(told()).toEqual(["disk.full"]);
+    expect(conditions()).toEqual(["disk.full"]);
   });
 
-  test("ask the others no more whether those are empty", () => {
+  test("running nodes send no more greetings", () => {
     const { cluster, followers } = runningCluster();
-    const hear = vi.spyOn(followers[0].engine, "onFrame");
+    const onFrame = vi.spyOn(followers[0].engine, "onFrame");
     cluster.pass(2_000);
-    const kinds = new Set(hear.mock.calls.map(([, , bytes]) => decodeFrame(bytes)?.kind));
+    const kinds = new Set(onFrame.mock.calls.map(([, , bytes]) => decodeFrame(bytes)?.kind));
     expect([kinds.has("status"), kinds.has("greet")]).toEqual([true, false]);
   });
 
-  test("have another leader soon after theirs went, and all know it at once", () => {
+  test("a new leader is elected soon after the old one stops, and all nodes report it", () => {
     const { cluster, leader, followers } = runningCluster();
     cluster.end(leader);
     expect(cluster.pass(200, () => cluster.leader !== undefined)).toBe(true);
@@ -323,7 +327,7 @@ describe("nodes that run", () => {
     }
   });
 
-  test("follow the log's members: one that comes is known, one that went is forgotten", () => {
+  test("the member list follows the log when a node is added or removed", () => {
     const { cluster, leader, followers } = runningCluster();
     const [gone] = followers;
     const raft = leader.engine.replica(GROUP)?.raft;
@@ -343,7 +347,7 @@ describe("nodes that run", () => {
   });
 });
 
-test("a leader that lacks what another node has applied says so when it begins to lead, and later", () => {
+test("a leader logs an error if a peer has applied more than its log contains, whenever it learns of it", () => {
   const status = (applied: number): Uint8Array => {
     const about = { role: "follower", term: term(1), clientUrl: "" } as const;
     const frame = controlFrame({ kind: "status", applied: logIndex(applied), ...about });
@@ -360,7 +364,7 @@ test("a leader that lacks what another node has applied says so when it begins t
   }
 });
 
-test("a node that can't read the state that another one sent it ends, and says why", () => {
+test("a node that cannot load an installed snapshot exits with a storage error", () => {
   const { cluster, followers } = runningCluster();
   const [away, other] = followers;
   cluster.end(away);
@@ -376,7 +380,7 @@ test("a node that can't read the state that another one sent it ends, and says w
   expect(away.take("fatal storage: ")).toHaveLength(1);
 });
 
-test("a directory says that older programs can't read it once its state has what is new to them", () => {
+test("the directory's format version rises when the cluster's feature level does", () => {
   const { cluster, leader: node } = runningCluster();
   const formatOf = ({ disk }: DeskNode): number => {
     const { buffer, byteOffset } = disk.contents("node.meta");
@@ -391,7 +395,7 @@ test("a directory says that older programs can't read it once its state has what
   expect(cluster.nodes.map(formatOf)).toEqual([2, 2, 2]);
 });
 
-test("a directory that names no members does so once a majority works with those it was told", () => {
+test("a directory without a members file gets one once the node is ready", () => {
   const before = new DeskCluster(1);
   const after = new DeskCluster(1, { addresses: [{ id: nodeId(1), address: "a:1" }] });
   const [old, node] = [...before.nodes, ...after.nodes] as [DeskNode, DeskNode];
@@ -413,25 +417,25 @@ test("a directory that names no members does so once a majority works with those
   expect([node.engine.unreadyReason(), namesMembers()]).toEqual([undefined, true]);
 });
 
-test("a node whose disk was emptied says of no entry that others can do without, until it is filled", () => {
+test("a wiped node responds 'lost' to repair requests until it has caught up", () => {
   const { cluster, followers } = runningCluster();
-  const [node, asker] = followers;
-  const hear = vi.spyOn(asker.engine, "onFrame");
+  const [node, requester] = followers;
+  const onFrame = vi.spyOn(requester.engine, "onFrame");
   const ask = (): unknown => {
-    hear.mockClear();
+    onFrame.mockClear();
     const wanted = { kind: "entry", entry: logIndex(1_000), length: 3, crc: 9 } as const;
     const message = encodeCopyMessage({ kind: "ask", serial: 7, wanted });
     const frame = controlFrame({ kind: "copy", group: GROUP, message });
-    node.engine.onFrame(asker.id, "main", new Uint8Array(Buffer.concat(frame)));
+    node.engine.onFrame(requester.id, "main", new Uint8Array(Buffer.concat(frame)));
     cluster.pass(20);
-    const frames = hear.mock.calls.map(([, , bytes]) => decodeFrame(bytes));
+    const frames = onFrame.mock.calls.map(([, , bytes]) => decodeFrame(bytes));
     const answer = frames.find((frame) => frame?.kind === "copy");
     return answer?.kind === "copy" ? decodeCopyMessage(answer.message) : undefined;
   };
   const answer = { kind: "answer", serial: 7 };
   expect(ask()).toEqual({ ...answer, lent: undefined });
   cluster.end(node);
-  empty(node);
+  wipe(node);
   cluster.start(node);
   cluster.pass(50);
   expect(ask()).toEqual({ ...answer, lent: "lost" });
@@ -439,17 +443,17 @@ test("a node whose disk was emptied says of no entry that others can do without,
   expect(ask()).toEqual({ ...answer, lent: undefined });
 });
 
-test("a node that was emptied starts again under the founders' configuration when the cluster has grown", () => {
+test("a wiped node restarts with the initial members configured after the cluster has grown", () => {
   const addresses = [1, 2, 3].map((id) => ({ id: nodeId(id), address: `${id}` }));
   const { cluster, followers } = runningCluster({ addresses });
   const [node] = followers;
   cluster.end(node);
-  empty(node);
+  wipe(node);
   cluster.start(node);
   cluster.pass(20);
   const four = { id: nodeId(4), address: "4" };
-  const said = { kind: "features", names: FEATURES, members: [four], about: "" } as const;
-  node.engine.onFrame(four.id, "main", new Uint8Array(Buffer.concat(controlFrame(said))));
+  const features = { kind: "features", names: FEATURES, members: [four], about: "" } as const;
+  node.engine.onFrame(four.id, "main", new Uint8Array(Buffer.concat(controlFrame(features))));
   // The node is still catching up, so its log does not contain the fourth member yet.
   cluster.pass(200);
   expect(node.engine.members).toContainEqual(four);

@@ -24,8 +24,8 @@ function countOf(reply: EngineReply | undefined): number | undefined {
   return reply?.kind === "granted" ? reply.grant.count : undefined;
 }
 
-describe("nodes with empty disks", () => {
-  test("begin a cluster once all of them are there", () => {
+describe("nodes with empty data directories", () => {
+  test("empty nodes bootstrap a cluster once all of them are running", () => {
     const cluster = new DeskCluster(3);
     const [one, two, three] = cluster.nodes as [DeskNode, DeskNode, DeskNode];
     expect([one.engine.phase, one.engine.unreadyReason()]).toEqual(["opening", "starting"]);
@@ -33,7 +33,7 @@ describe("nodes with empty disks", () => {
     cluster.start(two);
     cluster.pass(5_600);
     expect([one.engine.phase, one.engine.incarnation]).toEqual(["greeting", 0]);
-    expect(one.engine.unreadyReason()).toMatch(/its disk is empty.* no answer yet from 3$/);
+    expect(one.engine.unreadyReason()).toMatch(/empty data directory.* no response yet from 3$/);
     expect(one.take("warn")).toHaveLength(1);
     cluster.start(three);
     cluster.pass(4_000);
@@ -53,7 +53,7 @@ describe("nodes with empty disks", () => {
     expect(two.engine.members.map(({ id }) => id)).toEqual([1, 2, 3]);
   });
 
-  test("begin without a minority that stays silent when their operator says so", () => {
+  test("with the bootstrap flag, empty nodes bootstrap without a silent minority", () => {
     const cluster = new DeskCluster(3, { bootstrap: true });
     const [one, two] = cluster.nodes as [DeskNode, DeskNode];
     cluster.start(one);
@@ -66,7 +66,7 @@ describe("nodes with empty disks", () => {
 });
 
 describe("a cluster", () => {
-  test("carries out what any of its nodes is asked, and each node knows of the others", () => {
+  test("a cluster serves requests through any node, and each node reports the status of all", () => {
     const { cluster, leader, followers } = runningCluster();
     for (const node of cluster.nodes) {
       expect(cluster.ask(node, sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
@@ -89,7 +89,7 @@ describe("a cluster", () => {
     expect(followers[0].take("applied").length).toBeGreaterThan(3);
   });
 
-  test("goes on without its leader, which comes back with what it has", () => {
+  test("a cluster fails over when its leader stops, and the old leader rejoins with its data", () => {
     const { cluster, leader, followers } = runningCluster();
     cluster.ask(followers[0], sendOf(QUEUE));
     cluster.end(leader);
@@ -103,7 +103,7 @@ describe("a cluster", () => {
     expect(countOf(cluster.ask(leader, receiveOf(QUEUE)))).toBe(2);
   });
 
-  test("takes a node whose disk was emptied in again, under another admission", () => {
+  test("a wiped node is readmitted with a new incarnation", () => {
     const { cluster, followers } = runningCluster();
     const [lost] = followers;
     cluster.end(lost);
@@ -121,7 +121,7 @@ describe("a cluster", () => {
     expect(lost.engine.replica(GROUP)?.machine.describe(QUEUE)?.name).toBe("orders");
   });
 
-  test("sends a node that was away for long its state instead of the log", () => {
+  test("a node that is behind the compacted log catches up from a snapshot", () => {
     const { cluster, leader, followers } = runningCluster();
     const [away, other] = followers;
     cluster.end(away);
@@ -142,7 +142,7 @@ describe("a cluster", () => {
   });
 });
 
-test("a call that comes when a paused process goes on has all of its time", () => {
+test("a call made right after a process pause gets its full timeout", () => {
   const { cluster, followers } = runningCluster();
   const [{ engine }] = followers;
   const replies: EngineReply[] = [];
@@ -159,7 +159,7 @@ describe("a cluster's leader", () => {
   const available = ({ engine }: DeskNode): number | undefined =>
     engine.replica(GROUP)?.machine.describe(QUEUE)?.available;
 
-  test("gives way to another one while its disk hangs", () => {
+  test("a leader whose disk stalls transfers leadership", () => {
     const { cluster, leader, followers } = runningCluster();
     leader.isDiskStuck = true;
     expect(cluster.ask(followers[0], sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
@@ -171,7 +171,7 @@ describe("a cluster's leader", () => {
     expect(cluster.nodes.map(available)).toEqual([1, 1, 1]);
   });
 
-  test("forgets a receive whose caller is gone, and holds back those of a paused queue", () => {
+  test("the leader drops cancelled long polls and holds those of a paused queue", () => {
     const { cluster, leader, followers } = runningCluster();
     const polls = (): number | undefined => leader.engine.replica(GROUP)?.waitingPolls;
     const replies: EngineReply[] = [];
@@ -193,7 +193,7 @@ describe("a cluster's leader", () => {
     expect(replies.map(countOf)).toEqual([1]);
   });
 
-  test("counts the time in which no node ran: leases are over then", () => {
+  test("leases expire during an outage of all nodes", () => {
     const { cluster, leader } = runningCluster();
     cluster.ask(leader, sendOf(QUEUE));
     expect(countOf(cluster.ask(leader, receiveOf(QUEUE)))).toBe(1);
@@ -206,7 +206,7 @@ describe("a cluster's leader", () => {
   });
 });
 
-test("what a peer understands goes with its main connection", () => {
+test("a peer's features are forgotten when its main connection closes", () => {
   const { cluster, leader, followers } = runningCluster();
   const [{ id }] = followers;
   expect(leader.engine.understands(id, LEVEL_2)).toBe(true);
@@ -224,7 +224,7 @@ describe("a node that stops", () => {
     ({ cluster, leader, followers } = runningCluster());
   });
 
-  test("ends what waits and lets another one lead", () => {
+  test("beginStop ends long polls and transfers leadership", () => {
     const replies: EngineReply[] = [];
     for (const node of [leader, followers[0]]) {
       node.engine.call(GROUP, receiveOf(QUEUE, 20_000), (reply) => replies.push(reply));
@@ -238,7 +238,7 @@ describe("a node that stops", () => {
     expect(leader.take("role follower").length).toBeGreaterThan(0);
   });
 
-  test("answers nobody afterwards, and closes its disk", () => {
+  test("a stopped node closes its storage and rejects calls", () => {
     let isClosed = false;
     leader.engine.stop(() => {
       isClosed = true;
@@ -253,11 +253,11 @@ describe("a node that stops", () => {
     expect(leader.log).toEqual([]);
   });
 
-  test("can end polls and calls, and give leadership away, one by one", () => {
+  test("long polls, calls and leadership can each be ended separately", () => {
     const [follower] = followers;
     const replies: EngineReply[] = [];
     const poll = (node: DeskNode): void => {
-      const reply = (said: EngineReply): void => void replies.push(said);
+      const reply = (response: EngineReply): void => void replies.push(response);
       node.engine.call(GROUP, receiveOf(QUEUE, 20_000), reply);
     };
     poll(follower);
@@ -283,14 +283,14 @@ describe("a node that stops", () => {
   });
 });
 
-describe("a node alone", () => {
+describe("a single node", () => {
   function alone(config: Partial<NodeConfig> = {}): {
     readonly cluster: DeskCluster;
     readonly node: DeskNode;
   } {
     const cluster = new DeskCluster(1, config);
     const [node] = cluster.nodes;
-    if (node === undefined) throw new Error("a node was to be there");
+    if (node === undefined) throw new Error("expected a node");
     cluster.start(node);
     cluster.pass(3_000);
     cluster.ask(node, createOf(QUEUE, "orders"));
@@ -298,7 +298,7 @@ describe("a node alone", () => {
     return { cluster, node };
   }
 
-  test("works on until all is done, however much came at once", () => {
+  test("a burst larger than one run's limit is processed without waiting for a tick", () => {
     const { cluster, node } = alone();
     const texts = Array.from({ length: 1_000 }, () => "");
     const replies: EngineReply[] = [];
@@ -310,7 +310,7 @@ describe("a node alone", () => {
     expect(replies).toHaveLength(5);
   });
 
-  test("reads large messages for others when it hears that those of an answer are out", () => {
+  test("releasing a large response lets a waiting receive read its bodies", () => {
     const store = { retainedBytesMax: 0, cacheBytesMax: 8 * MIB, reserveBytes: 0 };
     const { cluster, node } = alone({ store, walSegmentBytes: 4 * MIB });
     for (let i = 0; i < 4; i++) cluster.ask(node, sendOf(QUEUE, 1_000_000));
@@ -329,17 +329,17 @@ describe("a node alone", () => {
     expect(replies).toHaveLength(10);
   });
 
-  test("is not woken when a small answer is out: that makes room for nobody", () => {
+  test("releasing a small response does not wake the engine", () => {
     const { cluster, node } = alone();
     cluster.ask(node, sendOf(QUEUE));
-    const answer = cluster.ask(node, receiveOf(QUEUE));
-    if (answer?.kind !== "granted") throw new Error("no grant");
+    const response = cluster.ask(node, receiveOf(QUEUE));
+    if (response?.kind !== "granted") throw new Error("expected a grant");
     node.isWoken = false;
-    node.engine.released(answer.records);
-    expect([answer.grant.count, node.isWoken]).toEqual([1, false]);
+    node.engine.released(response.records);
+    expect([response.grant.count, node.isWoken]).toEqual([1, false]);
   });
 
-  test("ends with a disk that refuses, and says why once", () => {
+  test("a failed write stops the node and is reported once", () => {
     const { cluster, node } = alone();
     node.disk.fault = (request) =>
       request === "write" ? { code: "io", message: "broken" } : undefined;
@@ -352,15 +352,15 @@ describe("a node alone", () => {
     expect(replies).toMatchObject([{ kind: "failed", code: "UNAVAILABLE" }]);
   });
 
-  test("goes on with a full disk, and stores again once there is room", () => {
+  test("a node rejects sends while its disk is full and accepts them again when space is freed", () => {
     const { cluster, node } = alone();
     expect(node.engine.isStorageFull).toBe(false);
     node.disk.spaceBytes = 0;
-    let refused: EngineReply | undefined;
-    for (let i = 0; i < 60 && refused?.kind !== "failed"; i++) {
-      refused = cluster.ask(node, sendOf(QUEUE, 20_000));
+    let rejection: EngineReply | undefined;
+    for (let i = 0; i < 60 && rejection?.kind !== "failed"; i++) {
+      rejection = cluster.ask(node, sendOf(QUEUE, 20_000));
     }
-    expect(refused).toMatchObject({ kind: "failed", code: "STORAGE_FULL" });
+    expect(rejection).toMatchObject({ kind: "failed", code: "STORAGE_FULL" });
     expect(node.engine.isStorageFull).toBe(true);
     cluster.pass(2_000);
     const lines = node.log.splice(0);
@@ -371,7 +371,7 @@ describe("a node alone", () => {
     expect(cluster.ask(node, sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
   });
 
-  test("names once what a newer peer sends, and takes frames of no kind for nothing", () => {
+  test("an unknown frame kind is logged once and malformed frames are ignored", () => {
     const { cluster, node } = alone();
     for (const bytes of [[200], [200, 1], [0], []]) {
       node.engine.onFrame(nodeId(9), "main", new Uint8Array(bytes));
@@ -382,7 +382,7 @@ describe("a node alone", () => {
     ]);
   });
 
-  test("has after a restart what it had, from its checkpoint and the log behind it", () => {
+  test("a restarted node recovers its state from the checkpoint and the log", () => {
     const { cluster, node } = alone();
     for (let i = 0; i < 8; i++) cluster.ask(node, sendOf(QUEUE, 20_000));
     cluster.pass(2_000);
@@ -400,14 +400,14 @@ describe("a node alone", () => {
   test.each<[string, Partial<NodeConfig>]>([
     ["other-cluster", { clusterId: new Uint8Array(16).fill(8) }],
     ["other-members", { founders: PAIR, addresses: PAIR.map((id) => ({ id, address: `${id}` })) }],
-  ])("does not start on a directory of %s, and does nothing more", (kind, config) => {
+  ])("a node rejects a directory with the error %s and then does nothing", (kind, config) => {
     const { cluster, node } = alone();
     for (let at = 0; at < 8; at++) cluster.ask(node, sendOf(QUEUE, 20_000));
     cluster.pass(2_000);
     node.disk.crash();
     const other = new DeskCluster(1, config);
     const [stranger] = other.nodes;
-    if (stranger === undefined) throw new Error("a node was to be there");
+    if (stranger === undefined) throw new Error("expected a node");
     stranger.disk = node.disk;
     other.start(stranger);
     other.pass(100);

@@ -51,15 +51,15 @@ export class NodeEngine {
   readonly #ports: EnginePorts;
   readonly #events: NodeEvents;
   readonly #router: Router;
-  readonly #answers = new AnswerRoom();
+  readonly #responseBudget = new AnswerRoom();
   readonly #peers = new Peers();
-  readonly #unready = new UnreadyWatch();
+  readonly #readinessLog = new UnreadyWatch();
   readonly #features: PeerFeatures;
-  readonly #copies: CopyExchange;
-  readonly #self: SelfReport;
-  readonly #roster: Roster;
-  readonly #frames: FrameIntake;
-  readonly #start: StartUp;
+  readonly #repair: CopyExchange;
+  readonly #statusReporter: SelfReport;
+  readonly #addressBook: Roster;
+  readonly #dispatcher: FrameIntake;
+  readonly #startup: StartUp;
   readonly #slowDisk = new SlowDiskLog();
   readonly #replicas = new Map<GroupId, Replica>();
   #inbox: (() => void)[] = [];
@@ -76,7 +76,7 @@ export class NodeEngine {
     this.#features = new PeerFeatures((peer, what) =>
       events.log("warn", "peer.newer", {
         peer,
-        what: `sends ${what}, which this version does not know and ignores: update this node, too`,
+        what: `sends ${what}, which this version does not support and ignores: upgrade this node`,
       }),
     );
     this.#features.told(config.id, config.features ?? FEATURES);
@@ -87,24 +87,24 @@ export class NodeEngine {
         random: ports.random,
         replica: (group) => this.#replicas.get(group),
         send: (to, frame, urgency) => ports.net.send(to, "main", frame, urgency),
-        understands: (peer, feature) => this.#isUnderstoodBy(peer, feature),
-        released: (records) => this.#answers.release(records),
+        understands: (peer, feature) => this.#peerSupports(peer, feature),
+        released: (records) => this.#responseBudget.release(records),
         served: (call) => events.served?.(call),
       },
     );
-    this.#self = new SelfReport(config, {
+    this.#statusReporter = new SelfReport(config, {
       net: ports.net,
       features: this.#features,
       status: () => this.#replicas.get(groupId(0))?.raft.status(),
       isDead: () => this.#dead,
       isStorageFull: () => this.isStorageFull,
-      members: () => this.#roster.members,
+      members: () => this.#addressBook.members,
     });
-    this.#roster = this.#makeRoster();
-    this.#frames = this.#makeIntake();
-    this.#copies = copiesFrom(ports, {
-      peers: () => this.#roster.others,
-      understands: (peer) => this.#isUnderstoodBy(peer, COPIES),
+    this.#addressBook = this.#createAddressBook();
+    this.#dispatcher = this.#createDispatcher();
+    this.#repair = copiesFrom(ports, {
+      peers: () => this.#addressBook.others,
+      understands: (peer) => this.#peerSupports(peer, COPIES),
       remembers: (group, entry) => {
         // Until its replica is loaded, the node cannot tell. The peer will ask again.
         const replica = this.#replicas.get(group);
@@ -113,7 +113,7 @@ export class NodeEngine {
       later: (task) => this.#later(task),
       log: events.log,
     });
-    this.#start = this.#makeStart();
+    this.#startup = this.#createStartup();
   }
 
   // --- inputs -----------------------------------------------------------------------------------
@@ -122,23 +122,23 @@ export class NodeEngine {
   open(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
-    this.#start.open();
+    this.#startup.open();
   }
 
   /** Queues a frame from an authenticated peer. */
   onFrame(from: NodeId, channel: Channel, bytes: Uint8Array): void {
     this.#later(() => {
       const frame = decodeFrame(bytes);
-      if (frame === undefined) this.#nameNewer(from, "frames", newerFrameKind(bytes));
-      else this.#frames.take({ from, channel }, frame, this.#nowMs);
+      if (frame === undefined) this.#reportUnknownKind(from, "frames", newerFrameKind(bytes));
+      else this.#dispatcher.take({ from, channel }, frame, this.#nowMs);
     });
   }
 
   onPeerUp(peer: NodeId, channel: Channel): void {
     if (channel !== "main") return;
     this.#later(() => {
-      this.#start.greet(peer);
-      this.#self.tell([peer]);
+      this.#startup.greet(peer);
+      this.#statusReporter.tell([peer]);
       this.#router.peerUp(peer);
     });
   }
@@ -159,7 +159,7 @@ export class NodeEngine {
    */
   call(group: GroupId, request: AskedRequest, done: (reply: EngineReply) => void): RequestHandle {
     if (this.#dead || this.phase === "stopped") {
-      done(failure("UNAVAILABLE", "this node is stopping: ask another"));
+      done(failure("UNAVAILABLE", "this node is stopping: retry on another node"));
       return 0;
     }
     this.#ports.wake();
@@ -168,8 +168,8 @@ export class NodeEngine {
 
   /** Returns the bodies of a grant to the response budget after they were sent or are no longer needed. */
   released(records: readonly Uint8Array[]): void {
-    if (!this.#answers.holds(records)) return;
-    this.#later(() => this.#answers.release(records));
+    if (!this.#responseBudget.holds(records)) return;
+    this.#later(() => this.#responseBudget.release(records));
     this.#ports.wake();
   }
 
@@ -211,7 +211,7 @@ export class NodeEngine {
 
   /** Completes pending writes and stops permanently. */
   stop(done: () => void): void {
-    this.#start.stop(done);
+    this.#startup.stop(done);
   }
 
   /** Processes all queued inputs. Call it soon after each `wake`, and at least every 10 ms. */
@@ -224,7 +224,7 @@ export class NodeEngine {
     this.#inbox = [];
     for (const task of tasks) task();
     if (nowMs >= this.#nextTickMs) this.#tick();
-    this.#answers.tick(nowMs);
+    this.#responseBudget.tick(nowMs);
     this.#router.run(nowMs);
     let more = this.#inbox.length > 0;
     for (const replica of this.#replicas.values()) {
@@ -242,16 +242,16 @@ export class NodeEngine {
 
   /** Returns why this node is not ready, or undefined if it is. No other node should be stopped until it is ready. */
   unreadyReason(): string | undefined {
-    const { phase } = this.#start;
+    const { phase } = this.#startup;
     if (phase.kind === "greeting") return phase.bootstrap.whyWaiting();
-    const stuck = this.#copies.whyStuck();
+    const stuck = this.#repair.whyStuck();
     if (stuck !== undefined) return stuck;
     const replica = this.#replicas.get(groupId(0));
     if (phase.kind !== "running" || replica === undefined) return "starting";
     return whyUnready(replica, {
       boot: phase.storage.boot,
-      isAlone: this.#roster.others.length === 0,
-      isNaming: (leader) => this.#isUnderstoodBy(leader, NAMED_STARTS) !== false,
+      isAlone: this.#addressBook.others.length === 0,
+      isNaming: (leader) => this.#peerSupports(leader, NAMED_STARTS) !== false,
       report: (id) => this.#peers.report(id, this.#nowMs),
     });
   }
@@ -262,18 +262,18 @@ export class NodeEngine {
   }
 
   get phase(): Phase["kind"] {
-    return this.#start.phase.kind;
+    return this.#startup.phase.kind;
   }
 
   /** The number of WAL fsyncs since the process started, and the applied index of group 0. */
   get log(): { readonly syncs: number; readonly appliedIndex: number } {
-    const syncs = this.#start.storage?.walStats().syncs ?? 0;
+    const syncs = this.#startup.storage?.walStats().syncs ?? 0;
     return { syncs, appliedIndex: this.#replicas.get(groupId(0))?.raft.status().applied ?? 0 };
   }
 
   /** True if the disk has no space to extend the WAL. */
   get isStorageFull(): boolean {
-    return this.#start.storage?.isLogFull === true;
+    return this.#startup.storage?.isLogFull === true;
   }
 
   /** Runs `task` in the engine's next run. Replicas may only be accessed from within a run. */
@@ -288,14 +288,14 @@ export class NodeEngine {
 
   /** Returns the latest known status of every node, including this one. */
   reports(nowMs: MonotonicMs): readonly NodeReport[] {
-    return this.#roster.members.map(({ id }) =>
-      id === this.#config.id ? this.#self.make() : this.#peers.report(id, nowMs),
+    return this.#addressBook.members.map(({ id }) =>
+      id === this.#config.id ? this.#statusReporter.make() : this.#peers.report(id, nowMs),
     );
   }
 
   /** All members, including this node, and their addresses. */
   get members(): readonly MemberAddress[] {
-    return this.#roster.members;
+    return this.#addressBook.members;
   }
 
   /** Returns true if the process currently running as `peer` supports the named feature. */
@@ -305,66 +305,66 @@ export class NodeEngine {
 
   /** Decides which nodes may connect, and records the addresses of new members. */
   get roster(): Pick<Roster, "introduce" | "judge"> {
-    return this.#roster;
+    return this.#addressBook;
   }
 
   // --- internals --------------------------------------------------------------------------------
 
   #tick(): void {
     this.#nextTickMs = this.#nowMs + TICK_EVERY_MS;
-    this.#copies.tick(this.#nowMs);
-    this.#roster.look();
-    const { storage } = this.#start;
+    this.#repair.tick(this.#nowMs);
+    this.#addressBook.look();
+    const { storage } = this.#startup;
     storage?.requireFormat(this.#replicas.get(groupId(0))?.machine.level ?? 1);
     storage?.tick(this.#nowMs);
     for (const replica of this.#replicas.values()) {
       replica.tick(this.#nowMs, this.#wallMs);
       replica.pump(PUMP_BYTES);
     }
-    if (this.#nowMs < this.#nextStatusMs && !this.#self.hasNews) return;
+    if (this.#nowMs < this.#nextStatusMs && !this.#statusReporter.hasNews) return;
     this.#nextStatusMs = this.#nowMs + STATUS_EVERY_MS;
-    this.#self.tell(this.#roster.others);
-    this.#tellReadiness();
-    this.#start.askAgain();
+    this.#statusReporter.tell(this.#addressBook.others);
+    this.#reportReadiness();
+    this.#startup.askAgain();
   }
 
-  #tellReadiness(): void {
+  #reportReadiness(): void {
     const why = this.unreadyReason();
-    const { storage } = this.#start;
+    const { storage } = this.#startup;
     if (why === undefined && storage !== undefined) {
       storage.confirmMembers();
       const isCommitted = this.#replicas.get(groupId(0))?.raft.status().membershipCommitted;
-      if (isCommitted === true) this.#roster.settle();
+      if (isCommitted === true) this.#addressBook.settle();
     }
-    this.#unready.tell(why, this.#nowMs, this.#events);
+    this.#readinessLog.tell(why, this.#nowMs, this.#events);
   }
 
   /**
    * Logs an error if this leader lacks entries that a peer has applied. Runs on role changes and peer status reports.
    */
-  #tellForgotten(): void {
+  #reportLostEntries(): void {
     const status = this.#replicas.get(groupId(0))?.raft.status();
-    const forgotten = status && this.#peers.whatIsForgotten(status);
-    if (forgotten !== undefined) this.#events.log("error", "log.forgotten", forgotten);
+    const lost = status && this.#peers.whatIsForgotten(status);
+    if (lost !== undefined) this.#events.log("error", "log.forgotten", lost);
   }
 
   /** Returns whether a peer supports a feature, or undefined if it has not reported its features on this connection. */
-  #isUnderstoodBy(peer: NodeId, feature: string): boolean | undefined {
+  #peerSupports(peer: NodeId, feature: string): boolean | undefined {
     if (this.#features.understands(peer, feature)) return true;
     return this.#peers.isKnown(peer, this.#nowMs) ? false : undefined;
   }
 
-  #nameNewer(from: NodeId, of: string, kind: number | undefined): void {
+  #reportUnknownKind(from: NodeId, of: string, kind: number | undefined): void {
     if (kind !== undefined) this.#features.unread(from, `${of} of kind ${kind}`);
   }
 
-  #outsideOf(group: GroupId, store: GroupStore): ReplicaOutside {
+  #replicaDeps(group: GroupId, store: GroupStore): ReplicaOutside {
     return {
-      readAnswer: this.#answers.reader(store),
+      readAnswer: this.#responseBudget.reader(store),
       paused: this.paused,
-      released: (records) => this.#answers.release(records),
+      released: (records) => this.#responseBudget.release(records),
       ...linksOf(group, this.#ports.net, {
-        others: () => this.#roster.others,
+        others: () => this.#addressBook.others,
         heartbeatSent: (to) => this.#peers.onHeartbeatSent(to, this.#nowMs),
       }),
       understands: (peer, feature) => this.#features.understands(peer, feature),
@@ -376,15 +376,15 @@ export class NodeEngine {
       randomBytes: (count) => this.#ports.randomBytes(count),
       roleChanged: (state) => {
         this.#events.roleChanged(group, state);
-        this.#tellForgotten();
-        this.#self.tell(this.#roster.others);
+        this.#reportLostEntries();
+        this.#statusReporter.tell(this.#addressBook.others);
         this.#router.leaderChanged();
         this.#ports.wake();
       },
       checkpointing: (running) => this.#events.checkpointing?.(group, running),
       applied: (entry, machine) => this.#events.applied?.(group, entry, machine),
       fatal: (reason) => this.#die(reason),
-      newer: (newer) => this.#refuse({ kind: "newer-format", ...newer }),
+      newer: (newer) => this.#rejectDirectory({ kind: "newer-format", ...newer }),
       reload: (meta) => {
         loadMachine(store, (result) =>
           this.#later(() => {
@@ -397,45 +397,45 @@ export class NodeEngine {
     };
   }
 
-  #makeStart(): StartUp {
+  #createStartup(): StartUp {
     return new StartUp(
       this.#config,
       { ports: this.#ports, events: this.#events },
       {
-        roster: this.#roster,
-        copies: (group) => this.#copies.of(group),
+        roster: this.#addressBook,
+        copies: (group) => this.#repair.of(group),
         nowMs: () => this.#nowMs,
         later: (task) => this.#later(task),
         term: () => this.#replicas.get(groupId(0))?.raft.status().term,
         loaded: (store, parts) => {
           const { group } = store;
           const now = { ms: this.#nowMs, wallMs: this.#wallMs };
-          const outside = this.#outsideOf(group, store);
+          const outside = this.#replicaDeps(group, store);
           const replica = new Replica(this.#config.limits, { ...parts, store }, outside, now);
           this.#replicas.set(group, replica);
         },
         loadFailed: (what) => this.#loadFailed(what),
         storeFailed: (what) => this.#storeFailed(what),
-        refuse: (refusal) => this.#refuse(refusal),
+        refuse: (refusal) => this.#rejectDirectory(refusal),
       },
     );
   }
 
-  #makeIntake(): FrameIntake {
+  #createDispatcher(): FrameIntake {
     return new FrameIntake({
       router: this.#router,
       features: this.#features,
       peers: this.#peers,
-      roster: this.#roster,
-      copies: () => this.#copies,
+      roster: this.#addressBook,
+      copies: () => this.#repair,
       replica: (group) => this.#replicas.get(group),
-      greeted: (from, frame) => this.#start.greeted(from, frame),
-      toldStatus: () => this.#tellForgotten(),
-      nameNewer: (from, of, kind) => this.#nameNewer(from, of, kind),
+      greeted: (from, frame) => this.#startup.greeted(from, frame),
+      toldStatus: () => this.#reportLostEntries(),
+      nameNewer: (from, of, kind) => this.#reportUnknownKind(from, of, kind),
     });
   }
 
-  #makeRoster(): Roster {
+  #createAddressBook(): Roster {
     const { id, founders, addresses = withoutAddresses(founders) } = this.#config;
     const group = groupId(0);
     return new Roster(id, addresses, {
@@ -443,8 +443,8 @@ export class NodeEngine {
       isSet: (name) => this.#replicas.get(group)?.machine.setting(name) !== undefined,
       isReached: (peer) => this.#peers.report(peer, this.#nowMs).healthy,
       // Index 0 denotes the initial members, so members learned before the log lists them are stored with index 1.
-      keep: (members, index) => this.#start.storage?.updateMembers(members, Math.max(1, index)),
-      changed: () => this.#events.members?.(this.#roster.members),
+      keep: (members, index) => this.#startup.storage?.updateMembers(members, Math.max(1, index)),
+      changed: () => this.#events.members?.(this.#addressBook.members),
     });
   }
 
@@ -460,7 +460,7 @@ export class NodeEngine {
 
   #storeFailed(what: StoreFailure): void {
     if (what.newer !== undefined) {
-      this.#refuse({ kind: "newer-format", ...what.newer });
+      this.#rejectDirectory({ kind: "newer-format", ...what.newer });
     } else if (what.code === "no-space") {
       this.#events.log("warn", "storage.full", { what: what.message });
     } else if (what.code !== "closed") {
@@ -469,7 +469,7 @@ export class NodeEngine {
   }
 
   /** Stops the engine, leaving the directory unchanged, because it does not fit this version or this configuration. */
-  #refuse(refusal: OpenRejection): void {
+  #rejectDirectory(refusal: OpenRejection): void {
     if (this.#dead) return;
     this.#dead = true;
     this.#events.refused(refusal);
@@ -478,7 +478,7 @@ export class NodeEngine {
   #die(reason: string): void {
     if (this.#dead) return;
     this.#dead = true;
-    assert(reason.length > 0, "an end has a reason");
+    assert(reason.length > 0, "a fatal error must have a reason");
     this.#events.fatal(reason);
   }
 }

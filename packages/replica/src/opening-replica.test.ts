@@ -30,7 +30,7 @@ function storageOn(disk: MemoryDisk): NodeStorage {
     if (opened.ok) storage = opened.storage;
   });
   disk.run();
-  if (storage === undefined) throw new Error("the directory was to open");
+  if (storage === undefined) throw new Error("expected the directory to open");
   return storage;
 }
 
@@ -87,22 +87,22 @@ function open(disk: MemoryDisk, more: Partial<OpeningOptions> = {}): OpeningResu
 
 function opened(...how: Parameters<typeof open>) {
   const result = open(...how);
-  if (result?.ok !== true) throw new Error("the replica was to open");
+  if (result?.ok !== true) throw new Error("expected the replica to open");
   return { ...result.parts, status: result.parts.raft.status() };
 }
 
-test("a founder begins with nothing, under the first admission; in probation under none", () => {
+test("an initial member starts empty with incarnation 1, or with incarnation 0 in probation", () => {
   const { appliedTerm, machine, raft, status } = opened(new MemoryDisk());
   expect([appliedTerm, machine.appliedIndex, raft.membership.index]).toEqual([0, 0, 0]);
   const nothing = { term: 0, vote: 0, commit: 0, applied: 0, lastIndex: 0 };
   expect(status).toMatchObject({ ...nothing, incarnation: 1, probation: false });
-  const doubted = opened(new MemoryDisk(), { probation: true });
-  expect(doubted.status).toMatchObject({ ...nothing, incarnation: 0, probation: true });
-  const stranger = opened(new MemoryDisk(), { founders: bootstrapMembership([two, three]) });
-  expect(stranger.status.incarnation).toBe(0);
+  const inProbation = opened(new MemoryDisk(), { probation: true });
+  expect(inProbation.status).toMatchObject({ ...nothing, incarnation: 0, probation: true });
+  const nonMember = opened(new MemoryDisk(), { founders: bootstrapMembership([two, three]) });
+  expect(nonMember.status.incarnation).toBe(0);
 });
 
-test("a replica goes on with its vote, its checkpoint and the log behind it", () => {
+test("a replica recovers its vote, its checkpoint and the log after it", () => {
   const disk = written(encodeGroupMeta({ membership: MEMBERSHIP, recorded: [RECORDED] }));
   const { appliedTerm, machine, raft, status } = opened(disk);
   expect([appliedTerm, machine.appliedIndex]).toEqual([3, 1]);
@@ -112,7 +112,7 @@ test("a replica goes on with its vote, its checkpoint and the log behind it", ()
   expect(raft.recordedMatches()).toEqual([RECORDED]);
 });
 
-test("a checkpoint whose members can't be read, or are others, is left alone", () => {
+test("opening fails if the checkpoint's membership is unreadable or lists other members", () => {
   const members = encodeGroupMeta({ membership: MEMBERSHIP, recorded: [] });
   expect(open(written(members.with(0, 99)))).toMatchObject({ failure: { code: "newer-format" } });
   expect(open(written(members.slice(0, 9)))).toMatchObject({

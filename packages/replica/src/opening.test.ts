@@ -32,9 +32,9 @@ function load(
   failure?: StoreFailure,
 ): {
   readonly loaded: Parameters<Parameters<typeof loadMachine>[1]>[0][];
-  readonly told: string[];
+  readonly calls: string[];
 } {
-  const told: string[] = [];
+  const calls: string[] = [];
   const loaded: Parameters<Parameters<typeof loadMachine>[1]>[0][] = [];
   const store = {
     group: groupId(0),
@@ -46,29 +46,29 @@ function load(
       for (const unit of units ?? []) visit(unit);
       done(failure === undefined ? { ok: true, value: META } : { ok: false, failure });
     },
-    setLive: (entry: LogIndex, count: number) => told.push(`${count} of ${entry} live`),
-    finishRestore: () => told.push("all told"),
+    setLive: (entry: LogIndex, count: number) => calls.push(`${count} of ${entry} live`),
+    finishRestore: () => calls.push("restore finished"),
   };
   loadMachine(store, (result) => loaded.push(result));
-  return { loaded, told };
+  return { loaded, calls };
 }
 
-test("a store without a checkpoint has an empty state", () => {
-  const { loaded, told } = load(undefined);
-  expect([loaded.length, told]).toEqual([1, ["all told"]]);
+test("a store without a checkpoint yields an empty state machine", () => {
+  const { loaded, calls } = load(undefined);
+  expect([loaded.length, calls]).toEqual([1, ["restore finished"]]);
   expect(loaded[0]).toMatchObject({ meta: undefined, machine: { appliedIndex: 0 } });
 });
 
-test("a checkpoint becomes the state again, and its store knows whose bodies are alive", () => {
-  const { loaded, told } = load(unitsOfOne());
-  expect(told).toEqual(["1 of 2 live", "all told"]);
+test("loading a checkpoint restores the state and reports the live bodies to the store", () => {
+  const { loaded, calls } = load(unitsOfOne());
+  expect(calls).toEqual(["1 of 2 live", "restore finished"]);
   const [result] = loaded;
-  if (result === undefined || !("machine" in result)) throw new Error("a state was to be there");
+  if (result === undefined || !("machine" in result)) throw new Error("expected a state machine");
   expect(result.meta).toBe(META);
   expect(result.machine.describe(QUEUE)).toMatchObject({ name: "orders", available: 1 });
 });
 
-test("one that can't be read, is a later program's or fails is told from the others", () => {
+test("a corrupt, a newer and an unloadable checkpoint each give a distinct failure", () => {
   const units = unitsOfOne();
   const [first, ...others] = units;
   if (first === undefined) throw new Error("a checkpoint has units");
@@ -87,7 +87,12 @@ test("one that can't be read, is a later program's or fails is told from the oth
     [{ code: "newer-format", newer: { found: 200 } }],
     [{ code: "newer-format" }],
     [{ code: "io", message: expect.stringContaining("nothing was changed") }],
-    [{ code: "io", message: expect.stringContaining("is whole, but this program can't read it") }],
+    [
+      {
+        code: "io",
+        message: expect.stringContaining("has valid checksums, but this version cannot load it"),
+      },
+    ],
   ]);
-  expect(found.flatMap(({ told }) => told)).toEqual([]);
+  expect(found.flatMap(({ calls }) => calls)).toEqual([]);
 });

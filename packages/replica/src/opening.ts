@@ -127,7 +127,7 @@ export function openReplica(options: OpeningOptions, done: (result: OpeningResul
             const { base, last } = store.recovered;
             const after = meta?.index ?? base.index;
             findNewestVector(store, { after, last: last.index }, (newestVector) => {
-              const raft = makeRaft(options, { meta, group, newestVector });
+              const raft = createRaft(options, { meta, group, newestVector });
               const parts = { raft, machine, appliedTerm, anchor, givenUp, keptRequests };
               done({ ok: true, parts });
             });
@@ -149,13 +149,13 @@ export function openReplica(options: OpeningOptions, done: (result: OpeningResul
  * wrote it or this version has a bug. In both cases the checkpoint is left unchanged.
  */
 function unreadable(store: Pick<GroupStore, "group">, problem: string): StoreFailure {
-  const what = `the checkpoint of group ${store.group} is whole, but this program can't read it (${problem})`;
+  const what = `the checkpoint of group ${store.group} has valid checksums, but this version cannot load it (${problem})`;
   const advice =
-    "nothing was changed: start the program that wrote it, or let the others fill an empty directory";
+    "nothing was changed: run the version that wrote it, or start with an empty data directory to resync from the other nodes";
   return { code: "io", message: `${what}; ${advice}` };
 }
 
-function makeRaft(
+function createRaft(
   options: OpeningOptions,
   {
     meta,
@@ -168,8 +168,8 @@ function makeRaft(
   },
 ): Raft {
   const { recovered } = options.store;
-  const founding: MembershipAt = { index: logIndex(0), membership: options.founders };
-  const membership = group?.membership ?? founding;
+  const initial: MembershipAt = { index: logIndex(0), membership: options.founders };
+  const membership = group?.membership ?? initial;
   return new Raft(
     options.raft,
     {

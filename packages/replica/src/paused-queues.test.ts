@@ -3,7 +3,7 @@ import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { PausedQueues } from "./paused-queues.ts";
 
-test("queues that are no longer named were resumed, and are told once", () => {
+test("a queue that is dropped from the paused set is reported as resumed once", () => {
   const paused = new PausedQueues();
   const [a, b, c] = [queueId(1), queueId(2), queueId(3)];
   paused.set([a, b]);

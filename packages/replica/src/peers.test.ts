@@ -5,9 +5,9 @@ import { expect, test } from "vitest";
 import { Peers, roleOf } from "./peers.ts";
 
 const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];
-const SAID = { role: "follower", term: term(3), applied: logIndex(9), clientUrl: "url" } as const;
+const STATUS = { role: "follower", term: term(3), applied: logIndex(9), clientUrl: "url" } as const;
 
-test("a node is as it said itself, for two seconds", () => {
+test("a peer's reported status is valid for two seconds", () => {
   const peers = new Peers();
   const nothing = { term: 0, applied: 0, clientUrl: "", conditions: undefined, about: "" };
   expect(peers.report(two, monotonic(0))).toEqual({
@@ -16,47 +16,47 @@ test("a node is as it said itself, for two seconds", () => {
     healthy: false,
     ...nothing,
   });
-  peers.onStatus(two, SAID, monotonic(1_000));
+  peers.onStatus(two, STATUS, monotonic(1_000));
   peers.onConditions(two, ["disk.full"]);
   peers.onAbout(two, "a disk");
   peers.onHeartbeatSent(two, monotonic(1_000));
   peers.trips.answered(two, monotonic(1_005));
-  const told = { id: two, ...SAID, about: "a disk", roundTripMs: 5 };
-  const well = { ...told, healthy: true, conditions: ["disk.full"] };
-  expect(peers.report(two, monotonic(3_000))).toEqual(well);
-  const silent = { ...told, healthy: false, conditions: undefined, role: "unknown" };
+  const reported = { id: two, ...STATUS, about: "a disk", roundTripMs: 5 };
+  const healthy = { ...reported, healthy: true, conditions: ["disk.full"] };
+  expect(peers.report(two, monotonic(3_000))).toEqual(healthy);
+  const silent = { ...reported, healthy: false, conditions: undefined, role: "unknown" };
   expect(peers.report(two, monotonic(3_001))).toEqual(silent);
 });
 
-test("what a process may not say of itself any more goes with its connection", () => {
+test("a peer's conditions, information and round-trip time are dropped when its connection closes", () => {
   const peers = new Peers();
-  peers.onStatus(two, SAID, monotonic(0));
+  peers.onStatus(two, STATUS, monotonic(0));
   peers.onConditions(two, ["disk.full"]);
   peers.onAbout(two, "a disk");
   peers.onHeartbeatSent(two, monotonic(0));
   peers.trips.answered(two, monotonic(5));
   peers.onDown(two);
   const left = { conditions: undefined, about: "", roundTripMs: undefined };
-  expect(peers.report(two, monotonic(0))).toEqual({ id: two, ...SAID, healthy: true, ...left });
+  expect(peers.report(two, monotonic(0))).toEqual({ id: two, ...STATUS, healthy: true, ...left });
 });
 
-test("a node is known once it said what it is, until it is silent or its connection is gone", () => {
+test("a peer is known from its first status until it times out or disconnects", () => {
   const peers = new Peers();
   const isKnown = (nowMs: number): boolean => peers.isKnown(two, monotonic(nowMs));
   expect(isKnown(0)).toBe(false);
-  peers.onStatus(two, { ...SAID, role: "unknown" }, monotonic(0));
+  peers.onStatus(two, { ...STATUS, role: "unknown" }, monotonic(0));
   expect([isKnown(2_000), isKnown(2_001)]).toEqual([true, false]);
   peers.onDown(two);
   expect(isKnown(0)).toBe(false);
 });
 
-test("heartbeats that a node gets while it starts are not taken for those that it answers", () => {
+test("heartbeats sent while a peer is starting are excluded from its round-trip time", () => {
   const peers = new Peers();
-  const start = { ...SAID, role: "unknown" } as const;
+  const start = { ...STATUS, role: "unknown" } as const;
   for (const from of [0, 10_000]) {
     peers.onStatus(two, start, monotonic(from));
     peers.onHeartbeatSent(two, monotonic(from));
-    peers.onStatus(two, SAID, monotonic(from + 3_000));
+    peers.onStatus(two, STATUS, monotonic(from + 3_000));
     peers.onHeartbeatSent(two, monotonic(from + 3_050));
     peers.trips.answered(two, monotonic(from + 3_055));
     expect(peers.report(two, monotonic(from + 3_060)).roundTripMs).toBe(5);
@@ -64,27 +64,27 @@ test("heartbeats that a node gets while it starts are not taken for those that i
   }
 });
 
-test("a leader whose log lacks what another node has applied is told once a term", () => {
+test("a leader that lacks entries a peer has applied reports it once per term", () => {
   const peers = new Peers();
   const leader = { role: "leader", term: term(1), lastIndex: logIndex(8) } as const;
-  peers.onStatus(two, { ...SAID, term: term(1), applied: logIndex(8) }, monotonic(0));
+  peers.onStatus(two, { ...STATUS, term: term(1), applied: logIndex(8) }, monotonic(0));
   expect(peers.whatIsForgotten(leader)).toBeUndefined();
-  peers.onStatus(three, { ...SAID, term: term(1), applied: logIndex(10) }, monotonic(0));
+  peers.onStatus(three, { ...STATUS, term: term(1), applied: logIndex(10) }, monotonic(0));
   expect(peers.whatIsForgotten({ ...leader, role: "follower" })).toBeUndefined();
   expect(peers.whatIsForgotten(leader)).toMatchObject({
     peer: three,
     applied: 10,
     last: 8,
-    next: expect.stringMatching(/^entries 9 to 10 were acknowledged .* node 3 has them/),
+    next: expect.stringMatching(/^acknowledged entries 9 to 10 are missing .* node 3 has them/),
   });
   expect(peers.whatIsForgotten(leader)).toBeUndefined();
   expect(peers.whatIsForgotten({ ...leader, term: term(2) })).toBeDefined();
 });
 
-test("a leader has not forgotten what was applied under a later one", () => {
+test("entries that a peer applied in a later term are not reported as lost", () => {
   const peers = new Peers();
   const leader = { role: "leader", term: term(1), lastIndex: logIndex(8) } as const;
-  peers.onStatus(two, { ...SAID, term: term(2), applied: logIndex(10) }, monotonic(0));
+  peers.onStatus(two, { ...STATUS, term: term(2), applied: logIndex(10) }, monotonic(0));
   expect(peers.whatIsForgotten(leader)).toBeUndefined();
   expect(peers.whatIsForgotten({ ...leader, term: term(3) })).toMatchObject({ peer: two });
 });
@@ -96,7 +96,7 @@ test.each<[string, RoleKind, MemberRole | undefined, boolean]>([
   ["learner", "follower", undefined, false],
   ["follower", "follower", "voter", false],
   ["candidate", "pre-candidate", "voter", false],
-])("a node calls itself %s", (name, role, member, probation) => {
+])("a node reports its role as %s", (name, role, member, probation) => {
   const others = { id: two, incarnation: incarnation(1), role: "voter" } as const;
   const own = member === undefined ? [] : [{ ...others, id: one, role: member }];
   const membership = {

@@ -28,7 +28,7 @@ export interface NodeReport {
   readonly about: string;
 }
 
-interface Heard {
+interface ReportedStatus {
   readonly role: NodeRole;
   readonly term: Term;
   readonly applied: LogIndex;
@@ -39,21 +39,21 @@ interface Heard {
 /** The last reported status of every peer. */
 export class Peers {
   readonly trips: RoundTrips = new RoundTrips();
-  readonly #heard = new Map<NodeId, Heard>();
+  readonly #statuses = new Map<NodeId, ReportedStatus>();
   readonly #conditions = new Map<NodeId, readonly string[]>();
   readonly #full = new Set<NodeId>();
   readonly #about = new Map<NodeId, string>();
   /** The peers that have sent a status on the current connection. */
-  readonly #told = new Set<NodeId>();
+  readonly #reported = new Set<NodeId>();
   /** The peers whose replica is open on the current connection. Before that, they do not respond to heartbeats. */
   readonly #open = new Set<NodeId>();
   /** The last term for which lost entries were reported. */
-  #forgetfulTerm = 0;
+  #lostEntriesTerm = 0;
 
   /** Records a peer's status frame. */
-  onStatus(from: NodeId, status: Omit<Heard, "atMs">, nowMs: MonotonicMs): void {
-    this.#heard.set(from, { atMs: nowMs, ...status });
-    this.#told.add(from);
+  onStatus(from: NodeId, status: Omit<ReportedStatus, "atMs">, nowMs: MonotonicMs): void {
+    this.#statuses.set(from, { atMs: nowMs, ...status });
+    this.#reported.add(from);
     if (status.role !== "unknown") this.#open.add(from);
   }
 
@@ -78,7 +78,7 @@ export class Peers {
 
   /** Forgets the peer's per-connection state, because its next process may be a version that does not report it. */
   onDown(peer: NodeId): void {
-    this.#told.delete(peer);
+    this.#reported.delete(peer);
     this.#open.delete(peer);
     this.#conditions.delete(peer);
     this.#full.delete(peer);
@@ -98,12 +98,12 @@ export class Peers {
   }: Pick<RaftStatus, "role" | "term" | "lastIndex">):
     | Readonly<Record<string, string | number>>
     | undefined {
-    if (role !== "leader" || at === this.#forgetfulTerm) return undefined;
-    for (const [peer, { applied, term: peerTerm }] of this.#heard) {
+    if (role !== "leader" || at === this.#lostEntriesTerm) return undefined;
+    for (const [peer, { applied, term: peerTerm }] of this.#statuses) {
       // A paused leader may see its peers' progress before it learns that it was deposed.
       if (applied <= last || peerTerm > at) continue;
-      this.#forgetfulTerm = at;
-      const next = `entries ${last + 1} to ${applied} were acknowledged and are missing here; node ${peer} has them: to keep them, stop all nodes now and save its directory`;
+      this.#lostEntriesTerm = at;
+      const next = `acknowledged entries ${last + 1} to ${applied} are missing on this leader, but node ${peer} has them: to keep them, stop all nodes now and back up its data directory`;
       return { peer, applied, last, next };
     }
     return undefined;
@@ -111,19 +111,19 @@ export class Peers {
 
   /** Returns true if the peer is healthy and has sent its status, which always follows its features. */
   isKnown(id: NodeId, nowMs: MonotonicMs): boolean {
-    return this.#told.has(id) && this.report(id, nowMs).healthy;
+    return this.#reported.has(id) && this.report(id, nowMs).healthy;
   }
 
   /** Returns the latest known status of a peer. */
   report(id: NodeId, nowMs: MonotonicMs): NodeReport {
-    const heard = this.#heard.get(id);
-    if (heard === undefined) {
+    const status = this.#statuses.get(id);
+    if (status === undefined) {
       const nothing = { term: term(0), applied: logIndex(0), clientUrl: "" };
-      const untold = { conditions: undefined, about: "" };
-      return { id, role: "unknown", ...nothing, healthy: false, ...untold };
+      const unreported = { conditions: undefined, about: "" };
+      return { id, role: "unknown", ...nothing, healthy: false, ...unreported };
     }
-    const healthy = nowMs - heard.atMs <= HEALTHY_WITHIN_MS;
-    const { role, term: at, applied, clientUrl } = heard;
+    const healthy = nowMs - status.atMs <= HEALTHY_WITHIN_MS;
+    const { role, term: at, applied, clientUrl } = status;
     const conditions = healthy ? this.#conditions.get(id) : undefined;
     const roundTripMs = this.trips.quickestMs(id);
     const about = this.#about.get(id) ?? "";

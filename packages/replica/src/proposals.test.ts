@@ -9,14 +9,14 @@ const COMMAND = new Uint8Array(100);
 const EMPTY_ENTRY_BYTES = new Proposals().bytes;
 
 /** Creates a caller that records its result in `events`. */
-function waiting(name: string, told: string[]): Pending {
+function waiting(name: string, events: string[]): Pending {
   return {
-    settled: (outcome: Outcome) => told.push(`${name} ${outcome.kind}`),
-    lost: () => told.push(`${name} lost`),
+    settled: (outcome: Outcome) => events.push(`${name} ${outcome.kind}`),
+    lost: () => events.push(`${name} lost`),
   };
 }
 
-test("an entry's commands have who waits for them, in their order, until it is applied", () => {
+test("a proposed entry keeps its callers in command order until it is applied", () => {
   const proposals = new Proposals();
   const [a, b] = [waiting("a", []), waiting("b", [])];
   expect(proposals.hasOpen).toBe(false);
@@ -32,32 +32,32 @@ test("an entry's commands have who waits for them, in their order, until it is a
   expect(proposals.take(logIndex(5), term(2))).toBeUndefined();
 });
 
-test("whose entry gave way to another's, or was not taken, hears that it is lost", () => {
+test("callers are failed if their entry is replaced by another term's or rejected by Raft", () => {
   const proposals = new Proposals();
-  const told: string[] = [];
-  proposals.add(COMMAND, 1, waiting("a", told));
+  const events: string[] = [];
+  proposals.add(COMMAND, 1, waiting("a", events));
   proposals.proposed(proposals.close(STAMP), logIndex(5), term(2));
   expect(proposals.take(logIndex(5), term(3))).toBeUndefined();
-  expect(told).toEqual(["a lost"]);
-  proposals.add(COMMAND, 1, waiting("b", told));
+  expect(events).toEqual(["a lost"]);
+  proposals.add(COMMAND, 1, waiting("b", events));
   proposals.refused(proposals.close(STAMP));
-  expect(told).toEqual(["a lost", "b lost"]);
+  expect(events).toEqual(["a lost", "b lost"]);
 });
 
-test("everybody hears it once when leadership goes", () => {
+test("a step-down fails every caller exactly once", () => {
   const proposals = new Proposals();
-  const told: string[] = [];
-  proposals.add(COMMAND, 1, waiting("in the log", told));
+  const events: string[] = [];
+  proposals.add(COMMAND, 1, waiting("in the log", events));
   proposals.proposed(proposals.close(STAMP), logIndex(5), term(2));
-  proposals.add(COMMAND, 1, waiting("in the open entry", told));
+  proposals.add(COMMAND, 1, waiting("in the open entry", events));
   proposals.loseAll();
   proposals.loseAll();
-  expect(told).toEqual(["in the log lost", "in the open entry lost"]);
+  expect(events).toEqual(["in the log lost", "in the open entry lost"]);
   expect([proposals.hasOpen, proposals.inFlight]).toEqual([false, 0]);
   expect(proposals.bytes).toBe(EMPTY_ENTRY_BYTES);
 });
 
-test("an entry is full with 256 KiB or 1,024 operations, and takes a few more", () => {
+test("an entry is full at 256 KiB or 1,024 operations and rejects commands beyond its hard limit", () => {
   const full = 256 * 1_024 - EMPTY_ENTRY_BYTES;
   const isFullWith = (bytes: number, operations: number): boolean => {
     const proposals = new Proposals();

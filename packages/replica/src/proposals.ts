@@ -67,7 +67,7 @@ export class Proposals {
   add(command: Uint8Array, operations: number, pending: Pending | undefined): boolean {
     const ordinal = this.#builder.append(command, operations);
     if (ordinal === undefined) return false;
-    assert(ordinal === this.#open.length, "ordinals count up");
+    assert(ordinal === this.#open.length, "command ordinals must be consecutive");
     this.#open.push(pending);
     return true;
   }

@@ -5,54 +5,54 @@ import { Reads } from "./reads.ts";
 
 function bench(): {
   readonly reads: Reads;
-  readonly told: string[];
+  readonly events: string[];
   add(name: string): number;
 } {
   const reads = new Reads();
-  const told: string[] = [];
+  const events: string[] = [];
   const add = (name: string): number =>
     reads.add({
-      answer: () => told.push(`${name} answered`),
-      lost: () => told.push(`${name} lost`),
+      answer: () => events.push(`${name} served`),
+      lost: () => events.push(`${name} lost`),
     });
-  return { reads, told, add };
+  return { reads, events, add };
 }
 
-test("a read is answered once it is confirmed and the state is that far", () => {
-  const { reads, told, add } = bench();
+test("a read is served once it is confirmed and its index is applied", () => {
+  const { reads, events, add } = bench();
   const [a, b, c] = [add("a"), add("b"), add("c")];
   reads.confirmed(a, logIndex(5));
   reads.confirmed(c, logIndex(5));
   reads.confirmed(b, logIndex(7));
   reads.answerUpTo(logIndex(4));
-  expect(told).toEqual([]);
+  expect(events).toEqual([]);
   reads.answerUpTo(logIndex(5));
-  expect(told).toEqual(["a answered", "c answered"]);
+  expect(events).toEqual(["a served", "c served"]);
   reads.confirmed(a, logIndex(5));
   reads.answerUpTo(logIndex(9));
-  expect(told).toEqual(["a answered", "c answered", "b answered"]);
+  expect(events).toEqual(["a served", "c served", "b served"]);
 });
 
-test("who is left when leadership goes hears it once", () => {
-  const { reads, told, add } = bench();
-  const [asked, confirmed, removed] = [add("asked"), add("confirmed"), add("removed")];
+test("a step-down fails every pending read exactly once", () => {
+  const { reads, events, add } = bench();
+  const [requested, confirmed, removed] = [add("requested"), add("confirmed"), add("removed")];
   reads.confirmed(confirmed, logIndex(5));
   reads.remove(removed);
   reads.loseAll();
   reads.loseAll();
-  reads.confirmed(asked, logIndex(5));
+  reads.confirmed(requested, logIndex(5));
   reads.answerUpTo(logIndex(9));
-  expect(told).toEqual(["asked lost", "confirmed lost"]);
+  expect(events).toEqual(["requested lost", "confirmed lost"]);
 });
 
-test("one that is confirmed while others are answered is answered with them", () => {
-  const { reads, told, add } = bench();
+test("a read that is confirmed while others are being served is served in the same call", () => {
+  const { reads, events, add } = bench();
   const late = add("late");
   const first = reads.add({
     answer: () => reads.confirmed(late, logIndex(5)),
-    lost: () => told.push("lost"),
+    lost: () => events.push("lost"),
   });
   reads.confirmed(first, logIndex(5));
   reads.answerUpTo(logIndex(5));
-  expect(told).toEqual(["late answered"]);
+  expect(events).toEqual(["late served"]);
 });

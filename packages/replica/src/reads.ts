@@ -10,27 +10,27 @@ export interface PendingRead {
 /** The leader's pending reads. */
 export class Reads {
   #nextContext = 1;
-  readonly #asked = new TransientMap<number, PendingRead>();
+  readonly #unconfirmed = new TransientMap<number, PendingRead>();
   /** The confirmed reads that wait for the state machine, ordered by index. */
   readonly #confirmed: { readonly index: LogIndex; readonly read: PendingRead }[] = [];
 
   /** Registers a read and returns the context to pass to Raft. */
   add(read: PendingRead): number {
     const context = this.#nextContext++;
-    this.#asked.set(context, read);
+    this.#unconfirmed.set(context, read);
     return context;
   }
 
   /** Removes a read that Raft rejected. */
   remove(context: number): void {
-    this.#asked.delete(context);
+    this.#unconfirmed.delete(context);
   }
 
   /** Records that Raft confirmed the read, which may be served once `index` is applied. */
   confirmed(context: number, index: LogIndex): void {
-    const read = this.#asked.get(context);
+    const read = this.#unconfirmed.get(context);
     if (read === undefined) return;
-    this.#asked.delete(context);
+    this.#unconfirmed.delete(context);
     this.#confirmed.push({ index, read });
   }
 
@@ -46,8 +46,8 @@ export class Reads {
 
   /** Fails all reads after a step-down. */
   loseAll(): void {
-    const lost = [...this.#asked.values(), ...this.#confirmed.map((each) => each.read)];
-    this.#asked.clear();
+    const lost = [...this.#unconfirmed.values(), ...this.#confirmed.map((each) => each.read)];
+    this.#unconfirmed.clear();
     this.#confirmed.length = 0;
     for (const read of lost) read.lost();
   }

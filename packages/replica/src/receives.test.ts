@@ -12,7 +12,7 @@ function grantIn(replies: readonly EngineReply[]): GrantedOutcome | undefined {
   return reply?.kind === "granted" ? reply.grant : undefined;
 }
 
-describe("a receive that is tried again while its first try is in hand", () => {
+describe("retried receives", () => {
   let bench = new PlayedReceives();
   let first: EngineReply[] = [];
   let second: EngineReply[] = [];
@@ -22,7 +22,7 @@ describe("a receive that is tried again while its first try is in hand", () => {
     second = [];
   });
 
-  test("is one receive: the retry gets what the first try was granted, and keeps it", () => {
+  test("a retry of a proposed receive gets the first attempt's grant and keeps it", () => {
     const ticket = bench.ask(first);
     bench.cancel(ticket);
     bench.ask(second);
@@ -34,7 +34,7 @@ describe("a receive that is tried again while its first try is in hand", () => {
     expect(bench.inFlight).toBe(1);
   });
 
-  test("also while the bodies are being read", () => {
+  test("a retry that arrives while the bodies are being read gets the same grant", () => {
     const ticket = bench.ask(first);
     bench.commit();
     bench.cancel(ticket);
@@ -45,7 +45,7 @@ describe("a receive that is tried again while its first try is in hand", () => {
     expect(bench.inFlight).toBe(1);
   });
 
-  test("an asker of the first try that is still there is told that there is nothing for it", () => {
+  test("the first attempt gets an empty response when a retry replaces it", () => {
     bench.ask(first);
     bench.ask(second);
     bench.commit();
@@ -54,7 +54,7 @@ describe("a receive that is tried again while its first try is in hand", () => {
     expect(grantIn(second)?.count).toBe(1);
   });
 
-  test("waits on when the asker of the first try goes only then", () => {
+  test("a retry keeps waiting when the first attempt is cancelled afterwards", () => {
     bench.ask([]);
     bench.commit();
     bench.read();
@@ -69,7 +69,7 @@ describe("a receive that is tried again while its first try is in hand", () => {
     expect(grantIn(second)?.count).toBe(1);
   });
 
-  test("waits no longer than the retry does, whether it waits or is in the log", () => {
+  test("a retry's wait time applies whether the first attempt is waiting or proposed", () => {
     bench.ask([]);
     bench.commit();
     bench.read();
@@ -86,7 +86,7 @@ describe("a receive that is tried again while its first try is in hand", () => {
     expect(grantIn(second)?.count).toBe(0);
   });
 
-  test("whose answer went out already takes nothing from that answer when its own asker is gone", () => {
+  test("cancelling a retry does not undo a grant that the first attempt delivered", () => {
     bench.ask(first);
     bench.commit();
     bench.read();
@@ -98,7 +98,7 @@ describe("a receive that is tried again while its first try is in hand", () => {
     expect(bench.inFlight).toBe(1);
   });
 
-  test("keeps what it was answered with when the answer to the first try is lost on its way", () => {
+  test("a grant that a retry delivered is not undone when the first response is lost", () => {
     bench.ask(first);
     bench.commit();
     bench.read();
@@ -111,7 +111,7 @@ describe("a receive that is tried again while its first try is in hand", () => {
     expect([lost?.replayed, grantIn(second)?.count, bench.inFlight]).toEqual([false, 1, 1]);
   });
 
-  test("has its bodies read for as long as somebody asks and the messages are held", () => {
+  test("a queued body read becomes obsolete when the caller cancels or the lease expires", () => {
     const ticket = bench.ask(first);
     bench.commit();
     const { isVoid } = bench;
@@ -125,7 +125,7 @@ describe("a receive that is tried again while its first try is in hand", () => {
     expect(isVoid()).toBe(true);
   });
 
-  test("is undone when nobody is left who asks", () => {
+  test("a grant is undone when all attempts are cancelled", () => {
     bench.cancel(bench.ask(first));
     bench.cancel(bench.ask(second));
     bench.commit();
@@ -135,7 +135,7 @@ describe("a receive that is tried again while its first try is in hand", () => {
   });
 });
 
-describe("receives that wait when a send is proposed", () => {
+describe("long polls and sends", () => {
   const waiting = { requestId: NO_REQUEST_ID, waitMs: 1_000 };
   const newBench = (): PlayedReceives => {
     const bench = new PlayedReceives();
@@ -146,7 +146,7 @@ describe("receives that wait when a send is proposed", () => {
     return bench;
   };
 
-  test("as many as it has messages follow it into the log", () => {
+  test("only as many waiting receives as a send has messages are proposed with it", () => {
     const bench = newBench();
     const replies: EngineReply[][] = [[], []];
     for (const each of replies) bench.ask(each, waiting);
@@ -161,7 +161,7 @@ describe("receives that wait when a send is proposed", () => {
     expect(bench.receives.waiting).toBe(1);
   });
 
-  test("also one that comes while the send is being written, once its message is promised to nobody", () => {
+  test("a long poll that arrives while a send is being written is proposed for its unreserved message", () => {
     const bench = newBench();
     const replies: EngineReply[][] = [[], []];
     bench.send([]);
@@ -173,7 +173,7 @@ describe("receives that wait when a send is proposed", () => {
     expect(bench.receives.waiting).toBe(1);
   });
 
-  test("but one that wants an answer at once gets it", () => {
+  test("a short poll does not wait for a send that is being written", () => {
     const bench = newBench();
     const replies: EngineReply[] = [];
     bench.send([]);
@@ -182,7 +182,7 @@ describe("receives that wait when a send is proposed", () => {
     expect(bench.proposed).toEqual(["send"]);
   });
 
-  test("wait on when its message is delayed", () => {
+  test("a send with a delay does not wake waiting receives", () => {
     const bench = newBench();
     bench.ask([], waiting);
     bench.send([], 5_000);
@@ -191,7 +191,7 @@ describe("receives that wait when a send is proposed", () => {
     expect(bench.receives.waiting).toBe(1);
   });
 
-  test("are let go for the next one after one that was lost", () => {
+  test("a lost send does not prevent receives from being proposed with the next send", () => {
     const bench = newBench();
     bench.ask([], waiting);
     const sent: (Outcome | "lost")[] = [];
@@ -208,7 +208,7 @@ describe("receives that wait when a send is proposed", () => {
   });
 });
 
-describe("a receive that gets no message", () => {
+describe("receives without messages", () => {
   const waiting = { requestId: NO_REQUEST_ID, waitMs: 1_000 };
   let bench = new PlayedReceives();
   let replies: EngineReply[] = [];
@@ -222,7 +222,7 @@ describe("a receive that gets no message", () => {
     bench.read();
   };
 
-  test("is answered with nothing, not even of a lease", () => {
+  test("a short poll on an empty queue returns an empty grant", () => {
     takeTheOne();
     bench.ask(replies, { requestId: NO_REQUEST_ID });
     const none = new Float64Array(0);
@@ -246,7 +246,7 @@ describe("a receive that gets no message", () => {
     expect(replies).toEqual([{ kind: "granted", grant, records: [], checked: true }]);
   });
 
-  test("because there is no such queue, or no room to wait, is told so", () => {
+  test("a receive fails if its queue does not exist or too many receives are waiting", () => {
     bench.ask(replies, { ...waiting, queue: queueId(9) });
     expect(replies).toMatchObject([{ outcome: { reason: "queue-not-found" } }]);
     takeTheOne();
@@ -255,7 +255,7 @@ describe("a receive that gets no message", () => {
     expect(replies.slice(1)).toMatchObject([{ kind: "failed", code: "THROTTLED" }]);
   });
 
-  test("because the log did not take it leaves what there is to the next in line", () => {
+  test("a receive whose proposal is lost leaves its message to the next waiting receive", () => {
     bench.paused.set([QUEUE]);
     bench.ask(replies, waiting);
     bench.ask(replies, waiting);
@@ -269,7 +269,7 @@ describe("a receive that gets no message", () => {
     expect(replies).toMatchObject([{ kind: "not-leader" }, { grant: { count: 1 } }]);
   });
 
-  test("yet has the next one, whoever else comes at the moment that it is there", () => {
+  test("a waiting receive gets a message ahead of one that arrives at the same moment", () => {
     bench.paused.set([QUEUE]);
     bench.ask(replies, waiting);
     bench.paused.set([]);
@@ -281,7 +281,7 @@ describe("a receive that gets no message", () => {
     expect([grantIn(replies)?.count, later]).toEqual([1, []]);
   });
 
-  test("because its queue is paused waits for the moment that it is resumed", () => {
+  test("a receive on a paused queue waits until the queue is resumed", () => {
     bench.paused.set([QUEUE]);
     bench.ask(replies, { requestId: NO_REQUEST_ID });
     expect(grantIn(replies)?.count).toBe(0);
@@ -294,7 +294,7 @@ describe("a receive that gets no message", () => {
     expect(bench.proposed).toEqual(["receive"]);
   });
 
-  test("that was on its way waits on, for as long as it has time", () => {
+  test("a proposed receive that is granted nothing waits again until its deadline", () => {
     takeTheOne();
     bench.ask(replies, waiting);
     for (const ms of [999, 1_000]) {
@@ -311,7 +311,7 @@ describe("a receive that gets no message", () => {
     expect(grantIn(replies)?.count).toBe(0);
   });
 
-  test("any more, since it was deleted, does not wait for others in its place", () => {
+  test("a retry whose messages were deleted returns an empty grant instead of waiting", () => {
     takeTheOne();
     bench.delete();
     bench.ask(replies, { waitMs: 1_000 });
@@ -319,7 +319,7 @@ describe("a receive that gets no message", () => {
     expect(grantIn(replies)).toMatchObject({ count: 0, replayed: true });
   });
 
-  test("is sent on when leadership goes, whether it waits or is in the log", () => {
+  test("waiting and proposed receives are redirected on a step-down", () => {
     const proposed: EngineReply[] = [];
     bench.ask(proposed, waiting);
     bench.ask(replies, waiting);
@@ -332,7 +332,7 @@ describe("a receive that gets no message", () => {
   });
 });
 
-test("grants with several tries are forgotten when leadership goes", async () => {
+test("the record of retried grants is freed on a step-down", async () => {
   const bench = new PlayedReceives();
   const { machine } = bench;
   const found: WeakRef<object>[] = [];
@@ -353,7 +353,7 @@ test("grants with several tries are forgotten when leadership goes", async () =>
   expect(found.map((each) => each.deref())).toEqual([undefined]);
 });
 
-describe("the bodies of a grant", () => {
+describe("reading the bodies of a grant", () => {
   let bench = new PlayedReceives();
   let replies: EngineReply[] = [];
   let ticket = bench.ask(replies);
@@ -369,21 +369,27 @@ describe("the bodies of a grant", () => {
     return bench.proposed.includes("undelivered") && bench.inFlight === 0;
   };
 
-  test.each(["failed", "dropped"] as const)("that are %s give the messages back", (how) => {
-    bench.read(how);
-    expect(replies).toMatchObject([{ kind: "failed", code: "UNAVAILABLE" }]);
-    expect(bench.failures).toEqual(how === "failed" ? [FAILED] : []);
-    expect(isUndone()).toBe(true);
-  });
+  test.each(["failed", "dropped"] as const)(
+    "a body read that is %s fails the receive and undoes the grant",
+    (how) => {
+      bench.read(how);
+      expect(replies).toMatchObject([{ kind: "failed", code: "UNAVAILABLE" }]);
+      expect(bench.failures).toEqual(how === "failed" ? [FAILED] : []);
+      expect(isUndone()).toBe(true);
+    },
+  );
 
-  test.each(["read", "dropped"] as const)("that are %s for nobody do, too", (how) => {
-    bench.cancel(ticket);
-    bench.read(how);
-    expect([replies.length, bench.released]).toEqual([0, how === "read" ? 1 : 0]);
-    expect(isUndone()).toBe(true);
-  });
+  test.each(["read", "dropped"] as const)(
+    "a grant is undone if its caller cancelled before the bodies were %s",
+    (how) => {
+      bench.cancel(ticket);
+      bench.read(how);
+      expect([replies.length, bench.released]).toEqual([0, how === "read" ? 1 : 0]);
+      expect(isUndone()).toBe(true);
+    },
+  );
 
-  test("that nobody wants give the messages back once the log takes that", () => {
+  test("a lost undo proposal is retried on the next tick", () => {
     bench.cancel(ticket);
     bench.read();
     bench.lose();
@@ -394,12 +400,12 @@ describe("the bodies of a grant", () => {
     expect(bench.proposed).toEqual(["receive", "undelivered", "undelivered"]);
   });
 
-  test("of which some are lost take no room from others", () => {
+  test("a read that contains lost bodies is released from the response budget", () => {
     bench.read("lost");
     expect([grantIn(replies)?.count, bench.released]).toEqual([0, 1]);
   });
 
-  test("that come from a disk answer in the engine's next turn", () => {
+  test("a disk read completes the receive in the engine's next run", () => {
     bench.turn = [];
     bench.read();
     expect(replies).toHaveLength(0);
@@ -407,7 +413,7 @@ describe("the bodies of a grant", () => {
     expect([grantIn(replies)?.count, bench.released]).toEqual([1, 0]);
   });
 
-  test("are read for others, too, and let go when those had them", () => {
+  test("bodies read for an inspection are released after the callback", () => {
     const seen: (number | undefined)[] = [];
     for (const how of ["read", "failed", "dropped"] as const) {
       const refs = [{ entry: logIndex(2), offset: 0 }];
@@ -421,7 +427,7 @@ describe("the bodies of a grant", () => {
   });
 });
 
-test("a message whose body no node has is leased from its grant on, however long the search took", () => {
+test("the hold time of a lost body includes the time spent reading it", () => {
   const sift = vi.spyOn(LostBodies.prototype, "sift");
   const bench = new PlayedReceives();
   bench.ask([]);
@@ -434,7 +440,7 @@ test("a message whose body no node has is leased from its grant on, however long
   expect(passedMs).toBe(3_000);
 });
 
-test("messages that one receive has room for are promised to no other", () => {
+test("the messages reserved for one receive are not reserved for another", () => {
   const bench = new PlayedReceives();
   const waiting = { requestId: NO_REQUEST_ID, waitMs: 1_000 };
   bench.send([]);
@@ -451,7 +457,7 @@ test("messages that one receive has room for are promised to no other", () => {
 test.each<[string, (key: Uint8Array) => Parameters<PlayedReceives["ask"]>[1]]>([
   ["requests whose ids", (hash) => ({ requestId: { kind: "hash", hash }, waitMs: 1_000 })],
   ["attempts whose keys", (attemptKey) => ({ attemptKey, waitMs: 1_000 })],
-])("%s differ in one byte are two, equal ones are one", (_what, named) => {
+])("%s differ in one byte are distinct, and equal ones are retries", (_what, named) => {
   const bench = new PlayedReceives();
   const { hash } = TRY_AGAIN;
   bench.ask([], named(hash));
@@ -463,7 +469,7 @@ test.each<[string, (key: Uint8Array) => Parameters<PlayedReceives["ask"]>[1]]>([
   expect([bench.receives.waiting, replies.length]).toEqual([4, 1]);
 });
 
-test("an asker that goes takes no receive with him but his own", () => {
+test("cancelling a finished or replaced receive does not affect other receives", () => {
   const bench = new PlayedReceives();
   const named = (byte: number, waitMs: number): Parameters<PlayedReceives["ask"]>[1] => ({
     requestId: { kind: "hash", hash: TRY_AGAIN.hash.with(0, byte) },

@@ -68,9 +68,9 @@ export class Receives {
   readonly #byRequest = new TransientMap<string, Receive>();
   readonly #woken = new Set<QueueId>();
   /** The grants whose undo proposal was lost. They are retried on the next tick. */
-  #refused: GrantedOutcome[] = [];
-  readonly #handOvers = new GrantOwnership();
-  readonly #asked = new AskedTimes();
+  #undoRetries: GrantedOutcome[] = [];
+  readonly #ownership = new GrantOwnership();
+  readonly #lastReceives = new AskedTimes();
   #serial = 0;
   #nowMs: MonotonicMs = monotonic(0);
 
@@ -91,7 +91,7 @@ export class Receives {
 
   /** Returns when the queue's last receive arrived, or undefined if none did since this node became leader. */
   askedMs(queue: QueueId): MonotonicMs | undefined {
-    return this.#asked.of(queue);
+    return this.#lastReceives.of(queue);
   }
 
   /** Reads bodies for an inspection, within the response budget. `done` receives undefined if the read fails. */
@@ -118,11 +118,11 @@ export class Receives {
     if (request.waitMs === 0) this.wake(request.nowMs);
     const machine = this.#outside.machine();
     const { queue, maxMessages } = request;
-    this.#asked.note(queue, request.nowMs, machine);
+    this.#lastReceives.note(queue, request.nowMs, machine);
     const attempt = attemptKeyBytes(request.command);
     const requestKey = requestKeyOf(request.command, { queue, attempt });
     const deadlineMs = monotonic(request.nowMs + request.waitMs);
-    if (this.#takeOver(requestKey, ticket, deadlineMs)) return;
+    if (this.#attachRetry(requestKey, ticket, deadlineMs)) return;
     this.#serial += 1;
     const waiter: Waiter = {
       queue,
@@ -138,25 +138,25 @@ export class Receives {
     const receive: Receive = { ticket, command, maxMessages, requestKey, untilMs, waiter };
     // A short poll does not wait for a send that is still being written.
     const coming = request.waitMs > 0 ? this.#waiters.coming(queue) : 0;
-    const isLeft = !this.#outside.paused.has(queue) && !this.#isForOthers(queue);
-    const available = isLeft ? machine.receivable(queue) + coming : 0;
+    const isUnclaimed = !this.#outside.paused.has(queue) && !this.#isDueToWaiters(queue);
+    const available = isUnclaimed ? machine.receivable(queue) + coming : 0;
     const isKnown = machine.isKnownRequest(command);
     const before = isKnown ? machine.grantOfRequest(command) : undefined;
-    if (before !== undefined) this.#handOvers.share(queue, before, machine);
+    if (before !== undefined) this.#ownership.share(queue, before, machine);
     const isRetry = isKnown || (attempt !== undefined && machine.isKnownAttempt(queue, attempt));
     // A retry goes through the log even if nothing is available, because the messages granted to it are in flight.
     if (available > this.#waiters.promised(queue) || isRetry) {
-      this.#keep(receive);
+      this.#register(receive);
       this.#waiters.promise(waiter, available);
       this.#propose(receive);
     } else if (machine.describe(queue) === undefined) {
       ticket.reply(notFound());
     } else if (request.waitMs === 0) {
-      ticket.reply(nothing(queue));
+      ticket.reply(emptyGrant(queue));
     } else if (this.#waiters.full) {
-      ticket.reply(failure("THROTTLED", "too many receives are waiting: try again shortly"));
+      ticket.reply(failure("THROTTLED", "too many receives are waiting: retry shortly"));
     } else {
-      this.#keep(receive);
+      this.#register(receive);
       this.#waiters.wait(waiter);
     }
   }
@@ -167,12 +167,12 @@ export class Receives {
    * same leases. An attempt that is only waiting for messages is ended instead, since the retry may have a different
    * wait time. Returns true if the retry was attached.
    */
-  #takeOver(requestKey: string | undefined, ticket: Ticket, untilMs: MonotonicMs): boolean {
+  #attachRetry(requestKey: string | undefined, ticket: Ticket, untilMs: MonotonicMs): boolean {
     const receive = requestKey === undefined ? undefined : this.#byRequest.get(requestKey);
     if (receive === undefined) return false;
     const { ticket: earlier, waiter } = receive;
     if (this.#waiters.cancel(waiter)) {
-      this.#answer(waiter, nothing(waiter.queue));
+      this.#reply(waiter, emptyGrant(waiter.queue));
       return false;
     }
     receive.untilMs = untilMs;
@@ -180,7 +180,7 @@ export class Receives {
     receive.ticket = ticket;
     ticket.receive = waiter.serial;
     if (!earlier.cancelled) {
-      earlier.reply(nothing(waiter.queue));
+      earlier.reply(emptyGrant(waiter.queue));
     }
     return true;
   }
@@ -227,7 +227,7 @@ export class Receives {
       // Delete it first, because the steps below may mark the queue again.
       this.#woken.delete(queue);
       if (this.#waiters.isAwaited(queue) && machine.attributes(queue) === undefined) {
-        for (const waiter of this.#waiters.takeAllOf(queue)) this.#answer(waiter, notFound());
+        for (const waiter of this.#waiters.takeAllOf(queue)) this.#reply(waiter, notFound());
       }
       while (!this.#outside.paused.has(queue)) {
         const available = machine.receivable(queue) + this.#waiters.coming(queue);
@@ -244,30 +244,30 @@ export class Receives {
   }
 
   /** Returns true if the queue's messages are due to the waiting receives, which get them in the next iteration. */
-  #isForOthers(queue: QueueId): boolean {
+  #isDueToWaiters(queue: QueueId): boolean {
     this.#takeResumed();
     return this.#woken.has(queue) && this.#waiters.isAwaited(queue);
   }
 
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    for (const grant of this.#refused.splice(0)) this.undo(grant);
+    for (const grant of this.#undoRetries.splice(0)) this.undo(grant);
     for (;;) {
       const waiter = this.#waiters.takeExpired(nowMs);
       if (waiter === undefined) return;
-      this.#answer(waiter, nothing(waiter.queue));
+      this.#reply(waiter, emptyGrant(waiter.queue));
     }
   }
 
   /** Drops a waiting receive whose caller has gone. */
   cancel(ticket: Ticket): void {
     const receive = this.#bySerial.get(ticket.receive);
-    if (receive !== undefined && this.#waiters.cancel(receive.waiter)) this.#forget(receive);
+    if (receive !== undefined && this.#waiters.cancel(receive.waiter)) this.#unregister(receive);
   }
 
   /** Ends every waiting receive with an empty response. */
   endAll(): void {
-    for (const waiter of this.#waiters.takeAll()) this.#answer(waiter, nothing(waiter.queue));
+    for (const waiter of this.#waiters.takeAll()) this.#reply(waiter, emptyGrant(waiter.queue));
   }
 
   /** Redirects all waiting receives to the next leader after a step-down. */
@@ -275,54 +275,54 @@ export class Receives {
     for (const waiter of this.#waiters.takeAll()) {
       const receive = this.#bySerial.get(waiter.serial);
       if (receive === undefined) continue;
-      this.#forget(receive);
+      this.#unregister(receive);
       receive.ticket.reply({ kind: "not-leader", leader });
     }
     this.#woken.clear();
-    this.#refused = [];
-    this.#handOvers.clear();
-    this.#asked.clear();
+    this.#undoRetries = [];
+    this.#ownership.clear();
+    this.#lastReceives.clear();
   }
 
-  #keep(receive: Receive): void {
+  #register(receive: Receive): void {
     this.#bySerial.set(receive.waiter.serial, receive);
     receive.ticket.receive = receive.waiter.serial;
     if (receive.requestKey !== undefined) this.#byRequest.set(receive.requestKey, receive);
   }
 
-  #forget(receive: Receive): void {
+  #unregister(receive: Receive): void {
     this.#bySerial.delete(receive.waiter.serial);
     receive.ticket.receive = 0;
     if (receive.requestKey !== undefined) this.#byRequest.delete(receive.requestKey);
   }
 
   /** Replies to a receive that has been removed from its wait queue. */
-  #answer(waiter: Waiter, reply: EngineReply): void {
+  #reply(waiter: Waiter, reply: EngineReply): void {
     const receive = this.#bySerial.get(waiter.serial);
     if (receive === undefined) return;
-    this.#forget(receive);
+    this.#unregister(receive);
     receive.ticket.reply(reply);
   }
 
   #propose(receive: Receive): void {
     this.#outside.propose(receive.command, receive.maxMessages, {
-      settled: (outcome) => this.#settled(receive, outcome),
+      settled: (outcome) => this.#onApplied(receive, outcome),
       lost: () => {
         this.#waiters.settle(receive.waiter);
         // This node may remain leader, in which case the reserved messages are available to other receives.
         this.#woken.add(receive.waiter.queue);
-        this.#forget(receive);
+        this.#unregister(receive);
         receive.ticket.reply({ kind: "not-leader", leader: 0 });
       },
     });
   }
 
-  #settled(receive: Receive, outcome: Outcome): void {
+  #onApplied(receive: Receive, outcome: Outcome): void {
     const { waiter } = receive;
     this.#waiters.settle(waiter);
     this.#woken.add(waiter.queue);
     if (outcome.kind !== "granted") {
-      this.#forget(receive);
+      this.#unregister(receive);
       receive.ticket.reply({ kind: "outcome", outcome });
       return;
     }
@@ -335,7 +335,7 @@ export class Receives {
       receive.waiter = { ...waiter, deadlineMs: untilMs };
       this.#waiters.putBack(receive.waiter);
     } else {
-      this.#forget(receive);
+      this.#unregister(receive);
       receive.ticket.reply({ kind: "granted", grant: outcome, records: [], checked: true });
     }
   }
@@ -343,7 +343,7 @@ export class Receives {
   /** Reads the bodies and replies. The receive stays registered until then, so that a retry can attach to it. */
   #deliver(receive: Receive, grant: GrantedOutcome): void {
     if (receive.ticket.cancelled) {
-      this.#forget(receive);
+      this.#unregister(receive);
       this.undo(grant);
       return;
     }
@@ -355,12 +355,17 @@ export class Receives {
     const grantedMs = this.#nowMs;
     let returned = false;
     const read = (result: Parameters<Parameters<ReadAnswer>[1]>[0]): void => {
-      const answer = (): void => {
-        this.#forget(receive);
+      const respond = (): void => {
+        this.#unregister(receive);
         const { ticket } = receive;
         if (!result.ok) {
           this.undo(grant);
-          ticket.reply(failure("UNAVAILABLE", "the bodies cannot be read here: try again"));
+          ticket.reply(
+            failure(
+              "UNAVAILABLE",
+              "the leader could not read the message bodies: retry the request",
+            ),
+          );
           this.#outside.failed(result.failure);
         } else if (ticket.cancelled) {
           this.#outside.released(result.value);
@@ -375,16 +380,21 @@ export class Receives {
         }
       };
       // The store completes a cached read synchronously. A disk read completes outside a run and must be deferred.
-      if (returned) this.#outside.later(answer);
-      else answer();
+      if (returned) this.#outside.later(respond);
+      else respond();
     };
     this.#outside.readAnswer(refs, read, {
       isVoid: () => receive.ticket.cancelled || !this.#isHeld(grant),
       dropped: () => {
-        this.#forget(receive);
+        this.#unregister(receive);
         this.undo(grant);
         if (receive.ticket.cancelled) return;
-        receive.ticket.reply(failure("UNAVAILABLE", "larger answers took too long: try again"));
+        receive.ticket.reply(
+          failure(
+            "UNAVAILABLE",
+            "the lease expired while waiting for memory behind larger responses: retry the request",
+          ),
+        );
       },
     });
     returned = true;
@@ -404,7 +414,7 @@ export class Receives {
     const at = { machine: this.#outside.machine(), ledSince: this.#outside.ledSince() };
     return leases.sequences.every((number, i) => {
       const lease = { sequence: sequence(number), token: fencingToken(leases.tokens[i] ?? 0) };
-      return this.#handOvers.mayUndo(queue, lease, at);
+      return this.#ownership.mayUndo(queue, lease, at);
     });
   }
 
@@ -417,7 +427,7 @@ export class Receives {
     if (grant.replayed || !this.mayGiveBack(grant.queueId, grant)) return;
     this.#outside.propose(giveBackCommand(grant), grant.count, {
       settled: () => undefined,
-      lost: () => this.#refused.push(grant),
+      lost: () => this.#undoRetries.push(grant),
     });
   }
 }
@@ -447,7 +457,7 @@ function notFound(): EngineReply {
 }
 
 /** Builds an empty response. */
-function nothing(queue: QueueId): Granted {
+function emptyGrant(queue: QueueId): Granted {
   const grant: GrantedOutcome = {
     kind: "granted",
     queueId: queue,

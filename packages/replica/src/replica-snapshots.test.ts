@@ -69,7 +69,7 @@ function follow(
   expect(until()).toBe(true);
 }
 
-describe("a state that takes the place of a follower's own", () => {
+describe("an installed snapshot", () => {
   const leader = offering();
   const follower = new PlayedReplica(3);
   follower.hearEntries(1_024);
@@ -79,14 +79,14 @@ describe("a state that takes the place of a follower's own", () => {
   follower.log.length = 0;
   follow(leader, follower, () => follower.replica.machine.describe(QUEUE)?.available === 12);
 
-  test("has its time, and ends a checkpoint of the one before", () => {
+  test("installing a snapshot advances cluster time and ends any checkpoint of the old state", () => {
     const { machine, raft } = follower.replica;
     expect(follower.replica.clusterNow(follower.now)).toBeGreaterThanOrEqual(machine.now);
     expect(raft.status().applied).toBe(machine.appliedIndex);
     expect(follower.log).toContain("checkpointing false");
   });
 
-  test("has the others asked again for the requests before it, and compared with nothing earlier", () => {
+  test("installing a snapshot restarts the deduplication sync and drops the old state hashes", () => {
     expect(follower.log).not.toContain("which ages to 2");
     follower.pass(1_000);
     expect(follower.log).toContain("which ages to 2");
@@ -96,13 +96,13 @@ describe("a state that takes the place of a follower's own", () => {
     expect(follower.log.join()).not.toContain("fatal");
   });
 
-  test("gives way to a later one in its turn", () => {
+  test("an installed snapshot can be replaced by a later one", () => {
     const available = (): number => follower.replica.machine.describe(QUEUE)?.available ?? 0;
     follow(offering(14), follower, () => available() === 14);
   });
 });
 
-test("a state that can't be installed leaves the follower as it was, and it says why", () => {
+test("a failed snapshot installation is reported and leaves the follower's state unchanged", () => {
   const leader = offering();
   const follower = new PlayedReplica(3);
   follower.disk.fault = (_request, path) =>
@@ -113,7 +113,7 @@ test("a state that can't be installed leaves the follower as it was, and it says
   expect(follower.replica.machine.appliedIndex).toBe(3);
 });
 
-test("a state that is being loaded is not overtaken by the one before when it is offered again", () => {
+test("no checkpoint of the old state starts if a snapshot is offered again while it is being loaded", () => {
   const leader = offering();
   const follower = new PlayedReplica(3, { limits: { checkpointEveryBytes: 0 } });
   follower.isLoadingSlow = true;
@@ -129,7 +129,7 @@ test("a state that is being loaded is not overtaken by the one before when it is
   expect(follower.log).not.toContain("checkpointing true");
 });
 
-test("a replica that starts anew knows the time of its checkpoint", () => {
+test("a restarted replica's cluster time is at least that of its checkpoint", () => {
   const before = new PlayedReplica(1, { limits: { checkpointEveryBytes: 1 } });
   before.lead();
   before.pass(1_000);
@@ -142,7 +142,7 @@ test("a replica that starts anew knows the time of its checkpoint", () => {
   expect(replica.clusterNow(now)).toBeGreaterThanOrEqual(replica.machine.now);
 });
 
-test("a leader ends when its disk refuses to read what a follower lacks", () => {
+test("a leader stops if it cannot read the entries that a follower needs", () => {
   const it = new PlayedReplica(3, { raft: { tailBytesMax: 0 } });
   it.lead([two]);
   for (let i = 0; i < 6; i++) {
@@ -154,7 +154,7 @@ test("a leader ends when its disk refuses to read what a follower lacks", () => 
   expect(it.log.find((line) => line.startsWith("fatal"))).toMatch(/^fatal storage: .*broken/);
 });
 
-test("offers end with leadership", () => {
+test("a leader stops offering snapshots when it steps down", () => {
   const leader = offering();
   const [offer] = leader.snapshots.splice(0);
   expect(offer).toMatchObject({ to: three, message: { kind: "offer" } });
@@ -167,7 +167,7 @@ test("offers end with leadership", () => {
 });
 
 /** Corrupts one byte of this text in the WAL. */
-function damage({ disk }: PlayedReplica, text: string): void {
+function corrupt({ disk }: PlayedReplica, text: string): void {
   const log = disk.contents("wal/0000000001.seg");
   const at = Buffer.from(log.buffer, log.byteOffset, log.length).indexOf(text);
   expect(at).toBeGreaterThan(0);
@@ -176,7 +176,10 @@ function damage({ disk }: PlayedReplica, text: string): void {
 
 describe("a message whose body is lost", () => {
   /** Creates a leader on which a receive has just found a lost body. */
-  function met(size: number): { readonly it: PlayedReplica; available(): number | undefined } {
+  function withLostBody(size: number): {
+    readonly it: PlayedReplica;
+    available(): number | undefined;
+  } {
     const it = new PlayedReplica(size);
     it.lead();
     const ask = (request: EngineRequest): readonly EngineReply[] => {
@@ -187,7 +190,7 @@ describe("a message whose body is lost", () => {
     ask(createOf(QUEUE, "orders"));
     ask({ kind: "command", command: textOf(QUEUE, ["a message"], { crc32 }) });
     for (let i = 0; i < 6; i++) ask(sendOf(queueId(9), 20_000));
-    damage(it, "a message");
+    corrupt(it, "a message");
     expect(ask(receiveOf(QUEUE))).toMatchObject([{ kind: "granted", grant: { count: 0 } }]);
     expect(it.replica.lost.count).toBe(1);
     const available = (): number | undefined => it.replica.machine.describe(QUEUE)?.available;
@@ -195,13 +198,13 @@ describe("a message whose body is lost", () => {
     return { it, available };
   }
 
-  test("is there again before its lease ends", () => {
-    const { it, available } = met(1);
+  test("a lost message becomes available again before its lease expires", () => {
+    const { it, available } = withLostBody(1);
     expect(it.pass(25_000, () => available() === 1)).toBe(true);
   });
 
-  test("is held for all of its lease once another node led: that may have given it to the client", () => {
-    const { it, available } = met(3);
+  test("a lost message stays leased after a leader change, because another leader may have delivered it", () => {
+    const { it, available } = withLostBody(3);
     const at = term(it.replica.role.term + 1);
     it.hear({ kind: "heartbeat", from: two, to: one, term: at, commit: logIndex(0), round: 0 });
     expect(it.replica.isLeader).toBe(false);

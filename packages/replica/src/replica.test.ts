@@ -26,14 +26,14 @@ const READ = { kind: "describe", queueId: QUEUE } as const;
 function leading(...how: ConstructorParameters<typeof PlayedReplica>): PlayedReplica {
   const it = new PlayedReplica(...how);
   it.lead();
-  expect(answerOf(it, createOf(QUEUE, "orders"))).toMatchObject({ outcome: { kind: "done" } });
+  expect(replyTo(it, createOf(QUEUE, "orders"))).toMatchObject({ outcome: { kind: "done" } });
   it.passAgreed(200);
   it.log.length = 0;
   return it;
 }
 
 /** Submits a request, lets the peers acknowledge everything, and returns the reply. */
-function answerOf(it: PlayedReplica, request: EngineRequest): EngineReply | undefined {
+function replyTo(it: PlayedReplica, request: EngineRequest): EngineReply | undefined {
   const { replies } = it.ask(request);
   it.agree();
   return replies[0];
@@ -44,12 +44,12 @@ function heartbeat(from: NodeId, at: Term): RaftMessage {
 }
 
 /** Returns the kinds of the messages sent to `peer` since the last call. */
-function saidTo(it: PlayedReplica, peer: NodeId): string[] {
+function sentTo(it: PlayedReplica, peer: NodeId): string[] {
   return it.sent.splice(0).flatMap(({ message }) => (message.to === peer ? message.kind : []));
 }
 
 describe("a leader", () => {
-  test("knows what a majority had from its log, before that is committed", () => {
+  test("a leader records a match vector as soon as it is durable, before it is committed", () => {
     const it = leading(3);
     it.passAgreed(1_000);
     const { lastIndex } = it;
@@ -58,19 +58,19 @@ describe("a leader", () => {
     expect(it.replica.raft.recordedMatches().map(({ match }) => match)).toContain(lastIndex);
   });
 
-  test("tells its store and its host that it leads, and that it leads no more", () => {
+  test("a replica notifies its store and its host when it gains and loses leadership", () => {
     const it = new PlayedReplica(3);
     const setLeading = vi.spyOn(it.storage.group(GROUP), "setLeading");
     it.lead();
     const at = it.replica.role.term;
     expect([setLeading.mock.lastCall, it.log.includes("leader")]).toEqual([[true, at], true]);
     it.passAgreed(2_000);
-    expect(it.log, "it wrote down what time it is").toContain("anchor");
+    expect(it.log, "the clock anchor was written").toContain("anchor");
     it.hear(heartbeat(two, term(at + 1)));
     expect([setLeading.mock.lastCall, it.log.at(-1)]).toEqual([[false, at + 1], "follower"]);
   });
 
-  test("steps aside when its disk has not answered for too long, and no sooner", () => {
+  test("a leader reports a slow disk only after slowSyncMs", () => {
     const it = leading(3);
     it.isDiskStuck = true;
     it.ask(createOf(queueId(2), "later"));
@@ -80,21 +80,21 @@ describe("a leader", () => {
     expect(it.log).toContain("slow disk");
   });
 
-  test("gives the copying for a checkpoint the turns that it is given", () => {
+  test("pump passes its byte limit to the store", () => {
     const it = leading(1);
     const pump = vi.spyOn(it.storage.group(GROUP), "pump");
     it.replica.pump(77);
     expect(pump.mock.calls).toEqual([[77]]);
   });
 
-  test("writes nothing while nothing happens", () => {
+  test("an idle leader writes no entries", () => {
     const it = leading(3);
     const { lastIndex } = it;
     it.passAgreed(1_000);
     expect(it.lastIndex).toBe(lastIndex);
   });
 
-  test("names a process start of another node in its log at once, and once", () => {
+  test("a leader logs a peer's restart immediately and only once", () => {
     const it = leading(3);
     const { lastIndex } = it;
     it.restart(two, 9);
@@ -104,7 +104,7 @@ describe("a leader", () => {
     expect(recorded.find(({ node }) => node === two)?.boot).toBe(9);
   });
 
-  test("names it once, however long its disk and the others take", () => {
+  test("a leader logs a peer's restart only once even if the entry is slow to commit", () => {
     const it = leading(5);
     const { lastIndex } = it;
     it.isDiskStuck = true;
@@ -115,7 +115,7 @@ describe("a leader", () => {
     expect(it.lastIndex).toBe(lastIndex + 1);
   });
 
-  test("names it, too, when it leads on after nobody took over", () => {
+  test("a leader logs a peer's restart after a failed leadership transfer", () => {
     const it = leading(3);
     expect(it.replica.raft.transferLeadership(two).ok).toBe(true);
     it.restart(two, 9);
@@ -125,7 +125,7 @@ describe("a leader", () => {
     expect(recorded.find(({ node }) => node === two)?.boot).toBe(9);
   });
 
-  test("answers a read once the others say that it leads still, without writing", () => {
+  test("a read is served after a heartbeat round without writing an entry", () => {
     const it = leading(3);
     const { lastIndex } = it;
     const { replies } = it.ask(READ);
@@ -135,7 +135,7 @@ describe("a leader", () => {
     expect(it.lastIndex).toBe(lastIndex);
   });
 
-  test("ends a receive that waited for long enough", () => {
+  test("a long poll returns an empty grant when its wait time expires", () => {
     const it = leading(1);
     const { replies } = it.ask(receiveOf(QUEUE, 500));
     it.pass(490);
@@ -145,23 +145,23 @@ describe("a leader", () => {
   });
 
   test.each<[string, (it: PlayedReplica, nowMs: MonotonicMs) => void]>([
-    ["time passes", (it, nowMs) => it.replica.tick(nowMs, it.wall)],
-    ["it works", (it, nowMs) => void it.replica.run(nowMs, it.wall)],
+    ["a tick", (it, nowMs) => it.replica.tick(nowMs, it.wall)],
+    ["a run", (it, nowMs) => void it.replica.run(nowMs, it.wall)],
     [
-      "a peer speaks",
+      "a Raft message",
       (it, nowMs) => {
         const nothing = { clusterTime: undefined, reckoned: undefined };
         it.replica.onMessage(heartbeat(two, term(0)), nothing, nowMs);
       },
     ],
     [
-      "a peer asks for a part of a snapshot",
+      "a snapshot chunk request",
       (it, nowMs) => {
         const want = { kind: "want", id: new Uint8Array(16), piece: 0 } as const;
         it.replica.onSnapshotMessage(two, want, nowMs);
       },
     ],
-  ])("knows what time it is when a receive comes, after %s", (_, happens) => {
+  ])("a long poll's deadline counts from the time of %s", (_, happens) => {
     const it = leading(1);
     happens(it, monotonic(it.now + 100));
     const { replies } = it.ask(receiveOf(QUEUE, 500));
@@ -171,7 +171,7 @@ describe("a leader", () => {
     expect(replies).toHaveLength(1);
   });
 
-  test("tells a receive that waits when its queue is gone", () => {
+  test("a long poll fails when its queue is deleted", () => {
     const it = leading(1);
     const { replies } = it.ask(receiveOf(QUEUE, 5_000));
     const about = { requestId: NO_REQUEST_ID, queueId: QUEUE };
@@ -179,13 +179,14 @@ describe("a leader", () => {
     expect(replies).toMatchObject([{ outcome: { reason: "queue-not-found" } }]);
   });
 
-  test("takes back a grant that nobody took, and does nothing about one of nothing", () => {
+  test("undo makes a grant's messages available again and ignores an empty grant", () => {
     const it = leading(1);
-    answerOf(it, sendOf(QUEUE));
+    replyTo(it, sendOf(QUEUE));
     const { lastIndex } = it;
-    const granted = answerOf(it, receiveOf(QUEUE));
-    const empty = answerOf(it, receiveOf(QUEUE));
-    if (granted?.kind !== "granted" || empty?.kind !== "granted") throw new Error("no grants");
+    const granted = replyTo(it, receiveOf(QUEUE));
+    const empty = replyTo(it, receiveOf(QUEUE));
+    if (granted?.kind !== "granted" || empty?.kind !== "granted")
+      throw new Error("expected two grants");
     it.replica.undo(empty.grant);
     it.run();
     expect(it.lastIndex).toBe(lastIndex + 1);
@@ -194,9 +195,9 @@ describe("a leader", () => {
     expect(it.replica.machine.describe(QUEUE)?.available).toBe(1);
   });
 
-  test("grants nothing to who is gone, though the receive is in its log", () => {
+  test("a receive that is cancelled after it was proposed is undone", () => {
     const it = leading(3);
-    answerOf(it, sendOf(QUEUE));
+    replyTo(it, sendOf(QUEUE));
     const { replies, ticket } = it.ask(receiveOf(QUEUE));
     it.replica.cancel(ticket);
     it.agree();
@@ -204,25 +205,25 @@ describe("a leader", () => {
     expect(it.replica.machine.describe(QUEUE)?.available).toBe(1);
   });
 
-  test("hands on what it is asked while another one is to take over", () => {
+  test("a leader redirects requests during a leadership transfer", () => {
     const it = leading(3);
     it.replica.raft.stepDownFor("shutdown");
     expect(it.ask(sendOf(QUEUE)).replies).toMatchObject([{ kind: "not-leader" }]);
   });
 
-  test("hands on all that it has in hand when another one leads", () => {
+  test("a leader redirects all requests in flight when it is deposed", () => {
     const it = leading(3);
-    const asked = [createOf(queueId(2), "bills"), READ, receiveOf(QUEUE, 9_000)].map((each) =>
+    const requests = [createOf(queueId(2), "bills"), READ, receiveOf(QUEUE, 9_000)].map((each) =>
       it.ask(each),
     );
-    expect(asked.flatMap(({ replies }) => replies)).toEqual([]);
+    expect(requests.flatMap(({ replies }) => replies)).toEqual([]);
     it.hear(heartbeat(two, term(it.replica.role.term + 1)));
-    expect(asked.map(({ replies }) => replies)).toMatchObject(
-      asked.map(() => [{ kind: "not-leader", leader: two }]),
+    expect(requests.map(({ replies }) => replies)).toMatchObject(
+      requests.map(() => [{ kind: "not-leader", leader: two }]),
     );
   });
 
-  test("sends a follower that is far behind what only its disk has", () => {
+  test("a leader replicates entries from disk to a follower that is behind its cache", () => {
     const it = new PlayedReplica(3, { raft: { tailBytesMax: 0 } });
     it.lead([two]);
     it.passAgreed(500, [two]);
@@ -232,20 +233,20 @@ describe("a leader", () => {
   });
 });
 
-describe("commands that a leader is given", () => {
-  test("while a write is under way go into the next one together", () => {
+describe("command batching", () => {
+  test("commands that arrive during a write are batched into the next entry", () => {
     const it = leading(1);
     const { lastIndex } = it;
     it.isDiskStuck = true;
-    const asked = [1, 2, 3].map(() => it.ask(sendOf(QUEUE)));
+    const requests = [1, 2, 3].map(() => it.ask(sendOf(QUEUE)));
     expect(it.lastIndex).toBe(lastIndex + 1);
     it.isDiskStuck = false;
     it.run();
     expect(it.lastIndex).toBe(lastIndex + 2);
-    expect(asked.map(({ replies }) => replies.length)).toEqual([1, 1, 1]);
+    expect(requests.map(({ replies }) => replies.length)).toEqual([1, 1, 1]);
   });
 
-  test("are written at once when they are many, and in entries of a quarter MiB", () => {
+  test("a batch is proposed during a write once it reaches 256 KiB", () => {
     const it = leading(1);
     const { lastIndex } = it;
     it.isDiskStuck = true;
@@ -260,16 +261,16 @@ describe("commands that a leader is given", () => {
     expect(it.lastIndex).toBe(lastIndex + 4);
   });
 
-  test("are all carried out, however much they are", () => {
+  test("commands larger than a batch are all executed", () => {
     const it = leading(1);
     it.isDiskStuck = true;
-    const asked = [1, 2, 3, 4, 5].map(() => it.ask(sendOf(QUEUE, 600_000)));
+    const requests = [1, 2, 3, 4, 5].map(() => it.ask(sendOf(QUEUE, 600_000)));
     it.isDiskStuck = false;
     it.run();
-    expect(asked.map(({ replies }) => replies.length)).toEqual([1, 1, 1, 1, 1]);
+    expect(requests.map(({ replies }) => replies.length)).toEqual([1, 1, 1, 1, 1]);
   });
 
-  test("are answered, and seen by reads, when a majority has them; on a full disk only once this node does", () => {
+  test("a command completes once a quorum has it, but on a full disk only once the leader has it too", () => {
     for (const isFull of [false, true]) {
       const it = leading(3);
       it.isDiskStuck = true;
@@ -319,7 +320,7 @@ describe("a new leader", () => {
   }
   const timeOf = (it: PlayedReplica): number => it.replica.clusterNow(it.now);
 
-  test("serves those who came early once the others said how much time has passed", () => {
+  test("a new leader serves early requests once a majority agrees on the elapsed time", () => {
     const { it, replies } = elected();
     it.pass(50);
     it.agree(it.others, HOUR);
@@ -327,14 +328,14 @@ describe("a new leader", () => {
     expect(timeOf(it)).toBeGreaterThanOrEqual(3_600_000);
   });
 
-  test("does not wait for long, and believes no single one", () => {
+  test("a new leader stops waiting after a second and ignores a single node's estimate", () => {
     const { it, replies } = elected();
     it.passAgreed(200, [two]);
     expect(replies).toMatchObject([{ kind: "found" }]);
     expect(timeOf(it)).toBeLessThan(60_000);
   });
 
-  test("tells the others the time with all that it says", () => {
+  test("every message from the leader carries its cluster time", () => {
     const it = leading(3);
     it.ask(sendOf(QUEUE));
     expect(it.sent.length).toBeGreaterThan(0);
@@ -345,7 +346,7 @@ describe("a new leader", () => {
 });
 
 describe("a follower", () => {
-  test("knows the time of its leader, and of no earlier one", () => {
+  test("a follower tracks its leader's time and ignores that of earlier leaders", () => {
     const it = new PlayedReplica(3);
     const now = (): number => it.replica.clusterNow(it.now);
     it.hear(heartbeat(two, term(3)), { clusterTime: clusterTime(5_000) });
@@ -361,7 +362,7 @@ describe("a follower", () => {
     expect(now()).toBe(9_000);
   });
 
-  test("tells a new leader, and nobody else, what time it was with the last one", () => {
+  test("a follower sends the previous leader's time only to the new leader", () => {
     const it = new PlayedReplica(3);
     it.hear(heartbeat(two, term(3)), { clusterTime: clusterTime(900_000) });
     it.hear(heartbeat(three, term(4)), { clusterTime: clusterTime(5_000) });
@@ -380,56 +381,59 @@ describe("a follower", () => {
     ]);
   });
 
-  test("wants to lead at once when its leader's connection breaks", () => {
+  test("a follower starts a pre-vote immediately when its leader's connection closes", () => {
     const it = new PlayedReplica(3);
     it.hear(heartbeat(two, term(3)));
-    saidTo(it, three);
+    sentTo(it, three);
     it.replica.peerDown(three, it.now);
     it.run();
-    expect(saidTo(it, three)).toEqual([]);
+    expect(sentTo(it, three)).toEqual([]);
     it.replica.peerDown(two, it.now);
     it.run();
-    expect(saidTo(it, three)).toEqual(["pre-vote-request"]);
+    expect(sentTo(it, three)).toEqual(["pre-vote-request"]);
   });
 
   test.each([
     [2, true],
     [1, false],
-  ])("votes for an old copy of a disk with %i entries: %s", (bootLastIndex, isGranted) => {
-    const it = new PlayedReplica(3);
-    it.hearEntries(2);
-    const old = { node: three, incarnation: incarnation(1), boot: 5, match: logIndex(2) };
-    const vector = [old, { ...old, node: two }];
-    const last = { index: logIndex(3), term: term(1) };
-    // The entry with the vector is not committed.
-    it.hear({
-      kind: "append-request",
-      ...{ from: two, to: one, term: term(1), prevIndex: logIndex(2), prevTerm: term(1) },
-      entries: [{ ...last, kind: "commands", data: entryOf([], 1_000, vector) }],
-      commit: logIndex(2),
-    });
-    it.replica.peerDown(two, it.now);
-    it.sent.length = 0;
-    it.hear({
-      kind: "vote-request",
-      ...{ from: three, to: one, term: term(2), lastIndex: last.index, lastTerm: last.term },
-      transfer: true,
-      identity: { incarnation: incarnation(1), boot: 9, bootLastIndex: logIndex(bootLastIndex) },
-    });
-    const votes = it.sent.filter(({ message }) => message.kind === "vote-response");
-    expect(votes).toMatchObject([{ message: { to: three, granted: isGranted } }]);
-  });
+  ])(
+    "a follower votes for a restarted node whose log had %i entries: %s",
+    (bootLastIndex, isGranted) => {
+      const it = new PlayedReplica(3);
+      it.hearEntries(2);
+      const old = { node: three, incarnation: incarnation(1), boot: 5, match: logIndex(2) };
+      const vector = [old, { ...old, node: two }];
+      const last = { index: logIndex(3), term: term(1) };
+      // The entry with the vector is not committed.
+      it.hear({
+        kind: "append-request",
+        ...{ from: two, to: one, term: term(1), prevIndex: logIndex(2), prevTerm: term(1) },
+        entries: [{ ...last, kind: "commands", data: entryOf([], 1_000, vector) }],
+        commit: logIndex(2),
+      });
+      it.replica.peerDown(two, it.now);
+      it.sent.length = 0;
+      it.hear({
+        kind: "vote-request",
+        ...{ from: three, to: one, term: term(2), lastIndex: last.index, lastTerm: last.term },
+        transfer: true,
+        identity: { incarnation: incarnation(1), boot: 9, bootLastIndex: logIndex(bootLastIndex) },
+      });
+      const votes = it.sent.filter(({ message }) => message.kind === "vote-response");
+      expect(votes).toMatchObject([{ message: { to: three, granted: isGranted } }]);
+    },
+  );
 
-  test("takes the pieces of a snapshot for a sign of life", () => {
+  test("snapshot messages reset a follower's election timer", () => {
     const it = new PlayedReplica(3);
     it.hear(heartbeat(two, term(3)));
     for (let i = 0; i < 10; i++) {
       it.pass(500);
       it.replica.onSnapshotMessage(two, { kind: "gone", id: new Uint8Array(16) }, it.now);
     }
-    expect(saidTo(it, three)).toEqual([]);
+    expect(sentTo(it, three)).toEqual([]);
     it.pass(2_000);
-    expect(saidTo(it, three)).toContain("pre-vote-request");
+    expect(sentTo(it, three)).toContain("pre-vote-request");
   });
 
   /** Creates a follower that has applied 1,024 entries and sent its state hash. */
@@ -440,12 +444,12 @@ describe("a follower", () => {
     return it;
   }
 
-  test("stops when its state is another than that of the others", () => {
-    const said = { index: logIndex(1_024), hash: "another" };
+  test("a follower stops if its state hash differs from the majority's or the leader's", () => {
+    const report = { index: logIndex(1_024), hash: "another" };
     const [both, leader] = [compared(), compared()];
-    for (const it of [both, leader]) it.replica.onHash(two, said);
+    for (const it of [both, leader]) it.replica.onHash(two, report);
     expect(both.log.join()).not.toContain("fatal");
-    both.replica.onHash(three, said);
+    both.replica.onHash(three, report);
     expect(both.log.at(-1)).toMatch(/^fatal .* differs from that of a majority/);
     for (let i = 0; i < 12; i++) {
       leader.pass(500);

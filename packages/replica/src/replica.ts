@@ -57,7 +57,7 @@ import type { SnapshotMessage } from "./wire/snapshot-message.ts";
 import { WriteWatch } from "./write-watch.ts";
 
 /** The messages that a follower sends once it knows its leader. */
-const ANSWERS: ReadonlySet<RaftMessage["kind"]> = new Set([
+const FOLLOWER_RESPONSES: ReadonlySet<RaftMessage["kind"]> = new Set([
   "append-accepted",
   "append-rejected",
   "heartbeat-response",
@@ -74,21 +74,21 @@ export class Replica {
   readonly #outside: ReplicaOutside;
   readonly #store: GroupStore;
   readonly #raft: Raft;
-  readonly #applying: Applying;
+  readonly #applier: Applying;
   readonly #clock = new ClusterClock();
-  readonly #anchors: AnchorKeeper;
+  readonly #anchorWriter: AnchorKeeper;
   readonly #proposals = new Proposals();
   readonly #reads = new Reads();
   readonly #receives: Receives;
   readonly #lost: LostBodies;
   readonly #requests: Requests;
-  readonly #window: RequestWindow;
+  readonly #dedupWindow: RequestWindow;
   readonly #duties: LeaderDuties;
-  readonly #upkeep: Upkeep;
+  readonly #checkpoints: Upkeep;
   readonly #fullDisks: FullDisks;
-  readonly #sending: SnapshotSending;
-  readonly #receiving: SnapshotReceiving;
-  readonly #watch: StateWatch;
+  readonly #snapshotSender: SnapshotSending;
+  readonly #snapshotReceiver: SnapshotReceiving;
+  readonly #consistency: StateWatch;
   readonly #starts = new NamedStarts();
   #startsAreNews = false;
   #role: SoftState;
@@ -107,9 +107,9 @@ export class Replica {
     this.#outside = outside;
     this.#store = parts.store;
     this.#raft = parts.raft;
-    this.#watch = new StateWatch({ group: this.group, raft: parts.raft }, outside);
-    this.#applying = this.#makeApplying(parts, now.ms);
-    this.#anchors = new AnchorKeeper(this.#clock, outside);
+    this.#consistency = new StateWatch({ group: this.group, raft: parts.raft }, outside);
+    this.#applier = this.#createApplier(parts, now.ms);
+    this.#anchorWriter = new AnchorKeeper(this.#clock, outside);
     this.ages = new AgeExchange(() => this.machine, outside);
     this.#nowMs = now.ms;
     this.#wallMs = now.wallMs;
@@ -136,7 +136,7 @@ export class Replica {
       failed: (what) => this.#storeFailed(what),
     });
     this.#requests = this.#makeRequests();
-    this.#window = new RequestWindow({
+    this.#dedupWindow = new RequestWindow({
       members: () => parts.raft.status().membership.members,
       understands: (peer, feature) => outside.understands(peer, feature),
     });
@@ -145,27 +145,27 @@ export class Replica {
       machine: () => this.machine,
       propose: (command, operations, pending) => this.#propose(command, operations, pending),
       randomBytes: (count) => outside.randomBytes(count),
-      isLevelCommon: () => this.#window.isCommon(LEVEL_2),
+      isLevelCommon: () => this.#dedupWindow.isCommon(LEVEL_2),
     });
-    this.#upkeep = new Upkeep(limits, parts);
+    this.#checkpoints = new Upkeep(limits, parts);
     this.#fullDisks = new FullDisks(parts, outside);
     const later = (task: () => void): void => outside.later(task);
     const failed = (what: StoreFailure): void => this.#storeFailed(what);
-    this.#sending = new SnapshotSending({
+    this.#snapshotSender = new SnapshotSending({
       store: parts.store,
       send: (to, message) => outside.sendSnapshot(to, message),
       ended: (to, ok, index) => this.#raft.snapshotSent(to, ok ? index : undefined),
       later,
       failed,
     });
-    this.#receiving = this.#makeReceiving();
+    this.#snapshotReceiver = this.#createSnapshotReceiver();
   }
 
-  #makeApplying(
+  #createApplier(
     parts: ReplicaParts & { readonly store: GroupStore },
     nowMs: MonotonicMs,
   ): Applying {
-    const learners = { proposals: this.#proposals, clock: this.#clock, watch: this.#watch };
+    const learners = { proposals: this.#proposals, clock: this.#clock, watch: this.#consistency };
     const outside = this.#outside;
     return new Applying(
       parts,
@@ -180,7 +180,7 @@ export class Replica {
     );
   }
 
-  #makeReceiving(): SnapshotReceiving {
+  #createSnapshotReceiver(): SnapshotReceiving {
     return new SnapshotReceiving({
       store: this.#store,
       send: (to, message) => this.#outside.sendSnapshot(to, message),
@@ -204,12 +204,12 @@ export class Replica {
       proposedBytes: () => this.#proposals.bytes,
       propose: (command, operations, pending) => this.#propose(command, operations, pending),
       isStorageFull: () => !this.#fullDisks.takesSends,
-      isLevelCommon: () => this.#window.isCommon(LEVEL_2),
+      isLevelCommon: () => this.#dedupWindow.isCommon(LEVEL_2),
     });
   }
 
   get machine(): QueueMachine {
-    return this.#applying.machine;
+    return this.#applier.machine;
   }
 
   get storeStats(): ReturnType<GroupStore["stats"]> {
@@ -257,12 +257,12 @@ export class Replica {
     this.#raft.tick(nowMs);
     this.#receives.tick(nowMs);
     if (this.isLeader) this.#lost.tick(nowMs);
-    this.#sending.tick(nowMs);
-    this.#receiving.tick(nowMs);
-    this.#watch.tick(nowMs);
+    this.#snapshotSender.tick(nowMs);
+    this.#snapshotReceiver.tick(nowMs);
+    this.#consistency.tick(nowMs);
     this.#fullDisks.tick(nowMs, this.isLeader);
     this.ages.tick(nowMs);
-    this.#anchors.tick(nowMs, wallMs);
+    this.#anchorWriter.tick(nowMs, wallMs);
     this.#startsAreNews =
       this.isLeader &&
       this.#starts.isNewsIn(this.#raft.matchVector(), this.#raft.recordedMatches());
@@ -275,19 +275,19 @@ export class Replica {
   /** Processes a Raft message from a peer, with the cluster time or catch-up estimate that accompanied it. */
   onMessage(
     message: RaftMessage,
-    { clusterTime: heard, reckoned }: Pick<RaftPacket, "clusterTime" | "reckoned">,
+    { clusterTime: leaderTime, reckoned }: Pick<RaftPacket, "clusterTime" | "reckoned">,
     nowMs: MonotonicMs,
   ): void {
     this.#nowMs = nowMs;
-    const taken =
+    const admitted =
       message.kind === "append-request" ? this.#fullDisks.admit(message, nowMs) : message;
-    if (taken === undefined) this.#raft.heardFrom(nowMs, message.from);
-    else this.#raft.step(nowMs, taken);
-    if (ANSWERS.has(message.kind) && message.term === this.#role.term) {
+    if (admitted === undefined) this.#raft.heardFrom(nowMs, message.from);
+    else this.#raft.step(nowMs, admitted);
+    if (FOLLOWER_RESPONSES.has(message.kind) && message.term === this.#role.term) {
       this.#clock.hearReckoning(message.from, reckoned, nowMs);
     }
-    if (heard !== undefined && message.term >= this.#role.term) {
-      this.#clock.hear(heard, message.term, nowMs);
+    if (leaderTime !== undefined && message.term >= this.#role.term) {
+      this.#clock.hear(leaderTime, message.term, nowMs);
     }
   }
 
@@ -295,21 +295,21 @@ export class Replica {
     this.#nowMs = nowMs;
     this.#raft.heardFrom(nowMs, from);
     if (message.kind === "want" || message.kind === "done") {
-      this.#sending.onMessage(from, message, nowMs);
+      this.#snapshotSender.onMessage(from, message, nowMs);
     } else {
       const { term, applied } = this.#raft.status();
-      this.#receiving.onMessage(from, message, { ms: nowMs, term, applied });
+      this.#snapshotReceiver.onMessage(from, message, { ms: nowMs, term, applied });
     }
   }
 
   /** Records a peer's state hash at an index. */
-  onHash(from: NodeId, said: { readonly index: LogIndex; readonly hash: string }): void {
-    this.#watch.told(from, said, this.#nowMs);
+  onHash(from: NodeId, report: { readonly index: LogIndex; readonly hash: string }): void {
+    this.#consistency.told(from, report, this.#nowMs);
   }
 
   /** Creates a snapshot for a backup that covers the current applied index and at least `from`. */
   snapshot(done: StoreDone<SnapshotSender>, from: LogIndex = logIndex(0)): void {
-    this.#upkeep.snapshot(logIndex(Math.max(from, this.machine.appliedIndex)), done);
+    this.#checkpoints.snapshot(logIndex(Math.max(from, this.machine.appliedIndex)), done);
   }
 
   /** Reports that the connection to or from a peer has closed. */
@@ -344,13 +344,13 @@ export class Replica {
    * Switches to the state machine loaded from an installed snapshot, which also ends any checkpoint of the old state.
    */
   replaceMachine(machine: QueueMachine, appliedTerm: Term): void {
-    this.#applying.replaceMachine(machine, appliedTerm);
+    this.#applier.replaceMachine(machine, appliedTerm);
     this.#clock.raiseFloor(machine.now);
-    this.#watch.reset();
+    this.#consistency.reset();
     this.ages.beginAnew();
     this.#outside.checkpointing(false);
     this.#raft.snapshotInstalled();
-    this.#receiving.loaded();
+    this.#snapshotReceiver.loaded();
   }
 
   // --- main loop --------------------------------------------------------------------------------
@@ -362,18 +362,18 @@ export class Replica {
     // A checkpoint needs the log to be durable up to the applied index. On a full disk, apply only durable entries.
     const isFull = this.#outside.isStorageFull();
     const upTo = isFull ? this.#store.stats().durableIndex : Number.POSITIVE_INFINITY;
-    this.#applying.beginTurn(nowMs, upTo);
-    for (let round = 0; round < ROUNDS_MAX && this.#applying.mayGoOn; round++) {
+    this.#applier.beginTurn(nowMs, upTo);
+    for (let round = 0; round < ROUNDS_MAX && this.#applier.mayGoOn; round++) {
       if (this.isLeader) this.#lead();
       const had = this.#raft.hasReady();
       if (had) this.#handle(this.#raft.ready());
       this.#fullDisks.handedOver();
       const applied = this.#applySome();
       if (!had && !applied) {
-        if (!this.#applying.isInstalling && this.#upkeep.isDue(nowMs)) {
-          this.#upkeep.run(nowMs, {
+        if (!this.#applier.isInstalling && this.#checkpoints.isDue(nowMs)) {
+          this.#checkpoints.run(nowMs, {
             machine: this.machine,
-            appliedTerm: this.#applying.lastTerm,
+            appliedTerm: this.#applier.lastTerm,
             isLeader: this.isLeader,
             fullPeers: this.#outside.fullPeers,
             began: () => this.#outside.checkpointing(true),
@@ -409,7 +409,7 @@ export class Replica {
 
   #lead(): void {
     if (!this.#isSettled) {
-      if (this.#applying.lastTerm < this.#role.term || !this.#settle()) return;
+      if (this.#applier.lastTerm < this.#role.term || !this.#settle()) return;
     }
     const clusterNow = this.#clock.now(this.#nowMs);
     this.#receives.wake(this.#nowMs);
@@ -426,7 +426,7 @@ export class Replica {
       clusterTimeMs: this.#clock.now(this.#nowMs),
       wallTimeMs: this.#wallMs,
       matchVector: vector,
-      isNarrow: this.#window.isNarrow(this.#nowMs),
+      isNarrow: this.#dedupWindow.isNarrow(this.#nowMs),
     });
     const result = this.#raft.propose([closed.data]);
     if (!result.ok) {
@@ -452,9 +452,9 @@ export class Replica {
     for (const message of ready.messages) {
       // Read the time before the frame is queued, so that a follower's estimate is never ahead of the leader.
       if (this.isLeader) this.#outside.sendRaft(message, this.#clock.now(this.#nowMs), undefined);
-      else this.#outside.sendRaft(message, undefined, this.#reckoningFor(message));
+      else this.#outside.sendRaft(message, undefined, this.#estimateFor(message));
     }
-    if (ready.committed !== undefined) this.#applying.add(ready.committed);
+    if (ready.committed !== undefined) this.#applier.add(ready.committed);
     for (const { context, index } of ready.readStates) this.#reads.confirmed(context, index);
     // The read index may be applied already, in which case no later apply would serve these reads.
     if (ready.readStates.length > 0) this.#reads.answerUpTo(this.machine.appliedIndex);
@@ -468,11 +468,11 @@ export class Replica {
     }
     for (const { to } of ready.sendSnapshots) {
       if (this.#fullDisks.withholdsSnapshot(to)) this.#raft.snapshotSent(to, undefined);
-      else this.#sending.start(to, this.#role.term, this.#nowMs);
+      else this.#snapshotSender.start(to, this.#role.term, this.#nowMs);
     }
   }
 
-  #reckoningFor(message: RaftMessage): ClusterTimeMs | undefined {
+  #estimateFor(message: RaftMessage): ClusterTimeMs | undefined {
     return message.to === this.#role.leader ? this.#clock.reckoning(this.#nowMs) : undefined;
   }
 
@@ -486,7 +486,7 @@ export class Replica {
           return;
         }
         this.#raft.persisted(writeId);
-        this.#noteVectors(ready.entries);
+        this.#recordMatchVectors(ready.entries);
       }),
     );
   }
@@ -494,7 +494,7 @@ export class Replica {
   /**
    * Records match vectors as soon as they are durable, because a node on a stale disk may campaign before they apply.
    */
-  #noteVectors(entries: readonly Entry[]): void {
+  #recordMatchVectors(entries: readonly Entry[]): void {
     for (const entry of entries) {
       const vector = entry.kind === "commands" ? readMatchVector(entry.data) : undefined;
       if (vector !== undefined) this.#raft.recordMatchVector(entry, vector);
@@ -516,13 +516,13 @@ export class Replica {
       this.#requests.loseAll(state.leader);
       this.#receives.loseAll(state.leader);
       this.#lost.clear();
-      this.#sending.stopAll();
+      this.#snapshotSender.stopAll();
     }
     this.#outside.roleChanged(state);
   }
 
   #applySome(): boolean {
-    const last = this.#applying.run();
+    const last = this.#applier.run();
     if (last === undefined) return false;
     this.#reads.answerUpTo(last);
     for (const queue of this.machine.drainWoken()) if (this.isLeader) this.#receives.woke(queue);
@@ -534,7 +534,7 @@ export class Replica {
     if (this.#proposals.add(command, operations, pending)) return;
     this.#flush();
     const added = this.#proposals.add(command, operations, pending);
-    assert(added, "an empty entry takes any valid command");
+    assert(added, "a valid command must fit into an empty entry");
   }
 
   // --- snapshots and storage --------------------------------------------------------------------
@@ -545,13 +545,13 @@ export class Replica {
     const { index, term } = meta;
     const begun = this.#raft.beginSnapshotInstall({ index, term, ...group });
     // A rejected snapshot must not clear the flag, because an earlier one may still be loading.
-    if (begun) this.#applying.isInstalling = true;
+    if (begun) this.#applier.isInstalling = true;
     return begun;
   }
 
   #abortInstall(): void {
-    if (!this.#applying.isInstalling) return;
-    this.#applying.isInstalling = false;
+    if (!this.#applier.isInstalling) return;
+    this.#applier.isInstalling = false;
     this.#raft.snapshotAborted();
   }
 

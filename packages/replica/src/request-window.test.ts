@@ -3,7 +3,7 @@ import { nodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { RequestWindow } from "./request-window.ts";
 
-test("entries are for older programs until every member says that it knows better", () => {
+test("entries use the narrow window unless every member supports the wide one", () => {
   const members = [1, 2, 3].map((id) => ({ id: nodeId(id) }));
   const known = new Set([1, 2]);
   const window = new RequestWindow({

@@ -7,7 +7,7 @@ import type { NodeId } from "@kqueuey/base";
 import { WIDE_WINDOW } from "./wire/features.ts";
 
 /** The interval between checks of the members' features. */
-const LOOK_EVERY_MS = 100;
+const CHECK_INTERVAL_MS = 100;
 
 /** Provides the members and their features. */
 export interface RequestWindowOutside {
@@ -19,7 +19,7 @@ export interface RequestWindowOutside {
 export class RequestWindow {
   readonly #outside: RequestWindowOutside;
   #isNarrow = true;
-  #nextLookMs = 0;
+  #nextCheckMs = 0;
 
   constructor(outside: RequestWindowOutside) {
     this.#outside = outside;
@@ -27,8 +27,8 @@ export class RequestWindow {
 
   /** Returns true if an entry written now must use the narrow window. */
   isNarrow(nowMs: number): boolean {
-    if (nowMs < this.#nextLookMs) return this.#isNarrow;
-    this.#nextLookMs = nowMs + LOOK_EVERY_MS;
+    if (nowMs < this.#nextCheckMs) return this.#isNarrow;
+    this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
     this.#isNarrow = !this.isCommon(WIDE_WINDOW);
     return this.#isNarrow;
   }

@@ -28,7 +28,7 @@ import type { Ticket } from "./ticket.ts";
 const QUEUE = queueId(1);
 const NAMED: RequestId = { kind: "hash", hash: new Uint8Array(16).fill(7) };
 const DONE: Outcome = { kind: "done", changed: true, replayed: false };
-const ROOM = 1_000;
+const PROPOSED_BYTES_MAX = 1_000;
 
 function commandOf(encode: (writer: ByteWriter) => void): Uint8Array {
   const writer = new ByteWriter();
@@ -51,7 +51,7 @@ function undelivered(requestId: RequestId): Uint8Array {
   );
 }
 
-interface Asked {
+interface Submitted {
   readonly replies: readonly EngineReply[];
   readonly ticket: Ticket;
 }
@@ -76,7 +76,7 @@ class Bench {
   constructor() {
     this.log.write(creationOf(QUEUE, "orders"));
     this.requests = new Requests(
-      { proposedBytesMax: ROOM },
+      { proposedBytesMax: PROPOSED_BYTES_MAX },
       {
         raft: { readIndex: () => this.read },
         reads: {
@@ -111,9 +111,9 @@ class Bench {
   }
 
   /** Submits a request and returns its ticket and the array that collects its replies. */
-  ask(request: EngineRequest, nowMs = 5): Asked {
+  ask(request: EngineRequest, nowMs = 5): Submitted {
     const replies: EngineReply[] = [];
-    const reply = (said: EngineReply): void => void replies.push(said);
+    const reply = (response: EngineReply): void => void replies.push(response);
     const ticket: Ticket = { reply, cancelled: false, origin: 0, receive: 0 };
     this.requests.submit(ticket, request, monotonic(nowMs));
     return { replies, ticket };
@@ -137,13 +137,13 @@ beforeEach(() => {
   bench = new Bench();
 });
 
-describe("a leader that is not settled yet", () => {
+describe("a leader that is not ready yet", () => {
   const describeQueue = { kind: "describe", queueId: QUEUE } as const;
   beforeEach(() => {
     bench.isSettled = false;
   });
 
-  test("serves those who came early in their order, but for those who went", () => {
+  test("early requests are processed in order once the leader is ready, except for cancelled ones", () => {
     const [first, gone, last] = [SEND, PURGE, PURGE].map((command) =>
       bench.ask({ kind: "command", command }),
     );
@@ -152,13 +152,16 @@ describe("a leader that is not settled yet", () => {
     bench.requests.admit(monotonic(9));
     expect(bench.proposed).toHaveLength(2);
     for (const pending of bench.proposed) pending.settled(DONE);
-    expect([first, gone, last].map((asked) => asked?.replies.length)).toEqual([1, 0, 1]);
+    expect([first, gone, last].map((submitted) => submitted?.replies.length)).toEqual([1, 0, 1]);
     bench.requests.admit(monotonic(9));
     expect(bench.proposed).toHaveLength(2);
   });
 
-  test("has as much of them in hand as it may have of commands", () => {
-    const command = { kind: "command", command: new Uint8Array(ROOM - 3 * 200) } as const;
+  test("early requests are throttled beyond proposedBytesMax", () => {
+    const command = {
+      kind: "command",
+      command: new Uint8Array(PROPOSED_BYTES_MAX - 3 * 200),
+    } as const;
     const fill = (): void => {
       const told = [command, describeQueue, describeQueue, describeQueue].map((request) =>
         bench.told(request),
@@ -174,7 +177,7 @@ describe("a leader that is not settled yet", () => {
     fill();
   });
 
-  test("sends them on when another one leads", () => {
+  test("early requests are redirected when another node becomes leader", () => {
     const { replies } = bench.ask(describeQueue);
     bench.requests.loseAll(nodeId(2));
     bench.requests.loseAll(nodeId(3));
@@ -185,7 +188,7 @@ describe("a leader that is not settled yet", () => {
 });
 
 describe("a command", () => {
-  test("goes into the log, and its outcome answers", () => {
+  test("a command is proposed and its caller gets the outcome, or a redirect if it is lost", () => {
     const { replies } = bench.ask({ kind: "command", command: PURGE });
     expect([replies.length, bench.expected]).toEqual([0, 0]);
     bench.proposed[0]?.settled(DONE);
@@ -197,7 +200,7 @@ describe("a command", () => {
     expect(lost).toMatchObject([{ kind: "not-leader", leader: 2 }]);
   });
 
-  test("is one, whole, and no receive", () => {
+  test("a command request is rejected unless it holds exactly one complete command other than a receive", () => {
     const two = new Uint8Array([...PURGE, ...PURGE]);
     for (const command of [new Uint8Array(0), PURGE.slice(1), two, RECEIVE]) {
       expect(bench.command(command)).toBe("MALFORMED_REQUEST");
@@ -205,7 +208,7 @@ describe("a command", () => {
     expect(bench.proposed).toHaveLength(0);
   });
 
-  test("that not every member reads is refused", () => {
+  test("a command that some member does not support is rejected", () => {
     const fail = commandOf((writer) => {
       const leases = [{ ...LEASE, ms: 0, failure: "why" }];
       encodeFail(writer, { requestId: NAMED, queueId: QUEUE, leases });
@@ -218,28 +221,28 @@ describe("a command", () => {
     expect(bench.command(fail)).toBeUndefined();
   });
 
-  test("that gives back a grant is a client's, or of a node whose it still is", () => {
+  test("an undo is accepted from a client, and from a node only if the grant may still be undone", () => {
     expect(bench.command(undelivered(NO_REQUEST_ID))).toBe("wrong-state");
     expect(bench.command(undelivered(NAMED))).toBeUndefined();
     bench.mayGiveBack = true;
     expect(bench.command(undelivered(NO_REQUEST_ID))).toBeUndefined();
   });
 
-  test("is refused while there is too much in hand", () => {
-    bench.proposedBytes = ROOM - PURGE.length;
+  test("a command is throttled while too many bytes are in flight", () => {
+    bench.proposedBytes = PROPOSED_BYTES_MAX - PURGE.length;
     expect(bench.command(PURGE)).toBeUndefined();
     bench.proposedBytes += 1;
     expect(bench.command(PURGE)).toBe("THROTTLED");
   });
 
-  test("that gives back what nobody got is taken however much is in hand", () => {
+  test("a node's undo is never throttled", () => {
     bench.mayGiveBack = true;
-    bench.proposedBytes = ROOM;
+    bench.proposedBytes = PROPOSED_BYTES_MAX;
     expect(bench.command(undelivered(NO_REQUEST_ID))).toBeUndefined();
     expect(bench.command(undelivered(NAMED))).toBe("THROTTLED");
   });
 
-  test("that stores is refused on a full disk, for sure only when no other is being stored", () => {
+  test("a send on a full disk gets STORAGE_FULL only when no other send is in flight", () => {
     bench.ask({ kind: "command", command: SEND });
     bench.ask({ kind: "command", command: SEND });
     bench.isFull = true;
@@ -257,17 +260,17 @@ describe("a receive", () => {
   const ask = (command: Uint8Array): string | undefined =>
     bench.told({ kind: "receive", command, waitMs: 7 });
 
-  test("joins those of its queue", () => {
+  test("a valid receive is passed to the receive handler", () => {
     expect(ask(RECEIVE)).toBeUndefined();
-    const asked = { queue: QUEUE, maxMessages: 2, waitMs: 7, nowMs: 5 };
-    expect(bench.receives).toEqual([{ command: RECEIVE, ...asked }]);
+    const submitted = { queue: QUEUE, maxMessages: 2, waitMs: 7, nowMs: 5 };
+    expect(bench.receives).toEqual([{ command: RECEIVE, ...submitted }]);
   });
 
-  test("is one, whole, and of a queue", () => {
+  test("a malformed or throttled receive is not passed to the receive handler", () => {
     for (const command of [new Uint8Array(0), new Uint8Array([...RECEIVE, 0]), PURGE]) {
       expect(ask(command)).toBe("MALFORMED_REQUEST");
     }
-    bench.proposedBytes = ROOM;
+    bench.proposedBytes = PROPOSED_BYTES_MAX;
     expect(ask(RECEIVE)).toBe("THROTTLED");
     expect(bench.receives).toHaveLength(0);
   });
@@ -294,14 +297,14 @@ describe("a read", () => {
     ],
   ];
 
-  test.each(READS)("%o is answered once this node is known to lead still", (request, answer) => {
+  test.each(READS)("%o is served once leadership is confirmed", (request, answer) => {
     const { replies } = bench.ask(request);
     expect(replies).toHaveLength(0);
     bench.reads.get(0)?.answer();
     expect(replies).toMatchObject([answer]);
   });
 
-  test("of how fast messages come begins anew with each time that this node leads", () => {
+  test("the send rate restarts from zero with each period of leadership", () => {
     const about = { search: "", names: [], sort: "name", descending: false } as const;
     const question = { kind: "figures", ...about, offset: 0, limit: 1 } as const;
     const sentAt = (nowMs: number): unknown => {
@@ -318,7 +321,7 @@ describe("a read", () => {
     expect(sentAt(2_000)).toMatchObject(rate(0));
   });
 
-  test("is lost with leadership, and not taken without it or when too many wait", () => {
+  test("a read is redirected without leadership and throttled when too many are waiting", () => {
     const request = { kind: "find", name: "orders" } as const;
     const { replies } = bench.ask(request);
     bench.reads.get(0)?.lost();
@@ -331,16 +334,16 @@ describe("a read", () => {
   });
 });
 
-test("who judged by other attributes than the queue has is told them, and nothing is done", () => {
+test("a request validated against stale attributes is not executed and gets the current attributes", () => {
   const sends = sendTerms(DEFAULT_ATTRIBUTES);
   const receives = receiveTerms(DEFAULT_ATTRIBUTES);
-  const asked: readonly EngineRequest[] = [
+  const submitted: readonly EngineRequest[] = [
     { kind: "command", command: SEND, terms: sends },
     { kind: "receive", command: RECEIVE, waitMs: 0, terms: receives },
     { kind: "command", command: SEND, terms: sends + 1 },
     { kind: "receive", command: RECEIVE, waitMs: 0, terms: receives + 1 },
   ];
-  const replies = asked.map((request) => bench.ask(request).replies);
+  const replies = submitted.map((request) => bench.ask(request).replies);
   expect([bench.proposed.length, bench.receives.length, bench.reads.size]).toEqual([1, 1, 2]);
   for (const read of bench.reads.values()) read.answer();
   expect(replies.map(([reply]) => reply?.kind)).toEqual([

@@ -36,7 +36,7 @@ export interface RequestsOutside {
 
 const STORAGE_FULL = failure(
   "STORAGE_FULL",
-  "the disk of the leader or of a node that it needs is full: drain queues, free space or add some",
+  "the disk is full on the leader or on a node needed for a quorum: drain queues, free disk space or add capacity",
 );
 /** The approximate memory that a waiting request uses in addition to its command. */
 const REQUEST_BYTES = 200;
@@ -50,17 +50,17 @@ type Read = Exclude<EngineRequest, { kind: "command" | "receive" | "look" }>;
 export class Requests {
   readonly #proposedBytesMax: number;
   readonly #outside: RequestsOutside;
-  readonly #looks: Looks;
+  readonly #inspector: Looks;
   /** The requests that arrived before this leader was ready. */
   #early: { readonly ticket: Ticket; readonly request: EngineRequest }[] = [];
   #earlyBytes = 0;
   /** The number of proposed sends whose outcome is not yet known. */
-  #storing = 0;
+  #sendsInFlight = 0;
 
   constructor(limits: { readonly proposedBytesMax: number }, outside: RequestsOutside) {
     this.#proposedBytesMax = limits.proposedBytesMax;
     this.#outside = outside;
-    this.#looks = new Looks(outside);
+    this.#inspector = new Looks(outside);
   }
 
   /** Submits a request. The ticket gets one reply, possibly synchronously. */
@@ -71,10 +71,10 @@ export class Requests {
       return;
     }
     if (!this.#outside.isSettled()) {
-      this.#wait(ticket, request);
+      this.#holdUntilReady(ticket, request);
       return;
     }
-    this.#looks.tick(nowMs);
+    this.#inspector.tick(nowMs);
     switch (request.kind) {
       case "command":
         this.#submitCommand(ticket, request);
@@ -90,16 +90,18 @@ export class Requests {
         return;
       case "look":
         this.#submitRead(ticket, () =>
-          this.#looks.answer(request.question, (reply) => ticket.reply(reply)),
+          this.#inspector.answer(request.question, (reply) => ticket.reply(reply)),
         );
         return;
     }
   }
 
-  #wait(ticket: Ticket, request: EngineRequest): void {
+  #holdUntilReady(ticket: Ticket, request: EngineRequest): void {
     const bytes = REQUEST_BYTES + ("command" in request ? request.command.length : 0);
     if (this.#earlyBytes + bytes > this.#proposedBytesMax) {
-      ticket.reply(failure("THROTTLED", "the leader has just been elected: try again shortly"));
+      ticket.reply(
+        failure("THROTTLED", "the leader was just elected and is not ready yet: retry shortly"),
+      );
       return;
     }
     this.#earlyBytes += bytes;
@@ -119,7 +121,7 @@ export class Requests {
   /** Redirects the early requests to the next leader after a step-down. */
   loseAll(leader: NodeId | 0): void {
     this.#earlyBytes = 0;
-    this.#looks.clear();
+    this.#inspector.clear();
     for (const { ticket } of this.#early.splice(0)) ticket.reply({ kind: "not-leader", leader });
   }
 
@@ -127,44 +129,55 @@ export class Requests {
     const { command } = request;
     const valid = validateCommand(command);
     if (!valid.ok || valid.length !== command.length || valid.kind === "receive") {
-      ticket.reply(failure("MALFORMED_REQUEST", valid.ok ? "not one command" : valid.error));
+      ticket.reply(
+        failure(
+          "MALFORMED_REQUEST",
+          valid.ok
+            ? "the request must contain exactly one command other than a receive"
+            : valid.error,
+        ),
+      );
       return;
     }
     const { operations, queueId } = valid;
-    const isRefused = valid.kind === "undelivered" && !this.#mayGiveBack(queueId, command);
-    if (isRefused || !this.#isForAll(valid.kind)) {
+    const isRejected = valid.kind === "undelivered" && !this.#mayGiveBack(queueId, command);
+    if (isRejected || !this.#isSupportedByAll(valid.kind)) {
       // The caller tolerates this: it falls back to an older command, or the leases last until their deadlines.
       ticket.reply({ kind: "outcome", outcome: { kind: "refused", reason: "wrong-state" } });
       return;
     }
-    const before = this.#outside.machine().archivedOutcome(command, { kind: valid.kind, queueId });
-    if (before !== undefined) {
-      ticket.reply({ kind: "outcome", outcome: before });
+    const earlierOutcome = this.#outside
+      .machine()
+      .archivedOutcome(command, { kind: valid.kind, queueId });
+    if (earlierOutcome !== undefined) {
+      ticket.reply({ kind: "outcome", outcome: earlierOutcome });
       return;
     }
     // A node sends an undo only once, so it is exempt from throttling. Otherwise the messages would stay leased.
-    const isNodes = valid.kind === "undelivered" && requestIdBytes(command) === undefined;
-    if (!isNodes && this.#throttled(ticket, command.length)) return;
-    if (this.#toldOtherwise(ticket, queueId, request)) return;
+    const isNodeUndo = valid.kind === "undelivered" && requestIdBytes(command) === undefined;
+    if (!isNodeUndo && this.#throttled(ticket, command.length)) return;
+    if (this.#failsPrecondition(ticket, queueId, request)) return;
     // A retry stores nothing. It gets the outcome of the first attempt.
     const stores = SENDS.has(valid.kind) && !this.#outside.machine().isKnownRequest(command);
     if (stores && this.#outside.isStorageFull()) {
       // An earlier attempt of this send may still be in flight, so a definite rejection must wait until none are.
-      const isSure = this.#storing === 0;
+      const isDefinite = this.#sendsInFlight === 0;
       ticket.reply(
-        isSure ? STORAGE_FULL : failure("THROTTLED", "the cluster's disks are filling up"),
+        isDefinite
+          ? STORAGE_FULL
+          : failure("THROTTLED", "the cluster's disks are almost full: retry shortly"),
       );
       return;
     }
-    if (stores) this.#storing += 1;
+    if (stores) this.#sendsInFlight += 1;
     const pending: Pending = {
       settled: (outcome) => {
-        if (stores) this.#storing -= 1;
-        assert(outcome.kind !== "granted", "a grant answers a receive alone");
+        if (stores) this.#sendsInFlight -= 1;
+        assert(outcome.kind !== "granted", "only a receive can result in a grant");
         ticket.reply({ kind: "outcome", outcome });
       },
       lost: () => {
-        if (stores) this.#storing -= 1;
+        if (stores) this.#sendsInFlight -= 1;
         ticket.reply({ kind: "not-leader", leader: this.#outside.role().leader });
       },
     };
@@ -177,7 +190,7 @@ export class Requests {
   }
 
   /** Returns true if every member supports this kind of command. */
-  #isForAll(kind: CommandKind): boolean {
+  #isSupportedByAll(kind: CommandKind): boolean {
     if (kind === "raiseLevel") return this.#outside.isLevelCommon();
     return kind !== "fail" || this.#outside.machine().level >= LEVEL_OF_FAIL;
   }
@@ -200,12 +213,14 @@ export class Requests {
     const valid = validateCommand(command);
     const isReceive = valid.ok && valid.kind === "receive" && valid.length === command.length;
     if (!isReceive || valid.queueId === 0) {
-      const why = valid.ok ? "not one receive from a queue" : valid.error;
+      const why = valid.ok
+        ? "the request must contain exactly one receive command for a queue"
+        : valid.error;
       ticket.reply(failure("MALFORMED_REQUEST", why));
       return;
     }
     if (this.#throttled(ticket, command.length)) return;
-    if (this.#toldOtherwise(ticket, valid.queueId, request)) return;
+    if (this.#failsPrecondition(ticket, valid.queueId, request)) return;
     this.#outside.receives.submit(ticket, {
       command,
       queue: valid.queueId,
@@ -216,7 +231,7 @@ export class Requests {
   }
 
   /** Returns true if the caller validated against stale attributes, in which case it is sent the current ones. */
-  #toldOtherwise(
+  #failsPrecondition(
     ticket: Ticket,
     queueId: QueueId | 0,
     request: Extract<EngineRequest, { kind: "command" | "receive" }>,
@@ -228,15 +243,16 @@ export class Requests {
   }
 
   /** Calls `serve` once leadership is confirmed and all entries committed before this call are applied. */
-  #submitRead(ticket: Ticket, answer: () => void): void {
+  #submitRead(ticket: Ticket, serve: () => void): void {
     const context = this.#outside.reads.add({
-      answer,
+      answer: serve,
       lost: () => ticket.reply({ kind: "not-leader", leader: this.#outside.role().leader }),
     });
     const result = this.#outside.raft.readIndex(context);
     if (result.ok) return;
     this.#outside.reads.remove(context);
-    if (result.reason === "full") ticket.reply(failure("THROTTLED", "too many reads are waiting"));
+    if (result.reason === "full")
+      ticket.reply(failure("THROTTLED", "too many reads are waiting: retry shortly"));
     else ticket.reply({ kind: "not-leader", leader: this.#outside.role().leader });
   }
 
@@ -256,7 +272,7 @@ export class Requests {
 
   #throttled(ticket: Ticket, bytes: number): boolean {
     if (this.#outside.proposedBytes() + bytes <= this.#proposedBytesMax) return false;
-    ticket.reply(failure("THROTTLED", "the leader has too much in hand: try again shortly"));
+    ticket.reply(failure("THROTTLED", "the leader has too many commands in flight: retry shortly"));
     return true;
   }
 }

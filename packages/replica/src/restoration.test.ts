@@ -20,7 +20,7 @@ import { Restoration } from "./restoration.ts";
 const QUEUE = queueId(1);
 const HOUR_MS = 3_600_000;
 
-interface Copy {
+interface Backup {
   readonly manifest: Uint8Array;
   readonly pieces: readonly Uint8Array[];
 }
@@ -33,10 +33,10 @@ function waitFor<T>(disk: MemoryDisk, tick: (ms: number) => void, found: () => T
     const value = found();
     if (value !== undefined) return value;
   }
-  throw new Error("nothing came of it in a minute");
+  throw new Error("no result within a minute");
 }
 
-function readCopy(disk: MemoryDisk, sender: SnapshotSender, tick: (ms: number) => void): Copy {
+function readBackup(disk: MemoryDisk, sender: SnapshotSender, tick: (ms: number) => void): Backup {
   const pieces = Array.from({ length: sender.chunkCount }, (_, number) => {
     let piece: Uint8Array | undefined;
     sender.readChunk(number, (read) => {
@@ -49,7 +49,7 @@ function readCopy(disk: MemoryDisk, sender: SnapshotSender, tick: (ms: number) =
 }
 
 /** Restores a backup into a node's directory step by step, and returns any failure. */
-class Filling {
+class RestoreRun {
   readonly restoration: Restoration;
   /** The number of completions of `begin` and `finish`. */
   answers = 0;
@@ -87,17 +87,17 @@ class Filling {
 }
 
 /** Starts a three-node cluster that was restored from a backup taken `agoMs` ago. */
-function clusterFrom(copy: Copy, agoMs: number): DeskCluster {
+function clusterFrom(backup: Backup, agoMs: number): DeskCluster {
   const cluster = new DeskCluster(3);
   const madeAtMs = wallTime(cluster.wall - agoMs);
   for (const node of cluster.nodes) {
-    const filling = new Filling(node.disk, node.id, copy.manifest, madeAtMs);
-    expect(filling.do("begin")).toBeUndefined();
-    for (const [number, piece] of copy.pieces.entries()) {
-      expect(filling.accept(number, piece.with(0, (piece[0] ?? 0) ^ 1))).toBe(false);
-      expect(filling.accept(number, piece)).toBe(true);
+    const restore = new RestoreRun(node.disk, node.id, backup.manifest, madeAtMs);
+    expect(restore.do("begin")).toBeUndefined();
+    for (const [number, piece] of backup.pieces.entries()) {
+      expect(restore.accept(number, piece.with(0, (piece[0] ?? 0) ^ 1))).toBe(false);
+      expect(restore.accept(number, piece)).toBe(true);
     }
-    expect(filling.do("finish")).toBeUndefined();
+    expect(restore.do("finish")).toBeUndefined();
     cluster.start(node);
   }
   const isReady = (): boolean =>
@@ -128,7 +128,7 @@ function expectAllOf(cluster: DeskCluster): void {
     expect(log.filter((line) => /cluster.founded|probation|^fatal/.test(line))).toEqual([]);
   }
   const granted = cluster.ask(cluster.nodes[1] as DeskNode, receiveOf(QUEUE));
-  if (granted?.kind !== "granted") throw new Error("messages were to be there");
+  if (granted?.kind !== "granted") throw new Error("expected a grant");
   expect(granted.grant.count).toBe(4);
   expect(granted.records.map(({ length }) => length > 1_000)).toEqual([true, true, true, true]);
   // Receipts from the original cluster must be invalid in the restored one.
@@ -144,36 +144,36 @@ function senderOf({ engine }: DeskNode): SnapshotSender {
     }),
   );
   expect(before.pass(10_000, () => sender !== undefined)).toBe(true);
-  if (sender === undefined) throw new Error("a copy was to be made");
+  if (sender === undefined) throw new Error("expected a snapshot");
   return sender;
 }
 
-test("a copy of the state becomes a cluster with its messages, and the time since then has passed", () => {
+test("a restored cluster has the backup's messages, and its time includes the age of the backup", () => {
   const sender = senderOf(node);
   const then = node.engine.clusterNow(GROUP, before.now) ?? 0;
-  const copy = readCopy(node.disk, sender, () => before.pass(10));
-  const after = clusterFrom(copy, HOUR_MS);
+  const backup = readBackup(node.disk, sender, () => before.pass(10));
+  const after = clusterFrom(backup, HOUR_MS);
   expectAllOf(after);
   const passed = (after.leader?.engine.clusterNow(GROUP, after.now) ?? 0) - then;
   expect(passed).toBeGreaterThan(HOUR_MS - 1_000);
   expect(passed).toBeLessThan(HOUR_MS + 60_000);
 });
 
-test("so does what one node's disk has, also what came after its last checkpoint", () => {
+test("a cluster restored from a salvaged directory has the entries after its last checkpoint", () => {
   before.end(node);
   node.disk.crash();
   let found: Inspected | undefined;
-  const inspection = new Inspection(
+  const verifier = new Inspection(
     storagePortsOf(node.disk),
     () => undefined,
     (read) => {
       found = read;
     },
   );
-  inspection.begin();
+  verifier.begin();
   const read = waitFor(
     node.disk,
-    (ms) => inspection.tick(monotonic(ms)),
+    (ms) => verifier.tick(monotonic(ms)),
     () => found,
   );
   if (read.kind !== "read") throw new Error(`${read.kind}`);
@@ -189,39 +189,42 @@ test("so does what one node's disk has, also what came after its last checkpoint
     if (made.ok) sender = made.value;
   });
   const tick = (ms: number): void => salvage.tick(monotonic(ms));
-  const copy = readCopy(
+  const backup = readBackup(
     node.disk,
     waitFor(node.disk, tick, () => sender),
     tick,
   );
   expect(Math.abs((at ?? 0) - before.wall)).toBeLessThan(5_000);
-  expectAllOf(clusterFrom(copy, 0));
+  expectAllOf(clusterFrom(backup, 0));
 });
 
-test.each(["write", "sync", "rename"] as const)("a disk that refuses to %s ends it", (refused) => {
-  const copy = readCopy(node.disk, senderOf(node), () => before.pass(10));
-  const disk = new MemoryDisk();
-  const filling = new Filling(disk, 1, copy.manifest, before.wall);
-  expect(filling.do("begin")).toBeUndefined();
-  for (const [number, piece] of copy.pieces.entries()) filling.accept(number, piece);
-  disk.fault = (request) => (request === refused ? { code: "io", message: "broken" } : undefined);
-  expect(filling.do("finish")).toMatchObject({ code: "io" });
-});
+test.each(["write", "sync", "rename"] as const)(
+  "a restore fails if the disk fails to %s",
+  (failing) => {
+    const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
+    const disk = new MemoryDisk();
+    const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
+    expect(restore.do("begin")).toBeUndefined();
+    for (const [number, piece] of backup.pieces.entries()) restore.accept(number, piece);
+    disk.fault = (request) => (request === failing ? { code: "io", message: "broken" } : undefined);
+    expect(restore.do("finish")).toMatchObject({ code: "io" });
+  },
+);
 
-test("it ends with a failure, once, whichever request of its last step is the first refused", () => {
-  const copy = readCopy(node.disk, senderOf(node), () => before.pass(10));
+test("a restore reports one failure, whichever disk request of its last step fails first", () => {
+  const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
   /** Runs a restore whose disk fails after `taken` requests. Returns the failure and whether any request failed. */
   const finished = (taken: number): readonly [StoreFailure | undefined, boolean] => {
     const disk = new MemoryDisk();
-    const filling = new Filling(disk, 1, copy.manifest, before.wall);
-    filling.do("begin");
-    for (const [number, piece] of copy.pieces.entries()) filling.accept(number, piece);
+    const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
+    restore.do("begin");
+    for (const [number, piece] of backup.pieces.entries()) restore.accept(number, piece);
     let requests = 0;
     disk.fault = (request) =>
       request !== "close" && ++requests > taken ? { code: "io", message: "broken" } : undefined;
-    const failure = filling.do("finish");
+    const failure = restore.do("finish");
     disk.run();
-    expect(filling.answers).toBe(2);
+    expect(restore.answers).toBe(2);
     return [failure, requests > taken];
   };
   let taken = 0;
@@ -230,48 +233,48 @@ test("it ends with a failure, once, whichever request of its last step is the fi
   expect([finished(taken)[0], taken > 20]).toEqual([undefined, true]);
 });
 
-test("a full disk that takes no checkpoint ends it", () => {
-  const copy = readCopy(node.disk, senderOf(node), () => before.pass(10));
+test("a restore fails if the disk has no space for the checkpoint", () => {
+  const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
   const disk = new MemoryDisk();
-  const filling = new Filling(disk, 1, copy.manifest, before.wall);
-  filling.do("begin");
-  for (const [number, piece] of copy.pieces.entries()) filling.accept(number, piece);
+  const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
+  restore.do("begin");
+  for (const [number, piece] of backup.pieces.entries()) restore.accept(number, piece);
   disk.fault = (request, path) =>
     request === "write" && path.includes("pages")
       ? { code: "no-space", message: "full" }
       : undefined;
-  expect(filling.do("finish")).toMatchObject({ code: "no-space" });
+  expect(restore.do("finish")).toMatchObject({ code: "no-space" });
 });
 
-test("a copy is not back before its time is written down, from which the present one is reckoned", () => {
-  const copy = readCopy(node.disk, senderOf(node), () => before.pass(10));
+test("a restore fails if the clock anchor cannot be written", () => {
+  const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
   const disk = new MemoryDisk();
-  const filling = new Filling(disk, 1, copy.manifest, before.wall);
-  expect(filling.do("begin")).toBeUndefined();
-  for (const [number, piece] of copy.pieces.entries()) filling.accept(number, piece);
+  const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
+  expect(restore.do("begin")).toBeUndefined();
+  for (const [number, piece] of backup.pieces.entries()) restore.accept(number, piece);
   disk.fault = (_request, path) =>
     path.startsWith("clock-") ? { code: "no-space", message: "the disk is full" } : undefined;
-  expect(filling.do("finish")).toMatchObject({ message: expect.stringContaining("time") });
+  expect(restore.do("finish")).toMatchObject({ message: expect.stringContaining("time") });
 });
 
-test("a disk that takes nothing is named as the reason, not what the directory holds", () => {
+test("a restore onto a full disk reports the lack of space rather than a non-empty directory", () => {
   const disk = new MemoryDisk();
-  const filling = new Filling(disk, 1, new Uint8Array(0), before.wall);
+  const restore = new RestoreRun(disk, 1, new Uint8Array(0), before.wall);
   const fault = { code: "no-space", message: "the disk is full" } as const;
   disk.fault = (request) => (request === "write" ? fault : undefined);
   const failure = { code: "no-space", message: expect.stringContaining(fault.message) };
-  expect(filling.do("begin")).toEqual(failure);
+  expect(restore.do("begin")).toEqual(failure);
 });
 
 test.each([
-  ["its own", 1],
-  ["another's", 2],
-])("a directory that has something in it, %s, is left as it is", (_, id) => {
+  ["the same node's data", 1],
+  ["another node's data", 2],
+])("a restore leaves a directory that contains %s unchanged", (_, id) => {
   before.end(node);
   node.disk.crash();
   const openFiles = openFilesOf(node.disk);
-  const filling = new Filling(node.disk, id, new Uint8Array(0), before.wall);
-  expect(filling.do("begin")?.message).toContain("not empty");
+  const restore = new RestoreRun(node.disk, id, new Uint8Array(0), before.wall);
+  expect(restore.do("begin")?.message).toContain("not empty");
   node.disk.run();
   expect(openFiles()).toEqual([]);
   before.start(node);
@@ -279,7 +282,7 @@ test.each([
   expect(node.engine.replica(GROUP)?.machine.describe(QUEUE)?.name).toBe("orders");
 });
 
-test("a manifest that is none is refused", () => {
-  const filling = new Filling(new MemoryDisk(), 1, new Uint8Array(9), before.wall);
-  expect(filling.do("begin")).toBeDefined();
+test("a restore with an invalid manifest fails", () => {
+  const restore = new RestoreRun(new MemoryDisk(), 1, new Uint8Array(9), before.wall);
+  expect(restore.do("begin")).toBeDefined();
 });

@@ -40,9 +40,10 @@ type Done = (failure: StoreFailure | undefined) => void;
 
 const GROUP = groupId(0);
 const PUMP_BYTES = 1024 * 1024;
-const NO_TIME: StoreFailure = {
+const ANCHOR_WRITE_FAILED: StoreFailure = {
   code: "io",
-  message: "the disk did not take the time of the copy: is it full?",
+  message:
+    "could not write the backup's time to the clock anchor file: check whether the disk is full",
 };
 
 /** Restores one data directory. Call `begin`, then `accept` for each chunk, then `finish`. */
@@ -82,7 +83,8 @@ export class Restoration {
       }
       if (!opened.ok || !opened.storage.fresh) {
         if (opened.ok) opened.storage.close(() => undefined);
-        const message = "the directory is not empty: a copy is put back into an empty one alone";
+        const message =
+          "the directory is not empty: a backup can only be restored into an empty directory";
         done({ code: "io", message });
         return;
       }
@@ -96,33 +98,34 @@ export class Restoration {
 
   /** Stores one chunk of the backup. It is not accepted if it does not match the manifest. */
   accept(number: number, bytes: Uint8Array, done: StoreDone<{ readonly accepted: boolean }>): void {
-    must(this.#installer, "the restoration has begun").accept(number, bytes, done);
+    must(this.#installer, "begin must be called first").accept(number, bytes, done);
   }
 
   /** Turns the stored chunks into a data directory from which a node can start. */
   finish(done: Done): void {
-    const storage = must(this.#storage, "the restoration has begun");
+    const storage = must(this.#storage, "begin must be called first");
     const store = storage.group(GROUP);
-    let isOver = false;
+    let isDone = false;
     const end: Done = (failure) => {
-      if (isOver) return;
-      isOver = true;
+      if (isDone) return;
+      isDone = true;
       storage.close((closed) => done(failure ?? (closed.ok ? undefined : closed.failure)));
     };
     this.#failed = end;
-    must(this.#installer, "the restoration has begun").install((installed) => {
+    must(this.#installer, "begin must be called first").install((installed) => {
       if (!installed.ok) {
         end(installed.failure);
         return;
       }
       loadMachine(store, (loaded) => {
-        if ("machine" in loaded) this.#settle(store, loaded.machine, installed.value, end);
+        if ("machine" in loaded)
+          this.#initializeCluster(store, loaded.machine, installed.value, end);
         else end(loaded);
       });
     });
   }
 
-  #settle(
+  #initializeCluster(
     store: GroupStore,
     machine: QueueMachine,
     { index, term }: CheckpointMeta,
@@ -134,7 +137,7 @@ export class Restoration {
     const membership = foundingMembers(members);
     const own = must(
       membership.members.find(({ id }) => id === nodeId),
-      "a node of the cluster",
+      "the restored node must be a member",
     );
     const meta = {
       index,
@@ -153,9 +156,11 @@ export class Restoration {
           return;
         }
         const anchor = { term, clusterMs: clusterTime(machine.now), wallMs: madeAtMs };
-        writeAnchor(this.#ports, { group: GROUP, anchor }, (ok) => end(ok ? undefined : NO_TIME));
+        writeAnchor(this.#ports, { group: GROUP, anchor }, (ok) =>
+          end(ok ? undefined : ANCHOR_WRITE_FAILED),
+        );
       });
     });
-    assert(begun, "nothing else makes a checkpoint");
+    assert(begun, "no other checkpoint may be running");
   }
 }

@@ -56,7 +56,7 @@ export class Roster {
 
   /** Adopts the members stored in the data directory, which take precedence over the configuration. */
   recall(known: Pick<KnownMembers, "members"> | undefined): void {
-    if (known !== undefined) this.#take(mapOf(known.members));
+    if (known !== undefined) this.#update(mapOf(known.members));
   }
 
   /** Adds the members of the log's latest membership. */
@@ -66,7 +66,7 @@ export class Roster {
     this.#seen = at;
     const next = new Map(this.#members);
     for (const id of idsOf(at)) if (!next.has(id)) next.set(id, this.#hints.get(id) ?? "");
-    this.#take(next);
+    this.#update(next);
   }
 
   /** Drops the nodes outside the latest membership. Call it only when this node is up to date and that is committed. */
@@ -76,19 +76,19 @@ export class Roster {
     if (at === undefined || at.index === 0) return;
     const ids = idsOf(at);
     const next = new Map([...this.#members].filter(([id]) => ids.has(id)));
-    this.#take(next);
+    this.#update(next);
   }
 
   /** Records the addresses that `from` reported. */
-  hear(from: NodeId, told: readonly MemberAddress[]): void {
+  hear(from: NodeId, reported: readonly MemberAddress[]): void {
     const next = new Map(this.#members);
-    for (const { id, address } of told) {
+    for (const { id, address } of reported) {
       if (id === this.#self || address === "") continue;
       this.#hints.set(id, address);
       const isTaken = id === from || (next.has(id) && !this.#outside.isReached(id));
       if (isTaken) next.set(id, address);
     }
-    this.#take(next);
+    this.#update(next);
   }
 
   /** Records the address of a node that is about to be added. */
@@ -97,15 +97,15 @@ export class Roster {
   }
 
   /** Decides whether to accept a connection from a node with this incarnation. */
-  judge(from: NodeId, admission: Incarnation): Admission {
+  judge(from: NodeId, peerIncarnation: Incarnation): Admission {
     const isMember = this.#outside.membership()?.membership.members.some(({ id }) => id === from);
     if (isMember !== true && this.#outside.isSet(`${REMOVED}${from}`)) return "removed-node";
     if (this.#members.has(from)) return "welcome";
     // Initial members have incarnation 1. A higher one was assigned by an entry that this log does not have yet.
-    return admission > 1 ? "welcome" : "unknown-node";
+    return peerIncarnation > 1 ? "welcome" : "unknown-node";
   }
 
-  #take(next: ReadonlyMap<NodeId, string>): void {
+  #update(next: ReadonlyMap<NodeId, string>): void {
     // Keep a removed node's address, because the entry that removed it may still be truncated.
     for (const [id, address] of this.#members) if (!next.has(id)) this.#hints.set(id, address);
     const sorted = new Map([...next].sort(([one], [other]) => one - other));

@@ -10,7 +10,7 @@ const WINDOW_MS = 30_000;
 /** After this long, a response is considered lost and the counters restart. */
 const LOST_MS = 10_000;
 
-interface Way {
+interface Link {
   sent: number;
   answered: number;
   /** The sequence number and the send time of the heartbeat that is being timed. */
@@ -23,43 +23,43 @@ interface Way {
 
 /** The round-trip time measurements of all peers. */
 export class RoundTrips {
-  readonly #ways = new Map<NodeId, Way>();
+  readonly #links = new Map<NodeId, Link>();
 
   sent(to: NodeId, nowMs: MonotonicMs): void {
-    let way = this.#ways.get(to);
-    if (way === undefined || (way.timed !== undefined && nowMs - way.timed.sinceMs > LOST_MS)) {
-      const quickest = { quickestMs: way?.quickestMs, beforeMs: way?.beforeMs };
-      way = { sent: 0, answered: 0, timed: undefined, windowMs: nowMs, ...quickest };
-      this.#ways.set(to, way);
+    let link = this.#links.get(to);
+    if (link === undefined || (link.timed !== undefined && nowMs - link.timed.sinceMs > LOST_MS)) {
+      const minimums = { quickestMs: link?.quickestMs, beforeMs: link?.beforeMs };
+      link = { sent: 0, answered: 0, timed: undefined, windowMs: nowMs, ...minimums };
+      this.#links.set(to, link);
     }
-    way.sent += 1;
-    way.timed ??= { number: way.sent, sinceMs: nowMs };
+    link.sent += 1;
+    link.timed ??= { number: link.sent, sinceMs: nowMs };
   }
 
   answered(from: NodeId, nowMs: MonotonicMs): void {
-    const way = this.#ways.get(from);
-    if (way === undefined) return;
-    way.answered += 1;
-    const { timed } = way;
-    if (timed === undefined || way.answered < timed.number) return;
-    way.timed = undefined;
-    if (nowMs - way.windowMs > WINDOW_MS) {
-      way.beforeMs = way.quickestMs;
-      way.quickestMs = undefined;
-      way.windowMs = nowMs;
+    const link = this.#links.get(from);
+    if (link === undefined) return;
+    link.answered += 1;
+    const { timed } = link;
+    if (timed === undefined || link.answered < timed.number) return;
+    link.timed = undefined;
+    if (nowMs - link.windowMs > WINDOW_MS) {
+      link.beforeMs = link.quickestMs;
+      link.quickestMs = undefined;
+      link.windowMs = nowMs;
     }
-    way.quickestMs = Math.min(way.quickestMs ?? Number.POSITIVE_INFINITY, nowMs - timed.sinceMs);
+    link.quickestMs = Math.min(link.quickestMs ?? Number.POSITIVE_INFINITY, nowMs - timed.sinceMs);
   }
 
   /** Drops a disconnected peer's measurements. Its heartbeats in flight are lost, and it may return on another host. */
   forget(peer: NodeId): void {
-    this.#ways.delete(peer);
+    this.#links.delete(peer);
   }
 
   /** Returns the minimum recent round-trip time, or undefined until a heartbeat has had a response. */
   quickestMs(peer: NodeId): number | undefined {
-    const way = this.#ways.get(peer);
-    const known = [way?.quickestMs, way?.beforeMs].flatMap((ms) => ms ?? []);
+    const link = this.#links.get(peer);
+    const known = [link?.quickestMs, link?.beforeMs].flatMap((ms) => ms ?? []);
     return known.length === 0 ? undefined : Math.min(...known);
   }
 }

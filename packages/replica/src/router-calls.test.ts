@@ -19,7 +19,7 @@ import { decodeRequest, encodeRequest } from "./wire/request.ts";
 const GROUP = groupId(0);
 const [me, two, three] = [nodeId(4), nodeId(2), nodeId(3)];
 const FIND = { kind: "find", name: "orders" } as const satisfies EngineRequest;
-const LOOK = {
+const INSPECT = {
   kind: "look",
   question: { kind: "explain", queueId: queueId(1), id: new Uint8Array(16) },
 } as const satisfies EngineRequest;
@@ -28,7 +28,7 @@ const RECEIVE = {
   command: new Uint8Array(8),
   waitMs: 1_000,
 } as const satisfies EngineRequest;
-const NOT_THERE: EngineReply = { kind: "found", entry: undefined };
+const NOT_FOUND: EngineReply = { kind: "found", entry: undefined };
 
 /** The router of node 4, whose leader is initially node 2. */
 class Bench {
@@ -99,7 +99,7 @@ beforeEach(() => {
 });
 
 describe("a call", () => {
-  test("waits for a leader, and tries again as soon as there may be one", () => {
+  test("a call waits for a leader and is retried as soon as the leader changes", () => {
     bench.leader = 0;
     bench.call();
     bench.run(4);
@@ -114,7 +114,7 @@ describe("a call", () => {
     expect(bench.take()).toEqual([]);
   });
 
-  test("pauses for 5 to 25 ms when it met no leader", () => {
+  test("a call that finds no leader is retried after 5 to 25 ms", () => {
     bench.isOpen = false;
     bench.call();
     bench.isOpen = true;
@@ -124,7 +124,7 @@ describe("a call", () => {
     expect(bench.take()).toEqual(["request to 2"]);
   });
 
-  test("is carried out by this node when it leads, and taken back there", () => {
+  test("a call on the leader is executed and cancelled locally", () => {
     bench.leader = me;
     const handle = bench.call();
     const [here] = bench.carriedOut;
@@ -132,12 +132,12 @@ describe("a call", () => {
     expect(here).toMatchObject({ request: FIND, ticket });
     bench.router.cancel(handle);
     expect([here?.ticket.cancelled, bench.router.calls]).toEqual([true, 0]);
-    here?.ticket.reply(NOT_THERE);
+    here?.ticket.reply(NOT_FOUND);
     bench.router.cancel(handle);
     expect([bench.told, bench.take()]).toEqual([[], []]);
   });
 
-  test("is refused while too many others are under way", () => {
+  test("a call is throttled while too many others are in flight", () => {
     for (let i = 0; i < 3; i++) bench.call();
     expect([bench.told, bench.router.calls]).toEqual([[], 3]);
     bench.call();
@@ -148,7 +148,7 @@ describe("a call", () => {
   test.each<[EngineRequest, number]>([
     [FIND, 5_000],
     [RECEIVE, 6_000],
-  ])("$kind is given up when nobody answered in time, and taken back", (request, ms) => {
+  ])("a $kind call that times out fails and is cancelled at the leader", (request, ms) => {
     const handle = bench.call(request);
     bench.run(ms - 50);
     expect([bench.told, bench.take()]).toEqual([[], ["request to 2"]]);
@@ -156,11 +156,11 @@ describe("a call", () => {
     expect(bench.told).toMatchObject([{ kind: "failed", code: "UNAVAILABLE" }]);
     expect(bench.told[0]).toMatchObject({ message: expect.stringContaining("within 5 s:") });
     expect(bench.take()).toEqual(["cancel to 2"]);
-    bench.answer(handle, NOT_THERE);
+    bench.answer(handle, NOT_FOUND);
     expect(bench.told).toHaveLength(1);
   });
 
-  test("costs little while it is under way: every 50 ms those whose time is over are given up", () => {
+  test("timeouts are checked only every 50 ms", () => {
     bench.call();
     bench.run(4_990);
     bench.run(5_039);
@@ -169,9 +169,9 @@ describe("a call", () => {
     expect(bench.told).toHaveLength(1);
   });
 
-  test("is answered by who was asked, and by an earlier one that did it after all", () => {
+  test("a call accepts a response from its target, and a late success while it waits to retry", () => {
     const handle = bench.call();
-    bench.answer(handle, NOT_THERE, three);
+    bench.answer(handle, NOT_FOUND, three);
     expect(bench.told).toEqual([]);
     bench.router.peerDown(three);
     bench.run(100);
@@ -181,13 +181,13 @@ describe("a call", () => {
     bench.answer(handle, { kind: "not-leader", leader: 0 });
     bench.router.onReply(two, handle, new Uint8Array(1));
     expect(bench.told).toEqual([]);
-    bench.answer(handle, NOT_THERE);
-    expect(bench.told).toEqual([NOT_THERE]);
+    bench.answer(handle, NOT_FOUND);
+    expect(bench.told).toEqual([NOT_FOUND]);
     bench.run(200);
     expect(bench.take()).toEqual([]);
   });
 
-  test("is told why it was refused when no earlier try went anywhere", () => {
+  test("a rejection is passed on unchanged if no earlier attempt was sent", () => {
     bench.leader = 0;
     const handle = bench.call();
     bench.run(50);
@@ -197,14 +197,14 @@ describe("a call", () => {
     expect(bench.told).toMatchObject([{ code: "STORAGE_FULL" }]);
   });
 
-  test("whose answer can't be read fails", () => {
+  test("a call fails if its response is malformed", () => {
     bench.router.onReply(two, bench.call(), new Uint8Array(1));
     expect(bench.told).toMatchObject([
-      { kind: "failed", code: "UNAVAILABLE", message: "node 2's answer cannot be read" },
+      { kind: "failed", code: "UNAVAILABLE", message: "node 2 sent a malformed response" },
     ]);
   });
 
-  test("is told that this node stops", () => {
+  test("endCalls fails every call and cancels the forwarded ones", () => {
     bench.call();
     bench.leader = 0;
     bench.call();
@@ -216,7 +216,7 @@ describe("a call", () => {
     expect([bench.take(), bench.router.calls]).toEqual([["request to 2", "cancel to 2"], 0]);
   });
 
-  test("says what people find it by to who reads that, and may be refused when it is large", () => {
+  test("a forwarded call carries its call id if the leader supports it, and has low priority if it is large", () => {
     // With the frame header, these are exactly 64 KiB and one byte more.
     const [full, large] = [65_520, 65_521].map((bytes) => new Uint8Array(bytes));
     bench.call({ ...FIND, caller: { callId: "c1" } });
@@ -234,23 +234,23 @@ describe("a call", () => {
     ]);
   });
 
-  test("that looks waits a second for the leader to say that it can", () => {
+  test("an inspection waits a second for the leader to report the feature before it fails", () => {
     bench.understood.clear();
-    bench.call(LOOK);
+    bench.call(INSPECT);
     bench.run(970);
     expect([bench.told, bench.take()]).toEqual([[], []]);
     bench.run(1_000);
     expect(bench.told).toMatchObject([{ kind: "failed", code: "UNSUPPORTED" }]);
     expect(bench.router.calls).toBe(0);
-    bench.call(LOOK);
+    bench.call(INSPECT);
     bench.understood.add(LOOKS);
     bench.run(1_200);
     expect(bench.take()).toEqual(["request to 2"]);
   });
 });
 
-test("a leader whose connection broke is not taken for an older version by who looks", () => {
-  bench.call(LOOK);
+test("an inspection is retried rather than failed while a reconnected leader has not reported its features", () => {
+  bench.call(INSPECT);
   bench.run(2_000);
   bench.hasSaid = false;
   bench.router.peerDown(two);
@@ -261,7 +261,7 @@ test("a leader whose connection broke is not taken for an older version by who l
   expect(bench.take()).toEqual(["request to 2"]);
 });
 
-describe("a receive that waits for messages", () => {
+describe("a long poll", () => {
   const waits = (): (number | undefined)[] =>
     bench.sent.splice(0).map(({ frame }) => {
       if (frame?.kind !== "request") return undefined;
@@ -269,7 +269,7 @@ describe("a receive that waits for messages", () => {
       return request?.kind === "receive" ? request.waitMs : undefined;
     });
 
-  test("waits for what is left of its time when it is asked again", () => {
+  test("a retried long poll waits only for its remaining time", () => {
     bench.call(RECEIVE);
     bench.run(300);
     bench.router.peerDown(two);
@@ -279,7 +279,7 @@ describe("a receive that waits for messages", () => {
     expect(waits()).toEqual([1_000, 600, 0]);
   });
 
-  test("is asked again without waiting when polls are to end, others are left alone", () => {
+  test("endPolls retries forwarded long polls without a wait and leaves other calls alone", () => {
     bench.call(RECEIVE);
     bench.call(FIND);
     bench.call({ ...RECEIVE, waitMs: 0 });
@@ -291,7 +291,7 @@ describe("a receive that waits for messages", () => {
     expect(waits()).toEqual([0]);
   });
 
-  test("that is carried out here is ended by this node's replica", () => {
+  test("endPolls leaves a local long poll to the replica", () => {
     bench.leader = me;
     bench.call(RECEIVE);
     bench.router.endPolls();
@@ -300,52 +300,52 @@ describe("a receive that waits for messages", () => {
   });
 });
 
-describe("a request of a peer", () => {
-  const asked = (serial: number, request: EngineRequest = FIND, callId?: string): void => {
+describe("a forwarded request", () => {
+  const forward = (serial: number, request: EngineRequest = FIND, callId?: string): void => {
     const about = { serial, group: GROUP, terms: undefined, callId };
     bench.router.onRequest(two, { ...about, request: encodeRequest(request) });
   };
   /** Returns the responses sent to peers since the last call. */
-  const answers = (): (string | undefined)[] =>
+  const responses = (): (string | undefined)[] =>
     bench.sent.splice(0).map(({ to, frame }) => {
       if (frame?.kind !== "reply") return undefined;
       const reply = decodeReply(new ByteReader(frame.reply));
       return `${frame.serial} to ${to}: ${reply?.kind === "failed" ? reply.code : reply?.kind}`;
     });
 
-  test("is carried out, and the log is told what became of it", () => {
+  test("a forwarded request is executed, and reported if it has a call id", () => {
     bench.run(100);
-    asked(7, FIND, "c1");
-    asked(8);
+    forward(7, FIND, "c1");
+    forward(8);
     expect(bench.carriedOut[0]?.ticket).toMatchObject({
       cancelled: false,
       origin: two,
       receive: 0,
     });
     bench.run(130);
-    bench.carriedOut[0]?.ticket.reply(NOT_THERE);
+    bench.carriedOut[0]?.ticket.reply(NOT_FOUND);
     bench.carriedOut[1]?.ticket.reply(failure("THROTTLED", "later"));
-    expect(answers()).toEqual(["7 to 2: found", "8 to 2: THROTTLED"]);
+    expect(responses()).toEqual(["7 to 2: found", "8 to 2: THROTTLED"]);
     const call = { callId: "c1", from: two, asked: "find", tookMs: 30 };
     expect(bench.served).toEqual([{ ...call, answer: "found" }]);
-    asked(9, FIND, "c1");
+    forward(9, FIND, "c1");
     bench.carriedOut[2]?.ticket.reply(failure("THROTTLED", "later"));
     expect(bench.served[1]).toEqual({ ...call, tookMs: 0, answer: "THROTTLED" });
   });
 
-  test("that was refused is refused again when it comes twice, and not carried out", () => {
+  test("a duplicate of a rejected request is rejected again without being executed", () => {
     for (let serial = 0; serial < 1_001; serial++) {
-      asked(serial);
+      forward(serial);
       bench.carriedOut.at(-1)?.ticket.reply(failure("THROTTLED", "later"));
     }
     bench.carriedOut.length = 0;
-    answers();
-    for (const serial of [1, 1_000, 0]) asked(serial);
-    expect(answers()).toEqual(["1 to 2: THROTTLED", "1000 to 2: THROTTLED"]);
-    expect(bench.carriedOut, "a thousand are remembered").toHaveLength(1);
+    responses();
+    for (const serial of [1, 1_000, 0]) forward(serial);
+    expect(responses()).toEqual(["1 to 2: THROTTLED", "1000 to 2: THROTTLED"]);
+    expect(bench.carriedOut, "only a thousand rejections are remembered").toHaveLength(1);
   });
 
-  test("is refused when it can't be read, when there is no replica and when too many are in hand", () => {
+  test("a forwarded request is rejected if it is malformed, the replica is not open, or too many are in flight", () => {
     bench.router.onRequest(two, {
       serial: 1,
       group: GROUP,
@@ -353,10 +353,10 @@ describe("a request of a peer", () => {
       request: new Uint8Array(0),
     });
     bench.isOpen = false;
-    asked(2);
+    forward(2);
     bench.isOpen = true;
-    for (const serial of [3, 4, 5, 6]) asked(serial);
-    expect(answers()).toEqual([
+    for (const serial of [3, 4, 5, 6]) forward(serial);
+    expect(responses()).toEqual([
       "1 to 2: MALFORMED_REQUEST",
       "2 to 2: not-leader",
       "6 to 2: not-leader",
@@ -364,8 +364,8 @@ describe("a request of a peer", () => {
     expect(bench.carriedOut).toHaveLength(3);
   });
 
-  test("is taken back with its asker's connection, and by its asker", () => {
-    for (const serial of [1, 2]) asked(serial);
+  test("a forwarded request is cancelled by its sender or when the sender disconnects", () => {
+    for (const serial of [1, 2]) forward(serial);
     const cancelled = (): boolean[] => bench.carriedOut.map(({ ticket }) => ticket.cancelled);
     bench.router.onCancel(three, 1);
     bench.router.peerDown(three);

@@ -24,7 +24,7 @@ const GROUP = groupId(0);
 const LEADER = nodeId(1);
 const FOLLOWER = nodeId(2);
 const FIND = { kind: "find", name: "orders" } as const satisfies EngineRequest;
-const NOT_THERE: EngineReply = { kind: "found", entry: undefined };
+const NOT_FOUND: EngineReply = { kind: "found", entry: undefined };
 
 /** The length and checksum that precede a body record. */
 const RECORD_PREFIX_BYTES = 8;
@@ -111,11 +111,11 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
 }
 
 /** Delivers the leader's request to retry, the follower's retry, and the response to it. */
-function askAgain(follower: Bench, leader: Bench): void {
+function retry(follower: Bench, leader: Bench): void {
   forward(leader.sent[0], follower);
   follower.router.run(monotonic(100));
   forward(follower.sent[1], leader);
-  leader.tickets[1]?.reply(NOT_THERE);
+  leader.tickets[1]?.reply(NOT_FOUND);
   forward(leader.sent[1], follower);
 }
 
@@ -124,70 +124,70 @@ function forward(frame: Frame | undefined, to: Bench): void {
   if (frame?.kind === "reply") to.router.onReply(LEADER, frame.serial, frame.reply);
 }
 
-describe("an answer to a request that was forwarded", () => {
-  test("comes back to the one who asked", () => {
+describe("forwarded requests", () => {
+  test("the response to a forwarded request reaches its caller", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
-    const told: EngineReply[] = [];
-    follower.router.call(GROUP, FIND, (reply) => told.push(reply));
+    const replies: EngineReply[] = [];
+    follower.router.call(GROUP, FIND, (reply) => replies.push(reply));
     forward(follower.sent[0], leader);
-    leader.tickets[0]?.reply(NOT_THERE);
+    leader.tickets[0]?.reply(NOT_FOUND);
     forward(leader.sent[0], follower);
-    expect(told).toEqual([NOT_THERE]);
+    expect(replies).toEqual([NOT_FOUND]);
   });
 
-  test("does not say that nothing was done when an earlier try may have been carried out", () => {
+  test("a rejection becomes UNAVAILABLE if an earlier attempt may have been executed", () => {
     const follower = new Bench(FOLLOWER, 2);
-    const told: EngineReply[] = [];
-    const refused = failure("STORAGE_FULL", "the leader's disk is full");
-    const answer = (to: Frame | undefined, reply: EngineReply): void => {
-      if (to?.kind !== "request") throw new Error("a request was to be sent");
+    const replies: EngineReply[] = [];
+    const rejection = failure("STORAGE_FULL", "the leader's disk is full");
+    const respond = (to: Frame | undefined, reply: EngineReply): void => {
+      if (to?.kind !== "request") throw new Error("expected a request");
       follower.router.onReply(LEADER, to.serial, encodeReply(reply));
     };
-    follower.router.call(GROUP, FIND, (reply) => told.push(reply));
-    answer(follower.sent[0], refused);
-    expect(told).toEqual([refused]);
-    follower.router.call(GROUP, FIND, (reply) => told.push(reply));
-    answer(follower.sent[1], { kind: "not-leader", leader: LEADER });
+    follower.router.call(GROUP, FIND, (reply) => replies.push(reply));
+    respond(follower.sent[0], rejection);
+    expect(replies).toEqual([rejection]);
+    follower.router.call(GROUP, FIND, (reply) => replies.push(reply));
+    respond(follower.sent[1], { kind: "not-leader", leader: LEADER });
     follower.router.run(monotonic(100));
-    answer(follower.sent[2], refused);
-    expect(told[1]).toMatchObject({ kind: "failed", code: "UNAVAILABLE" });
+    respond(follower.sent[2], rejection);
+    expect(replies[1]).toMatchObject({ kind: "failed", code: "UNAVAILABLE" });
   });
 
-  test("is that of the first, when the request came twice", () => {
+  test("a duplicated request is executed and responded to once", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
     follower.router.call(GROUP, FIND, () => undefined);
     forward(follower.sent[0], leader);
     forward(follower.sent[0], leader);
     expect(leader.tickets).toHaveLength(1);
-    leader.tickets[0]?.reply(NOT_THERE);
+    leader.tickets[0]?.reply(NOT_FOUND);
     expect(leader.sent).toHaveLength(1);
   });
 
-  test("is not sent any more when the connection broke in between: the number may be somebody else's", () => {
+  test("a response is dropped if the connection broke, because its serial may have been reused", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
     follower.router.call(GROUP, FIND, () => undefined);
     forward(follower.sent[0], leader);
     leader.router.peerDown(FOLLOWER);
-    leader.tickets[0]?.reply(NOT_THERE);
+    leader.tickets[0]?.reply(NOT_FOUND);
     expect(leader.sent).toEqual([]);
     expect([leader.undone, leader.released]).toEqual([[], 0]);
   });
 
-  test("to a process that is gone is nothing to the next one on that node", () => {
+  test("a response to a node's previous process is ignored by the next one", () => {
     const [leader, before] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
     before.router.call(GROUP, FIND, () => undefined);
     forward(before.sent[0], leader);
-    leader.tickets[0]?.reply(NOT_THERE);
-    const [after, told] = [new Bench(FOLLOWER, 3), [] as EngineReply[]];
-    after.router.call(GROUP, FIND, (reply) => told.push(reply));
+    leader.tickets[0]?.reply(NOT_FOUND);
+    const [after, replies] = [new Bench(FOLLOWER, 3), [] as EngineReply[]];
+    after.router.call(GROUP, FIND, (reply) => replies.push(reply));
     forward(leader.sent[0], after);
-    expect(told).toEqual([]);
+    expect(replies).toEqual([]);
   });
 
-  test("waits when it is too large for what the connection has room for now", () => {
+  test("a large response is buffered until the connection accepts it", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
-    const told: EngineReply[] = [];
-    follower.router.call(GROUP, RECEIVE, (reply) => told.push(reply));
+    const replies: EngineReply[] = [];
+    follower.router.call(GROUP, RECEIVE, (reply) => replies.push(reply));
     forward(follower.sent[0], leader);
     leader.takes = "prompt frames";
     leader.tickets[0]?.reply(grantOf(100_000));
@@ -196,14 +196,14 @@ describe("an answer to a request that was forwarded", () => {
     leader.takes = "everything";
     leader.router.run(monotonic(20));
     forward(leader.sent[0], follower);
-    expect(told).toMatchObject([{ kind: "granted" }]);
+    expect(replies).toMatchObject([{ kind: "granted" }]);
     expect([leader.undone.length, leader.released]).toEqual([0, 1]);
   });
 
   test.each<[string, (leader: Bench, serial: number) => void]>([
-    ["its asker went", (leader, serial) => leader.router.onCancel(FOLLOWER, serial)],
-    ["the connection broke", (leader) => leader.router.peerDown(FOLLOWER)],
-  ])("that waits is given back when %s", (_why, happen) => {
+    ["its caller cancels", (leader, serial) => leader.router.onCancel(FOLLOWER, serial)],
+    ["the connection breaks", (leader) => leader.router.peerDown(FOLLOWER)],
+  ])("a buffered grant is undone when %s", (_why, happen) => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
     const handle = follower.router.call(GROUP, RECEIVE, () => undefined);
     forward(follower.sent[0], leader);
@@ -217,39 +217,39 @@ describe("an answer to a request that was forwarded", () => {
     expect([leader.undone, leader.released]).toEqual([[granted.grant], 1]);
   });
 
-  test("is a refusal at once when too many others wait", () => {
+  test("a large response is replaced by THROTTLED when the backlog is full", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
-    const told: EngineReply[] = [];
+    const replies: EngineReply[] = [];
     leader.takes = "prompt frames";
     for (let i = 0; i < 9; i++) {
-      follower.router.call(GROUP, RECEIVE, (reply) => told.push(reply));
+      follower.router.call(GROUP, RECEIVE, (reply) => replies.push(reply));
       forward(follower.sent[i], leader);
       leader.tickets[i]?.reply(grantOf(8_000_000));
     }
     forward(leader.sent[0], follower);
-    expect(told).toMatchObject([{ kind: "failed", code: "THROTTLED" }]);
+    expect(replies).toMatchObject([{ kind: "failed", code: "THROTTLED" }]);
     expect([leader.undone.length, leader.released]).toEqual([1, 1]);
   });
 
-  test("is asked for again when there was no connection to send it by", () => {
+  test("a request is retried if there was no connection for its response", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
-    const told: EngineReply[] = [];
-    follower.router.call(GROUP, FIND, (reply) => told.push(reply));
+    const replies: EngineReply[] = [];
+    follower.router.call(GROUP, FIND, (reply) => replies.push(reply));
     forward(follower.sent[0], leader);
     leader.takes = "nothing";
-    leader.tickets[0]?.reply(NOT_THERE);
+    leader.tickets[0]?.reply(NOT_FOUND);
     // This connection closes before it can be used.
     leader.router.peerUp(FOLLOWER);
     leader.takes = "everything";
     leader.router.peerUp(FOLLOWER);
-    askAgain(follower, leader);
-    expect(told).toEqual([NOT_THERE]);
+    retry(follower, leader);
+    expect(replies).toEqual([NOT_FOUND]);
   });
 
-  test("is asked for again when it was before the leader knew that the connection broke", () => {
+  test("a request is retried again if the first retry arrived before the leader noticed the disconnect", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
-    const told: EngineReply[] = [];
-    follower.router.call(GROUP, FIND, (reply) => told.push(reply));
+    const replies: EngineReply[] = [];
+    follower.router.call(GROUP, FIND, (reply) => replies.push(reply));
     forward(follower.sent[0], leader);
     follower.router.peerDown(LEADER);
     follower.router.run(monotonic(100));
@@ -259,28 +259,28 @@ describe("an answer to a request that was forwarded", () => {
     forward(leader.sent[0], follower);
     follower.router.run(monotonic(200));
     forward(follower.sent[2], leader);
-    leader.tickets[1]?.reply(NOT_THERE);
+    leader.tickets[1]?.reply(NOT_FOUND);
     forward(leader.sent[1], follower);
-    expect(told).toEqual([NOT_THERE]);
+    expect(replies).toEqual([NOT_FOUND]);
   });
 
-  test("is asked for again when the question came before the leader knew that the way back broke", () => {
+  test("a request is retried if it arrived before the leader noticed that the return connection broke", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
-    const told: EngineReply[] = [];
+    const replies: EngineReply[] = [];
     follower.router.peerDown(LEADER);
-    follower.router.call(GROUP, FIND, (reply) => told.push(reply));
+    follower.router.call(GROUP, FIND, (reply) => replies.push(reply));
     forward(follower.sent[0], leader);
     leader.router.peerDown(FOLLOWER);
     leader.router.peerUp(FOLLOWER);
-    askAgain(follower, leader);
-    expect(told).toEqual([NOT_THERE]);
+    retry(follower, leader);
+    expect(replies).toEqual([NOT_FOUND]);
   });
 
-  test("is asked for again although the next connection for the way back broke at once", () => {
+  test("a request is retried even if the next return connection breaks immediately", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
-    const told: EngineReply[] = [];
+    const replies: EngineReply[] = [];
     follower.router.peerDown(LEADER);
-    follower.router.call(GROUP, FIND, (reply) => told.push(reply));
+    follower.router.call(GROUP, FIND, (reply) => replies.push(reply));
     forward(follower.sent[0], leader);
     leader.router.peerDown(FOLLOWER);
     leader.takes = "nothing";
@@ -288,11 +288,11 @@ describe("an answer to a request that was forwarded", () => {
     leader.router.peerDown(FOLLOWER);
     leader.takes = "everything";
     leader.router.peerUp(FOLLOWER);
-    askAgain(follower, leader);
-    expect(told).toEqual([NOT_THERE]);
+    retry(follower, leader);
+    expect(replies).toEqual([NOT_FOUND]);
   });
 
-  test("is asked for again when it waited for room and the connection broke", () => {
+  test("a request is retried if its response was buffered when the connection broke", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
     follower.router.peerDown(LEADER);
     follower.router.call(GROUP, RECEIVE, () => undefined);
@@ -306,23 +306,23 @@ describe("an answer to a request that was forwarded", () => {
     expect(follower.sent.map(({ kind }) => kind)).toEqual(["request", "request"]);
   });
 
-  test("gives a grant back that comes when the receive's time is over", () => {
+  test("a grant that arrives after the receive timed out is undone", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
-    const told: EngineReply[] = [];
-    follower.router.call(GROUP, RECEIVE, (reply) => told.push(reply));
+    const replies: EngineReply[] = [];
+    follower.router.call(GROUP, RECEIVE, (reply) => replies.push(reply));
     forward(follower.sent[0], leader);
     const granted = grantOf(10);
     leader.tickets[0]?.reply(granted);
     follower.router.run(monotonic(6_000));
-    expect(told).toMatchObject([{ code: "UNAVAILABLE" }]);
+    expect(replies).toMatchObject([{ code: "UNAVAILABLE" }]);
     forward(leader.sent[0], follower);
     const last = follower.sent.at(-1);
-    if (last?.kind !== "request") throw new Error("a request was to be sent");
+    if (last?.kind !== "request") throw new Error("expected a request");
     const command = giveBackCommand(granted.grant);
     expect(decodeRequest(last.request)).toEqual({ kind: "command", command });
   });
 
-  test("gives a grant back however many calls are under way", () => {
+  test("a late grant is undone even when the call limit is reached", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
     const handle = follower.router.call(GROUP, RECEIVE, () => undefined);
     forward(follower.sent[0], leader);
@@ -334,30 +334,33 @@ describe("an answer to a request that was forwarded", () => {
     expect(follower.sent).toHaveLength(before + 1);
   });
 
-  test.each(["waits", "was to ask again"])("gives a grant back whose asker %s and left", (how) => {
-    const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
-    const handle = follower.router.call(GROUP, RECEIVE, () => undefined);
-    forward(follower.sent[0], leader);
-    const granted = grantOf(10);
-    leader.tickets[0]?.reply(granted);
-    if (how === "was to ask again") follower.router.endPolls();
-    follower.router.cancel(handle);
-    forward(leader.sent[0], follower);
-    const last = follower.sent.at(-1);
-    if (last?.kind !== "request") throw new Error("a request was to be sent");
-    const command = giveBackCommand(granted.grant);
-    expect(decodeRequest(last.request, undefined)).toEqual({ kind: "command", command });
-  });
+  test.each(["waits", "waits to retry"])(
+    "a grant is undone if its caller cancels while the call %s",
+    (how) => {
+      const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
+      const handle = follower.router.call(GROUP, RECEIVE, () => undefined);
+      forward(follower.sent[0], leader);
+      const granted = grantOf(10);
+      leader.tickets[0]?.reply(granted);
+      if (how === "waits to retry") follower.router.endPolls();
+      follower.router.cancel(handle);
+      forward(leader.sent[0], follower);
+      const last = follower.sent.at(-1);
+      if (last?.kind !== "request") throw new Error("expected a request");
+      const command = giveBackCommand(granted.grant);
+      expect(decodeRequest(last.request, undefined)).toEqual({ kind: "command", command });
+    },
+  );
 
   test.each<[string, number, (granted: Granted) => Granted]>([
-    ["is there as long as the receive would have been", 5_900, (granted) => granted],
-    ["is over with the receive's time", 6_000, (granted) => granted],
+    ["arrives before the receive's deadline is undone", 5_900, (granted) => granted],
+    ["arrives at the receive's deadline is ignored", 6_000, (granted) => granted],
     [
-      "may have another holder",
+      "is replayed is not undone",
       0,
       (granted) => ({ ...granted, grant: { ...granted.grant, replayed: true } }),
     ],
-  ])("gives back a grant that %s, or leaves it", (_what, ms, change) => {
+  ])("after a cancellation, a grant that %s", (_what, ms, change) => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
     const handle = follower.router.call(GROUP, RECEIVE, () => undefined);
     forward(follower.sent[0], leader);
@@ -369,13 +372,13 @@ describe("an answer to a request that was forwarded", () => {
     expect(kinds).toEqual(["request", "cancel", ...(ms === 5_900 ? ["request"] : [])]);
   });
 
-  test("is owed to the peer that asked until it is told once, whatever breaks before that", () => {
+  test("a peer is replies exactly once to retry a request whose response could not be sent", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
     for (let i = 0; i < 2; i++) {
       follower.router.call(GROUP, FIND, () => undefined);
       forward(follower.sent[i], leader);
       leader.takes = "nothing";
-      leader.tickets[i]?.reply(NOT_THERE);
+      leader.tickets[i]?.reply(NOT_FOUND);
       leader.takes = "everything";
       leader.router.peerUp(nodeId(3));
       leader.router.peerDown(nodeId(3));

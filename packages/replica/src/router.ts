@@ -17,7 +17,7 @@ import { decodeReply, encodeReply } from "./wire/reply.ts";
 import { decodeRequest, encodeRequest } from "./wire/request.ts";
 
 /** The range of the random delay before retrying a request that found no leader or the wrong one. */
-const PAUSE_MS = { from: 5, to: 25 };
+const RETRY_DELAY_MS = { from: 5, to: 25 };
 
 /** A peer reports its features within this time after connecting. */
 const FEATURES_WITHIN_MS = 1_000;
@@ -26,10 +26,10 @@ const FEATURES_WITHIN_MS = 1_000;
 const PROMPT_BYTES_MAX = 64 * 1_024;
 
 /** How many rejections are remembered. A duplicate of a rejected request must not be executed. */
-const REFUSED_MAX = 1_000;
+const REJECTIONS_MAX = 1_000;
 
 /** Each process starts its call serials at a random multiple of this. All serials stay below 2^53. */
-const SERIALS_OF_A_PROCESS = 2 ** 20;
+const SERIALS_PER_PROCESS = 2 ** 20;
 
 /** The part of a replica that the router uses. */
 export type RoutedReplica = Pick<Replica, "isLeader" | "role" | "submit" | "cancel" | "undo">;
@@ -59,13 +59,13 @@ interface Call {
   waitUntilMs: number;
   deadlineMs: number;
   readonly done: (reply: EngineReply) => void;
-  at: CallPlace;
+  at: CallState;
   /** True if an earlier attempt ended without a definite outcome, so it may have been executed. */
   mayHaveHappened: boolean;
 }
 
 /** An abandoned receive, and the time until which a late response to it is still handled. */
-interface Left {
+interface AbandonedReceive {
   readonly serial: number;
   readonly group: GroupId;
   readonly untilMs: number;
@@ -74,21 +74,21 @@ interface Left {
 /** A request that a peer forwarded to this node. `key` combines the peer's id and its serial. */
 interface Forwarded {
   readonly key: string;
-  readonly asker: Asker;
+  readonly asker: Requester;
   readonly group: GroupId;
   readonly ticket: Ticket;
 }
 
 /** The peer that forwarded a request, and its serial for it. */
-interface Asker {
+interface Requester {
   readonly peer: NodeId;
   readonly serial: number;
 }
 
-type CallPlace =
-  | { readonly kind: "pausing"; readonly untilMs: number }
-  | { readonly kind: "here"; readonly ticket: Ticket }
-  | { readonly kind: "there"; readonly node: NodeId };
+type CallState =
+  | { readonly kind: "waiting"; readonly untilMs: number }
+  | { readonly kind: "local"; readonly ticket: Ticket }
+  | { readonly kind: "forwarded"; readonly node: NodeId };
 
 /** Routes this node's calls and serves the requests that peers forward to it. */
 export class Router {
@@ -97,18 +97,18 @@ export class Router {
   readonly #callsMax: number;
   readonly #calls = new TransientMap<number, Call>();
   /** The calls that are waiting for a leader or for their retry delay. */
-  readonly #pausing = new Set<Call>();
+  readonly #waiting = new Set<Call>();
   /** The calls made since the last run started. */
-  #begun: Call[] = [];
+  #newCalls: Call[] = [];
   /** The forwarded requests in progress, by peer and serial. */
   readonly #forwarded = new TransientMap<string, Forwarded>();
   /** The recent rejections of forwarded requests, by the same key. */
-  readonly #refused = new RecentMap<string, EngineReply>(REFUSED_MAX);
-  readonly #late = new LateAnswers();
+  readonly #rejections = new RecentMap<string, EngineReply>(REJECTIONS_MAX);
+  readonly #backlog = new LateAnswers();
   /** The requests whose response could not be sent, by the same key. The peer is told to retry when it reconnects. */
-  readonly #unanswered = new Map<string, Asker>();
+  readonly #unsentReplies = new Map<string, Requester>();
   /** The receives that were abandoned after being forwarded. A grant that still arrives for one is undone. */
-  readonly #left = new TransientMap<number, Left>();
+  readonly #abandoned = new TransientMap<number, AbandonedReceive>();
   /** The serial of the last call. */
   #serial: number;
   #nowMs: MonotonicMs = monotonic(0);
@@ -123,7 +123,7 @@ export class Router {
     this.#callsMax = limits.callsMax;
     this.#outside = outside;
     // A response to the previous process may still be in flight, and must not match a call of this one.
-    this.#serial = outside.random.nextU32() * SERIALS_OF_A_PROCESS;
+    this.#serial = outside.random.nextU32() * SERIALS_PER_PROCESS;
   }
 
   /** The number of calls in flight. */
@@ -137,7 +137,7 @@ export class Router {
     const serial = this.#serial;
     const isFull = this.#calls.size >= this.#callsMax;
     if (isFull && !(request.kind === "command" && isGiveBack(request.command))) {
-      done(failure("THROTTLED", "this node has too many calls in hand: try again shortly"));
+      done(failure("THROTTLED", "this node has too many calls in flight: retry shortly"));
       return serial;
     }
     const waitMs = request.kind === "receive" ? request.waitMs : 0;
@@ -148,11 +148,11 @@ export class Router {
       waitUntilMs: this.#nowMs + waitMs,
       deadlineMs: this.#nowMs + waitMs + this.#timeoutMs,
       done,
-      at: { kind: "pausing", untilMs: 0 },
+      at: { kind: "waiting", untilMs: 0 },
       mayHaveHappened: false,
     };
     this.#calls.set(serial, call);
-    this.#begun.push(call);
+    this.#newCalls.push(call);
     this.#attempt(call);
     return serial;
   }
@@ -161,7 +161,7 @@ export class Router {
   cancel(handle: RequestHandle): void {
     const call = this.#calls.get(handle);
     if (call === undefined) return;
-    this.#leave(call, call.deadlineMs);
+    this.#abandon(call, call.deadlineMs);
   }
 
   /**
@@ -171,24 +171,24 @@ export class Router {
   beginTurn(nowMs: MonotonicMs): void {
     const lateMs = nowMs - this.#nowMs;
     this.#nowMs = nowMs;
-    for (const call of this.#begun) {
+    for (const call of this.#newCalls) {
       call.waitUntilMs += lateMs;
       call.deadlineMs += lateMs;
     }
-    this.#begun = [];
+    this.#newCalls = [];
   }
 
   run(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    this.#late.run(({ peer, frame }) => this.#outside.send(peer, frame, "patient"));
-    for (const call of this.#pausing) {
-      if (call.at.kind === "pausing" && call.at.untilMs <= nowMs) this.#attempt(call);
+    this.#backlog.run(({ peer, frame }) => this.#outside.send(peer, frame, "patient"));
+    for (const call of this.#waiting) {
+      if (call.at.kind === "waiting" && call.at.untilMs <= nowMs) this.#attempt(call);
     }
     if (nowMs < this.#nextExpiryMs) return;
     this.#nextExpiryMs = nowMs + 50;
     for (const call of this.#calls.values()) if (call.deadlineMs <= nowMs) this.#expire(call);
-    for (const call of this.#left.values()) {
-      if (call.untilMs <= nowMs) this.#left.delete(call.serial);
+    for (const call of this.#abandoned.values()) {
+      if (call.untilMs <= nowMs) this.#abandoned.delete(call.serial);
     }
   }
 
@@ -197,21 +197,21 @@ export class Router {
     const key = `${from}/${frame.serial}`;
     // Ignore a duplicate. The first copy produces the response, and a second outcome could differ from it.
     if (this.#forwarded.has(key)) return;
-    this.#unanswered.delete(key);
+    this.#unsentReplies.delete(key);
     const { serial } = frame;
-    const asker: Asker = { peer: from, serial };
-    const refusal = this.#refused.get(key);
-    if (refusal !== undefined) {
-      this.#reply(asker, refusal);
+    const requester: Requester = { peer: from, serial };
+    const rejection = this.#rejections.get(key);
+    if (rejection !== undefined) {
+      this.#reply(requester, rejection);
       return;
     }
     const sinceMs = this.#nowMs;
     const request = decodeRequest(frame.request, frame.terms);
     const replica = this.#outside.replica(frame.group);
     if (request === undefined) {
-      this.#reply(asker, failure("MALFORMED_REQUEST", "a forwarded request cannot be read"));
+      this.#reply(requester, failure("MALFORMED_REQUEST", "the forwarded request is malformed"));
     } else if (replica === undefined || this.#forwarded.size >= this.#callsMax) {
-      this.#reply(asker, { kind: "not-leader", leader: 0 });
+      this.#reply(requester, { kind: "not-leader", leader: 0 });
     } else {
       const ticket: Ticket = {
         reply: (reply) => {
@@ -230,8 +230,8 @@ export class Router {
           }
           if (isWanted) {
             this.#forwarded.delete(key);
-            if (reply.kind === "failed") this.#refused.set(key, reply);
-            this.#reply(asker, reply, lost);
+            if (reply.kind === "failed") this.#rejections.set(key, reply);
+            this.#reply(requester, reply, lost);
           } else lost();
         },
         cancelled: false,
@@ -239,7 +239,7 @@ export class Router {
         receive: 0,
       };
       const { group } = frame;
-      this.#forwarded.set(key, { key, asker, group, ticket });
+      this.#forwarded.set(key, { key, asker: requester, group, ticket });
       replica.submit(ticket, request);
     }
   }
@@ -248,21 +248,21 @@ export class Router {
     const call = this.#calls.get(serial);
     const reply = decodeReply(new ByteReader(bytes));
     if (call === undefined) {
-      this.#answeredLate(serial, reply);
+      this.#onLateReply(serial, reply);
       return;
     }
-    if (call.at.kind === "pausing" && isAnswer(reply)) {
+    if (call.at.kind === "waiting" && isResult(reply)) {
       // The call was waiting to retry, but the earlier attempt succeeded after all.
-      this.#answered(call, reply);
+      this.#complete(call, reply);
       return;
     }
-    if (call.at.kind !== "there" || call.at.node !== from) return;
-    this.#answered(call, reply ?? failure("UNAVAILABLE", `node ${from}'s answer cannot be read`));
+    if (call.at.kind !== "forwarded" || call.at.node !== from) return;
+    this.#complete(call, reply ?? failure("UNAVAILABLE", `node ${from} sent a malformed response`));
   }
 
   onCancel(from: NodeId, serial: number): void {
     const key = `${from}/${serial}`;
-    this.#late.lose(key);
+    this.#backlog.lose(key);
     const found = this.#forwarded.get(key);
     if (found === undefined) return;
     this.#forwarded.delete(key);
@@ -271,36 +271,36 @@ export class Router {
 
   /** Tells a reconnected peer to retry the requests whose responses could not be sent. */
   peerUp(peer: NodeId): void {
-    for (const [key, asked] of this.#unanswered) {
-      if (asked.peer !== peer) continue;
-      const frame = controlFrame({ kind: "reply", serial: asked.serial, reply: ASK_AGAIN });
+    for (const [key, requester] of this.#unsentReplies) {
+      if (requester.peer !== peer) continue;
+      const frame = controlFrame({ kind: "reply", serial: requester.serial, reply: RETRY_REPLY });
       // The connection may have closed again. The remaining requests wait for the next one.
       if (!this.#outside.send(peer, frame, "prompt")) return;
-      this.#unanswered.delete(key);
+      this.#unsentReplies.delete(key);
     }
   }
 
   /** Handles a closed connection: calls forwarded to the peer are retried, and its forwarded requests are cancelled. */
   peerDown(peer: NodeId): void {
     for (const call of this.#calls.values()) {
-      if (call.at.kind === "there" && call.at.node === peer) this.#pause(call);
+      if (call.at.kind === "forwarded" && call.at.node === peer) this.#retryLater(call);
     }
     // Each direction has its own connection, so the peer may have noticed first and already sent new requests. It is
     // told to retry once a connection to it works, however many break before then.
-    for (const { serial } of this.#late.loseAllOf(peer)) {
-      this.#unanswered.set(`${peer}/${serial}`, { peer, serial });
+    for (const { serial } of this.#backlog.loseAllOf(peer)) {
+      this.#unsentReplies.set(`${peer}/${serial}`, { peer, serial });
     }
-    for (const { key, asker, group, ticket } of this.#forwarded.values()) {
+    for (const { key, asker: requester, group, ticket } of this.#forwarded.values()) {
       if (ticket.origin !== peer) continue;
       this.#forwarded.delete(key);
       this.#outside.replica(group)?.cancel(ticket);
-      this.#unanswered.set(key, asker);
+      this.#unsentReplies.set(key, requester);
     }
   }
 
   /** Retries all waiting calls immediately, because there may be a new leader. */
   leaderChanged(): void {
-    for (const call of this.#pausing) call.at = { kind: "pausing", untilMs: 0 };
+    for (const call of this.#waiting) call.at = { kind: "waiting", untilMs: 0 };
   }
 
   /**
@@ -311,16 +311,16 @@ export class Router {
     for (const call of this.#calls.values()) {
       if (call.request.kind !== "receive" || call.waitUntilMs <= this.#nowMs) continue;
       call.waitUntilMs = this.#nowMs;
-      if (call.at.kind !== "there") continue;
+      if (call.at.kind !== "forwarded") continue;
       this.#withdraw(call);
-      this.#pause(call);
+      this.#retryLater(call);
     }
   }
 
   /** Fails every call in flight, for a shutdown without a reachable leader. */
   endCalls(): void {
     for (const call of this.#calls.values()) {
-      this.#end(call, "this node is stopping and reaches no leader; ask another");
+      this.#end(call, "this node is stopping and cannot reach a leader: retry on another node");
     }
   }
 
@@ -329,22 +329,22 @@ export class Router {
     const request = this.#withTimeLeft(call);
     if (replica?.isLeader === true) {
       const ticket: Ticket = {
-        reply: (reply) => this.#answered(call, reply),
+        reply: (reply) => this.#complete(call, reply),
         cancelled: false,
         origin: 0,
         receive: 0,
       };
-      this.#pausing.delete(call);
-      call.at = { kind: "here", ticket };
+      this.#waiting.delete(call);
+      call.at = { kind: "local", ticket };
       replica.submit(ticket, request);
       return;
     }
     const leader = replica?.role.leader ?? 0;
     if (leader !== 0 && leader !== this.#outside.id) {
-      const canLook = request.kind !== "look" || this.#outside.understands(leader, LOOKS);
-      if (canLook !== true) {
-        if (canLook === false) this.#waitForLooks(call, leader);
-        else this.#pause(call);
+      const isSupported = request.kind !== "look" || this.#outside.understands(leader, LOOKS);
+      if (isSupported !== true) {
+        if (isSupported === false) this.#waitForInspectSupport(call, leader);
+        else this.#retryLater(call);
         return;
       }
       const frame = controlFrame({
@@ -357,22 +357,22 @@ export class Router {
         request: encodeRequest(request),
       });
       if (this.#outside.send(leader, frame, urgencyOf(frame))) {
-        this.#pausing.delete(call);
-        call.at = { kind: "there", node: leader };
+        this.#waiting.delete(call);
+        call.at = { kind: "forwarded", node: leader };
         return;
       }
     }
-    this.#pause(call);
+    this.#retryLater(call);
   }
 
   /** Waits briefly for the leader to report the inspection feature. A leader that does not is an older version. */
-  #waitForLooks(call: Call, leader: NodeId): void {
+  #waitForInspectSupport(call: Call, leader: NodeId): void {
     if (call.deadlineMs - this.#timeoutMs + FEATURES_WITHIN_MS > this.#nowMs) {
-      this.#pause(call);
+      this.#retryLater(call);
       return;
     }
     this.#forget(call);
-    const text = `node ${leader} leads, and its version can't show queues yet: update it`;
+    const text = `the leader, node ${leader}, runs a version that cannot inspect queues: upgrade it`;
     call.done(failure("UNSUPPORTED", text));
   }
 
@@ -382,17 +382,17 @@ export class Router {
     return waitMs === call.request.waitMs ? call.request : { ...call.request, waitMs };
   }
 
-  #pause(call: Call): void {
-    if (call.at.kind !== "pausing") call.mayHaveHappened = true;
-    const pause = between(this.#outside.random, PAUSE_MS.from, PAUSE_MS.to);
-    call.at = { kind: "pausing", untilMs: this.#nowMs + pause };
-    this.#pausing.add(call);
+  #retryLater(call: Call): void {
+    if (call.at.kind !== "waiting") call.mayHaveHappened = true;
+    const pause = between(this.#outside.random, RETRY_DELAY_MS.from, RETRY_DELAY_MS.to);
+    call.at = { kind: "waiting", untilMs: this.#nowMs + pause };
+    this.#waiting.add(call);
   }
 
-  #answered(call: Call, reply: EngineReply): void {
+  #complete(call: Call, reply: EngineReply): void {
     if (this.#calls.get(call.serial) !== call) return;
     if (reply.kind === "not-leader") {
-      this.#pause(call);
+      this.#retryLater(call);
       return;
     }
     this.#forget(call);
@@ -400,10 +400,10 @@ export class Router {
   }
 
   /** Handles a response to an abandoned call by undoing its grant, if it has one. */
-  #answeredLate(serial: number, reply: EngineReply | undefined): void {
-    const call = this.#left.get(serial);
+  #onLateReply(serial: number, reply: EngineReply | undefined): void {
+    const call = this.#abandoned.get(serial);
     if (call === undefined) return;
-    this.#left.delete(serial);
+    this.#abandoned.delete(serial);
     if (reply?.kind !== "granted" || reply.grant.count === 0 || reply.grant.replayed) return;
     const command = giveBackCommand(reply.grant);
     this.call(call.group, { kind: "command", command }, () => undefined);
@@ -413,7 +413,7 @@ export class Router {
    * Sends a reply to a peer. Under backpressure, a large reply is buffered. If the backlog is full too, a THROTTLED
    * failure, which always fits, is sent instead. `lost` is called if the reply itself is not sent.
    */
-  #reply(to: Asker, reply: EngineReply, lost: () => void = () => undefined): void {
+  #reply(to: Requester, reply: EngineReply, lost: () => void = () => undefined): void {
     const { peer, serial } = to;
     const frame = controlFrame({ kind: "reply", serial, reply: encodeReply(reply) });
     // The outcome of a command must never be rejected for its size.
@@ -423,10 +423,10 @@ export class Router {
     };
     const key = `${peer}/${serial}`;
     if (this.#outside.send(peer, frame, urgency)) sent();
-    else if (urgency === "prompt" || !this.#late.add(key, { peer, serial, frame, sent, lost })) {
+    else if (urgency === "prompt" || !this.#backlog.add(key, { peer, serial, frame, sent, lost })) {
       lost();
-      const refusal = controlFrame({ kind: "reply", serial, reply: encodeReply(BUSY) });
-      if (!this.#outside.send(peer, refusal, "prompt")) this.#unanswered.set(key, to);
+      const rejection = controlFrame({ kind: "reply", serial, reply: encodeReply(BUSY) });
+      if (!this.#outside.send(peer, rejection, "prompt")) this.#unsentReplies.set(key, to);
     }
   }
 
@@ -434,30 +434,30 @@ export class Router {
     const seconds = Math.round(this.#timeoutMs / 100) / 10;
     this.#end(
       call,
-      `no leader answered within ${seconds} s: an election is under way or a majority of nodes is down; try again`,
+      `no leader responded within ${seconds} s: an election is in progress or a majority of the nodes is down; retry the request`,
     );
   }
 
   #end(call: Call, why: string): void {
-    this.#leave(call, this.#nowMs + this.#timeoutMs);
+    this.#abandon(call, this.#nowMs + this.#timeoutMs);
     call.done(failure("UNAVAILABLE", why));
   }
 
   /** Abandons a call. A late response to a receive is still handled until `untilMs`. */
-  #leave(call: Call, untilMs: number): void {
+  #abandon(call: Call, untilMs: number): void {
     const { serial, group } = call;
     this.#forget(call);
     this.#withdraw(call);
-    const isAnswerDue = call.at.kind === "there" || call.mayHaveHappened;
-    if (isAnswerDue && call.request.kind === "receive") {
-      this.#left.set(serial, { serial, group, untilMs });
+    const isReplyDue = call.at.kind === "forwarded" || call.mayHaveHappened;
+    if (isReplyDue && call.request.kind === "receive") {
+      this.#abandoned.set(serial, { serial, group, untilMs });
     }
   }
 
   #withdraw(call: Call): void {
-    if (call.at.kind === "here") {
+    if (call.at.kind === "local") {
       this.#outside.replica(call.group)?.cancel(call.at.ticket);
-    } else if (call.at.kind === "there") {
+    } else if (call.at.kind === "forwarded") {
       const frame = controlFrame({ kind: "cancel", serial: call.serial });
       this.#outside.send(call.at.node, frame, "prompt");
     }
@@ -465,16 +465,16 @@ export class Router {
 
   #forget(call: Call): void {
     this.#calls.delete(call.serial);
-    this.#pausing.delete(call);
+    this.#waiting.delete(call);
   }
 }
 
 /** Encoded once, because a broken connection may leave thousands of requests without a response. */
-const ASK_AGAIN = encodeReply({ kind: "not-leader", leader: 0 });
+const RETRY_REPLY = encodeReply({ kind: "not-leader", leader: 0 });
 
 const BUSY: EngineReply = failure(
   "THROTTLED",
-  "more large messages are on their way between two nodes than fit: try again shortly",
+  "too many large messages are in flight between two nodes: retry shortly",
 );
 
 function urgencyOf(frame: readonly Uint8Array[]): Urgency {
@@ -484,7 +484,7 @@ function urgencyOf(frame: readonly Uint8Array[]): Urgency {
 }
 
 /** Returns true if a reply is the result of an executed request rather than a failure or a redirect. */
-function isAnswer(reply: EngineReply | undefined): reply is EngineReply {
+function isResult(reply: EngineReply | undefined): reply is EngineReply {
   return reply !== undefined && reply.kind !== "failed" && reply.kind !== "not-leader";
 }
 
@@ -496,6 +496,6 @@ function asUncertain(reply: EngineReply): EngineReply {
   if (reply.code === "UNAVAILABLE" || reply.code === "MALFORMED_REQUEST") return reply;
   return failure(
     "UNAVAILABLE",
-    `${reply.message}; an earlier try may have been carried out: ask again under the same request id`,
+    `${reply.message}; an earlier attempt may have been executed: retry with the same request id`,
   );
 }

@@ -36,11 +36,11 @@ export interface Salvaged {
 
 /** Exports the state of a verified data directory as a snapshot. */
 export class Salvage {
-  readonly #from: Salvaged;
+  readonly #source: Salvaged;
   readonly #ports: StoragePorts;
 
-  constructor(from: Salvaged, ports: StoragePorts) {
-    this.#from = from;
+  constructor(source: Salvaged, ports: StoragePorts) {
+    this.#source = source;
     this.#ports = ports;
   }
 
@@ -49,19 +49,19 @@ export class Salvage {
    * data.
    */
   get last(): { readonly term: Term; readonly index: LogIndex } {
-    return this.#from.store.recovered.last;
+    return this.#source.store.recovered.last;
   }
 
   /** Drives the storage layer. Call it about every 10 ms while the snapshot is created and read. */
   tick(nowMs: MonotonicMs): void {
     // Pump before the tick, which would otherwise start a smaller step of its own.
-    this.#from.store.pump(PUMP_BYTES);
-    this.#from.storage.tick(nowMs);
+    this.#source.store.pump(PUMP_BYTES);
+    this.#source.storage.tick(nowMs);
   }
 
   /** Reports the node's wall-clock time of the last entry, or undefined if it has no clock anchor. */
   writtenAt(done: (atMs: WallTimeMs | undefined) => void): void {
-    const { machine, store } = this.#from;
+    const { machine, store } = this.#source;
     readAnchor(this.#ports, store.group, (anchor) => {
       const now: ClusterTimeMs = machine.now;
       done(anchor === undefined ? undefined : wallTime(anchor.wallMs + now - anchor.clusterMs));
@@ -69,7 +69,7 @@ export class Salvage {
   }
 
   copy(done: StoreDone<SnapshotSender>): void {
-    const { machine, nodeId, store } = this.#from;
+    const { machine, nodeId, store } = this.#source;
     const { index, term } = this.last;
     const membership = { index, membership: foundingMembers([nodeId]) };
     const meta = { index, term, membership: encodeGroupMeta({ membership, recorded: [] }) };
@@ -77,6 +77,6 @@ export class Salvage {
       if (made.ok) store.createSnapshot(done, index);
       else done(made);
     });
-    assert(begun, "nothing else makes a checkpoint");
+    assert(begun, "no other checkpoint may be running");
   }
 }

@@ -37,7 +37,7 @@ function bench(
   return { self, sent };
 }
 
-test("a node tells every other what it is, and what is wrong with it to who reads that", () => {
+test("a node sends features and status to every peer, and conditions only to peers that support them", () => {
   const { self, sent } = bench({ conditions: () => ["disk.full"], about: () => "a disk" });
   self.tell([two, three]);
   const features = { kind: "features", names: FEATURES, members: MEMBERS, about: "a disk" };
@@ -60,7 +60,7 @@ test("a node tells every other what it is, and what is wrong with it to who read
   });
 });
 
-test("one whose host says nothing about it tells no more than its program understands", () => {
+test("a node whose host reports no conditions sends only features and status", () => {
   const { self, sent } = bench({ features: ["old"] });
   self.tell([two]);
   expect(sent.map(([, frame]) => frame)).toMatchObject([
@@ -69,18 +69,18 @@ test("one whose host says nothing about it tells no more than its program unders
   ]);
 });
 
-test("a log that is full, or has room again, is news whatever the host has noticed", () => {
+test("a change in disk fullness is reported immediately, regardless of the host's conditions", () => {
   const disk = { isFull: true };
-  let ofHost = ["clock.set"];
-  const { self, sent } = bench({ conditions: () => ofHost }, disk);
-  const news = (): unknown => {
+  let hostConditions = ["clock.set"];
+  const { self, sent } = bench({ conditions: () => hostConditions }, disk);
+  const urgentReport = (): unknown => {
     if (!self.hasNews) return undefined;
     self.tell([two]);
     return sent.at(-1)?.[1];
   };
-  expect(news()).toEqual({ kind: "conditions", names: ["disk.full", "clock.set"] });
-  expect(news()).toBeUndefined();
-  ofHost = ["clock.set", "disk.full"];
+  expect(urgentReport()).toEqual({ kind: "conditions", names: ["disk.full", "clock.set"] });
+  expect(urgentReport()).toBeUndefined();
+  hostConditions = ["clock.set", "disk.full"];
   disk.isFull = false;
-  expect(news()).toEqual({ kind: "conditions", names: ["clock.set"] });
+  expect(urgentReport()).toEqual({ kind: "conditions", names: ["clock.set"] });
 });

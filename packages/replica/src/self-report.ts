@@ -20,29 +20,29 @@ export interface SelfReportParts {
   members(): readonly MemberAddress[];
 }
 
-type Told = Pick<NodeConfig, "id" | "clientUrl" | "conditions" | "features" | "about">;
+type ReportConfig = Pick<NodeConfig, "id" | "clientUrl" | "conditions" | "features" | "about">;
 
 /** Sends this node's features, status and conditions to its peers. */
 export class SelfReport {
-  readonly #config: Told;
-  readonly #parts: SelfReportParts;
+  readonly #config: ReportConfig;
+  readonly #deps: SelfReportParts;
   /** Whether the last report said that the disk is full. Undefined if it has never been full. */
-  #toldFull: boolean | undefined;
+  #reportedFull: boolean | undefined;
 
-  constructor(config: Told, parts: SelfReportParts) {
+  constructor(config: ReportConfig, deps: SelfReportParts) {
     this.#config = config;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   make(): NodeReport {
-    const status = this.#parts.status();
+    const status = this.#deps.status();
     return {
       id: this.#config.id,
       role: status === undefined ? "unknown" : roleOf(status),
       term: status?.term ?? term(0),
       applied: status?.applied ?? logIndex(0),
       clientUrl: this.#config.clientUrl(),
-      healthy: !this.#parts.isDead(),
+      healthy: !this.#deps.isDead(),
       conditions: this.#conditions(),
       about: this.#config.about?.() ?? "",
     };
@@ -50,26 +50,26 @@ export class SelfReport {
 
   /** True if the disk has filled up or freed up since the last report. Under load, the leader must learn it at once. */
   get hasNews(): boolean {
-    return this.#parts.isStorageFull() !== (this.#toldFull ?? false);
+    return this.#deps.isStorageFull() !== (this.#reportedFull ?? false);
   }
 
   /** Returns the host's conditions with `disk.full` corrected, because the engine notices that before the host does. */
   #conditions(): readonly string[] | undefined {
     const names = this.#config.conditions?.();
-    if (this.#toldFull === undefined) return names;
+    if (this.#reportedFull === undefined) return names;
     const others = names?.filter((name) => name !== DISK_FULL) ?? [];
-    return this.#toldFull ? [DISK_FULL, ...others] : others;
+    return this.#reportedFull ? [DISK_FULL, ...others] : others;
   }
 
   tell(peers: readonly NodeId[]): void {
-    if (this.hasNews) this.#toldFull = this.#parts.isStorageFull();
-    const { net, features: known } = this.#parts;
+    if (this.hasNews) this.#reportedFull = this.#deps.isStorageFull();
+    const { net, features: known } = this.#deps;
     const { role, term: at, applied, clientUrl, conditions: names, about } = this.make();
     const frame = controlFrame({ kind: "status", role, term: at, applied, clientUrl });
     const features = controlFrame({
       kind: "features",
       names: this.#config.features ?? FEATURES,
-      members: this.#parts.members(),
+      members: this.#deps.members(),
       about,
     });
     for (const peer of peers) {
