@@ -4,7 +4,7 @@ import { groupId, nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { encodeAge, pathOfAge, Restoration } from "@kqueuey/replica";
 import { type StoreFailure, writeWholeFile } from "@kqueuey/storage";
-import { clusterIdBytes } from "../config/engine-config.ts";
+import { clusterIdBytes } from "../config/cluster-id.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { nodeClock } from "../host/clock.ts";
 import { nodeCrc32 } from "../host/crc32.ts";

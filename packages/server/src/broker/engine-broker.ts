@@ -6,7 +6,6 @@ import { SETTING_PREFIX } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { lastBackup } from "../backup/last-backup.ts";
 import { parseNodeInfo } from "../members/node-info.ts";
-import { zoneOf } from "../members/zones.ts";
 import type {
   Broker,
   CallContext,
@@ -34,6 +33,7 @@ import { QueuePauses } from "./queue-pauses.ts";
 import { ReceiptActions } from "./receipt-actions.ts";
 import { Receiver, type ReceiverPorts } from "./receiver.ts";
 import { Sender, type SenderPorts } from "./sender.ts";
+import { zoneOf } from "./settings/zone-settings.ts";
 
 /** Dependencies of `EngineBroker`. */
 export interface EngineBrokerDeps extends SenderPorts, ReceiverPorts {

@@ -1,8 +1,8 @@
 /** Derives the engine's configuration from the server configuration. */
-import { createHash } from "node:crypto";
 import { nodeId } from "@kqueuey/base";
 import type { NodeConfig } from "@kqueuey/replica";
 import { CATALOGUE } from "../broker/queue-directory.ts";
+import { clusterIdBytes } from "./cluster-id.ts";
 import { formatAddress } from "./parse.ts";
 import type { ServerConfig } from "./spec.ts";
 
@@ -44,9 +44,4 @@ export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): Node
     callsMax: CALLS_MAX,
     ...runtime,
   };
-}
-
-/** Returns the 16-byte form of the cluster id that nodes exchange. */
-export function clusterIdBytes({ clusterId }: Pick<ServerConfig, "clusterId">): Uint8Array {
-  return createHash("sha256").update(clusterId).digest().subarray(0, 16);
 }

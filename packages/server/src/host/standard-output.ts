@@ -3,7 +3,12 @@
  */
 import fs from "node:fs";
 import { isatty } from "node:tty";
-import type { WriteSome } from "../observe/log-output.ts";
+
+/** Writes as much of `bytes` as possible without blocking. Fails with EAGAIN if nothing can be written now. */
+export type WriteSome = (
+  bytes: Uint8Array,
+  done: (error: NodeJS.ErrnoException | null, written: number) => void,
+) => void;
 
 /**
  * Returns a writer for standard output that never blocks a thread, because a blocked thread would prevent the process

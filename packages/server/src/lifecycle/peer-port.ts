@@ -3,7 +3,7 @@ import { type Incarnation, type NodeId, nodeId } from "@kqueuey/base";
 import type { Admission, NodeEngine } from "@kqueuey/replica";
 import type { MemberAddress } from "@kqueuey/storage";
 import { CATALOGUE } from "../broker/queue-directory.ts";
-import { clusterIdBytes } from "../config/engine-config.ts";
+import { clusterIdBytes } from "../config/cluster-id.ts";
 import { parseAddress } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { nodeRandom } from "../host/random.ts";

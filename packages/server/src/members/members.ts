@@ -10,10 +10,11 @@ import { LEVEL_2, type NodeEngine, REMOVED } from "@kqueuey/replica";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import { callEngine } from "../broker/engine-call.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
+import { deleteZone, zoneOf } from "../broker/settings/zone-settings.ts";
 import { DRAINED } from "./drain-controller.ts";
 import { type Invitation, Invitations } from "./invitations.ts";
 import { MemberChanges } from "./member-changes.ts";
-import { deleteZone, zoneOf, zoneRisk } from "./zones.ts";
+import { zoneRisk } from "./zones.ts";
 
 /** A member as the leader sees it. */
 export interface MemberView {

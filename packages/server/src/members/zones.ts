@@ -5,10 +5,9 @@
 import type { NodeEngine } from "@kqueuey/replica";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
+import { deleteZone, putZone, zoneOf } from "../broker/settings/zone-settings.ts";
 import type { Logger } from "../observe/log.ts";
 
-/** The prefix of the settings that hold the zone of a node id. */
-const ZONES = "zones/";
 const LEVEL = 2;
 
 /** A node and its zone. */
@@ -16,16 +15,6 @@ export interface NodeZone {
   readonly id: number;
   /** Empty if the node has no zone. */
   readonly zone: string;
-}
-
-/** Returns the registered zone of a node, or "" if it has none. */
-export function zoneOf(settings: Pick<ClusterSettings, "get">, id: number): string {
-  return settings.get(ZONES + id) ?? "";
-}
-
-/** Deletes the registered zone of a node. */
-export function deleteZone(settings: ClusterSettings, id: number): Promise<boolean> {
-  return settings.delete(ZONES + id);
 }
 
 /** Returns a warning if the loss of one zone would leave the voters without a quorum. */
@@ -82,7 +71,7 @@ export class ZoneRegistrar {
     const { id, zone } = this.#own;
     try {
       if (zone === "") await deleteZone(settings, id);
-      else await settings.put(ZONES + id, zone);
+      else await putZone(settings, id, zone);
     } catch {
       // There is no leader. The next check retries.
       return;

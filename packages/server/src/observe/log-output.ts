@@ -3,6 +3,7 @@
  * stopped with Ctrl-S or a full disk must not stall it. Lines that cannot be written are dropped and counted, and the
  * count is reported once writes succeed again.
  */
+import type { WriteSome } from "../host/standard-output.ts";
 
 /** The maximum size of the buffered lines. Further lines are dropped. */
 const WAITING_BYTES_MAX = 1_048_576;
@@ -12,12 +13,6 @@ const RETRY_MS = 100;
 const BLOCKED_MS = 1_000;
 /** The polling interval of `flush`. */
 const FLUSH_POLL_MS = 5;
-
-/** Writes as much of `bytes` as possible without blocking. Fails with EAGAIN if nothing can be written now. */
-export type WriteSome = (
-  bytes: Uint8Array,
-  done: (error: NodeJS.ErrnoException | null, written: number) => void,
-) => void;
 
 /** Buffers log lines and writes them in order. */
 export class LogOutput {
