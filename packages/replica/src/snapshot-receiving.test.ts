@@ -1,3 +1,4 @@
+/** Tests the follower's side of a snapshot transfer. */
 import { logIndex, monotonic, must, nodeId, term } from "@kqueuey/base";
 import type {
   CheckpointMeta,
@@ -19,7 +20,7 @@ const META: CheckpointMeta = {
   hardState: undefined,
 };
 
-/** A follower that is offered a snapshot of index 73, `times` over, and has applied up to `applied`. */
+/** Offers a snapshot of index 73 `times` times to a follower at index `applied`, and returns its messages. */
 function offered(
   applied: number,
   past: boolean,
@@ -56,7 +57,7 @@ function offered(
   return sent;
 }
 
-/** A follower with a snapshot of one piece. What its store is asked for is done when the test says so. */
+/** Creates a follower for a one-chunk snapshot. The test completes its store operations. */
 function receivingOne(): {
   readonly receiving: SnapshotReceiving;
   readonly begun: { count: number };
@@ -162,14 +163,14 @@ describe("a follower that is offered a snapshot", () => {
 
 const FAILED: StoreFailure = { code: "io", message: "the disk refused" };
 
-/** A follower that takes in snapshots of six pieces; its store answers when the test says so. */
+/** A follower that receives six-chunk snapshots. The test completes its store operations. */
 class Bench {
   readonly log: string[] = [];
   readonly receiving: SnapshotReceiving;
   readonly accepts: StoreDone<{ readonly accepted: boolean }>[] = [];
   readonly installs: StoreDone<CheckpointMeta>[] = [];
   readonly opens: ((ok: boolean) => void)[] = [];
-  /** Whether raft lets the state be replaced. */
+  /** Whether Raft allows the state to be replaced. */
   mayBegin = true;
 
   constructor() {
@@ -214,7 +215,7 @@ class Bench {
     };
   }
 
-  /** The offer of a snapshot that is named by a byte. */
+  /** Offers the snapshot that is identified by the byte `name`. */
   offer(name: number, { from = LEADER, term: at = 2, applied = 70 } = {}): void {
     const manifest = Uint8Array.of(name);
     this.receiving.onMessage(
@@ -229,7 +230,7 @@ class Bench {
     this.receiving.onMessage(LEADER, message, { ...NOW, ms: monotonic(ms) });
   }
 
-  /** What the store says of the piece that it was given last. */
+  /** Completes the write of the most recent chunk. */
   accepted(accepted = true): void {
     this.accepts.pop()?.({ ok: true, value: { accepted } });
   }
@@ -313,7 +314,7 @@ describe("the pieces of a snapshot", () => {
     expect(bench.opens).toHaveLength(1);
     bench.opens.pop()?.(true);
     expect(bench.take()).toEqual(wants([0, 1, 2, 3], 3));
-    // Was being written for the transfer that is over.
+    // This write belongs to the replaced transfer.
     bench.accepted();
     expect(bench.take()).toEqual([]);
   });

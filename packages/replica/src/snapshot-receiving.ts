@@ -1,30 +1,31 @@
 /**
- * The follower's side of a snapshot transfer: asks for the pieces it lacks, a few at a time, and
- * installs them when all are here. What was received survives a broken connection and a restart.
+ * The follower's side of a snapshot transfer. It requests the missing chunks, a few at a time, and installs the
+ * snapshot when it has all of them. Received chunks survive a broken connection and a restart.
  */
 import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { equalBytes } from "@kqueuey/base";
 import type { CheckpointMeta, GroupStore, SnapshotInstaller, StoreFailure } from "@kqueuey/storage";
 import type { SnapshotMessage } from "./wire/snapshot-message.ts";
 
-/** Pieces asked for and not yet here. */
+/** The maximum number of outstanding chunk requests. */
 const WINDOW_PIECES = 4;
-/** A piece that did not come for this long is asked for again. */
+/** A chunk that has not arrived within this time is requested again. */
 const PATIENCE_MS = 2_000;
-/** After one that found no room, no offer is taken for so long. */
+/** After a transfer fails for lack of disk space, offers are ignored for this long. */
 const NO_ROOM_REST_MS = 2_000;
 
+/** The collaborators of {@link IncomingSnapshot}. */
 export interface SnapshotReceivingOutside {
   readonly store: Pick<GroupStore, "beginInstall">;
   send(to: NodeId, message: SnapshotMessage): void;
   later(task: () => void): void;
-  /** About to replace the state: false when raft is past it by now. */
+  /** Asks Raft for permission to replace the state. Returns false if Raft no longer needs the snapshot. */
   begin(meta: CheckpointMeta): boolean;
-  /** Whether everything up to `index` is known here to be committed. */
+  /** Returns true if this node knows that all entries up to `index` are committed. */
   isPast(index: LogIndex): boolean;
-  /** After `begin`: it did not come to that. */
+  /** Reports that the installation failed after `begin`. */
   aborted(): void;
-  /** The snapshot is this group's durable state now; load it. */
+  /** Reports that the snapshot is now the group's durable state and must be loaded. */
   installed(meta: CheckpointMeta): void;
   failed(failure: StoreFailure): void;
 }
@@ -33,16 +34,17 @@ interface Transfer {
   readonly from: NodeId;
   readonly manifest: Uint8Array;
   readonly installer: SnapshotInstaller;
-  /** Piece -> when it was asked for. */
+  /** The time at which each outstanding chunk was requested. */
   readonly asked: Map<number, MonotonicMs>;
-  /** Pieces that came and are being written. */
+  /** The chunks that have arrived and are being written. */
   readonly taking: Set<number>;
   nextPiece: number;
   installing: boolean;
-  /** It is durable, and its state is being loaded. */
+  /** True once the snapshot is durable, while its state is being loaded. */
   isInstalled: boolean;
 }
 
+/** Receives and installs one snapshot at a time. */
 export class SnapshotReceiving {
   readonly #outside: SnapshotReceivingOutside;
   #transfer: Transfer | undefined;
@@ -54,12 +56,12 @@ export class SnapshotReceiving {
     this.#outside = outside;
   }
 
-  /** True from an offer until the state was replaced or the transfer given up. */
+  /** True from an offer until the state is replaced or the transfer is abandoned. */
   get busy(): boolean {
     return this.#opening || this.#transfer !== undefined;
   }
 
-  /** The leader speaks. `currentTerm` and `appliedIndex` guard against offers that came late. */
+  /** Handles a snapshot message from the leader. `now.term` and `now.applied` filter out stale offers. */
   onMessage(
     from: NodeId,
     message: SnapshotMessage,
@@ -73,7 +75,7 @@ export class SnapshotReceiving {
         this.#arrived(message, now.ms);
         return;
       case "gone":
-        // What is complete needs no sender. A piece that was asked for twice may be refused when it is here already.
+        // A complete snapshot no longer needs its sender, which may reject a duplicate request for a received chunk.
         if (this.#isCurrent(message.id) && this.#transfer?.installing === false) {
           this.#transfer = undefined;
         }
@@ -84,7 +86,7 @@ export class SnapshotReceiving {
     }
   }
 
-  /** The state that was installed has taken the place of the one before: until then no other is fetched. */
+  /** Reports that the installed state is loaded. No other snapshot is accepted before that. */
   loaded(): void {
     this.#transfer = undefined;
   }
@@ -109,7 +111,7 @@ export class SnapshotReceiving {
       this.#sayIfInstalled(this.#transfer, from, manifest);
       return;
     }
-    // The same again: pieces that are late are asked for again as it is.
+    // Ignore a repeated offer. Overdue chunks are requested again anyway.
     if (this.#transfer?.from === from && equalBytes(this.#transfer.manifest, manifest)) return;
     this.#opening = true;
     this.#transfer = undefined;
@@ -123,8 +125,8 @@ export class SnapshotReceiving {
         }
         const installer = result.value;
         if (installer.meta.index <= now.applied) {
-          // We have it, though the answer that said so got lost. Told anything else, the leader offers it again, and
-          // again, since its log begins later.
+          // This node already has the snapshot, so its response was lost. Report success, or the leader would keep
+          // offering it because its log starts later.
           installer.abort();
           this.#outside.send(from, { kind: "done", id: installer.id, installed: true });
           return;
@@ -212,14 +214,14 @@ export class SnapshotReceiving {
   #failed({ from, installer }: Transfer, failure: StoreFailure): void {
     this.#transfer = undefined;
     if (failure.code === "no-space") {
-      // A leader that hears nothing offers the same for ever, also when its queues were drained since.
+      // Without a response, the leader would offer the same snapshot forever, even after its queues have drained.
       this.#outside.send(from, { kind: "done", id: installer.id, installed: false });
       this.#restUntilMs = this.#nowMs + NO_ROOM_REST_MS;
     }
     this.#outside.failed(failure);
   }
 
-  /** Who offers what is installed here has not heard of that. */
+  /** Confirms the installation again if the same snapshot is offered, because the first confirmation was lost. */
   #sayIfInstalled(
     { isInstalled, installer, manifest: own }: Transfer,
     from: NodeId,

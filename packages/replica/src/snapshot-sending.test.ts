@@ -1,3 +1,4 @@
+/** Tests the leader's side of a snapshot transfer. */
 import { logIndex, monotonic, nodeId, term } from "@kqueuey/base";
 import type { GroupStore, SnapshotSender, StoreFailure } from "@kqueuey/storage";
 import { describe, expect, test } from "vitest";
@@ -7,7 +8,7 @@ import type { SnapshotMessage } from "./wire/snapshot-message.ts";
 const ID = new Uint8Array(16).fill(3);
 const FOLLOWER = nodeId(2);
 
-/** A leader that has just offered its snapshot, of so many bytes in three pieces. */
+/** Creates a leader that has just offered a three-chunk snapshot of this size. */
 function offering(bytes = 3) {
   const snapshot: SnapshotSender = {
     meta: {
@@ -97,7 +98,7 @@ describe("a snapshot that was offered", () => {
 
 const FAILED: StoreFailure = { code: "io", message: "the disk refused" };
 
-/** A leader whose store answers when the test says so. */
+/** A leader whose store operations are completed by the test. */
 class Bench {
   readonly log: string[] = [];
   readonly sending: SnapshotSending;
@@ -144,7 +145,7 @@ class Bench {
     this.sending.onMessage(FOLLOWER, { kind: "done", id, installed }, monotonic(5));
   }
 
-  /** What happened since the last time. */
+  /** Returns the events since the last call. */
   take(): string[] {
     return this.log.splice(0);
   }

@@ -1,26 +1,27 @@
 /**
- * The leader's side of snapshot transfers: offers its newest checkpoint to a follower that needs
- * entries the log no longer has, and serves the pieces that the follower asks for.
+ * The leader's side of snapshot transfers. It offers its newest checkpoint to a follower that needs compacted entries,
+ * and serves the chunks that the follower requests.
  */
 import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { equalBytes, logIndex } from "@kqueuey/base";
 import type { GroupStore, SnapshotSender, StoreFailure } from "@kqueuey/storage";
 import type { SnapshotMessage } from "./wire/snapshot-message.ts";
 
-/** A follower that asked for nothing for this long has lost the transfer. */
+/** A transfer is abandoned if the follower requests nothing for this long. */
 const IDLE_MS = 10_000;
-/** One that says nothing for this long is offered the same again: the offer, or its last word, may be lost. */
+/** The offer is repeated after this much silence, because it or the follower's last message may have been lost. */
 const OFFER_AGAIN_MS = 1_000;
 
-/** To all followers together: whoever fetches 10 GB must not take the leader's time from its clients. */
+/** The rate limit for all followers together, so that a large transfer does not starve the leader's clients. */
 const BYTES_PER_SECOND = 32 * 1_048_576;
 
+/** The collaborators of {@link OutgoingSnapshots}. */
 export interface SnapshotSendingOutside {
   readonly store: Pick<GroupStore, "createSnapshot">;
   send(to: NodeId, message: SnapshotMessage): void;
-  /** The transfer ended: raft goes on from `index`, or offers again. */
+  /** Reports the end of a transfer. Raft then replicates from `index`, or requests another snapshot on failure. */
   ended(to: NodeId, ok: boolean, index: LogIndex): void;
-  /** A completion arrived: the engine wants to run. */
+  /** Schedules an I/O completion for the engine's next run. */
   later(task: () => void): void;
   failed(failure: StoreFailure): void;
 }
@@ -33,23 +34,24 @@ interface Transfer {
   over: boolean;
 }
 
+/** The leader's snapshot transfers, at most one per follower. */
 export class SnapshotSending {
   readonly #outside: SnapshotSendingOutside;
   readonly #transfers = new Map<NodeId, Transfer>();
-  /** Pieces that were asked for, in this order. */
+  /** The requested chunks, in order of arrival. */
   readonly #wanted: {
     readonly to: NodeId;
     readonly sender: SnapshotSender;
     readonly piece: number;
   }[] = [];
-  /** When the next one may go. */
+  /** When the rate limit allows the next chunk to be sent. */
   #freeAtMs = 0;
 
   constructor(outside: SnapshotSendingOutside) {
     this.#outside = outside;
   }
 
-  /** Raft wants `to` to get a snapshot. Without a checkpoint yet, it is told "failed" and asks again. */
+  /** Starts a transfer to `to`. If there is no checkpoint yet, it fails and Raft requests it again. */
   start(to: NodeId, term: Term, nowMs: MonotonicMs): void {
     if (this.#transfers.has(to)) return;
     const transfer: Transfer = {
@@ -77,7 +79,7 @@ export class SnapshotSending {
     });
   }
 
-  /** A follower speaks of its transfer. */
+  /** Handles a follower's chunk request or completion message. */
   onMessage(from: NodeId, message: SnapshotMessage, nowMs: MonotonicMs): void {
     const transfer = this.#transfers.get(from);
     if (message.kind === "want") {
@@ -89,7 +91,7 @@ export class SnapshotSending {
       transfer.lastAskedMs = nowMs;
       const { piece } = message;
       if (piece >= sender.chunkCount) return;
-      // A follower that waits long for a piece asks again: it is on its way.
+      // A follower repeats a request that is slow, so do not queue the same chunk twice.
       const isWanted = this.#wanted.some(
         (each) => each.to === from && each.sender === sender && each.piece === piece,
       );
@@ -118,7 +120,7 @@ export class SnapshotSending {
     }
   }
 
-  /** Leadership is gone: the next leader offers its own. */
+  /** Aborts all transfers after a step-down. The next leader offers its own snapshot. */
   stopAll(): void {
     for (const to of [...this.#transfers.keys()]) this.#end(to, false);
   }

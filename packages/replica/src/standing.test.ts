@@ -1,3 +1,4 @@
+/** Tests when a replica counts as a healthy voter, and how the leader tracks logged boots. */
 import { incarnation, logIndex, nodeId } from "@kqueuey/base";
 import type { MemberRole, RecordedMatch } from "@kqueuey/raft";
 import { expect, test } from "vitest";
@@ -29,7 +30,7 @@ test("a node counts once the log names this start of this admission of it", () =
     whyNotCounted({ ...status, membership: membershipOf("voter") }, recorded, boot);
   expect(why([start(2, 2, 7), start(1, 1, 7), start(1, 2, 6)], 7)).toMatch(/^catching up/);
   expect(why([start(2, 1, 7), start(1, 2, 7)], 7)).toBeUndefined();
-  // A leader of an older version names none.
+  // A leader of an older version logs no boots.
   expect(why([])).toBeUndefined();
 });
 

@@ -1,15 +1,15 @@
 /**
- * Whether this copy counts among the others: only then may the next node be taken down, as a rolling update does. A
- * node can't tell by itself that its disk is an old one; the others can. So the leader names in the log each process
- * start whose acknowledgements it counts, and a node that has applied such an entry about itself has all that was
- * acknowledged before, too.
+ * Determines whether the leader counts this replica as a healthy voter, which a rolling upgrade must wait for before it
+ * stops the next node. A node cannot detect on its own that its disk is stale, but its peers can. The leader therefore
+ * logs each boot whose acknowledgements it counts, and a node that has applied the entry for its own boot also has
+ * everything that was acknowledged before.
  */
 import type { LogIndex, NodeId } from "@kqueuey/base";
 import type { RaftStatus, RecordedMatch } from "@kqueuey/raft";
 
 /**
- * Why the node does not count yet, in words for people; undefined when it does. `boot` is the number of its present
- * start; undefined under a leader of an older version, which names no starts while nothing is sent.
+ * Explains to an operator why the node does not count yet, or returns undefined if it does. `boot` is the node's boot
+ * number. Pass undefined if the leader is an older version, which does not log boots while it is idle.
  */
 export function whyNotCounted(
   status: Pick<RaftStatus, "id" | "incarnation" | "probation" | "membership">,
@@ -32,8 +32,8 @@ export function whyNotCounted(
 }
 
 /**
- * Whether it says anything of the others' logs that this copy lacks an entry: its state is past it, or its
- * acknowledgements counted all along. One that is being filled again lacks what others were told is safe.
+ * Returns true if this replica's lack of an entry is meaningful to others, because it has applied past the entry or has
+ * been a voter throughout. A replica that is being rebuilt may lack entries that it once acknowledged.
  */
 export function remembers(
   status: Pick<RaftStatus, "id" | "incarnation" | "probation" | "membership" | "applied">,
@@ -41,21 +41,22 @@ export function remembers(
 ): boolean {
   if (entry <= status.applied) return true;
   const own = status.membership.members.find(({ id }) => id === status.id);
-  // Under a later admission than its own log knows of, it has yet to be given what came before that.
+  // If its incarnation is newer than the one in its own log, it has not yet received the entries before its
+  // readmission.
   const isAdmitted = !status.probation && own?.incarnation === status.incarnation;
   return isAdmitted && own.role === "voter";
 }
 
-/** The leader's part: which process starts no entry names yet. */
+/** On the leader, tracks which boots have been written to the log in this period of leadership. */
 export class NamedStarts {
   readonly #named = new Map<NodeId, string>();
 
-  /** Another leader may have been cut off with its entries. */
+  /** Forgets the logged boots, because a previous leader's entries may have been truncated. */
   reset(): void {
     this.#named.clear();
   }
 
-  /** Whether `vector`, which would go into the next entry, names a start that nobody named. */
+  /** Returns true if `vector` contains a boot that is neither logged by this leader nor in `recorded`. */
   isNewsIn(vector: readonly RecordedMatch[], recorded: readonly RecordedMatch[]): boolean {
     return vector.some((record) => {
       const start = startOf(record);
@@ -65,7 +66,7 @@ export class NamedStarts {
     });
   }
 
-  /** `vector` went into an entry. */
+  /** Records that `vector` was written to an entry. */
   named(vector: readonly RecordedMatch[]): void {
     for (const record of vector) this.#named.set(record.node, startOf(record));
   }
@@ -75,7 +76,7 @@ function startOf({ incarnation, boot }: RecordedMatch): string {
   return `${incarnation}/${boot}`;
 }
 
-/** The voters besides this node. */
+/** Returns the voters other than this node. */
 export function otherVoters({
   id: self,
   membership,

@@ -1,6 +1,6 @@
 /**
- * How a node comes to run: it opens its directory, asks the others about an empty one, and loads its copy of each
- * group. Nothing inside waits: what it asks of the disk and of others comes back in a later turn of the engine.
+ * The startup sequence of a node: it opens the data directory, consults its peers if the directory is empty, and loads
+ * its replica of each group. Nothing blocks: disk and peer responses arrive in later runs of the engine.
  */
 import type { MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { term } from "@kqueuey/base";
@@ -27,9 +27,10 @@ import { controlFrame } from "./wire/frame.ts";
 const ADMISSION =
   "set aside; this node neither votes nor counts until the others have filled it again";
 
+/** The stage of a node's life cycle. */
 export type Phase =
   | { readonly kind: "opening" }
-  /** An empty directory: asking the others. */
+  /** The directory is empty, and the node is asking its peers whether to bootstrap. */
   | {
       readonly kind: "greeting";
       readonly storage: NodeStorage;
@@ -40,13 +41,14 @@ export type Phase =
   | { readonly kind: "running"; readonly storage: NodeStorage }
   | { readonly kind: "stopped" };
 
+/** The collaborators of {@link Startup}. */
 export interface StartUpOutside {
   readonly roster: Pick<Roster, "members" | "others" | "recall">;
   readonly copies: Required<NodeStorageConfig>["repairPeers"];
   readonly nowMs: () => MonotonicMs;
-  /** Puts a task in line for the engine's next turn. */
+  /** Schedules a task for the engine's next run. */
   readonly later: (task: () => void) => void;
-  /** The term of the first group's copy, once that is loaded. */
+  /** Returns the term of group 0's replica, once it is loaded. */
   readonly term: () => Term | undefined;
   readonly loaded: (store: GroupStore, parts: ReplicaParts) => void;
   readonly loadFailed: (what: StoreFailure) => void;
@@ -54,6 +56,7 @@ export interface StartUpOutside {
   readonly refuse: (refusal: OpenRejection) => void;
 }
 
+/** Takes a node from opening its data directory to running, and closes the directory on shutdown. */
 export class StartUp {
   readonly #config: NodeConfig;
   readonly #raft: RaftConfig;
@@ -78,17 +81,17 @@ export class StartUp {
     return this.#phase;
   }
 
-  /** The directory, once it is open and until the node stops. */
+  /** The storage, from when it is open until the node stops. */
   get storage(): NodeStorage | undefined {
     return "storage" in this.#phase ? this.#phase.storage : undefined;
   }
 
-  /** What becomes of a node whose directory is damaged. */
+  /** Describes to an operator what happens after corruption is found. */
   get #afterDamage(): string {
     return this.#outside.roster.others.length === 0 ? ALONE : ADMISSION;
   }
 
-  /** Opens the directory; the rest follows by itself. */
+  /** Opens the data directory. Startup then proceeds in later runs. */
   open(): void {
     const config = this.#config;
     const { later, copies: repairPeers, refuse, storeFailed, roster } = this.#outside;
@@ -102,7 +105,7 @@ export class StartUp {
         framing: BODY_FRAMING,
         limits: config.store,
         wal: { segmentBytes: config.walSegmentBytes, syncMode: config.walSyncMode() },
-        // The configuration of a node that founded alone names nobody who could have what its disk has lost.
+        // A node that bootstrapped alone has no peers in its configuration, so repair needs the stored members.
         onMembers: (members) => later(() => roster.recall(members)),
         repairPeers,
         onFailure: (what) => later(() => storeFailed(what)),
@@ -116,7 +119,7 @@ export class StartUp {
     );
   }
 
-  /** Finishes what is being written; nothing comes after it. */
+  /** Completes pending writes and closes the storage. */
   stop(done: () => void): void {
     const { storage } = this;
     this.#phase = { kind: "stopped" };
@@ -124,14 +127,14 @@ export class StartUp {
     else storage.close(() => done());
   }
 
-  /** As long as it waits for the others' word, it asks again. */
+  /** Repeats the greeting to all peers while the bootstrap decision is pending. */
   askAgain(): void {
     if (this.#phase.kind !== "greeting") return;
     for (const peer of this.#outside.roster.others) this.greet(peer);
     this.#decide();
   }
 
-  /** Tells a peer what this directory holds, so that it can decide about its own. */
+  /** Reports this directory's state to a peer, which may need it for its own bootstrap decision. */
   greet(peer: NodeId): void {
     const { kind } = this.#phase;
     if (kind === "opening" || kind === "loading" || kind === "stopped") return;
@@ -142,13 +145,13 @@ export class StartUp {
     this.#ports.net.send(peer, "main", frame);
   }
 
-  /** Of a node that asks whether this directory is empty, or answers. */
+  /** Handles a peer's greeting, which is either a response or, from an empty node, a request for this node's state. */
   greeted(from: NodeId, { state, term: at }: Extract<Frame, { kind: "greet" }>): void {
     if (this.#phase.kind === "greeting") {
       this.#phase.bootstrap.onGreeting(from, state, at);
       this.#decide();
     } else if (state === "fresh") {
-      this.greet(from); // It is asking: what we said when it connected may have come too early.
+      this.greet(from); // The greeting sent on connection may have come too early.
     }
   }
 
@@ -201,7 +204,7 @@ export class StartUp {
       const store = storage.group(group);
       const { corruption } = store.recovered;
       const damaged = corruption !== undefined;
-      // Of the log, which all groups share, it was said.
+      // Corruption of the shared WAL has already been logged.
       if (damaged && storage.corruption === undefined) {
         this.#events.log("error", "storage.damaged", {
           what: corruption.message,

@@ -1,3 +1,4 @@
+/** Tests which replicas stop when their state hashes differ. */
 import { groupId, incarnation, type LogIndex, logIndex, monotonic, nodeId } from "@kqueuey/base";
 import { bootstrapMembership } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";

@@ -1,37 +1,41 @@
 /**
- * Compares replicas: every so many entries each tells the others the running hash of its state. A difference means
- * that the state machine is not deterministic, or that memory or a disk lied. Whoever differs from a majority of the
- * voters stops rather than serve, the leader too. When no majority is heard in time, those stop that differ from the
- * leader: nobody can tell then who is right, and two answers are worse than none.
+ * Detects diverged replicas. At a fixed interval of entries, each replica sends its peers the running hash of its
+ * state. A mismatch means that the state machine is not deterministic, or that memory or a disk is corrupt. A replica
+ * that differs from a majority of the voters stops, even if it is the leader. If no majority responds in time, the
+ * replicas that differ from the leader stop: the correct state is unknown, and conflicting responses are worse than
+ * none.
  */
 import type { GroupId, LogIndex, MonotonicMs, NodeId } from "@kqueuey/base";
 import { RecentMap } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
 
-/** Hashes are kept and told at multiples of this many entries. */
+/** Hashes are exchanged at multiples of this index. */
 export const WATCH_EVERY_ENTRIES = 1_024;
-/** Indexes whose hashes are kept, newest last. */
+/** The number of most recent indexes whose hashes are kept. */
 const KEPT = 64;
-/** How long a replica that differs from the leader waits for what the others say. */
+/** How long a replica that differs from the leader waits for a majority. */
 const UNDECIDED_MS = 5_000;
 
+/** The callbacks of {@link ConsistencyChecker}. */
 export interface StateWatchOutside {
-  /** To all others; programs from before replicas were compared by majority listen to their leader alone. */
+  /** Sends a hash to all peers. Older versions compare only with their leader's hash. */
   sendHash(index: LogIndex, hash: string): void;
   fatal(reason: string): void;
 }
 
+/** The replica whose state is being checked. */
 export interface Watched {
   readonly group: GroupId;
   readonly raft: { status(): Pick<RaftStatus, "id" | "leader" | "membership"> };
 }
 
+/** Compares this replica's state hashes with those of its peers. */
 export class StateWatch {
   readonly #watched: Watched;
   readonly #outside: StateWatchOutside;
-  /** What each node said of its state at an index, this one included. */
+  /** The hash that each node, including this one, reported at each index. */
   readonly #hashes = new RecentMap<LogIndex, Map<NodeId, string>>(KEPT);
-  /** Where this replica differs from its leader and no majority has spoken. */
+  /** The index at which this replica differs from the leader while no majority is known. */
   #doubt: { readonly index: LogIndex; readonly sinceMs: MonotonicMs } | undefined;
 
   constructor(watched: Watched, outside: StateWatchOutside) {
@@ -39,13 +43,13 @@ export class StateWatch {
     this.#outside = outside;
   }
 
-  /** This replica's state at `index` has this hash. */
+  /** Records and broadcasts this replica's hash at `index`. */
   reached(index: LogIndex, hash: string, nowMs: MonotonicMs): void {
     this.#outside.sendHash(index, hash);
     this.told(this.#watched.raft.status().id, { index, hash }, nowMs);
   }
 
-  /** `node` says what its state was at an index, which may not be reached here yet. */
+  /** Records a node's hash at an index, which this replica may not have reached yet. */
   told(
     node: NodeId,
     said: { readonly index: LogIndex; readonly hash: string },
@@ -65,7 +69,7 @@ export class StateWatch {
     if (leader !== id) this.#stop(index, "the leader's");
   }
 
-  /** A snapshot replaced the state: what was kept says nothing any more. */
+  /** Drops all hashes, because a snapshot replaced the state. */
   reset(): void {
     this.#hashes.clear();
     this.#doubt = undefined;
@@ -92,7 +96,7 @@ export class StateWatch {
   }
 }
 
-/** The hash that more than half of the voters have. */
+/** Returns the hash that a majority of the voters reported, if there is one. */
 function majorityOf(
   members: RaftStatus["membership"]["members"],
   hashes: ReadonlyMap<NodeId, string>,

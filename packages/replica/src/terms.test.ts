@@ -1,4 +1,4 @@
-/** The terms of a call on the wire, and with nodes that know nothing of them. */
+/** Tests the encoding of attribute preconditions and their compatibility with older nodes. */
 import { ByteWriter, groupId } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES, QueueMachine, queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
@@ -40,7 +40,7 @@ describe("terms", () => {
     writer.u8(2);
     writer.u53(7);
     writer.u16(GROUP);
-    // It wrote how long it still waits.
+    // Older nodes wrote the remaining wait time in this field.
     writer.u32(30_000);
     writer.raw(SEND);
     expect(decodeFrame(writer.take())).toMatchObject({ kind: "request", terms: undefined });

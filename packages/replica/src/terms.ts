@@ -1,21 +1,25 @@
 /**
- * What a node that passes a call on took the queue's attributes for. It judges by its own copy, which may be a moment
- * old, so the terms travel with the call: a leader that has others does nothing and tells the queue as it is, and the
- * node judges again. A call costs one trip as long as nobody changes the queue.
+ * Detects requests that were validated against stale queue attributes. A node validates a request against its own
+ * replica, which may lag, so the request carries a precondition that encodes the attributes it used. If the leader's
+ * attributes differ, it executes nothing and returns the current ones, and the node validates again. A request
+ * therefore costs one round trip unless the queue was changed.
  */
 import type { QueueAttributes, QueueId, QueueMachine } from "@kqueuey/queue";
 
-/** Below 2^31: what sends are judged by, the largest message and who makes deduplication ids. */
+/** Encodes the maximum message size and content-based deduplication as the precondition of a send, below 2^31. */
 export function sendTerms({ maximumMessageBytes, fifo }: QueueAttributes): number {
   return maximumMessageBytes * 2 + (fifo?.contentBasedDeduplication === true ? 1 : 0);
 }
 
-/** Below 2^31: how long a receive waits that does not say so. */
+/** Encodes the default wait time as the precondition of a receive, below 2^31. */
 export function receiveTerms({ receiveWaitMs }: QueueAttributes): number {
   return receiveWaitMs;
 }
 
-/** Whether the queue has other terms than those that `call` was judged by. What became of an earlier try stands. */
+/**
+ * Returns true if the queue's attributes do not match the call's precondition. A retry is exempt, as its outcome
+ * stands.
+ */
 export function isMisjudged(
   machine: QueueMachine,
   queue: QueueId,

@@ -1,3 +1,4 @@
+/** Tests the reasons why a node is not ready, and when they are logged. */
 import { incarnation, logIndex, monotonic, type NodeId, nodeId, term } from "@kqueuey/base";
 import { bootstrapMembership } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
@@ -6,7 +7,7 @@ import { UnreadyWatch, whyUnready } from "./unready.ts";
 
 const NODES = [1, 2, 3].map(nodeId);
 
-/** Node 1 of three under a leader, or none; what the others say of themselves is given by their id. */
+/** Returns the reason for node 1 of three under `leader` (0 for none). `others` overrides the peers' reports. */
 function why(
   leader: number,
   {
@@ -64,7 +65,7 @@ describe("a node is unready", () => {
     expect(why(2)).toBeUndefined();
     expect(why(2, { recorded: false })).toMatch(/^catching up: the leader/);
     expect(why(2, { recorded: false, naming: false })).toBeUndefined();
-    // One that leads names them itself.
+    // A node that is the leader always logs boots.
     expect(why(1, { recorded: false, naming: false })).toMatch(/^catching up: the leader/);
   });
 
@@ -98,12 +99,12 @@ test("a reason is told once it lasts, again when it changes, and so is its end",
   expect(look("in probation", 19.999)).toBeUndefined();
   expect(look("in probation", 20)).toBe("node.unready");
   expect(look("no leader", 21)).toBeUndefined();
-  // What lasts is told again after ten minutes.
+  // An unchanged reason is logged again after ten minutes.
   expect(look("in probation", 619.999)).toBeUndefined();
   expect(look("in probation", 620)).toBe("node.unready");
   expect(look(undefined, 630)).toBe("node.ready");
   expect(look(undefined, 631)).toBeUndefined();
-  // Counting begins anew, and what never lasted never ends.
+  // The timer restarts, and a reason that was never logged has no end event.
   expect(look("no leader", 640)).toBeUndefined();
   expect(look(undefined, 644)).toBeUndefined();
   expect(look("no leader", 646)).toBeUndefined();

@@ -1,4 +1,4 @@
-/** Why a node can't serve, and when it says so in its log: one line a reason, not one an election. */
+/** Explains why a node is not ready, for `/readyz`, and logs the reason if it persists. */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import { majoritySize, type Raft, type RaftStatus } from "@kqueuey/raft";
@@ -7,18 +7,18 @@ import type { NodeReport } from "./peers.ts";
 import type { Replica } from "./replica.ts";
 import { whyNotCounted } from "./standing.ts";
 
-/** An election, a restart of the leader and a normal start take less. */
+/** The delay before the first log message. An election, a leader restart and a normal start all take less. */
 const TELL_AFTER_MS = 5_000;
-/** What lasts is told again. */
+/** The interval at which an unchanged reason is logged again. */
 const REMIND_MS = 600_000;
-/** Reasons may alternate when somebody comes and goes. */
+/** The minimum interval before a different reason is logged, since reasons alternate when a peer flaps. */
 const NEXT_AFTER_MS = 15_000;
 
-/** What is left to who runs a cluster's only node, when its data can't be read. */
+/** The advice for the operator of a single-node cluster whose data is corrupt. */
 export const ALONE =
   "no other node can fill it again: put a backup into an empty directory with kqueuey restore, or begin anew with one";
 
-/** What of a replica is looked at. */
+/** The part of a replica that the readiness check reads. */
 export interface UnreadyReplica extends Pick<Replica, "role"> {
   readonly raft: { status(): UnreadyStatus } & Pick<Raft, "recordedMatches">;
   readonly machine: Pick<QueueMachine, "secret">;
@@ -29,18 +29,18 @@ type UnreadyStatus = Pick<
   "id" | "incarnation" | "probation" | "membership" | "amnesiacs"
 >;
 
-/** What a node knows besides its replica. */
+/** The node-level inputs of the readiness check. */
 export interface Surroundings {
-  /** The number of this process start. */
+  /** This process's boot number. */
   readonly boot: number;
-  /** There is no other node. */
+  /** True if the cluster has no other node. */
   readonly isAlone: boolean;
-  /** Whether the node, as a leader, names in its log whose start it counts; it does unless it is known to be older. */
+  /** Returns true if this leader logs the boots that it counts, which is assumed unless it is known to be older. */
   isNaming(leader: NodeId): boolean;
   report(id: NodeId): NodeReport;
 }
 
-/** Why requests should go elsewhere, and no other node be stopped yet; undefined when all is well. */
+/** Returns why the node is not ready, or undefined if it is. No other node should be stopped until it is ready. */
 export function whyUnready(replica: UnreadyReplica, node: Surroundings): string | undefined {
   const { raft, machine, role } = replica;
   const { leader } = role;
@@ -54,7 +54,7 @@ export function whyUnready(replica: UnreadyReplica, node: Surroundings): string 
   return machine.secret === undefined ? "catching up" : why;
 }
 
-/** Names the voters that can't help to elect, and what each needs. */
+/** Explains the lack of a leader by listing the voters that cannot take part in an election. */
 function whyNoLeader(status: UnreadyStatus, report: (id: NodeId) => NodeReport): string {
   const voters = status.membership.members.filter(({ role }) => role === "voter");
   const needed = majoritySize(voters.length);
@@ -69,7 +69,7 @@ function whyNoLeader(status: UnreadyStatus, report: (id: NodeId) => NodeReport):
   }
   const able = voters.length - absent.length;
   if (able >= needed) {
-    // An old copy is known only to who has later entries.
+    // Only a node with later entries can detect a stale disk, so the cause may be visible only on another node.
     return "no leader: an election is under way; if it lasts, see what the other nodes' /readyz say";
   }
   const missing = absent.join(", ");
@@ -78,11 +78,12 @@ function whyNoLeader(status: UnreadyStatus, report: (id: NodeId) => NodeReport):
   return `no leader: ${able} of ${voters.length} voters can elect one, ${needed} are needed; ${missing}; ${next}`;
 }
 
+/** Logs why a node is not ready, with a rate limit, and when it is ready again. */
 export class UnreadyWatch {
   #sinceMs: number | undefined;
   #told: { readonly why: string; readonly atMs: number } | undefined;
 
-  /** Writes the line that is due. */
+  /** Records the current reason, if any, and logs an event if one is due. */
   tell(why: string | undefined, nowMs: MonotonicMs, events: Pick<NodeEvents, "log">): void {
     const line = this.look(why, nowMs);
     if (line === undefined) return;
@@ -91,7 +92,7 @@ export class UnreadyWatch {
     else events.log("warn", event, { why, lastsMs });
   }
 
-  /** Takes the present reason, if there is one; gives the line that is due. */
+  /** Records the current reason, if any, and returns the event that is due. */
   look(
     why: string | undefined,
     nowMs: MonotonicMs,

@@ -1,3 +1,4 @@
+/** Tests when a replica takes checkpoints, serves snapshot requests and compacts its log. */
 import { type LogIndex, logIndex, monotonic, type NodeId, nodeId, term } from "@kqueuey/base";
 import { encodePurgeQueue, NO_REQUEST_ID, type QueueMachine, queueId } from "@kqueuey/queue";
 import { bootstrapMembership } from "@kqueuey/raft";
@@ -11,7 +12,7 @@ const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];
 const QUEUE = queueId(1);
 const FAILED: StoreFailure = { code: "io", message: "the disk refused" };
 
-/** A state after three entries: a queue was made, a message sent to it, and all of them purged. */
+/** Builds a state after three entries, which create a queue, send a message and purge the queue. */
 function purgedMachine(): QueueMachine {
   const log = new HandLog();
   log.write(creationOf(QUEUE, "orders"));
@@ -72,7 +73,7 @@ class Bench {
     },
   );
 
-  /** Runs it, and gives what it did. */
+  /** Runs the maintenance and returns its actions. */
   run(nowMs = 0): string[] {
     this.upkeep.run(monotonic(nowMs), {
       machine: this.machine,
@@ -169,7 +170,7 @@ test("has snapshots made of checkpoints that are new enough, once the state is t
   bench.covered = 2;
   expect(snapshots()).toEqual(["snapshot from 2", "began"]);
   bench.covered = 3;
-  // The state is not at 4 yet.
+  // The applied index has not reached 4 yet.
   expect(snapshots()).toEqual(["snapshot from 3"]);
   bench.covered = 4;
   expect([snapshots(), snapshots()]).toEqual([["snapshot from 4"], []]);

@@ -1,4 +1,6 @@
-/** What every replica does in quiet moments: checkpoints, giving up log that nobody needs, freeing memory. */
+/**
+ * A replica's periodic maintenance: it takes checkpoints, compacts the log, and frees the memory of purged messages.
+ */
 import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { logIndex } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
@@ -14,23 +16,24 @@ import type { KeptRequests } from "./kept-requests.ts";
 import { encodeGroupMeta } from "./wire/group-meta.ts";
 
 const LOOK_EVERY_MS = 200;
-/** Pages of purged messages freed at a time. */
+/** The number of pages of purged messages that are freed per run. */
 const SWEEP_PAGES = 64;
-/** A full follower that took no entry for so long has no room for the next. */
+/** A full follower that has accepted no entry for this long is assumed to have no space for the next one. */
 const STUCK_AFTER_MS = 5_000;
 
+/** The replica's current state and the checkpoint callbacks for one maintenance run. */
 export interface UpkeepContext {
   readonly machine: QueueMachine;
   readonly appliedTerm: Term;
   readonly isLeader: boolean;
-  /** Other nodes whose disks are full. */
+  /** The peers whose disks are full. */
   readonly fullPeers: ReadonlySet<NodeId>;
   readonly began: () => void;
-  /** A checkpoint ended; undefined when it went well. Called inside a completion. */
+  /** Reports the end of a checkpoint, with undefined on success. It is called from an I/O completion. */
   readonly done: (result: StoreFailure | undefined) => void;
 }
 
-/** What is kept up. */
+/** The components that the scheduler maintains. */
 export interface UpkeepParts {
   readonly store: Pick<
     GroupStore,
@@ -50,16 +53,17 @@ export interface UpkeepParts {
   readonly keptRequests: Pick<KeptRequests, "keep">;
 }
 
+/** Decides when to checkpoint and how much of the log to keep. */
 export class Upkeep {
   readonly #checkpointEveryBytes: number;
   readonly #store: UpkeepParts["store"];
   readonly #raft: UpkeepParts["raft"];
   readonly #keptRequests: UpkeepParts["keptRequests"];
   #nextLookMs = 0;
-  /** How far the logs of full followers are, and since when. */
+  /** The match index of each full follower, and when it last changed. */
   #full = new Map<NodeId, { readonly match: LogIndex; readonly sinceMs: MonotonicMs }>();
   #compactedTo: LogIndex = logIndex(0);
-  /** Snapshots that somebody waits for, and where each has to end at least. */
+  /** The pending snapshot requests, each with the lowest index that it must cover. */
   #wanted: { readonly from: LogIndex; readonly done: StoreDone<SnapshotSender> }[] = [];
 
   constructor(limits: { readonly checkpointEveryBytes: number }, parts: UpkeepParts) {
@@ -69,7 +73,7 @@ export class Upkeep {
     this.#keptRequests = parts.keptRequests;
   }
 
-  /** Has a snapshot made of a state that ends at `from` or later. */
+  /** Requests a snapshot that covers at least index `from`. */
   snapshot(from: LogIndex, done: StoreDone<SnapshotSender>): void {
     this.#wanted.push({ from, done });
   }
@@ -78,7 +82,7 @@ export class Upkeep {
     return nowMs >= this.#nextLookMs;
   }
 
-  /** To be called when it is due and the state is not being replaced. */
+  /** Runs the maintenance. Call it when `isDue` is true and no snapshot is being installed. */
   run(nowMs: MonotonicMs, context: UpkeepContext): void {
     this.#nextLookMs = nowMs + LOOK_EVERY_MS;
     context.machine.sweep(SWEEP_PAGES);
@@ -88,10 +92,10 @@ export class Upkeep {
     const stats = this.#store.stats();
     if (stats.checkpointRunning) return;
     const isWanted = this.#offerWanted(context.machine.appliedIndex);
-    // The leader checkpoints last: by then the others have done theirs and can take over meanwhile.
+    // The leader checkpoints last, so that its followers have finished theirs and can take over meanwhile.
     const due = this.#checkpointEveryBytes * (context.isLeader ? 1.25 : 1);
     const applied = context.machine.appliedIndex;
-    // Without a majority the log grows and the state does not: the same checkpoint again would help nobody.
+    // Without a quorum, the log grows but the state does not, and repeating the same checkpoint would be useless.
     const isNew = applied > (this.#store.latestCheckpoint()?.index ?? 0);
     const isDue =
       isWanted ||
@@ -100,7 +104,7 @@ export class Upkeep {
     if (isDue && this.#checkpoint(context)) context.began();
   }
 
-  /** Begins a checkpoint of the state as it is now. */
+  /** Starts a checkpoint of the current state. */
   #checkpoint(context: Pick<UpkeepContext, "machine" | "appliedTerm" | "done">): boolean {
     const index = context.machine.appliedIndex;
     const membership = encodeGroupMeta({
@@ -114,7 +118,9 @@ export class Upkeep {
     );
   }
 
-  /** Gives what the newest checkpoint is new enough for; true when another one is wanted. */
+  /**
+   * Serves the snapshot requests that the latest checkpoint covers. Returns true if a new checkpoint would serve more.
+   */
   #offerWanted(applied: LogIndex): boolean {
     const covered = this.#store.latestCheckpoint()?.index ?? -1;
     const ready = this.#wanted.filter(({ from }) => from <= covered);

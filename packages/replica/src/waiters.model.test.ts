@@ -1,4 +1,4 @@
-/** Lines of waiting receives against the plainest thing that behaves like them, over many random steps. */
+/** Tests the long-poll wait queues against a simple reference model, under random operations. */
 import { monotonic, Prng } from "@kqueuey/base";
 import { type QueueId, queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
@@ -8,7 +8,7 @@ const QUEUES = [queueId(1), queueId(2)] as const;
 const LIMIT = 200;
 
 class Model {
-  /** Who waits, in each queue's order. */
+  /** The waiters of each queue, in order. */
   readonly lines = new Map<QueueId, Waiter[]>(QUEUES.map((queue) => [queue, []]));
   readonly proposed = new Set<Waiter>();
   readonly coming = new Map<QueueId, number>();
@@ -34,7 +34,7 @@ class Model {
   }
 }
 
-/** One random step in both; what they give must be the same. */
+/** Applies one random operation to both the implementation and the model, and compares the results. */
 function step(random: Prng, { nowMs, grows }: { nowMs: number; grows: boolean }, both: Both): void {
   const { waiters, model } = both;
   const queue = random.pick(QUEUES);

@@ -1,3 +1,4 @@
+/** Tests the ordering, reservations and memory use of the long-poll wait queues. */
 import { monotonic } from "@kqueuey/base";
 import { type QueueId, queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
@@ -137,7 +138,7 @@ test("receives that no longer wait take no memory, however they left their lines
   expect(waiters.takeExpired(monotonic(0))).toBeUndefined();
   await collectGarbage();
   expect(left.map((each) => each.deref())).toEqual([undefined, undefined, undefined]);
-  // A few stay until it is worth it to close the line up.
+  // A few remain until compacting the array is worthwhile.
   expect(served.slice(0, 60).filter((each) => each.deref() !== undefined)).toEqual([]);
   expect(waiters.waiting).toBe(2);
 });

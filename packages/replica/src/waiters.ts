@@ -1,41 +1,42 @@
 /**
- * Long polls, on the leader alone. A waiting receive is not in the log: it becomes a command only when
- * messages are there for it, so ten thousand idle workers cost nothing.
+ * The leader's wait queues for long polls. A waiting receive is not in the log. It becomes a command only when messages
+ * are available for it, so ten thousand idle workers cost nothing.
  *
- * A queue's *promised* messages are those that receives already in the log will take; its *coming* ones those that
- * sends already in the log will bring. A waiter is let go only for messages beyond the promised ones, first come
- * first served; one that was granted nothing after all comes back at the front.
+ * A queue's *reserved* messages are those that proposed receives will take, and its *incoming* messages are those that
+ * proposed sends will add. Waiters are dispatched in FIFO order, and only for unreserved messages. A waiter whose grant
+ * turns out to be empty returns to the front.
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import { assert, Heap } from "@kqueuey/base";
 import type { QueueId } from "@kqueuey/queue";
 
-/** One receive that waits or has been proposed. */
+/** A receive that is waiting or has been proposed. */
 export interface Waiter {
   readonly queue: QueueId;
-  /** Messages it asks for, 1 or more. */
+  /** The number of messages requested, at least 1. */
   readonly maxMessages: number;
   readonly deadlineMs: MonotonicMs;
-  /** What the receive's answer belongs to. */
+  /** Identifies the receive. */
   readonly serial: number;
   state: "waiting" | "proposed" | "over";
-  /** Messages promised to it while proposed. */
+  /** The number of messages reserved for it while it is proposed. */
   promised: number;
 }
 
 interface QueueWaiters {
   line: Waiter[];
-  /** Waiters before `head` have left. */
+  /** The waiters before this position have been dequeued. */
   head: number;
   promised: number;
   coming: number;
-  /** Waiters at or after `head` that left by another way (cancelled, out of time). */
+  /** The number of waiters at or after `head` that were cancelled or timed out. */
   gone: number;
 }
 
-/** So many receives more than those that wait may be among the deadlines. */
+/** The number of stale items that the deadline heap may hold, on top of one per waiter, before it is rebuilt. */
 const SPARE = 250;
 
+/** The wait queues and the reservations of all message queues. */
 export class Waiters {
   readonly #limit: number;
   readonly #queues = new Map<QueueId, QueueWaiters>();
@@ -44,12 +45,12 @@ export class Waiters {
   );
   #waiting = 0;
 
-  /** At most `limit` receives wait at once, over all queues. */
+  /** `limit` is the maximum number of waiting receives across all queues. */
   constructor(limit: number) {
     this.#limit = limit;
   }
 
-  /** Receives that wait now. */
+  /** The number of waiting receives. */
   get waiting(): number {
     return this.#waiting;
   }
@@ -58,34 +59,34 @@ export class Waiters {
     return this.#waiting >= this.#limit;
   }
 
-  /** Messages of the queue that proposed receives will take. */
+  /** Returns the number of the queue's messages that proposed receives will take. */
   promised(queue: QueueId): number {
     return this.#queues.get(queue)?.promised ?? 0;
   }
 
-  /** Messages of the queue that proposed sends will bring. */
+  /** Returns the number of messages that proposed sends will add to the queue. */
   coming(queue: QueueId): number {
     return this.#queues.get(queue)?.coming ?? 0;
   }
 
-  /** Whether receives of the queue wait. */
+  /** Returns true if any receive is waiting on the queue. */
   isAwaited(queue: QueueId): boolean {
     const waiters = this.#queues.get(queue);
     return waiters !== undefined && waiters.line.length - waiters.head > waiters.gone;
   }
 
-  /** How many. */
+  /** Returns the number of receives that are waiting on the queue. */
   waitingFor(queue: QueueId): number {
     const waiters = this.#queues.get(queue);
     return waiters === undefined ? 0 : waiters.line.length - waiters.head - waiters.gone;
   }
 
-  /** A send of `count` messages was proposed. */
+  /** Records a proposed send of `count` messages. */
   expect(queue: QueueId, count: number): void {
     this.#of(queue).coming += count;
   }
 
-  /** That send was applied or lost: its messages are there or will never be. */
+  /** Records that a proposed send was applied or lost. */
   arrived(queue: QueueId, count: number): void {
     const waiters = this.#of(queue);
     waiters.coming -= count;
@@ -93,14 +94,14 @@ export class Waiters {
     this.#tidy(queue, waiters);
   }
 
-  /** Adds a receive at the end of its queue's line. */
+  /** Adds a receive to the end of its wait queue. */
   wait(waiter: Waiter): void {
     assert(waiter.state === "waiting", "only a waiting receive joins the line");
     this.#of(waiter.queue).line.push(waiter);
     this.#expectEnd(waiter);
   }
 
-  /** The next waiter to propose while `available` messages are there, with its share promised; undefined if none. */
+  /** Dequeues the next waiter and reserves messages for it, if any of the `available` messages are unreserved. */
   letGo(queue: QueueId, available: number): Waiter | undefined {
     const waiters = this.#queues.get(queue);
     if (waiters === undefined || available <= waiters.promised) return undefined;
@@ -110,7 +111,7 @@ export class Waiters {
     return next;
   }
 
-  /** Marks a receive as proposed and promises it what is left of `available`, at least one. */
+  /** Marks a receive as proposed and reserves its share of the `available` messages, at least one. */
   promise(waiter: Waiter, available: number): void {
     const waiters = this.#of(waiter.queue);
     waiter.state = "proposed";
@@ -118,7 +119,7 @@ export class Waiters {
     waiters.promised += waiter.promised;
   }
 
-  /** The proposed receive was applied or lost: its promise is over. */
+  /** Releases the reservation of a proposed receive that was applied or lost. */
   settle(waiter: Waiter): void {
     assert(waiter.state === "proposed", "only a proposed receive is settled");
     const waiters = this.#of(waiter.queue);
@@ -128,13 +129,13 @@ export class Waiters {
     this.#tidy(waiter.queue, waiters);
   }
 
-  /** A settled receive got nothing and still has time: back to the front of the line. */
+  /** Returns a settled receive that got no messages and has time left to the front of its wait queue. */
   putBack(waiter: Waiter): void {
     assert(waiter.state === "over", "only a settled receive is put back");
     waiter.state = "waiting";
     const waiters = this.#of(waiter.queue);
     if (waiters.head === 0) {
-      // Thousands may come back together: there is room for them before all others have to be moved again.
+      // Thousands may return at once, so add many free slots to avoid shifting the array for each of them.
       const room = Array.from({ length: (waiters.line.length >> 1) + 1 }, () => waiter);
       waiters.line = room.concat(waiters.line);
       waiters.head = room.length;
@@ -144,14 +145,14 @@ export class Waiters {
     this.#expectEnd(waiter);
   }
 
-  /** The receive's caller is gone: true if it was waiting and no longer is. */
+  /** Removes a waiter whose caller has gone. Returns false if it was not waiting. */
   cancel(waiter: Waiter): boolean {
     if (waiter.state !== "waiting") return false;
     this.#leave(waiter);
     return true;
   }
 
-  /** Takes the next waiter whose time is over; undefined when none is. */
+  /** Removes and returns the next waiter whose deadline has passed, if any. */
   takeExpired(nowMs: MonotonicMs): Waiter | undefined {
     for (;;) {
       const first = this.#deadlines.peek();
@@ -159,20 +160,20 @@ export class Waiters {
         return undefined;
       }
       this.#deadlines.pop();
-      if (first.state !== "waiting") continue; // Left the line by another way, or stands in it twice.
+      if (first.state !== "waiting") continue; // Already removed, or a duplicate heap item.
       this.#leave(first);
       return first;
     }
   }
 
-  /** Takes everybody out of every line, in no promised order: leadership is gone, or the node stops. */
+  /** Removes and returns all waiters in no particular order, for a step-down or a shutdown. */
   takeAll(): Waiter[] {
     const all = [...this.#queues.keys()].flatMap((queue) => this.takeAllOf(queue));
     this.#deadlines.clear();
     return all;
   }
 
-  /** Takes everybody out of a queue's line, first come first. */
+  /** Removes and returns a queue's waiters in FIFO order. */
   takeAllOf(queue: QueueId): Waiter[] {
     const waiters = this.#queues.get(queue);
     if (waiters === undefined) return [];
@@ -195,12 +196,12 @@ export class Waiters {
     return waiters;
   }
 
-  /** The receive is in its line, and waits until its deadline. */
+  /** Counts an enqueued waiter and adds it to the deadline heap. */
   #expectEnd(waiter: Waiter): void {
     this.#waiting += 1;
     this.#deadlines.push(waiter);
     if (this.#deadlines.size <= this.#waiting * 2 + SPARE) return;
-    // Behind a quiet queue's poll there are all that were served since it came.
+    // Rebuild the heap, because served waiters pile up behind a long poll on an idle queue.
     this.#deadlines.clear();
     for (const { line, head } of this.#queues.values()) {
       for (const each of line.slice(head)) if (each.state === "waiting") this.#deadlines.push(each);
@@ -224,7 +225,7 @@ export class Waiters {
     return undefined;
   }
 
-  /** A waiter leaves its line from the middle; lines that are mostly gaps are closed up. */
+  /** Removes a waiter from the middle of its wait queue, and compacts the array if it is mostly gaps. */
   #leave(waiter: Waiter): void {
     waiter.state = "over";
     this.#waiting -= 1;

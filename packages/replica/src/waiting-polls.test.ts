@@ -1,6 +1,6 @@
 /**
- * What ten thousand waiting polls cost, counted in looks at the machine and in proposals and not in time: nothing
- * while nothing happens, and nothing for what happens elsewhere.
+ * Tests the cost of ten thousand waiting long polls, measured in state machine accesses and proposals rather than time.
+ * They must cost nothing while their queue is idle, even if other queues are busy.
  */
 import { groupId, logIndex, monotonic } from "@kqueuey/base";
 import {
@@ -31,11 +31,11 @@ const WAIT_MS = 20_000;
 const QUIET = queueId(1);
 const BUSY = queueId(2);
 
-/** A group's receives with the log played by hand and the work counted. */
+/** A receive handler with a manually driven log, which counts the work done. */
 class Counted {
   readonly replies: EngineReply[] = [];
   readonly tickets: Ticket[] = [];
-  /** Looks at the state machine. */
+  /** The number of accesses to the state machine. */
   looks = 0;
   proposals = 0;
   readonly #machine = new QueueMachine({ group: groupId(0) });
@@ -88,7 +88,7 @@ class Counted {
     this.#receives.submit(ticket, { command, queue, maxMessages: 10, waitMs: WAIT_MS, nowMs });
   }
 
-  /** The caller hangs up. */
+  /** Cancels a poll, as when its caller disconnects. */
   cancel(ticket: Ticket): void {
     ticket.cancelled = true;
     this.#receives.cancel(ticket);
@@ -98,7 +98,7 @@ class Counted {
     this.apply(sendOf(queue, [""], { delayMs }));
   }
 
-  /** Time goes on: what is due in the machine by an entry without commands, then the tick. */
+  /** Advances the clock, applies a time entry and ticks the handler. */
   pass(ms: number): void {
     this.#nowMs += ms;
     this.apply(undefined);
@@ -106,7 +106,7 @@ class Counted {
     this.#receives.wake(monotonic(this.#nowMs));
   }
 
-  /** Everything that was proposed is applied, and so is what that leads to. */
+  /** Applies all proposals, including those that result from applying them. */
   commit(): void {
     for (let next = this.#proposed.shift(); next !== undefined; next = this.#proposed.shift()) {
       next.settled(this.apply(next.command));
@@ -114,7 +114,7 @@ class Counted {
     }
   }
 
-  /** The holder of the message that was sent first gives it back. */
+  /** Ends the lease of the first message with an extend to zero or a release. */
   giveBack(kind: "extend" | "release"): void {
     const leases = [{ sequence: sequence(1), token: fencingToken(1), ms: 0 }];
     const command = { requestId: NO_REQUEST_ID, queueId: QUIET, leases };
@@ -169,7 +169,7 @@ describe("ten thousand waiting polls", () => {
       bench.pass(1);
     }
     expect([bench.proposals, bench.replies.length]).toEqual([0, 0]);
-    // One look for each time that the other queue woke, however many wait here.
+    // The cost depends on how often the other queue wakes, not on the number of waiting polls.
     expect(bench.looks).toBeLessThanOrEqual(200);
   });
 
@@ -197,7 +197,7 @@ describe("ten thousand waiting polls", () => {
     bench.pass(1);
     bench.commit();
     expect(counts()).toEqual([1]);
-    // The visibility timeout is longer than the polls wait: others wait when it ends.
+    // The visibility timeout is longer than the wait time, so a new poll is needed.
     bench.pass(WAIT_MS);
     expect(counts().filter((count) => count === 0)).toHaveLength(POLLS - 1);
     bench.poll(QUIET);

@@ -1,3 +1,4 @@
+/** Tests slow-disk detection and its warning. */
 import { monotonic } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { SlowDiskLog, WriteWatch } from "./write-watch.ts";
@@ -15,7 +16,7 @@ test("a disk is slow when nothing was written for longer than it may take, said 
     false,
   ]);
   expect([isSlow(201), isSlow(202)]).toEqual([false, true]);
-  // The other one goes on, from now.
+  // The timer restarts for the remaining write.
   watch.ended(monotonic(250));
   expect([watch.isIdle, isSlow(350), isSlow(351)]).toEqual([false, false, true]);
   watch.ended(monotonic(360));

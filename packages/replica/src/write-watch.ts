@@ -1,10 +1,11 @@
-/** The log's writes that are under way, and whether the disk takes too long over them. */
+/** Tracks the WAL writes in flight and detects a slow disk. */
 import type { MonotonicMs } from "@kqueuey/base";
 import type { NodeEvents } from "./node-config.ts";
 
-/** How often a disk is called slow, at most. */
+/** The minimum interval between slow-disk warnings. */
 const TELL_EVERY_MS = 60_000;
 
+/** Counts the writes in flight and measures the time since the last progress. */
 export class WriteWatch {
   #inFlight = 0;
   #beganMs: MonotonicMs | undefined;
@@ -23,7 +24,7 @@ export class WriteWatch {
     this.#beganMs = this.isIdle ? undefined : nowMs;
   }
 
-  /** Whether a write lasts for longer than `limitMs`: said once in each such time, not at every look. */
+  /** Returns true if no write has completed for longer than `limitMs`. It does so at most once per `limitMs`. */
   isSlow(nowMs: MonotonicMs, limitMs: number): boolean {
     if (this.#beganMs === undefined || nowMs - this.#beganMs <= limitMs) return false;
     this.#beganMs = nowMs;
@@ -31,7 +32,7 @@ export class WriteWatch {
   }
 }
 
-/** The line in the log about it. */
+/** Logs slow-disk warnings, with a rate limit. */
 export class SlowDiskLog {
   #nextMs = 0;
 

@@ -1,4 +1,4 @@
-/** A few engines on disks in memory. A test moves their clock and their network by hand: quick, and without faults. */
+/** A test cluster of node engines on in-memory disks. The test drives its clock, and its network has no faults. */
 import { createHash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import {
@@ -30,22 +30,22 @@ import type { Channel } from "../src/ports.ts";
 
 export const GROUP = groupId(0);
 export const CLUSTER: Uint8Array = new Uint8Array(16).fill(7);
-/** Of a cluster that runs. */
+/** The queue that `runningCluster` creates. */
 export const QUEUE: QueueId = queueId(1);
 const STEP_MS = 10;
-/** 2023, to the ms. */
+/** The initial wall-clock time, in November 2023. */
 const WALL_BEGAN_MS = 1_700_000_000_000;
 
-/** One node: its disk stays when its process ends. */
+/** One node, whose disk outlives its process. */
 export class DeskNode {
   readonly id: NodeId;
   disk = new MemoryDisk();
-  /** What the host was told, a line each. */
+  /** The events reported to the host, one line each. */
   readonly log: string[] = [];
   engine: NodeEngine;
   isWoken = false;
   isUp = false;
-  /** Its disk answers nothing. */
+  /** While true, no disk request completes. */
   isDiskStuck = false;
 
   constructor(id: NodeId, make: (node: DeskNode) => NodeEngine) {
@@ -53,7 +53,7 @@ export class DeskNode {
     this.engine = make(this);
   }
 
-  /** Lines that begin so, and empties the log. */
+  /** Empties the log and returns the lines that had this prefix. */
   take(beginning: string): string[] {
     return this.log.splice(0).filter((line) => line.startsWith(beginning));
   }
@@ -87,12 +87,12 @@ export class DeskCluster {
     return wallTime(WALL_BEGAN_MS + this.#nowMs);
   }
 
-  /** The node that leads, if there is one. */
+  /** The current leader, if there is one. */
   get leader(): DeskNode | undefined {
     return this.nodes.find(({ isUp, engine }) => isUp && engine.replica(GROUP)?.isLeader === true);
   }
 
-  /** Starts a process on the node's disk, and connects it with the others. */
+  /** Starts a process on the node's disk and connects it to the running nodes. */
   start(node: DeskNode): void {
     node.disk.crash();
     node.engine = this.#engineOf(
@@ -108,13 +108,13 @@ export class DeskCluster {
     }
   }
 
-  /** The node's process ends, or is cut off. */
+  /** Stops the node's process, or disconnects it from the others. */
   end(node: DeskNode): void {
     node.isUp = false;
     for (const other of this.nodes) if (other.isUp) other.engine.onPeerDown(node.id, "main");
   }
 
-  /** Lets so much time pass, or less once `until` holds. */
+  /** Advances the clock by `ms`, stopping early and returning true once `until` holds. */
   pass(ms: number, until: () => boolean = () => false): boolean {
     for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; this.#nowMs += STEP_MS) {
       for (const node of this.nodes) node.isWoken = node.isUp;
@@ -124,7 +124,7 @@ export class DeskCluster {
     return false;
   }
 
-  /** Asks a node; gives what it answers within ten seconds. */
+  /** Sends a request to a node and returns the reply, if one arrives within ten seconds. */
   ask(node: DeskNode, request: EngineRequest): EngineReply | undefined {
     let reply: EngineReply | undefined;
     node.engine.call(GROUP, request, (said) => {
@@ -134,7 +134,7 @@ export class DeskCluster {
     return reply;
   }
 
-  /** All that happens at this moment. */
+  /** Runs all nodes until there is no more work at the current time. */
   #work(): void {
     for (let busy = true; busy; ) {
       busy = false;
@@ -208,7 +208,7 @@ export class DeskCluster {
   }
 }
 
-/** Three nodes that have begun a cluster, with a queue: who leads, and the two that follow. */
+/** Bootstraps a three-node cluster with one queue, and returns it with its leader and followers. */
 export function runningCluster(config: Partial<NodeConfig> = {}): {
   readonly cluster: DeskCluster;
   readonly leader: DeskNode;
@@ -227,7 +227,7 @@ export function runningCluster(config: Partial<NodeConfig> = {}): {
   return { cluster, leader, followers: [one, two] };
 }
 
-/** What a directory is opened with. */
+/** Builds the storage ports for an in-memory disk. */
 export function storagePortsOf(
   disk: MemoryDisk,
   random = new Prng(1),

@@ -1,21 +1,24 @@
-/** What stays in memory: for tests of what is let go. */
+/** Garbage collection helpers for the tests that check that memory is freed. */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { must } from "@kqueuey/base";
 
 setFlagsFromString("--expose-gc");
-/** Made once: each has a context of its own, which is larger than what tests look for. */
+/** Created once, because each call creates a V8 context that is larger than the growth being measured. */
 const collect: unknown = runInNewContext("gc");
 
-/** A reference that was made or followed is good until the end of its turn, so this waits for the next. */
+/**
+ * Collects garbage in the next event-loop iteration, because a WeakRef keeps its target alive until the current one
+ * ends.
+ */
 export async function collectGarbage(): Promise<void> {
   await new Promise((resolve) => setImmediate(resolve));
   if (typeof collect === "function") collect();
 }
 
 /**
- * By how many bytes the heap grows with what `make` leaves, as a rule: now and then something else in the process comes
- * or goes meanwhile.
+ * Returns the heap growth in bytes caused by the result of `make`. The median of five runs filters out other
+ * allocations.
  */
 export function heapGrowth(make: () => unknown): number {
   const made: unknown[] = [];

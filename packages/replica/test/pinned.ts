@@ -1,4 +1,4 @@
-/** Messages that are pinned by the bytes that they begin with: programs of other versions read them, too. */
+/** Test helpers that pin a message's encoding by its leading bytes, because other versions must be able to read it. */
 import { toHex } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 
@@ -9,7 +9,9 @@ export interface Codec<T> {
 
 export type Pinned<T> = readonly (readonly [begins: string, message: T])[];
 
-/** Each begins as it always did, comes back as it was, and is told from what was cut, lengthened or changed. */
+/**
+ * Defines tests that each message keeps its leading bytes, survives a round trip, and is decoded safely when altered.
+ */
 export function pin<T>(name: string, { encode, decode }: Codec<T>, pinned: Pinned<T>): void {
   describe(name, () => {
     test.each(pinned)("%s… is what it always was", (begins, message) => {
@@ -37,7 +39,7 @@ export function pin<T>(name: string, { encode, decode }: Codec<T>, pinned: Pinne
   });
 }
 
-/** One byte of a message has no meaning, and so the whole has none. */
+/** Asserts that a message is rejected if its byte at offset `at` is replaced by `byte`. */
 export function expectRefused<T>(
   { encode, decode }: Codec<T>,
   message: T,

@@ -1,4 +1,4 @@
-/** A group's receives. A test plays the log that they are in, by hand. */
+/** A test harness for the receive handler, in which the test controls the log and the body reads. */
 import { groupId, logIndex, monotonic, must } from "@kqueuey/base";
 import {
   encodeReceive,
@@ -24,7 +24,7 @@ import { creationOf, encoded, entryOf, sendOf } from "../src/testing/hand-log.ts
 import type { Ticket } from "../src/ticket.ts";
 
 export const QUEUE: QueueId = queueId(1);
-/** Of a request that is tried again. */
+/** The default request id, which makes consecutive receives retries of one request. */
 export const TRY_AGAIN = {
   kind: "hash",
   hash: new Uint8Array(16).fill(7),
@@ -34,21 +34,21 @@ export const FAILED: StoreFailure = { code: "io", message: "the disk refused" };
 
 type Read = (how: "read" | "lost" | "failed" | "dropped") => void;
 
-/** What the receives propose is applied when the test says so. */
+/** A receive handler on a queue with one message. Its proposals stay pending until the test commits them. */
 export class PlayedReceives {
   readonly machine: QueueMachine = new QueueMachine({ group: groupId(0) });
   readonly receives: Receives;
-  /** Names of the commands that were proposed. */
+  /** The kinds of the proposed commands. */
   readonly proposed: string[] = [];
   readonly #waiting: { command: Uint8Array; pending: Pending | undefined }[] = [];
   readonly #reads: Read[] = [];
-  /** Of the last answer that was read: whether nobody needs it any more. */
+  /** The obsolescence check of the most recent body read. */
   isVoid = (): boolean => true;
   readonly paused: PausedQueues = new PausedQueues();
-  /** Grants whose bodies are of no use any more. */
+  /** The number of grants whose bodies were released. */
   released = 0;
   readonly failures: StoreFailure[] = [];
-  /** What the engine does in its next turn; undefined: it does everything at once. */
+  /** The tasks deferred to the engine's next run. If undefined, they run immediately. */
   turn: (() => void)[] | undefined;
   #index = 0;
   #nowMs = 1_000;
@@ -87,7 +87,7 @@ export class PlayedReceives {
     this.#apply(sendOf(QUEUE, [""]));
   }
 
-  /** A send on its way to the log, as the replica takes it. */
+  /** Proposes a send of one message, in the same way as the replica does. */
   send(outcomes: (Outcome | "lost")[], delayMs?: number): void {
     const command = sendOf(QUEUE, [""], { delayMs });
     const pending = this.receives.expect(QUEUE, command, {
@@ -127,7 +127,7 @@ export class PlayedReceives {
     return ticket;
   }
 
-  /** Leadership goes before anything of it is applied. */
+  /** Drops all pending proposals, as a step-down does. */
   lose(): void {
     for (const { pending } of this.#waiting.splice(0)) pending?.lost();
   }
@@ -137,7 +137,7 @@ export class PlayedReceives {
     this.receives.cancel(ticket);
   }
 
-  /** Everything proposed is committed and applied, and so much time passes. */
+  /** Advances the clock by `passMs` and applies all pending proposals. */
   commit(passMs = 0): void {
     if (passMs > 0) {
       this.#nowMs += passMs;
@@ -150,12 +150,12 @@ export class PlayedReceives {
     this.receives.wake(monotonic(0));
   }
 
-  /** The bodies asked for are there, or will never be. */
+  /** Completes all pending body reads in the given way. */
   read(how: Parameters<Read>[0] = "read"): void {
     for (const read of this.#reads.splice(0)) read(how);
   }
 
-  /** Of what was proposed, sends never get into the log. */
+  /** Drops the pending sends and keeps the other proposals. */
   loseSends(): void {
     const sends = this.#waiting.filter(
       (_, at) => this.proposed.at(at - this.#waiting.length) === "send",
@@ -166,7 +166,7 @@ export class PlayedReceives {
     }
   }
 
-  /** The holder of the message that was sent first is done with it. */
+  /** Tombstones the first message on behalf of its receiver. */
   delete(): void {
     const leases = [{ sequence: sequence(1), token: fencingToken(1) }];
     this.#apply(encoded(encodeTombstone, { requestId: NO_REQUEST_ID, queueId: QUEUE, leases }));

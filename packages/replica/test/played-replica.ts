@@ -1,4 +1,4 @@
-/** One replica on a disk in memory. A test plays its peers and its clock by hand. */
+/** A test harness for one replica on an in-memory disk, in which the test controls the peers and the clock. */
 import {
   incarnation,
   logIndex,
@@ -28,7 +28,7 @@ import type { RaftPacket } from "../src/wire/frame.ts";
 import type { SnapshotMessage } from "../src/wire/snapshot-message.ts";
 import { CLUSTER, GROUP, storagePortsOf } from "./desk-cluster.ts";
 
-/** 2023, to the ms. */
+/** The initial wall-clock time, in November 2023. */
 const WALL_BEGAN_MS = 1_700_000_000_000;
 
 type Times = Pick<RaftPacket, "clusterTime" | "reckoned">;
@@ -37,7 +37,7 @@ interface Settings {
   readonly disk?: MemoryDisk;
   readonly raft?: Partial<RaftConfig>;
   readonly limits?: Partial<ReplicaLimits>;
-  /** Of the log; an entry has half of it at most. */
+  /** The size of a WAL segment. An entry may be at most half as large. */
   readonly segmentBytes?: number;
 }
 
@@ -47,21 +47,21 @@ export class PlayedReplica {
   readonly replica: Replica;
   /** The other voters. */
   readonly others: readonly NodeId[];
-  /** What it said to its peers, with the times that went with it. */
+  /** The Raft messages that the replica sent, with their time fields. */
   readonly sent: { readonly message: RaftMessage; readonly times: Times }[] = [];
   readonly snapshots: { readonly to: NodeId; readonly message: SnapshotMessage }[] = [];
-  /** What its host was told, a line each. */
+  /** The events reported to the host, one line each. */
   readonly log: string[] = [];
   isDiskStuck = false;
   isStorageFull = false;
-  /** A state that took the place of its own is being loaded, and will be for long. */
+  /** While true, loading an installed snapshot never completes. */
   isLoadingSlow = false;
   #nowMs = 1_000;
   readonly #turn: (() => void)[] = [];
-  /** What peers that were started anew say of that. */
+  /** The identities of the peers that have restarted. */
   readonly #starts = new Map<NodeId, Pick<Identity, "boot" | "bootLastIndex">>();
 
-  /** Node 1 of so many. */
+  /** Creates node 1 of a group of `size` nodes. */
   constructor(
     size: number,
     { disk = new MemoryDisk(), segmentBytes = 4 * 1_048_576, ...more }: Settings = {},
@@ -127,12 +127,12 @@ export class PlayedReplica {
     return wallTime(WALL_BEGAN_MS + this.#nowMs);
   }
 
-  /** Where its log ends. */
+  /** The index of the last log entry. */
   get lastIndex(): number {
     return this.replica.raft.lastIndex;
   }
 
-  /** Works off all that there is to do now. */
+  /** Runs the replica until there is no more work at the current time. */
   run(): void {
     for (let isBusy = true; isBusy; ) {
       if (!this.isDiskStuck) this.disk.run();
@@ -143,7 +143,7 @@ export class PlayedReplica {
     }
   }
 
-  /** Lets so much time pass, or less once `until` holds. */
+  /** Advances the clock by `ms`, stopping early and returning true once `until` holds. */
   pass(ms: number, until: () => boolean = () => false): boolean {
     for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; ) {
       this.#nowMs += 10;
@@ -156,14 +156,14 @@ export class PlayedReplica {
     return false;
   }
 
-  /** A peer speaks. */
+  /** Delivers a Raft message from a peer. */
   hear(message: RaftMessage, times: Partial<Times> = {}): void {
     const { clusterTime, reckoned } = times;
     this.replica.onMessage(message, { clusterTime, reckoned }, this.now);
     this.run();
   }
 
-  /** Node 2 leads, and sends it so many entries of the first term that say nothing. */
+  /** Delivers `count` committed no-op entries of term 1 from node 2 as the leader. */
   hearEntries(count: number, now: Term = term(1)): void {
     const about = { term: term(1), kind: "noop", data: new Uint8Array(0) } as const;
     const entries = Array.from({ length: count }, (_, at) => ({
@@ -181,7 +181,7 @@ export class PlayedReplica {
     });
   }
 
-  /** These peers agree with all that they are told, until they are told nothing more. */
+  /** Lets `peers` grant every vote and acknowledge every message until the replica sends no more. */
   agree(peers: readonly NodeId[] = this.others, times: Partial<Times> = {}): void {
     while (this.sent.length > 0) {
       for (const { message } of this.sent.splice(0)) {
@@ -191,7 +191,7 @@ export class PlayedReplica {
     }
   }
 
-  /** It is elected, and these peers go on to agree with it. */
+  /** Makes the replica leader with the votes of `peers`. */
   lead(peers: readonly NodeId[] = this.others): void {
     const isLeading = (): boolean => {
       this.agree(peers);
@@ -200,7 +200,7 @@ export class PlayedReplica {
     if (!this.pass(5_000, isLeading)) throw new Error("it was to be elected");
   }
 
-  /** Lets time pass while these peers agree with it. */
+  /** Advances the clock while `peers` acknowledge everything. */
   passAgreed(ms: number, peers: readonly NodeId[] = this.others): void {
     this.pass(ms, () => {
       this.agree(peers);
@@ -208,12 +208,12 @@ export class PlayedReplica {
     });
   }
 
-  /** A peer's process begins anew, with all that the log has. */
+  /** Simulates the restart of a peer that has the whole log. */
   restart(peer: NodeId, boot: number): void {
     this.#starts.set(peer, { boot, bootLastIndex: this.replica.raft.lastIndex });
   }
 
-  /** Asks it; gives where the answers will be. */
+  /** Submits a request and returns its ticket and the array that collects its replies. */
   ask(request: EngineRequest): { readonly replies: readonly EngineReply[]; ticket: Ticket } {
     const replies: EngineReply[] = [];
     const reply = (said: EngineReply): void => void replies.push(said);

@@ -1,4 +1,4 @@
-/** A group's log written by hand: a test says which commands it has, and at what time. */
+/** Test fixtures that apply commands directly to a queue state machine, without Raft or storage. */
 import {
   ByteWriter,
   type Crc32,
@@ -25,9 +25,10 @@ import {
   QueueMachine,
 } from "@kqueuey/queue";
 
+/** A log to which a test writes entries directly. Each entry is applied immediately. */
 export class HandLog {
   readonly machine: QueueMachine;
-  /** Cluster time of the next entry. */
+  /** The cluster time of the next entry. */
   nowMs = 1_000;
   #index = 0;
 
@@ -35,7 +36,7 @@ export class HandLog {
     this.machine = new QueueMachine({ group });
   }
 
-  /** An entry with these commands; gives the outcomes. Without any, time passes. */
+  /** Applies one entry with these commands and returns their outcomes. An empty entry only advances time. */
   write(...commands: readonly Uint8Array[]): Outcome[] {
     const outcomes: Outcome[] = [];
     this.#index += 1;
@@ -45,7 +46,7 @@ export class HandLog {
     return outcomes;
   }
 
-  /** Receives so many messages of the queue at most. */
+  /** Receives up to `limit` messages from the queue. */
   receive(queueId: QueueId, limit: number): GrantedOutcome {
     const command = encoded(encodeReceive, {
       requestId: NO_REQUEST_ID,
@@ -59,7 +60,7 @@ export class HandLog {
   }
 }
 
-/** One command in memory of its own. */
+/** Encodes one command into a new buffer. */
 export function encoded<T>(
   encode: (writer: ByteWriter, command: T) => void,
   command: T,
@@ -69,7 +70,7 @@ export function encoded<T>(
   return writer.take();
 }
 
-/** The data of an entry at this cluster time. */
+/** Encodes the data of an entry at this cluster time. */
 export function entryOf(
   commands: readonly Uint8Array[],
   nowMs: number,
@@ -84,6 +85,7 @@ export function entryOf(
   });
 }
 
+/** Encodes a command that creates a queue with default attributes. */
 export function creationOf(
   queueId: QueueId,
   name: string,
@@ -101,7 +103,7 @@ export function creationOf(
   });
 }
 
-/** A send of messages whose bodies are these texts. Who reads the bodies gives the checksum. */
+/** Encodes a send with these texts as bodies. A test that reads the bodies back must pass `crc32`. */
 export function sendOf(
   queueId: QueueId,
   texts: readonly string[],

@@ -1,25 +1,28 @@
 /**
- * Replicas tell each other what they know of request ids that a checkpoint has no more: a node that was given an empty
- * disk, or was away for long, may lead next. An age is named by what it is of and by when it began.
+ * The wire format of the deduplication sync, with which replicas exchange the request ids that checkpoints no longer
+ * contain. A node that was wiped or was down for long needs them because it may become leader. An archived generation
+ * is identified by its kind and its start time.
  *
- *     which   u8 1                                                   what do you know?
- *     ages    u8 2 · repeated { name · u48 ended at · u16 chunks }   this
- *     want    u8 3 · name · u16 chunk                                give me a chunk
- *     chunk   u8 4 · name · u16 chunk · its records                  none: I do not have it any more
+ *     list         u8 1                                                  requests the list of generations
+ *     generations  u8 2 · repeated { id · u48 ended at · u16 chunks }    the list
+ *     want         u8 3 · id · u16 chunk                                 requests a chunk
+ *     chunk        u8 4 · id · u16 chunk · its records                   empty if the generation has expired
  *
- *     name    u8 of (1 calls, 2 keys) · u48 started at
+ *     id           u8 kind (1 calls, 2 keys) · u48 started at
  */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { ArchivedGeneration } from "@kqueuey/queue";
 
+/** Identifies an archived generation. */
 export type AgeName = Pick<ArchivedGeneration, "of" | "startedAt">;
 
-/** An age without its records. */
+/** Describes an archived generation without its records. */
 export interface AgeOutline extends AgeName {
   readonly endedAt: number;
   readonly chunks: number;
 }
 
+/** A message of the deduplication sync. */
 export type AgeMessage =
   | { readonly kind: "which" }
   | { readonly kind: "ages"; readonly ages: readonly AgeOutline[] }
@@ -37,6 +40,7 @@ const WANT = 3;
 const CHUNK = 4;
 const KINDS: readonly (ArchivedGeneration["of"] | undefined)[] = [undefined, "calls", "keys"];
 
+/** Encodes a deduplication sync message. */
 export function encodeAgeMessage(message: AgeMessage): Uint8Array {
   const writer = new ByteWriter();
   switch (message.kind) {
@@ -62,7 +66,7 @@ export function encodeAgeMessage(message: AgeMessage): Uint8Array {
   return writer.take();
 }
 
-/** The message in `bytes`, sharing memory with them, or undefined when they are none. */
+/** Decodes a message, which shares memory with `bytes`. Returns undefined if they are malformed. */
 export function decodeAgeMessage(bytes: Uint8Array): AgeMessage | undefined {
   const reader = new ByteReader(bytes);
   switch (reader.u8()) {

@@ -1,15 +1,16 @@
 /**
- * A replica asks another for bytes that its disk lost. Answers go by the bulk connection: entries have up to 8 MiB.
+ * The wire format of repair requests and responses. Responses use the bulk channel because an entry may have 8 MiB.
  *
- *     entry   u8 1 · u53 serial · u53 index · u32 length · u32 CRC-32    all data of that entry
- *     body    u8 2 · u53 serial · u53 index · u32 offset                 the body record that begins there
- *     given   u8 3 · u53 serial · the bytes
- *     none    u8 4 · u53 serial                                          I do not have it, and can do without
- *     lost    u8 5 · u53 serial                                          my disk has lost it, too, or all that it had
+ *     entry   u8 1 · u53 serial · u53 index · u32 length · u32 CRC-32    requests the entry's data
+ *     body    u8 2 · u53 serial · u53 index · u32 offset                 requests the body record at that offset
+ *     data    u8 3 · u53 serial · the bytes
+ *     none    u8 4 · u53 serial                                          the peer lacks it and does not need it
+ *     lost    u8 5 · u53 serial                                          the peer lost it too, or lost all its data
  */
 import { ByteReader, ByteWriter, logIndex } from "@kqueuey/base";
 import type { RepairResponse, RepairTarget } from "@kqueuey/storage";
 
+/** A repair request or its response. */
 export type CopyMessage =
   | { readonly kind: "ask"; readonly serial: number; readonly wanted: RepairTarget }
   | { readonly kind: "answer"; readonly serial: number; readonly lent: RepairResponse };
@@ -20,6 +21,7 @@ const GIVEN = 3;
 const NONE = 4;
 const LOST = 5;
 
+/** Encodes a repair message. */
 export function encodeCopyMessage(message: CopyMessage): Uint8Array {
   const writer = new ByteWriter();
   if (message.kind === "answer") {
@@ -42,7 +44,7 @@ export function encodeCopyMessage(message: CopyMessage): Uint8Array {
   return writer.take();
 }
 
-/** The message in `bytes`, sharing memory with them, or undefined when they are none. */
+/** Decodes a message, which shares memory with `bytes`. Returns undefined if they are malformed. */
 export function decodeCopyMessage(bytes: Uint8Array): CopyMessage | undefined {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();

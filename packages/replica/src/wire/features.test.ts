@@ -1,3 +1,4 @@
+/** Tests feature negotiation and the handling of messages from newer versions. */
 import { nodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { PeerFeatures } from "./features.ts";
@@ -50,7 +51,7 @@ test("a features frame may grow: what follows its names belongs to later version
   const bytes = Buffer.concat(controlFrame(frame));
   expect(decodeFrame(new Uint8Array(bytes))).toEqual(frame);
   expect(decodeFrame(new Uint8Array([...bytes, 1, 2, 3]))).toEqual(frame);
-  // Programs from before there were members and more in it, and what no program wrote.
+  // The shorter frame of older versions, followed by nothing or by malformed bytes.
   const bare = { ...frame, members: [], about: "" };
   const plain = Buffer.concat(controlFrame(bare)).subarray(0, -3);
   for (const rest of [[], [9], [1, 0, 0, 0, 0, 0, 0], [255, 255]]) {

@@ -1,43 +1,43 @@
 /**
- * What each peer's program understands beyond the frames that every program reads. Nodes say it of themselves in a
- * `features` frame when a connection is made and with every status, since frames may be lost; a program from before
- * that frame ignores it and is taken to understand nothing more. So a new kind of frame or message is named here and
- * goes to those alone who `understand` it; what is written into logs and files waits until `allUnderstand` it.
+ * Feature negotiation between nodes of different versions. Each node lists its features in a `features` frame when it
+ * connects and again with every status, since frames may be lost. A version that predates this frame ignores it and is
+ * assumed to have no features. A new kind of frame or message is named here and sent only to peers that support it. A
+ * new format in logs or files is used only when all members support it.
  *
- * The other way round, what a newer peer sends and this program cannot read is named in the log, once a connection.
+ * Conversely, a message of an unknown kind from a newer peer is logged once per connection.
  */
 import type { NodeId } from "@kqueuey/base";
 
-/** A frame of what is wrong with its sender. */
+/** The node reads `conditions` frames, which list the sender's problems. */
 export const CONDITIONS = "conditions";
 
-/** Reads requests that have an id for the logs. */
+/** The node reads requests that carry a call id for log output. */
 export const CALL_IDS = "call-ids";
 
-/** Answers when it is asked for bytes that another disk has lost: copy-message.ts. */
+/** The node serves repair requests. See repair-message.ts. */
 export const COPIES = "copies";
 
-/** Answers who looks at queues and messages: look.ts. */
+/** The node serves inspection queries. See inspect.ts. */
 export const LOOKS = "looks";
 
-/** A leader names in its log whose start it counts, as soon as it does: see standing.ts. */
+/** As leader, the node logs each boot as soon as it counts it. See voter-readiness.ts. */
 export const NAMED_STARTS = "named-starts";
 
-/** Tells what it knows of earlier requests: age-message.ts. */
+/** The node serves archived deduplication records. See dedup-message.ts. */
 export const REQUEST_AGES = "request-ages";
 
-/** Follows the members that the log names, and hears where each is reached: roster.ts. */
+/** The node follows membership changes in the log and learns the members' addresses. See address-book.ts. */
 export const MEMBERS = "members";
 
-/** Reads what is written once the cluster's level of features is 2: see docs/internals/levels.md. */
+/** The node reads the formats of feature level 2. See docs/internals/levels.md. */
 export const LEVEL_2 = "level-2";
 
-/** Remembers request ids as `FLAG_WIDE_WINDOW` of an entry says. */
+/** The node honours an entry's `FLAG_WIDE_WINDOW` when it remembers request ids. */
 export const WIDE_WINDOW = "wide-window";
 
 /**
- * What this program understands beyond version 1 of the frames. A name comes with the code that reads what goes by it,
- * and is never used again for something else.
+ * The features of this version, beyond version 1 of the frames. A name is added together with the code that implements
+ * it, and is never reused.
  */
 export const FEATURES: readonly string[] = [
   CALL_IDS,
@@ -51,41 +51,42 @@ export const FEATURES: readonly string[] = [
   WIDE_WINDOW,
 ];
 
-/** Names in one frame; a longer list is no frame. */
+/** The maximum number of names in a frame. A frame with more is malformed. */
 export const FEATURES_MAX = 1_000;
 
+/** The features that each connected peer has reported. */
 export class PeerFeatures {
   readonly #named = new Map<NodeId, ReadonlySet<string>>();
   readonly #unread = new Set<string>();
   readonly #warn: (peer: NodeId, what: string) => void;
 
-  /** `warn` is told of the first message of each kind that a peer sends and nobody here can read. */
+  /** `warn` is called for the first message of each unknown kind from a peer. */
   constructor(warn: (peer: NodeId, what: string) => void) {
     this.#warn = warn;
   }
 
-  /** A peer said what it understands; names that are unknown here belong to later versions. */
+  /** Records a peer's features, which may include unknown ones from a newer version. */
   told(peer: NodeId, names: readonly string[]): void {
     this.#named.set(peer, new Set(names));
   }
 
-  /** The connection is gone: another program may run there next, an older one too. */
+  /** Forgets a disconnected peer's features, because it may return as a different version, even an older one. */
   forget(peer: NodeId): void {
     this.#named.delete(peer);
     for (const key of this.#unread) if (key.startsWith(`${peer} `)) this.#unread.delete(key);
   }
 
-  /** Whether the program that runs as `peer` now reads what goes by this name. False until it said so. */
+  /** Returns true if the process currently running as `peer` has reported the feature. */
   understands(peer: NodeId, feature: string): boolean {
     return this.#named.get(peer)?.has(feature) === true;
   }
 
-  /** For what goes where everybody reads it. */
+  /** Returns true if all `peers` support the feature, as required for formats that every node reads. */
   allUnderstand(peers: readonly NodeId[], feature: string): boolean {
     return peers.every((peer) => this.understands(peer, feature));
   }
 
-  /** A peer sent something of a kind that this program does not know. */
+  /** Warns, once per connection and kind, that a peer sent a message of an unknown kind. */
   unread(peer: NodeId, what: string): void {
     const key = `${peer} ${what}`;
     if (this.#unread.has(key)) return;

@@ -1,26 +1,26 @@
 /**
- * Frames between nodes, inside the transport's length prefix. Version 1.
+ * The wire format of frames between nodes, version 1. The transport adds a length prefix.
  *
- *     raft      u8 1 · repeated {
- *                 u16 group · u8 flags · u48 cluster time · u32 length · raft message }
- *                 flags: 1, the leader's time; 2, time as a follower reckons it
- *     request   u8 2 · u53 serial · u16 group · u32 TERMS_SENT + terms, or less: no terms · engine request
- *     reply     u8 3 · u53 serial · engine reply
- *     cancel    u8 4 · u53 serial
- *     greet     u8 5 · u8 state · u53 term            how far a node's directory is, for bootstrap
- *     snapshot  u8 6 · u16 group · snapshot message   on the bulk channel
- *     hash      u8 7 · u16 group · u53 index · text   the sender's state hash at that index
- *     status    u8 8 · u8 role · u53 term · u53 applied index · text client URL    twice a second, of group 0
- *     features  u8 9 · u16 count · texts · members    what the sender understands beyond this; see features.ts
- *                 members: u16 count · { u16 node · text address }   where nodes are reached
- *                 text about the sender, for people; older programs end before it, and pass over it
- *     conditions u8 10 · text, names between commas   what is wrong with the sender, to whom understands CONDITIONS
- *     copy      u8 11 · u16 group · copy message      for a disk that lost bytes; to who understands `copies`
- *     ages      u8 12 · u16 group · age message       of earlier requests; to who understands `request-ages`
- *     known     u8 13 · text · what a request has     one with an id for logs; to who understands `call-ids`
+ *     raft        u8 1 · repeated { u16 group · u8 flags · u48 cluster time · u32 length · Raft message }
+ *                   flags: 1 for the leader's time, 2 for a follower's catch-up estimate
+ *     request     u8 2 · u53 serial · u16 group · u32 precondition · engine request
+ *                   precondition: HAS_PRECONDITION plus its value; anything lower means none
+ *     reply       u8 3 · u53 serial · engine reply
+ *     cancel      u8 4 · u53 serial
+ *     greet       u8 5 · u8 state · u53 term             the data directory's state, for bootstrapping
+ *     snapshot    u8 6 · u16 group · snapshot message    on the bulk channel
+ *     hash        u8 7 · u16 group · u53 index · text    the sender's state hash at that index
+ *     status      u8 8 · u8 role · u53 term · u53 applied index · text client URL    of group 0, twice a second
+ *     features    u8 9 · u16 count · texts · members · text    see features.ts
+ *                   members: u16 count · { u16 node · text address }
+ *                   text: node information for operators, which older versions omit and ignore
+ *     conditions  u8 10 · text of comma-separated names  needs the feature `conditions`
+ *     repair      u8 11 · u16 group · repair message     needs the feature `copies`
+ *     dedup       u8 12 · u16 group · dedup message      needs the feature `request-ages`
+ *     traced      u8 13 · text call id · as request      needs the feature `call-ids`
  *
- * A decoder takes any bytes and answers undefined for what is no frame. A kind that is not in the table is one of a
- * later version, and is told apart from garbage: programs ignore such frames, so that later ones can add to the table.
+ * The decoder accepts any bytes and returns undefined if they are malformed. A kind above those in the table is from a
+ * newer version. Such frames are ignored, so that later versions can add kinds.
  */
 import type { ClusterTimeMs, GroupId, LogIndex, Term } from "@kqueuey/base";
 import {
@@ -35,34 +35,35 @@ import {
 import type { MemberAddress } from "@kqueuey/storage";
 import { FEATURES_MAX } from "./features.ts";
 
-/** One Raft message of one group as it travels; heartbeats of many groups share a frame. */
+/** One group's Raft message within a frame. Messages of several groups can share a frame. */
 export interface RaftPacket {
   readonly group: GroupId;
-  /** The leader's cluster time when the frame was made; undefined from a node that does not lead. */
+  /** The leader's cluster time when the frame was built. Undefined if the sender is not the leader. */
   readonly clusterTime: ClusterTimeMs | undefined;
-  /** What a follower reckons cluster time to be, when its new leader may not know. Older programs don't see it. */
+  /** A follower's catch-up estimate of cluster time, for a new leader. Older versions ignore it. */
   readonly reckoned: ClusterTimeMs | undefined;
   /** An encoded RaftMessage. */
   readonly message: Uint8Array;
 }
 
-/** A packet that is to be sent: its message in chunks. */
+/** A packet to send, with its message given as chunks. */
 export interface OutgoingPacket extends Omit<RaftPacket, "message"> {
   readonly message: readonly Uint8Array[];
 }
 
-/** What a directory holds: `fresh` nothing, `new` a cluster that never voted, `member` more than that. */
+/** The state of a data directory: `fresh` is empty, `new` has a cluster with no election yet, and `member` has more. */
 export type DirectoryState = "fresh" | "new" | "member";
 
+/** A decoded frame. */
 export type Frame =
   | { readonly kind: "raft"; readonly packets: readonly RaftPacket[] }
   | {
       readonly kind: "request";
       readonly serial: number;
       readonly group: GroupId;
-      /** What the request was judged by, see terms.ts; 0 … 2^31 - 1. */
+      /** The attribute precondition, from 0 to 2^31 - 1. See attribute-precondition.ts. */
       readonly terms: number | undefined;
-      /** What people find it by in the logs. */
+      /** Identifies the call in log output. */
       readonly callId?: string | undefined;
       readonly request: Uint8Array;
     }
@@ -92,12 +93,12 @@ export type Frame =
       readonly kind: "features";
       readonly names: readonly string[];
       readonly members: readonly MemberAddress[];
-      /** What the sender's host tells people of it; empty from older programs. */
+      /** Opaque node information for operators. Empty if the sender is an older version. */
       readonly about: string;
     }
   | { readonly kind: "conditions"; readonly names: readonly string[] };
 
-/** A node's part in group 0, as people are told. */
+/** A node's role in group 0, as shown to operators. */
 export type NodeRole = "leader" | "follower" | "candidate" | "learner" | "probation" | "unknown";
 
 const RAFT = 1;
@@ -116,7 +117,7 @@ const KNOWN = 13;
 const CARRIERS = { snapshot: SNAPSHOT, copy: COPY, ages: AGES } as const;
 const FROM_LEADER = 1;
 const RECKONED = 2;
-/** Older nodes have the ms that they still wait in this place, which are fewer, and do not read it. */
+/** Older versions write their remaining wait time, which is always lower, into this field, and never read it. */
 const TERMS_SENT = 0x8000_0000;
 const ROLES: readonly NodeRole[] = [
   "leader",
@@ -128,10 +129,10 @@ const ROLES: readonly NodeRole[] = [
 ];
 const STATES: readonly DirectoryState[] = ["fresh", "new", "member"];
 
-/** Heads are small; a writer of one frame's head is copied out of this one. */
+/** A reusable writer for frame headers, which are small and are copied out of it. */
 const head = new ByteWriter();
 
-/** Raft messages as the chunks of a frame: the messages' bytes are not copied. */
+/** Encodes Raft messages as the chunks of one frame, without copying their bytes. */
 export function raftFrame(packets: readonly OutgoingPacket[]): Uint8Array[] {
   const chunks: Uint8Array[] = [];
   head.truncate(0);
@@ -153,7 +154,7 @@ function timeFlagOf({ clusterTime: told, reckoned }: OutgoingPacket): number {
   return reckoned === undefined ? 0 : RECKONED;
 }
 
-/** The chunks of any frame but `raft`. */
+/** Encodes any frame except `raft` as chunks. */
 export function controlFrame(frame: Exclude<Frame, { kind: "raft" }>): Uint8Array[] {
   head.truncate(0);
   switch (frame.kind) {
@@ -217,7 +218,7 @@ export function controlFrame(frame: Exclude<Frame, { kind: "raft" }>): Uint8Arra
   }
 }
 
-/** The frame in `bytes`, sharing memory with them, or undefined when they are none. */
+/** Decodes a frame, which shares memory with `bytes`. Returns undefined if they are malformed. */
 export function decodeFrame(bytes: Uint8Array): Frame | undefined {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();
@@ -276,7 +277,7 @@ export function decodeFrame(bytes: Uint8Array): Frame | undefined {
   }
 }
 
-/** The kind of a frame that is not in the table above: a later version's. */
+/** Returns the frame's kind if it is from a newer version. */
 export function newerFrameKind(bytes: Uint8Array): number | undefined {
   const kind = new ByteReader(bytes).u8();
   return kind > KNOWN ? kind : undefined;
@@ -293,14 +294,14 @@ function decodeRequestOf(reader: ByteReader, callId?: string): Frame | undefined
   return { kind: "request", serial, group: groupId(group), terms, ...known, request };
 }
 
-/** A frame that is nothing but a message between the replicas of a group. */
+/** Decodes a frame that only wraps a message between a group's replicas. */
 function decodeCarrier(reader: ByteReader, kind: keyof typeof CARRIERS): Frame | undefined {
   const group = reader.u16();
   const message = reader.raw(reader.remaining);
   return reader.ok ? { kind, group: groupId(group), message } : undefined;
 }
 
-/** What follows is for later versions to fill; where an older one ends the frame, there is nothing. */
+/** Decodes a features frame. Trailing bytes are for newer versions, and fields that older versions omit are empty. */
 function decodeFeatures(reader: ByteReader): Frame | undefined {
   const count = reader.u16();
   if (count > FEATURES_MAX) return undefined;
@@ -310,7 +311,7 @@ function decodeFeatures(reader: ByteReader): Frame | undefined {
   return { kind: "features", names, members: decodeMembers(reader), about: reader.text() };
 }
 
-/** None where an older program ends the frame, or where nothing can be read. */
+/** Decodes the member list. Returns an empty list if it is absent or malformed. */
 function decodeMembers(reader: ByteReader): MemberAddress[] {
   const count = reader.u16();
   const members: MemberAddress[] = [];

@@ -1,11 +1,11 @@
 /**
- * A grant with its bodies as bytes:
+ * The wire format of a grant and its bodies:
  *
  *     u48 queue · u8 flags (1 replayed, 2 origins, 4 failures) · u48 first token · u16 messages of the whole grant
  *     u16 count · u32 lease ms · u48 now
  *     per message: u48 sequence · u48 token · u48 deadline · u32 receive count · u48 first received
- *                  [u48 origin queue · u48 origin sequence · u48 source queue] · [text: why it failed last]
- *     then the body records, one after another; each begins with its length
+ *                  [u48 origin queue · u48 origin sequence · u48 source queue] · [text: last error]
+ *     then the body records in order, each starting with its length
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { clusterTime, duration } from "@kqueuey/base";
@@ -15,10 +15,11 @@ import type { Granted } from "../engine-request.ts";
 
 const REPLAYED = 1;
 const ORIGINS = 2;
-/** From level 2 of the cluster on: older programs don't read it. */
+/** Set only from feature level 2 on, because older versions cannot read it. */
 const FAILURES = 4;
 const MESSAGES_MAX = 1_000;
 
+/** Encodes a grant and its body records. */
 export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): void {
   const { failures } = grant;
   const flags = (grant.replayed ? REPLAYED : 0) | (failures === undefined ? 0 : FAILURES);
@@ -43,7 +44,7 @@ export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): 
     }
     if (failures !== undefined) writer.text(failures[i] ?? "");
   }
-  // Room for all at once: they may have megabytes.
+  // Grow the buffer once, because the records may total several megabytes.
   writer.reserve(records.reduce((bytes, { length }) => bytes + length, 0));
   for (const record of records) writer.raw(record);
 }
@@ -52,7 +53,7 @@ function at(column: Float64Array | Uint32Array | undefined, i: number): number {
   return column?.[i] ?? 0;
 }
 
-/** Undefined when the bytes are none. */
+/** Decodes a grant. Returns undefined if the bytes are malformed. */
 export function decodeGranted(reader: ByteReader): Granted | undefined {
   const id = reader.u48();
   const flags = reader.u8();

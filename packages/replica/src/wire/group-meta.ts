@@ -1,6 +1,6 @@
 /**
- * What a checkpoint keeps for raft beside the state machine's units: who is a member, and what the log
- * recorded of each member's progress.
+ * The encoding of the Raft metadata that a checkpoint stores beside the state machine's units: the membership and the
+ * match records.
  *
  *     u8 version 1 · u53 index of the membership entry · u32 last incarnation
  *     u16 count of members · per member u16 node · u32 incarnation · u8 role
@@ -11,6 +11,7 @@ import type { Incarnation, NewerFormat } from "@kqueuey/base";
 import { ByteReader, ByteWriter, incarnation, logIndex, nodeId } from "@kqueuey/base";
 import type { Member, MemberRole, MembershipAt, RecordedMatch } from "@kqueuey/raft";
 
+/** The Raft metadata of a checkpoint. */
 export interface GroupMeta {
   readonly membership: MembershipAt;
   readonly recorded: readonly RecordedMatch[];
@@ -19,6 +20,7 @@ export interface GroupMeta {
 const VERSION = 1;
 const ROLES: readonly MemberRole[] = ["voter", "learner", "joining"];
 
+/** Encodes a checkpoint's Raft metadata. */
 export function encodeGroupMeta(meta: GroupMeta): Uint8Array {
   const writer = new ByteWriter();
   const { index, membership } = meta.membership;
@@ -37,13 +39,13 @@ export function encodeGroupMeta(meta: GroupMeta): Uint8Array {
   return writer.take();
 }
 
-/** The version that the bytes need, if this program does not know it. */
+/** Describes the format version of the bytes if it is newer than this version supports. */
 export function newerGroupMeta(bytes: Uint8Array): NewerFormat | undefined {
   const found = new ByteReader(bytes).u8();
   return found > VERSION ? { what: "the membership", found, supported: VERSION } : undefined;
 }
 
-/** Undefined when the bytes are none, or of a newer version. */
+/** Decodes the metadata. Returns undefined if the bytes are malformed or of a newer version. */
 export function decodeGroupMeta(bytes: Uint8Array): GroupMeta | undefined {
   const reader = new ByteReader(bytes);
   if (reader.u8() !== VERSION) return undefined;

@@ -1,6 +1,6 @@
 /**
- * What nodes of different versions say to each other. Each message is pinned by the bytes that it begins with: its kind
- * and its flags stay what they are. It comes back as it was, and bytes that are cut or too many are not taken for it.
+ * Pins the wire formats that nodes of different versions exchange. Each message must keep its leading bytes, which hold
+ * its kind and flags, must survive a round trip, and must not be decoded from truncated or extended bytes.
  */
 import { clusterTime, groupId, incarnation, logIndex, nodeId, term, toHex } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
@@ -230,7 +230,7 @@ test("raft's messages of several groups share a frame, each with what its sender
   expect(decodeFrame(bytes)).toEqual({ kind: "raft", packets: read });
   for (let at = 0; at < bytes.length; at++) {
     const cut = decodeFrame(bytes.slice(0, at));
-    // Whole packets are left, and at least one.
+    // A truncated frame is valid only if it ends after a complete packet.
     if (cut !== undefined) expect([17, 33]).toContain(at);
   }
 });

@@ -1,4 +1,4 @@
-/** Questions of who looks at queues and messages, and their answers, as bytes. To peers that understand `looks`. */
+/** The wire format of inspection queries and their results. They are sent only to peers with the `looks` feature. */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { clusterTime } from "@kqueuey/base";
 import {
@@ -21,6 +21,7 @@ const PEEK = 1;
 const EXPLAIN = 2;
 const FIGURES = 3;
 
+/** Encodes an inspection query. */
 export function encodeQuestion(writer: ByteWriter, question: LookQuestion): void {
   switch (question.kind) {
     case "peek":
@@ -49,7 +50,7 @@ export function encodeQuestion(writer: ByteWriter, question: LookQuestion): void
   }
 }
 
-/** Undefined when the bytes are none. */
+/** Decodes a query. Returns undefined if the bytes are malformed. */
 export function decodeQuestion(reader: ByteReader): LookQuestion | undefined {
   const question = readQuestion(reader);
   return reader.ok && reader.remaining === 0 ? question : undefined;
@@ -88,6 +89,7 @@ function readQuestion(reader: ByteReader): LookQuestion | undefined {
 
 const NO_QUEUE = 0;
 
+/** Encodes the result of an inspection query. */
 export function encodeAnswer(writer: ByteWriter, answer: LookAnswer): void {
   switch (answer.kind) {
     case "no-queue":
@@ -129,7 +131,7 @@ export function encodeAnswer(writer: ByteWriter, answer: LookAnswer): void {
   }
 }
 
-/** Undefined when the bytes are none; whether some are left is the caller's to see. */
+/** Decodes a result. Returns undefined if the bytes are malformed. The caller checks for trailing bytes. */
 export function decodeAnswer(reader: ByteReader): LookAnswer | undefined {
   const kind = reader.u8();
   switch (kind) {
@@ -261,7 +263,7 @@ function writeFigures(writer: ByteWriter, figures: Figures): void {
   writer.u48(figures.available);
   writer.u48(figures.inFlight);
   writer.u48(figures.delayed);
-  // It may be before this cluster's time began, for a message that was moved here.
+  // The time is negative for a message that was moved here from before this cluster's time began.
   writer.u48(figures.oldestSecond === undefined ? 0 : Math.max(0, figures.oldestSecond) + 1);
   writer.u48(figures.sent);
   writer.u48(figures.received);

@@ -1,5 +1,5 @@
 /**
- * A queue's move tasks as bytes:
+ * The wire format of a queue's move tasks:
  *
  *     u8 count · per task: 16 bytes of id · u8 status · u8 failure · u48 destination · u32 messages a second
  *                          u48 moved · u48 to move · u48 started, wall clock
@@ -14,6 +14,7 @@ import {
   TASK_ID_BYTES,
 } from "@kqueuey/queue";
 
+/** Encodes a list of move tasks. */
 export function encodeTasks(writer: ByteWriter, tasks: readonly MoveTaskView[]): void {
   writer.u8(tasks.length);
   for (const task of tasks) {
@@ -28,7 +29,7 @@ export function encodeTasks(writer: ByteWriter, tasks: readonly MoveTaskView[]):
   }
 }
 
-/** Undefined when the bytes are none. */
+/** Decodes a list of move tasks. Returns undefined if the bytes are malformed. */
 export function decodeTasks(reader: ByteReader): MoveTaskView[] | undefined {
   const count = reader.u8();
   if (count > MOVE_TASKS_MAX) return undefined;

@@ -1,4 +1,4 @@
-/** Outcomes of commands (all but grants, see grant.ts) as bytes. */
+/** The wire format of command outcomes other than grants, which are in grant.ts. */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { groupId } from "@kqueuey/base";
 import type { CatalogueState, GrantedOutcome, Outcome, RejectionReason } from "@kqueuey/queue";
@@ -14,7 +14,7 @@ const RESERVED = 5;
 const SESSION = 6;
 const ACCEPTED = 7;
 const MOVE = 8;
-/** With a sent: the sequence of each message follows. */
+/** A flag of a `sent` outcome: the sequence number of each message follows. */
 const EACH = 2;
 const REASONS: readonly RejectionReason[] = [
   "queue-not-found",
@@ -34,6 +34,7 @@ const REASONS: readonly RejectionReason[] = [
 ];
 const STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
 
+/** Encodes the outcome of a command. */
 export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
   switch (outcome.kind) {
     case "refused":
@@ -86,7 +87,7 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
   }
 }
 
-/** Undefined when the bytes are none. */
+/** Decodes an outcome. Returns undefined if the bytes are malformed. */
 export function decodeOutcome(reader: ByteReader): Plain | undefined {
   switch (reader.u8()) {
     case REFUSED: {

@@ -1,3 +1,4 @@
+/** Tests the wire format of Raft messages. */
 import { incarnation, logIndex, nodeId, Prng, term, toHex } from "@kqueuey/base";
 import type { Entry, EntryKind, Identity, RaftMessage } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
@@ -27,7 +28,7 @@ function randomEntries(random: Prng, prevIndex: number): Entry[] {
   return entries;
 }
 
-/** One message of every kind. */
+/** Returns one random message of every kind. */
 function randomMessages(random: Prng): RaftMessage[] {
   const index = (): ReturnType<typeof logIndex> => logIndex(randomNumber(random));
   const head = {
@@ -135,7 +136,7 @@ describe("Raft messages as bytes", () => {
         const others: Uint8Array[] = [new Uint8Array([...bytes, 0])];
         for (let cut = 0; cut < Math.min(bytes.length, 40); cut++)
           others.push(bytes.subarray(0, cut));
-        // One expectation for all: each costs more than what it looks at.
+        // Use one assertion for all cases, because `expect` is much slower than the decoding.
         expect(others.filter((other) => decodeRaftMessage(other) !== undefined)).toEqual([]);
         const garbled = bytes.slice();
         for (let i = 0; i < 3; i++) {
@@ -175,10 +176,10 @@ describe("Raft messages as bytes", () => {
     expect(decodeRaftMessage(bytesOf(last))).toEqual(last);
     const refused = [
       [11, 1, 0, 1, 0, 1, 0x80, 0x80, 0x80, 0x80, 0x10, 1], // an incarnation of 2^32
-      [10, 0, 0, 1, 0, 1], // from no node
-      [10, 1, 0, 0, 0, 1], // to none
-      [2, 1, 0, 1, 0, 1, 2, 1, 1, 1], // neither granted nor not
-      [5, 1, 0, 1, 0, 1, 0, 0, 0, 1, 9, 0, 0], // an entry of no kind
+      [10, 0, 0, 1, 0, 1], // sender 0
+      [10, 1, 0, 0, 0, 1], // recipient 0
+      [2, 1, 0, 1, 0, 1, 2, 1, 1, 1], // an invalid granted flag
+      [5, 1, 0, 1, 0, 1, 0, 0, 0, 1, 9, 0, 0], // an unknown entry kind
     ];
     for (const bytes of refused) expect(decodeRaftMessage(new Uint8Array(bytes))).toBeUndefined();
   });

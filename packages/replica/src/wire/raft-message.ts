@@ -1,22 +1,26 @@
 /**
- * Raft messages as bytes. Version 1 of every layout; a layout that changes gets a new tag, so both can be
- * read during an upgrade.
+ * The wire format of Raft messages, version 1. A layout that changes gets a new tag, so that both can be read during an
+ * upgrade.
  *
  *     u8 tag · u16 from · u16 to · varint term · body
  *
- *     1 pre-vote request    position · identity             2 pre-vote response   u8 granted · identity
- *     3 vote request        position · u8 transfer · identity    4 vote response  u8 granted · identity
- *     5 append              position · varint commit · varint count · count entries
- *     6 append accepted     varint match · identity
- *     7 append rejected     varint rejected · position · identity
- *     8 heartbeat           varint commit · varint round    9 heartbeat response  varint round · identity
- *    10 timeout now         (nothing)                      11 readmit             varint incarnation · varint boot
+ *      1 pre-vote request    position · identity
+ *      2 pre-vote response   u8 granted · identity
+ *      3 vote request        position · u8 transfer · identity
+ *      4 vote response       u8 granted · identity
+ *      5 append              position · varint commit · varint count · count entries
+ *      6 append accepted     varint match · identity
+ *      7 append rejected     varint rejected · position · identity
+ *      8 heartbeat           varint commit · varint round
+ *      9 heartbeat response  varint round · identity
+ *     10 timeout now         (empty)
+ *     11 readmit             varint incarnation · varint boot
  *
  *     position   varint index · varint term
  *     identity   varint incarnation · varint boot · varint boot last index
  *     entry      u8 kind · varint term · varint length · data       (indexes follow from the append's)
  *
- * A decoder takes any bytes, never throws, and answers undefined for what is no message.
+ * The decoder accepts any bytes, never throws, and returns undefined if they are malformed.
  */
 import {
   ByteReader,
@@ -57,16 +61,16 @@ const TAGS: Readonly<Record<RaftMessageKind, number>> = {
 
 const HEAD_BYTES = 80;
 const ENTRY_HEAD_BYTES = 17;
-/** Entry data from this size on is sent from where it is; a chunk more costs about what copying this much does. */
+/** Entry data of at least this size is sent without copying. An extra chunk costs about as much as copying this. */
 const SHARED_DATA_BYTES = 4_096;
 const INCARNATION_MAX = 0xffff_ffff;
-/** No index of a real log comes near; keeps sums of what peers say exact. */
+/** Far above any real index. The limit keeps arithmetic on indexes from peers exact. */
 const INDEX_MAX = 2 ** 52;
 
-/** The bytes of `message` as chunks, one after another. Large data of entries is shared, not copied. */
+/** Encodes a message as consecutive chunks. Large entry data is shared rather than copied. */
 export function encodeRaftMessage(message: RaftMessage): Uint8Array[] {
   const chunks: Uint8Array[] = [];
-  // Large enough for all that is copied, so that it is made once.
+  // Size the buffer for all copied bytes, so that it is allocated only once.
   const writer = new ByteWriter(HEAD_BYTES + copiedBytes(message));
   writer.u8(TAGS[message.kind]);
   writer.u16(message.from);
@@ -81,8 +85,8 @@ export function encodeRaftMessage(message: RaftMessage): Uint8Array[] {
 }
 
 /**
- * The message in `bytes`, or undefined when they are none. Entries share memory with `bytes`, which must
- * therefore be a buffer that nothing else is written to, and no larger than the frame.
+ * Decodes a message, or returns undefined if the bytes are malformed. The entries share memory with `bytes`, so that
+ * buffer must not be reused and should be no larger than the frame.
  */
 export function decodeRaftMessage(bytes: Uint8Array): RaftMessage | undefined {
   const reader = new ByteReader(bytes);
@@ -94,7 +98,7 @@ export function decodeRaftMessage(bytes: Uint8Array): RaftMessage | undefined {
   return reader.ok && reader.remaining === 0 ? message : undefined;
 }
 
-/** The tag of a message that no layout here belongs to: a later version's. Undefined for all that `decodeRaftMessage` may read. */
+/** Returns the message's tag if it is from a newer version. */
 export function newerRaftTag(bytes: Uint8Array): number | undefined {
   const tag = new ByteReader(bytes).u8();
   return tag > TAGS.readmit ? tag : undefined;
@@ -218,7 +222,9 @@ function readBody(reader: ByteReader, tag: number, head: Head): RaftMessage | un
   }
 }
 
-/** What comes with every round names the head's members one by one: V8 of Node 20 spreads between others slowly. */
+/**
+ * Decodes the remaining kinds. The hottest one copies the header field by field, because spreads are slow in Node 20.
+ */
 function readAnswer(reader: ByteReader, tag: number, head: Head): RaftMessage | undefined {
   switch (tag) {
     case TAGS["append-accepted"]:
@@ -272,7 +278,7 @@ function readAppend(reader: ByteReader, head: Head): AppendRequest | undefined {
     const kind = entryKindOf(reader.u8());
     const entryTerm = readTerm(reader);
     const data = reader.blob();
-    // A garbled count costs nothing: it ends here.
+    // A corrupt count is harmless, because the loop ends at the first failed read.
     if (kind === undefined || !reader.ok) return undefined;
     entries.push({ term: entryTerm, index: logIndex(prevIndex + i), kind, data });
   }

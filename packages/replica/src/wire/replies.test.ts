@@ -1,4 +1,4 @@
-/** What a leader answers, as bytes: pinned as in layouts.test.ts. */
+/** Pins the wire format of the leader's replies, in the same way as layouts.test.ts. */
 import { ByteReader, clusterTime, duration, groupId, nodeId } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
@@ -201,7 +201,7 @@ const ANSWERS: Pinned<LookAnswer> = [
   ],
 ];
 
-/** A body record as its length says that it is; nobody here looks at its checksum. */
+/** A body record with a valid length. These tests do not verify its checksum. */
 const RECORD = Uint8Array.of(2, 0, 0, 0, 0, 0, 0, 0, 5, 6);
 
 function grantOf(count: number, more: Partial<GrantedOutcome>): EngineReply {
@@ -336,7 +336,7 @@ test("times that are no whole ms, or from before the cluster's began, travel as 
 test("a queue's times that are longer than their fields travel as the longest that these hold", () => {
   const longest = 4_294_967_295;
   const attributes = { ...VIEW.attributes, delayMs: longest, retentionMs: longest };
-  // A length of more than 24.8 days is kept in whole seconds, so that the longest of the native API is a little more.
+  // A duration above 24.8 days is stored in whole seconds, so the native API's maximum is rounded up slightly.
   const longer = { ...attributes, delayMs: 31_536_000_000, retentionMs: 4_294_968_000 };
   const told = REPLY.decode(
     encodeReply({ kind: "described", view: { ...VIEW, attributes: longer } }),

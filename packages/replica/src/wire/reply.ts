@@ -1,4 +1,4 @@
-/** Engine replies as bytes, for forwarding frames. */
+/** The wire format of the replies to forwarded requests. */
 import type { ByteReader } from "@kqueuey/base";
 import { ByteWriter, groupId, nodeId } from "@kqueuey/base";
 import { isErrorCode } from "@kqueuey/contract";
@@ -22,6 +22,7 @@ const TASKS = 8;
 const LOOKED = 9;
 const CATALOGUE_STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
 
+/** Encodes a reply. */
 export function encodeReply(reply: EngineReply): Uint8Array {
   const writer = new ByteWriter();
   switch (reply.kind) {
@@ -70,7 +71,7 @@ export function encodeReply(reply: EngineReply): Uint8Array {
   return writer.take();
 }
 
-/** The reply that `reader` is at, sharing memory with it; undefined when the bytes are none. */
+/** Decodes a reply, which shares memory with `reader`. Returns undefined if the bytes are malformed. */
 export function decodeReply(reader: ByteReader): EngineReply | undefined {
   const kind = reader.u8();
   if (kind === GRANTED) return decodeGranted(reader);
@@ -123,7 +124,7 @@ function decodeSmall(kind: number, reader: ByteReader): EngineReply | undefined 
   }
 }
 
-/** What is to be created does not travel: only the leader goes on with unfinished creations. */
+/** Omits the creation parameters, because only the leader resumes an unfinished creation. */
 function encodeEntry(writer: ByteWriter, entry: CatalogueEntry): void {
   writer.text(entry.name);
   writer.u48(entry.queueId);

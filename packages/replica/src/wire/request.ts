@@ -1,4 +1,4 @@
-/** Engine requests as bytes, for forwarding frames. See frame.ts for the envelope. */
+/** The wire format of forwarded requests. See frame.ts for the envelope. */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import type { EngineRequest } from "../engine-request.ts";
@@ -12,6 +12,7 @@ const LIST = 5;
 const MOVE_TASKS = 6;
 const LOOK = 7;
 
+/** Encodes a request, without its precondition, which the frame carries. */
 export function encodeRequest(request: EngineRequest): Uint8Array {
   const writer = new ByteWriter();
   switch (request.kind) {
@@ -51,8 +52,8 @@ export function encodeRequest(request: EngineRequest): Uint8Array {
 }
 
 /**
- * The request in `bytes`, sharing memory with them; undefined when they are none. Commands are not looked into; `terms`
- * came beside them.
+ * Decodes a request, which shares memory with `bytes`, or returns undefined if they are malformed. Commands are not
+ * validated. `precondition` comes from the enclosing frame.
  */
 export function decodeRequest(bytes: Uint8Array, terms?: number): EngineRequest | undefined {
   const reader = new ByteReader(bytes);

@@ -1,16 +1,17 @@
 /**
- * The talk of a snapshot transfer, on the bulk connection. The receiver asks for the pieces it lacks,
- * so a transfer that broke off goes on with whichever leader offers the same pieces.
+ * The wire format of snapshot transfers, which use the bulk channel. The follower requests the chunks that it lacks, so
+ * an interrupted transfer can resume with any leader that offers the same snapshot.
  *
- *     offer   u8 1 · u53 raft term · blob manifest     leader: this is what I can give you
- *     want    u8 2 · 16 snapshot id · u32 piece        follower: send that piece
- *     piece   u8 3 · 16 snapshot id · u32 piece · bytes
- *     done    u8 4 · 16 snapshot id · u8 1 installed, 0 given up
- *     gone    u8 5 · 16 snapshot id                    leader: I no longer have it, ask for another
+ *     offer   u8 1 · u53 Raft term · manifest          the leader offers a snapshot
+ *     want    u8 2 · 16 snapshot id · u32 chunk        the follower requests a chunk
+ *     chunk   u8 3 · 16 snapshot id · u32 chunk · bytes
+ *     done    u8 4 · 16 snapshot id · u8 1 installed, 0 abandoned
+ *     gone    u8 5 · 16 snapshot id                    the leader no longer has this snapshot
  */
 import type { Term } from "@kqueuey/base";
 import { ByteReader, ByteWriter, term } from "@kqueuey/base";
 
+/** A message of a snapshot transfer. */
 export type SnapshotMessage =
   | { readonly kind: "offer"; readonly term: Term; readonly manifest: Uint8Array }
   | { readonly kind: "want"; readonly id: Uint8Array; readonly piece: number }
@@ -30,6 +31,7 @@ const PIECE = 3;
 const DONE = 4;
 const GONE = 5;
 
+/** Encodes a snapshot message. */
 export function encodeSnapshotMessage(message: SnapshotMessage): Uint8Array {
   const writer = new ByteWriter();
   switch (message.kind) {
@@ -62,7 +64,7 @@ export function encodeSnapshotMessage(message: SnapshotMessage): Uint8Array {
   return writer.take();
 }
 
-/** The message in `bytes`, sharing memory with them, or undefined when they are none. */
+/** Decodes a message, which shares memory with `bytes`. Returns undefined if they are malformed. */
 export function decodeSnapshotMessage(bytes: Uint8Array): SnapshotMessage | undefined {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();
@@ -93,7 +95,7 @@ export function decodeSnapshotMessage(bytes: Uint8Array): SnapshotMessage | unde
   }
 }
 
-/** The kind of a message that is not in the table above: a later version's. */
+/** Returns the message's kind if it is from a newer version. */
 export function newerSnapshotKind(bytes: Uint8Array): number | undefined {
   const kind = new ByteReader(bytes).u8();
   return kind > GONE ? kind : undefined;

@@ -1,19 +1,20 @@
-/** A queue's description as bytes. */
+/** The wire format of a queue's description: its attributes, tags and message counts. */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { groupId } from "@kqueuey/base";
 import type { FifoAttributes, QueueAttributes, QueueView, Texts } from "@kqueuey/queue";
 import { queueId } from "@kqueuey/queue";
 
 const TEXTS_MAX = 64;
-/** What a field of 32 bits holds, 49.7 days. A queue may have more, and the native API says no more of it either. */
+/** The largest 32-bit duration, 49.7 days. Longer ones are clamped, as they are in the native API. */
 const LONGEST_MS = 0xffff_ffff;
-/** A standard queue's first. */
+/** The positions are the wire codes, and 0 is a standard queue. */
 const FIFO_KINDS: readonly (FifoAttributes["deduplicationScope"] | undefined)[] = [
   undefined,
   "queue",
   "messageGroup",
 ];
 
+/** Encodes a queue's description. */
 export function encodeView(writer: ByteWriter, view: QueueView): void {
   const { attributes } = view;
   writer.u48(view.id);
@@ -43,7 +44,7 @@ export function encodeView(writer: ByteWriter, view: QueueView): void {
   writer.u48(view.availableQuiet);
 }
 
-/** Undefined when the bytes are none. */
+/** Decodes a queue's description. Returns undefined if the bytes are malformed. */
 export function decodeView(reader: ByteReader): QueueView | undefined {
   const id = reader.u48();
   const name = reader.text();

@@ -1,3 +1,4 @@
+/** Round-trip and robustness tests for all wire formats between nodes. */
 import {
   ByteReader,
   ByteWriter,
