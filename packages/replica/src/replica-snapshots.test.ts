@@ -87,9 +87,9 @@ describe("an installed snapshot", () => {
   });
 
   test("installing a snapshot restarts the deduplication sync and drops the old state hashes", () => {
-    expect(follower.log).not.toContain("which ages to 2");
+    expect(follower.log).not.toContain("dedup which to 2");
     follower.pass(1_000);
-    expect(follower.log).toContain("which ages to 2");
+    expect(follower.log).toContain("dedup which to 2");
     for (const peer of [two, three]) {
       follower.replica.onHash(peer, { index: logIndex(1_024), hash: "another" });
     }

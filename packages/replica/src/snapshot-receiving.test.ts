@@ -58,7 +58,7 @@ function offered(
 }
 
 /** Creates a follower for a one-chunk snapshot. The test completes its store operations. */
-function receivingOne(): {
+function oneChunkFollower(): {
   readonly receiving: SnapshotReceiving;
   readonly begun: { count: number };
   readonly accepted: (() => void)[];
@@ -109,9 +109,9 @@ function offerOf(byte: number): SnapshotMessage {
   return { kind: "offer", term: term(2), manifest: Uint8Array.of(byte) };
 }
 
-describe("a snapshot that is received", () => {
-  test("is installed although the leader lets go of it meanwhile, and no other begins", () => {
-    const { receiving, begun, accepted, installs } = receivingOne();
+describe("receiving a snapshot", () => {
+  test("a complete snapshot is installed even if the leader releases it, and no other transfer starts meanwhile", () => {
+    const { receiving, begun, accepted, installs } = oneChunkFollower();
     receiving.onMessage(LEADER, offerOf(1), NOW);
     receiving.onMessage(LEADER, PIECE, NOW);
     accepted[0]?.();
@@ -125,8 +125,8 @@ describe("a snapshot that is received", () => {
     expect(receiving.busy).toBe(false);
   });
 
-  test("takes a piece that comes twice once", () => {
-    const { receiving, accepted, installs } = receivingOne();
+  test("a duplicated chunk is stored once", () => {
+    const { receiving, accepted, installs } = oneChunkFollower();
     receiving.onMessage(LEADER, offerOf(1), NOW);
     receiving.onMessage(LEADER, PIECE, NOW);
     receiving.onMessage(LEADER, PIECE, NOW);
@@ -136,32 +136,32 @@ describe("a snapshot that is received", () => {
   });
 });
 
-describe("a follower that is offered a snapshot", () => {
-  test("that it is past says so, or the leader would offer it for ever", () => {
-    expect(must(offered(73, true)[0], "an answer")).toMatchObject({
+describe("snapshot offers", () => {
+  test("a follower that has applied the offered index reports the snapshot as installed", () => {
+    expect(must(offered(73, true)[0], "a response")).toMatchObject({
       kind: "done",
       installed: true,
     });
   });
 
-  test("of which raft has everything says so", () => {
-    expect(must(offered(70, true)[0], "an answer")).toMatchObject({
+  test("a follower that has committed the offered index reports the snapshot as installed", () => {
+    expect(must(offered(70, true)[0], "a response")).toMatchObject({
       kind: "done",
       installed: true,
     });
   });
 
-  test("again while it takes it in goes on as it is", () => {
+  test("a repeated offer does not restart a transfer in progress", () => {
     const sent = offered(70, true, { pieces: 2, times: 2 });
     expect(sent.map(({ kind }) => kind)).toEqual(["want", "want"]);
   });
 
-  test("that raft refuses for another reason gives it up", () => {
-    expect(must(offered(70, false)[0], "an answer")).toMatchObject({ installed: false });
+  test("a snapshot that Raft rejects for another reason is reported as not installed", () => {
+    expect(must(offered(70, false)[0], "a response")).toMatchObject({ installed: false });
   });
 });
 
-const FAILED: StoreFailure = { code: "io", message: "the disk refused" };
+const FAILED: StoreFailure = { code: "io", message: "disk error" };
 
 /** A follower that receives six-chunk snapshots. The test completes its store operations. */
 class Bench {
@@ -211,7 +211,7 @@ class Bench {
           done(result);
         }),
       install: (done) => this.installs.push(done),
-      abort: () => this.log.push("let go"),
+      abort: () => this.log.push("discarded"),
     };
   }
 
@@ -244,7 +244,7 @@ function wants(pieces: readonly number[], to = 1): string[] {
   return pieces.map((piece) => `want ${piece} to ${to}`);
 }
 
-describe("the pieces of a snapshot", () => {
+describe("snapshot chunks", () => {
   let bench = new Bench();
   beforeEach(() => {
     bench = new Bench();
@@ -253,7 +253,7 @@ describe("the pieces of a snapshot", () => {
     expect(bench.take()).toEqual(wants([0, 1, 2, 3]));
   });
 
-  test("are asked for four at a time, and installed when all are here", () => {
+  test("chunks are requested four at a time and installed when all have arrived", () => {
     for (const piece of [0, 1, 2, 3, 4, 5]) {
       expect(bench.installs).toHaveLength(0);
       bench.piece(1, piece);
@@ -265,14 +265,14 @@ describe("the pieces of a snapshot", () => {
     expect(bench.take()).toEqual(["installed 73", "done true to 1"]);
   });
 
-  test("are not fetched again while the state that they make up is loaded, whatever gets lost", () => {
+  test("a snapshot that is being loaded is confirmed rather than fetched again", () => {
     for (const piece of [0, 1, 2, 3, 4, 5]) {
       bench.piece(1, piece);
       bench.accepted();
     }
     bench.take();
     bench.offer(1);
-    expect(bench.take(), "it is not installed yet").toEqual([]);
+    expect(bench.take(), "the snapshot is not installed yet").toEqual([]);
     bench.installs[0]?.({ ok: true, value: META });
     bench.take();
     bench.offer(1);
@@ -284,7 +284,7 @@ describe("the pieces of a snapshot", () => {
     expect(bench.opens).toHaveLength(1);
   });
 
-  test("are asked for again when they are late or not what they should be", () => {
+  test("an overdue or invalid chunk is requested again", () => {
     bench.receiving.tick(monotonic(2_000));
     expect(bench.take()).toEqual([]);
     bench.piece(1, 3, 1_000);
@@ -296,7 +296,7 @@ describe("the pieces of a snapshot", () => {
     expect(bench.take()).toEqual(wants([3]));
   });
 
-  test("that nobody asked for, or of another snapshot, are not taken", () => {
+  test("unrequested chunks and messages about other snapshots are ignored", () => {
     bench.piece(1, 5);
     bench.piece(2, 0);
     bench.receiving.onMessage(LEADER, { kind: "gone", id: ID.with(0, 2) }, NOW);
@@ -305,7 +305,7 @@ describe("the pieces of a snapshot", () => {
     expect(bench.receiving.busy).toBe(false);
   });
 
-  test("give way to those that another leader offers, and not to an earlier one's", () => {
+  test("an offer from a new leader replaces the transfer, and one from an earlier term is ignored", () => {
     bench.offer(2, { from: nodeId(3), term: 1 });
     expect(bench.opens).toHaveLength(0);
     bench.piece(1, 0);
@@ -319,7 +319,7 @@ describe("the pieces of a snapshot", () => {
     expect(bench.take()).toEqual([]);
   });
 
-  test("are given up with the disk that refuses them", () => {
+  test("a transfer is abandoned on a disk error", () => {
     bench.piece(1, 0);
     bench.accepts.pop()?.({ ok: false, failure: FAILED });
     expect([bench.take(), bench.receiving.busy]).toEqual([[FAILED.message], false]);
@@ -328,10 +328,10 @@ describe("the pieces of a snapshot", () => {
     expect([bench.take(), bench.receiving.busy]).toEqual([[FAILED.message], false]);
   });
 
-  test("of a state that is not wanted any more are let go", () => {
+  test("a snapshot that is no longer needed is discarded", () => {
     bench.offer(2, { applied: 73 });
     bench.opens.pop()?.(true);
-    expect([bench.take(), bench.receiving.busy]).toEqual([["let go", "done true to 1"], false]);
+    expect([bench.take(), bench.receiving.busy]).toEqual([["discarded", "done true to 1"], false]);
     bench.offer(1);
     bench.opens.pop()?.(true);
     bench.take();
@@ -340,11 +340,11 @@ describe("the pieces of a snapshot", () => {
       bench.piece(1, piece);
       bench.accepted();
     }
-    expect(bench.take()).toEqual([...wants([4, 5]), "let go", "done false to 1"]);
+    expect(bench.take()).toEqual([...wants([4, 5]), "discarded", "done false to 1"]);
     expect([bench.installs.length, bench.receiving.busy]).toEqual([0, false]);
   });
 
-  test("that can't be installed leave the state as it is", () => {
+  test("a failed installation is aborted and reported", () => {
     for (const piece of [0, 1, 2, 3, 4, 5]) {
       bench.piece(1, piece);
       bench.accepted();

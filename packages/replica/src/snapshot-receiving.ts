@@ -8,11 +8,11 @@ import type { CheckpointMeta, GroupStore, SnapshotInstaller, StoreFailure } from
 import type { SnapshotMessage } from "./wire/snapshot-message.ts";
 
 /** The maximum number of outstanding chunk requests. */
-const WINDOW_PIECES = 4;
+const WINDOW_CHUNKS = 4;
 /** A chunk that has not arrived within this time is requested again. */
-const PATIENCE_MS = 2_000;
+const CHUNK_TIMEOUT_MS = 2_000;
 /** After a transfer fails for lack of disk space, offers are ignored for this long. */
-const NO_ROOM_REST_MS = 2_000;
+const NO_SPACE_BACKOFF_MS = 2_000;
 
 /** The collaborators of {@link IncomingSnapshot}. */
 export interface SnapshotReceivingOutside {
@@ -50,7 +50,7 @@ export class SnapshotReceiving {
   #transfer: Transfer | undefined;
   #opening = false;
   #nowMs = 0;
-  #restUntilMs = 0;
+  #backoffUntilMs = 0;
 
   constructor(outside: SnapshotReceivingOutside) {
     this.#outside = outside;
@@ -69,10 +69,10 @@ export class SnapshotReceiving {
   ): void {
     switch (message.kind) {
       case "offer":
-        if (message.term >= now.term) this.#offered(from, message.manifest, now);
+        if (message.term >= now.term) this.#onOffer(from, message.manifest, now);
         return;
       case "piece":
-        this.#arrived(message, now.ms);
+        this.#onChunk(message, now.ms);
         return;
       case "gone":
         // A complete snapshot no longer needs its sender, which may reject a duplicate request for a received chunk.
@@ -95,20 +95,20 @@ export class SnapshotReceiving {
     this.#nowMs = nowMs;
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.installing) return;
-    for (const [piece, askedMs] of transfer.asked) {
-      if (nowMs - askedMs > PATIENCE_MS) this.#want(transfer, piece, nowMs);
+    for (const [piece, requestedMs] of transfer.asked) {
+      if (nowMs - requestedMs > CHUNK_TIMEOUT_MS) this.#requestChunk(transfer, piece, nowMs);
     }
-    this.#ask(transfer, nowMs);
+    this.#requestMore(transfer, nowMs);
   }
 
-  #offered(
+  #onOffer(
     from: NodeId,
     manifest: Uint8Array,
     now: { readonly ms: MonotonicMs; readonly applied: number },
   ): void {
-    if (this.#opening || now.ms < this.#restUntilMs) return;
+    if (this.#opening || now.ms < this.#backoffUntilMs) return;
     if (this.#transfer?.installing === true) {
-      this.#sayIfInstalled(this.#transfer, from, manifest);
+      this.#confirmIfInstalled(this.#transfer, from, manifest);
       return;
     }
     // Ignore a repeated offer. Overdue chunks are requested again anyway.
@@ -142,12 +142,12 @@ export class SnapshotReceiving {
           isInstalled: false,
         };
         this.#transfer = transfer;
-        this.#ask(transfer, now.ms);
+        this.#requestMore(transfer, now.ms);
       });
     });
   }
 
-  #arrived(
+  #onChunk(
     message: { readonly id: Uint8Array; readonly piece: number; readonly bytes: Uint8Array },
     nowMs: MonotonicMs,
   ): void {
@@ -165,24 +165,24 @@ export class SnapshotReceiving {
           return;
         }
         if (result.value.accepted) transfer.asked.delete(piece);
-        else this.#want(transfer, piece, nowMs);
-        this.#ask(transfer, nowMs);
+        else this.#requestChunk(transfer, piece, nowMs);
+        this.#requestMore(transfer, nowMs);
       });
     });
   }
 
-  #ask(transfer: Transfer, nowMs: MonotonicMs): void {
+  #requestMore(transfer: Transfer, nowMs: MonotonicMs): void {
     if (transfer.installing) return;
-    while (transfer.asked.size < WINDOW_PIECES) {
+    while (transfer.asked.size < WINDOW_CHUNKS) {
       const piece = transfer.installer.nextMissing(transfer.nextPiece);
       if (piece === undefined) break;
       transfer.nextPiece = piece + 1;
-      this.#want(transfer, piece, nowMs);
+      this.#requestChunk(transfer, piece, nowMs);
     }
     if (transfer.asked.size === 0 && transfer.installer.missingCount === 0) this.#install(transfer);
   }
 
-  #want(transfer: Transfer, piece: number, nowMs: MonotonicMs): void {
+  #requestChunk(transfer: Transfer, piece: number, nowMs: MonotonicMs): void {
     transfer.asked.set(piece, nowMs);
     this.#outside.send(transfer.from, { kind: "want", id: transfer.installer.id, piece });
   }
@@ -216,13 +216,13 @@ export class SnapshotReceiving {
     if (failure.code === "no-space") {
       // Without a response, the leader would offer the same snapshot forever, even after its queues have drained.
       this.#outside.send(from, { kind: "done", id: installer.id, installed: false });
-      this.#restUntilMs = this.#nowMs + NO_ROOM_REST_MS;
+      this.#backoffUntilMs = this.#nowMs + NO_SPACE_BACKOFF_MS;
     }
     this.#outside.failed(failure);
   }
 
   /** Confirms the installation again if the same snapshot is offered, because the first confirmation was lost. */
-  #sayIfInstalled(
+  #confirmIfInstalled(
     { isInstalled, installer, manifest: own }: Transfer,
     from: NodeId,
     manifest: Uint8Array,

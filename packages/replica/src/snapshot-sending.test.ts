@@ -41,8 +41,8 @@ function offering(bytes = 3) {
   return { sending, sent, ended, read };
 }
 
-describe("a snapshot that was offered", () => {
-  test("is offered again to a follower that says nothing, and given up in the end", () => {
+describe("an offered snapshot", () => {
+  test("an offer is repeated to a silent follower and eventually abandoned", () => {
     const { sending, sent, ended } = offering();
     sending.tick(monotonic(1_000));
     expect(sent).toHaveLength(1);
@@ -53,7 +53,7 @@ describe("a snapshot that was offered", () => {
     expect(ended).toEqual([false]);
   });
 
-  test("goes out at a pace that leaves the leader time for its clients", () => {
+  test("chunks are sent at no more than 32 MiB/s", () => {
     const { sending, read } = offering(3 * 1_048_576);
     for (const piece of [0, 1, 2]) {
       sending.onMessage(FOLLOWER, { kind: "want", id: ID, piece }, monotonic(0));
@@ -67,7 +67,7 @@ describe("a snapshot that was offered", () => {
     expect(read).toEqual([0, 1, 2]);
   });
 
-  test("has each piece sent once, though it is asked for again while it waits", () => {
+  test("a chunk that is requested again while queued is sent once", () => {
     const { sending, read } = offering(3 * 1_048_576);
     for (const piece of [0, 1, 1, 2, 1]) {
       sending.onMessage(FOLLOWER, { kind: "want", id: ID, piece }, monotonic(0));
@@ -76,7 +76,7 @@ describe("a snapshot that was offered", () => {
     expect(read).toEqual([0, 1, 2]);
   });
 
-  test("is gone for one that asks for pieces of another", () => {
+  test("a request for an unknown snapshot gets a 'gone' response", () => {
     const { sending, sent, read } = offering();
     const id = new Uint8Array(16).fill(4);
     sending.onMessage(FOLLOWER, { kind: "want", id, piece: 0 }, monotonic(0));
@@ -88,7 +88,7 @@ describe("a snapshot that was offered", () => {
     expect(read).toEqual([]);
   });
 
-  test("is not offered again to one that asks for pieces", () => {
+  test("an offer is not repeated to a follower that requests chunks", () => {
     const { sending, sent } = offering();
     sending.onMessage(FOLLOWER, { kind: "want", id: ID, piece: 0 }, monotonic(900));
     sending.tick(monotonic(1_800));
@@ -96,7 +96,7 @@ describe("a snapshot that was offered", () => {
   });
 });
 
-const FAILED: StoreFailure = { code: "io", message: "the disk refused" };
+const FAILED: StoreFailure = { code: "io", message: "disk error" };
 
 /** A leader whose store operations are completed by the test. */
 class Bench {
@@ -151,8 +151,8 @@ class Bench {
   }
 }
 
-describe("a snapshot that is to be sent", () => {
-  test("is offered once, given piece by piece, and let go when it is installed", () => {
+describe("the life cycle of a transfer", () => {
+  test("a snapshot is offered once, served by chunk, and released when it is installed", () => {
     const bench = new Bench();
     bench.start();
     bench.start();
@@ -172,7 +172,7 @@ describe("a snapshot that is to be sent", () => {
     expect(bench.take()).toEqual(["gone to 2"]);
   });
 
-  test("that can't be made, or not be read, is given up", () => {
+  test("a transfer fails if the snapshot cannot be created or read", () => {
     const bench = new Bench();
     bench.start();
     bench.made[0]?.(false);
@@ -184,7 +184,7 @@ describe("a snapshot that is to be sent", () => {
     expect(bench.take()).toEqual(["offer to 2", FAILED.message, "released", "2 lacks 73"]);
   });
 
-  test("is let go when leadership goes, also what is still being made or read for it", () => {
+  test("a step-down releases all snapshots, including those still being created or read", () => {
     const bench = new Bench();
     bench.start();
     bench.start(nodeId(3));
@@ -198,7 +198,7 @@ describe("a snapshot that is to be sent", () => {
     expect(bench.take()).toEqual(["released"]);
   });
 
-  test("keeps nobody waiting for the pieces of one who went", () => {
+  test("the queued chunks of a finished transfer do not delay other followers", () => {
     const bench = new Bench();
     bench.start();
     bench.start(nodeId(3));
@@ -212,7 +212,7 @@ describe("a snapshot that is to be sent", () => {
     expect(bench.take()).toEqual(["piece 1 to 3"]);
   });
 
-  test("is given up ten seconds after the last piece that was asked for", () => {
+  test("a transfer is abandoned ten seconds after the last chunk request", () => {
     const bench = new Bench();
     bench.start();
     bench.made[0]?.(true);

@@ -39,13 +39,13 @@ export class SnapshotSending {
   readonly #outside: SnapshotSendingOutside;
   readonly #transfers = new Map<NodeId, Transfer>();
   /** The requested chunks, in order of arrival. */
-  readonly #wanted: {
+  readonly #requested: {
     readonly to: NodeId;
     readonly sender: SnapshotSender;
     readonly piece: number;
   }[] = [];
   /** When the rate limit allows the next chunk to be sent. */
-  #freeAtMs = 0;
+  #nextSendMs = 0;
 
   constructor(outside: SnapshotSendingOutside) {
     this.#outside = outside;
@@ -92,11 +92,11 @@ export class SnapshotSending {
       const { piece } = message;
       if (piece >= sender.chunkCount) return;
       // A follower repeats a request that is slow, so do not queue the same chunk twice.
-      const isWanted = this.#wanted.some(
+      const isQueued = this.#requested.some(
         (each) => each.to === from && each.sender === sender && each.piece === piece,
       );
-      if (!isWanted) this.#wanted.push({ to: from, sender, piece });
-      this.#give(nowMs);
+      if (!isQueued) this.#requested.push({ to: from, sender, piece });
+      this.#sendChunks(nowMs);
     } else if (message.kind === "done") {
       if (transfer?.sender !== undefined && equalBytes(transfer.sender.id, message.id)) {
         this.#end(from, message.installed);
@@ -105,7 +105,7 @@ export class SnapshotSending {
   }
 
   tick(nowMs: MonotonicMs): void {
-    this.#give(nowMs);
+    this.#sendChunks(nowMs);
     for (const [to, transfer] of this.#transfers) {
       const { sender, term } = transfer;
       if (nowMs - transfer.lastAskedMs > IDLE_MS) {
@@ -125,14 +125,14 @@ export class SnapshotSending {
     for (const to of [...this.#transfers.keys()]) this.#end(to, false);
   }
 
-  #give(nowMs: MonotonicMs): void {
-    while (this.#freeAtMs <= nowMs) {
-      const next = this.#wanted.shift();
+  #sendChunks(nowMs: MonotonicMs): void {
+    while (this.#nextSendMs <= nowMs) {
+      const next = this.#requested.shift();
       if (next === undefined) return;
       const { to, sender, piece } = next;
       if (this.#transfers.get(to)?.sender !== sender) continue;
       const bytes = sender.bytes / sender.chunkCount;
-      this.#freeAtMs = nowMs + (bytes * 1_000) / BYTES_PER_SECOND;
+      this.#nextSendMs = nowMs + (bytes * 1_000) / BYTES_PER_SECOND;
       this.#read(to, sender, piece);
     }
   }

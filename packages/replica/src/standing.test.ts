@@ -6,10 +6,10 @@ import { NamedStarts, otherVoters, remembers, whyNotCounted } from "./standing.t
 
 const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];
 
-function start(node: number, admission: number, boot: number): RecordedMatch {
+function record(node: number, nodeIncarnation: number, boot: number): RecordedMatch {
   return {
     node: nodeId(node),
-    incarnation: incarnation(admission),
+    incarnation: incarnation(nodeIncarnation),
     boot,
     match: logIndex(9),
   };
@@ -24,55 +24,55 @@ function membershipOf(role: MemberRole) {
   return { members, outgoing: [], lastIncarnation: incarnation(2) };
 }
 
-test("a node counts once the log names this start of this admission of it", () => {
+test("a voter counts once the log records its current incarnation and boot", () => {
   const status = { id: one, incarnation: incarnation(2), probation: false };
   const why = (recorded: readonly RecordedMatch[], boot?: number): string | undefined =>
     whyNotCounted({ ...status, membership: membershipOf("voter") }, recorded, boot);
-  expect(why([start(2, 2, 7), start(1, 1, 7), start(1, 2, 6)], 7)).toMatch(/^catching up/);
-  expect(why([start(2, 1, 7), start(1, 2, 7)], 7)).toBeUndefined();
+  expect(why([record(2, 2, 7), record(1, 1, 7), record(1, 2, 6)], 7)).toMatch(/^catching up/);
+  expect(why([record(2, 1, 7), record(1, 2, 7)], 7)).toBeUndefined();
   // A leader of an older version logs no boots.
   expect(why([])).toBeUndefined();
 });
 
-test("a node that doesn't vote does not count, whatever is named", () => {
-  const named = [start(1, 2, 7)];
+test("a node that is not a voter does not count, even if its boot is logged", () => {
+  const named = [record(1, 2, 7)];
   const status = { id: one, incarnation: incarnation(2), probation: false };
   const learner = { ...status, membership: membershipOf("learner") };
-  expect(whyNotCounted(learner, named, 7)).toMatch(/^being admitted again/);
+  expect(whyNotCounted(learner, named, 7)).toMatch(/^being readmitted/);
   const alone = { ...status, membership: { ...membershipOf("voter"), members: [] } };
-  expect(whyNotCounted(alone, named, 7)).toMatch(/^being admitted again/);
-  const doubted = { ...status, probation: true, membership: membershipOf("voter") };
-  expect(whyNotCounted(doubted, named, 7)).toMatch(/^in probation/);
+  expect(whyNotCounted(alone, named, 7)).toMatch(/^being readmitted/);
+  const inProbation = { ...status, probation: true, membership: membershipOf("voter") };
+  expect(whyNotCounted(inProbation, named, 7)).toMatch(/^in probation/);
 });
 
-test("a copy that is being filled again speaks for no entry that its state has not reached", () => {
+test("a replica that is being rebuilt has an intact history only up to its applied index", () => {
   const about = { id: one, probation: false, applied: logIndex(5) };
   const voter = { ...about, incarnation: incarnation(2), membership: membershipOf("voter") };
   expect(remembers(voter, logIndex(6))).toBe(true);
-  const forgetful = [
+  const rebuilding = [
     { ...voter, probation: true },
     { ...voter, incarnation: incarnation(3) },
     { ...voter, membership: membershipOf("joining") },
     { ...voter, membership: { ...membershipOf("voter"), members: [] } },
   ];
-  for (const status of forgetful) {
+  for (const status of rebuilding) {
     expect([5, 6].map((entry) => remembers(status, logIndex(entry)))).toEqual([true, false]);
   }
 });
 
-test("a start is news until an entry names it", () => {
-  const starts = new NamedStarts();
-  const vector = [start(1, 1, 4), start(2, 1, 5)];
-  expect(starts.isNewsIn(vector, vector)).toBe(false);
-  expect(starts.isNewsIn(vector, [start(1, 1, 4)])).toBe(true);
-  expect(starts.isNewsIn(vector, [start(1, 1, 4), start(2, 1, 3)])).toBe(true);
-  starts.named(vector);
-  expect(starts.isNewsIn(vector, [])).toBe(false);
-  expect(starts.isNewsIn([start(2, 1, 6)], vector)).toBe(true);
-  starts.reset();
-  expect(starts.isNewsIn(vector, [])).toBe(true);
+test("a boot is unlogged until an entry or a match record contains it", () => {
+  const boots = new NamedStarts();
+  const vector = [record(1, 1, 4), record(2, 1, 5)];
+  expect(boots.isNewsIn(vector, vector)).toBe(false);
+  expect(boots.isNewsIn(vector, [record(1, 1, 4)])).toBe(true);
+  expect(boots.isNewsIn(vector, [record(1, 1, 4), record(2, 1, 3)])).toBe(true);
+  boots.named(vector);
+  expect(boots.isNewsIn(vector, [])).toBe(false);
+  expect(boots.isNewsIn([record(2, 1, 6)], vector)).toBe(true);
+  boots.reset();
+  expect(boots.isNewsIn(vector, [])).toBe(true);
 });
 
-test("the others that vote are asked", () => {
+test("otherVoters excludes this node and learners", () => {
   expect(otherVoters({ id: one, membership: membershipOf("voter") })).toEqual([two]);
 });

@@ -17,18 +17,18 @@ export function whyNotCounted(
   boot: number | undefined,
 ): string | undefined {
   if (status.probation) {
-    return "in probation: its disk was empty, damaged or old, and the others have not admitted it again";
+    return "in probation: the data directory was empty, corrupt or stale, and the node has not been readmitted yet";
   }
   const member = status.membership.members.find(({ id }) => id === status.id);
-  if (member?.role !== "voter") return "being admitted again: it is copying what the others have";
+  if (member?.role !== "voter") return "being readmitted: replicating data from the other nodes";
   if (boot === undefined) return undefined;
-  const isNamed = recorded.some(
+  const isLogged = recorded.some(
     (record) =>
       record.node === status.id &&
       record.incarnation === status.incarnation &&
       record.boot === boot,
   );
-  return isNamed ? undefined : "catching up: the leader does not count this node yet";
+  return isLogged ? undefined : "catching up: the leader does not count this node yet";
 }
 
 /**
@@ -49,30 +49,30 @@ export function remembers(
 
 /** On the leader, tracks which boots have been written to the log in this period of leadership. */
 export class NamedStarts {
-  readonly #named = new Map<NodeId, string>();
+  readonly #logged = new Map<NodeId, string>();
 
   /** Forgets the logged boots, because a previous leader's entries may have been truncated. */
   reset(): void {
-    this.#named.clear();
+    this.#logged.clear();
   }
 
   /** Returns true if `vector` contains a boot that is neither logged by this leader nor in `recorded`. */
   isNewsIn(vector: readonly RecordedMatch[], recorded: readonly RecordedMatch[]): boolean {
     return vector.some((record) => {
-      const start = startOf(record);
-      if (this.#named.get(record.node) === start) return false;
+      const key = bootKey(record);
+      if (this.#logged.get(record.node) === key) return false;
       const known = recorded.find(({ node }) => node === record.node);
-      return known === undefined || startOf(known) !== start;
+      return known === undefined || bootKey(known) !== key;
     });
   }
 
   /** Records that `vector` was written to an entry. */
   named(vector: readonly RecordedMatch[]): void {
-    for (const record of vector) this.#named.set(record.node, startOf(record));
+    for (const record of vector) this.#logged.set(record.node, bootKey(record));
   }
 }
 
-function startOf({ incarnation, boot }: RecordedMatch): string {
+function bootKey({ incarnation, boot }: RecordedMatch): string {
   return `${incarnation}/${boot}`;
 }
 

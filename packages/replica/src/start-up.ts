@@ -24,8 +24,8 @@ import { ALONE } from "./unready.ts";
 import type { DirectoryState, Frame } from "./wire/frame.ts";
 import { controlFrame } from "./wire/frame.ts";
 
-const ADMISSION =
-  "set aside; this node neither votes nor counts until the others have filled it again";
+const RESYNC_ADVICE =
+  "the corrupt data was set aside; this node does not vote or count towards a quorum until it has resynced from the other nodes";
 
 /** The stage of a node's life cycle. */
 export type Phase =
@@ -87,8 +87,8 @@ export class StartUp {
   }
 
   /** Describes to an operator what happens after corruption is found. */
-  get #afterDamage(): string {
-    return this.#outside.roster.others.length === 0 ? ALONE : ADMISSION;
+  get #corruptionAdvice(): string {
+    return this.#outside.roster.others.length === 0 ? ALONE : RESYNC_ADVICE;
   }
 
   /** Opens the data directory. Startup then proceeds in later runs. */
@@ -162,7 +162,7 @@ export class StartUp {
     this.#events.members?.(roster.members);
     if (storage.corruption !== undefined) {
       const what = storage.corruption.message;
-      this.#events.log("error", "storage.damaged", { what, next: this.#afterDamage });
+      this.#events.log("error", "storage.damaged", { what, next: this.#corruptionAdvice });
       this.#load(storage, true);
     } else if (storage.fresh && this.#config.joins === true) {
       this.#events.log("info", "node.joining", { nodes: roster.members.length });
@@ -185,7 +185,7 @@ export class StartUp {
     if (decision === "wait") return;
     if (decision === "probation") {
       this.#events.log("warn", "node.probation", {
-        why: "this directory is empty but the cluster is not: waiting to be admitted again",
+        why: "empty data directory in an existing cluster: not voting until readmitted",
       });
       this.#load(storage, true);
     } else {
@@ -199,16 +199,16 @@ export class StartUp {
     const { addresses, groups } = this.#config;
     const founders = storage.members?.founders ?? this.#config.founders;
     const { later, loaded, loadFailed, refuse, nowMs } = this.#outside;
-    let left = groups.length;
+    let remaining = groups.length;
     for (const group of groups) {
       const store = storage.group(group);
       const { corruption } = store.recovered;
-      const damaged = corruption !== undefined;
+      const isCorrupt = corruption !== undefined;
       // Corruption of the shared WAL has already been logged.
-      if (damaged && storage.corruption === undefined) {
+      if (isCorrupt && storage.corruption === undefined) {
         this.#events.log("error", "storage.damaged", {
           what: corruption.message,
-          next: this.#afterDamage,
+          next: this.#corruptionAdvice,
         });
       }
       openReplica(
@@ -217,7 +217,7 @@ export class StartUp {
           raft: this.#raft,
           random: this.#ports.random,
           boot: storage.boot,
-          probation: probation || damaged,
+          probation: probation || isCorrupt,
           founders: foundingMembers(founders),
           namesMembers: addresses === undefined || storage.isMembershipPersisted,
           anchors: this.#ports,
@@ -227,8 +227,8 @@ export class StartUp {
           later(() => {
             if (result.ok) {
               loaded(store, result.parts);
-              left -= 1;
-              if (left === 0) this.#running(storage);
+              remaining -= 1;
+              if (remaining === 0) this.#running(storage);
             } else if ("failure" in result) loadFailed(result.failure);
             else refuse(otherMembers(result.others, founders));
           }),

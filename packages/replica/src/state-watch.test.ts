@@ -27,8 +27,8 @@ const now = monotonic(1_000);
 const good = { index: AT, hash: "good" };
 const bad = { index: AT, hash: "bad" };
 
-describe("of three replicas", () => {
-  test("a leader that differs from both others stops", () => {
+describe("with three replicas", () => {
+  test("a leader that differs from both followers stops", () => {
     const { watch: leader, sent, stopped } = watch(1);
     leader.reached(AT, "bad", now);
     expect(sent).toEqual([[AT, "bad"]]);
@@ -39,7 +39,7 @@ describe("of three replicas", () => {
     expect(stopped[0]).toContain("index 1024 differs from that of a majority");
   });
 
-  test("a follower that differs from its leader goes on when the third agrees with it", () => {
+  test("a follower that differs from the leader keeps running if the third replica agrees with it", () => {
     const { watch: follower, stopped } = watch(2);
     follower.told(second, bad, now);
     follower.reached(AT, "good", now);
@@ -49,7 +49,7 @@ describe("of three replicas", () => {
     expect(stopped).toEqual([]);
   });
 
-  test("a follower that differs from its leader stops when the third says nothing for five seconds", () => {
+  test("a follower that differs from the leader stops if the third replica is silent for five seconds", () => {
     const { watch: follower, stopped } = watch(2);
     follower.reached(AT, "good", now);
     follower.told(second, bad, now);
@@ -60,7 +60,7 @@ describe("of three replicas", () => {
     expect(stopped[0]).toContain("differs from the leader's");
   });
 
-  test("a leader goes on when one follower differs and the other says nothing", () => {
+  test("a leader keeps running if one follower differs and the other is silent", () => {
     const { watch: leader, stopped } = watch(1);
     leader.reached(AT, "good", now);
     leader.told(second, bad, now);
@@ -68,7 +68,7 @@ describe("of three replicas", () => {
     expect(stopped).toEqual([]);
   });
 
-  test("who was elected in the meantime goes on", () => {
+  test("a follower that differs from the leader keeps running if it becomes leader itself", () => {
     const { watch: follower, stopped, status } = watch(2);
     follower.reached(AT, "good", now);
     follower.told(second, bad, now);
@@ -77,7 +77,7 @@ describe("of three replicas", () => {
     expect(stopped).toEqual([]);
   });
 
-  test("what was said of a state that a snapshot replaced counts no more", () => {
+  test("hashes from before a snapshot installation are ignored", () => {
     const { watch: follower, stopped } = watch(2);
     follower.reached(AT, "bad", now);
     follower.told(second, good, now);
@@ -88,7 +88,7 @@ describe("of three replicas", () => {
   });
 });
 
-test("learners have no say", () => {
+test("the hashes of learners do not count towards a majority", () => {
   const { watch: voter, stopped, status } = watch(1);
   const [first, ...others] = status.membership.members;
   const learners = others.map((member) => ({ ...member, role: "learner" as const }));
@@ -103,7 +103,7 @@ test("learners have no say", () => {
   expect(stopped).toEqual([]);
 });
 
-test("a follower goes on that says what its leader says, and also where nobody leads", () => {
+test("a follower keeps running if it agrees with the leader or there is no leader", () => {
   const { watch: follower, stopped, status } = watch(2, [me, second, third, nodeId(4)]);
   follower.reached(AT, "good", now);
   follower.told(second, good, now);
@@ -115,7 +115,7 @@ test("a follower goes on that says what its leader says, and also where nobody l
   expect(stopped).toEqual([]);
 });
 
-test("a doubt ends with what a majority says of the same state alone", () => {
+test("a majority at a later index does not resolve an earlier mismatch", () => {
   const { watch: follower, stopped, status } = watch(1);
   status.id = second;
   follower.reached(AT, "good", now);
@@ -129,7 +129,7 @@ test("a doubt ends with what a majority says of the same state alone", () => {
   expect(stopped).toHaveLength(1);
 });
 
-test("half of the voters are no majority", () => {
+test("a replica does not stop when only half of the voters differ", () => {
   const { watch: leader, stopped } = watch(1, [me, second, third, nodeId(4)]);
   leader.reached(AT, "good", now);
   leader.told(second, bad, now);
@@ -142,7 +142,7 @@ test("half of the voters are no majority", () => {
 test.each([
   [63, 1],
   [64, 0],
-])("what was said %i states ago is known or forgotten", (since, stops) => {
+])("a hash from %i indexes ago is used only if it is among the last 64", (since, stops) => {
   const { watch: leader, stopped } = watch(1);
   leader.told(second, bad, now);
   for (let at = 1; at <= since; at++) {

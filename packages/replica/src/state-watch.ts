@@ -12,7 +12,7 @@ import type { RaftStatus } from "@kqueuey/raft";
 /** Hashes are exchanged at multiples of this index. */
 export const WATCH_EVERY_ENTRIES = 1_024;
 /** The number of most recent indexes whose hashes are kept. */
-const KEPT = 64;
+const INDEXES_KEPT = 64;
 /** How long a replica that differs from the leader waits for a majority. */
 const UNDECIDED_MS = 5_000;
 
@@ -31,67 +31,67 @@ export interface Watched {
 
 /** Compares this replica's state hashes with those of its peers. */
 export class StateWatch {
-  readonly #watched: Watched;
+  readonly #replica: Watched;
   readonly #outside: StateWatchOutside;
   /** The hash that each node, including this one, reported at each index. */
-  readonly #hashes = new RecentMap<LogIndex, Map<NodeId, string>>(KEPT);
+  readonly #hashes = new RecentMap<LogIndex, Map<NodeId, string>>(INDEXES_KEPT);
   /** The index at which this replica differs from the leader while no majority is known. */
-  #doubt: { readonly index: LogIndex; readonly sinceMs: MonotonicMs } | undefined;
+  #mismatch: { readonly index: LogIndex; readonly sinceMs: MonotonicMs } | undefined;
 
-  constructor(watched: Watched, outside: StateWatchOutside) {
-    this.#watched = watched;
+  constructor(replica: Watched, outside: StateWatchOutside) {
+    this.#replica = replica;
     this.#outside = outside;
   }
 
   /** Records and broadcasts this replica's hash at `index`. */
   reached(index: LogIndex, hash: string, nowMs: MonotonicMs): void {
     this.#outside.sendHash(index, hash);
-    this.told(this.#watched.raft.status().id, { index, hash }, nowMs);
+    this.told(this.#replica.raft.status().id, { index, hash }, nowMs);
   }
 
   /** Records a node's hash at an index, which this replica may not have reached yet. */
   told(
     node: NodeId,
-    said: { readonly index: LogIndex; readonly hash: string },
+    report: { readonly index: LogIndex; readonly hash: string },
     nowMs: MonotonicMs,
   ): void {
-    const { index, hash } = said;
+    const { index, hash } = report;
     const hashes = this.#hashes.get(index) ?? new Map<NodeId, string>();
     this.#hashes.set(index, hashes.set(node, hash));
-    this.#judge(index, hashes, nowMs);
+    this.#compare(index, hashes, nowMs);
   }
 
   tick(nowMs: MonotonicMs): void {
-    if (this.#doubt === undefined || nowMs - this.#doubt.sinceMs < UNDECIDED_MS) return;
-    const { index } = this.#doubt;
-    this.#doubt = undefined;
-    const { id, leader } = this.#watched.raft.status();
+    if (this.#mismatch === undefined || nowMs - this.#mismatch.sinceMs < UNDECIDED_MS) return;
+    const { index } = this.#mismatch;
+    this.#mismatch = undefined;
+    const { id, leader } = this.#replica.raft.status();
     if (leader !== id) this.#stop(index, "the leader's");
   }
 
   /** Drops all hashes, because a snapshot replaced the state. */
   reset(): void {
     this.#hashes.clear();
-    this.#doubt = undefined;
+    this.#mismatch = undefined;
   }
 
-  #judge(index: LogIndex, hashes: ReadonlyMap<NodeId, string>, nowMs: MonotonicMs): void {
-    const { id, leader, membership } = this.#watched.raft.status();
+  #compare(index: LogIndex, hashes: ReadonlyMap<NodeId, string>, nowMs: MonotonicMs): void {
+    const { id, leader, membership } = this.#replica.raft.status();
     const own = hashes.get(id);
     if (own === undefined) return;
     const agreed = majorityOf(membership.members, hashes);
     if (agreed !== undefined) {
-      if (this.#doubt?.index === index) this.#doubt = undefined;
+      if (this.#mismatch?.index === index) this.#mismatch = undefined;
       if (agreed !== own) this.#stop(index, "that of a majority");
     } else if (leader !== 0 && (hashes.get(leader) ?? own) !== own) {
-      this.#doubt ??= { index, sinceMs: nowMs };
+      this.#mismatch ??= { index, sinceMs: nowMs };
     }
   }
 
   #stop(index: LogIndex, other: string): void {
-    const { group } = this.#watched;
+    const { group } = this.#replica;
     this.#outside.fatal(
-      `state of group ${group} at index ${index} differs from ${other}: this replica stops`,
+      `state of group ${group} at index ${index} differs from ${other}: stopping this diverged replica`,
     );
   }
 }

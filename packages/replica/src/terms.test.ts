@@ -9,17 +9,20 @@ import { decodeRequest } from "./wire/request.ts";
 const GROUP = groupId(0);
 const SEND = new Uint8Array([1, 9]);
 
-describe("terms", () => {
-  test.each([undefined, 0, 2_097_153, 2 ** 31 - 1])("%s travel beside the request", (terms) => {
-    const frame = { kind: "request", serial: 7, group: GROUP, terms, request: SEND } as const;
-    const bytes = new Uint8Array(Buffer.concat(controlFrame(frame)));
-    const read = decodeFrame(bytes);
-    expect(read).toMatchObject(frame);
-    if (read?.kind !== "request") return;
-    expect(decodeRequest(read.request, read.terms)).toMatchObject({ kind: "command", terms });
-  });
+describe("attribute preconditions", () => {
+  test.each([undefined, 0, 2_097_153, 2 ** 31 - 1])(
+    "the precondition %s survives a round trip in a request frame",
+    (terms) => {
+      const frame = { kind: "request", serial: 7, group: GROUP, terms, request: SEND } as const;
+      const bytes = new Uint8Array(Buffer.concat(controlFrame(frame)));
+      const read = decodeFrame(bytes);
+      expect(read).toMatchObject(frame);
+      if (read?.kind !== "request") return;
+      expect(decodeRequest(read.request, read.terms)).toMatchObject({ kind: "command", terms });
+    },
+  );
 
-  test("are the same in every version", () => {
+  test("the precondition encoding is stable across versions", () => {
     const standard = { ...DEFAULT_ATTRIBUTES, maximumMessageBytes: 1_000, receiveWaitMs: 7 };
     const fifo = { deduplicationScope: "queue", contentBasedDeduplication: true } as const;
     expect([sendTerms(standard), receiveTerms(standard)]).toEqual([2_000, 7]);
@@ -28,14 +31,14 @@ describe("terms", () => {
     expect(sendTerms({ ...standard, fifo: named })).toBe(2_000);
   });
 
-  test("are not asked of a queue that is gone, nor of who has none", () => {
+  test("a call without a precondition, or for a missing queue, is not a violation", () => {
     const machine = new QueueMachine({ group: GROUP });
     const call = { kind: "command", command: SEND } as const;
     expect(isMisjudged(machine, queueId(1), call)).toBe(false);
     expect(isMisjudged(machine, queueId(1), { ...call, terms: 5 })).toBe(false);
   });
 
-  test("an older node's request has none", () => {
+  test("a request from an older node has no precondition", () => {
     const writer = new ByteWriter(32);
     writer.u8(2);
     writer.u53(7);

@@ -55,13 +55,13 @@ function why(
     about: "",
     ...others[of],
   });
-  const surroundings = { boot: 7, isAlone, isNaming: () => naming, report };
+  const deps = { boot: 7, isAlone, isNaming: () => naming, report };
   const machine = { secret: hasSecret ? new Uint8Array(1) : undefined };
-  return whyUnready({ raft, role, machine }, surroundings);
+  return whyUnready({ raft, role, machine }, deps);
 }
 
-describe("a node is unready", () => {
-  test("until its leader counts this start, if that names any", () => {
+describe("whyUnready", () => {
+  test("a node is not ready until its boot is logged, unless the leader is too old to log boots", () => {
     expect(why(2)).toBeUndefined();
     expect(why(2, { recorded: false })).toMatch(/^catching up: the leader/);
     expect(why(2, { recorded: false, naming: false })).toBeUndefined();
@@ -69,49 +69,53 @@ describe("a node is unready", () => {
     expect(why(1, { recorded: false, naming: false })).toMatch(/^catching up: the leader/);
   });
 
-  test("before it knows the secret that receipts are made with, and in probation", () => {
+  test("a node is not ready before it has the cluster secret, or while it is in probation", () => {
     expect(why(2, { hasSecret: false, recorded: false })).toBe("catching up");
-    expect(why(0, { probation: true })).toMatch(/^in probation.*the others have not admitted it/);
+    expect(why(0, { probation: true })).toMatch(/^in probation.*has not been readmitted/);
     expect(why(0, { probation: true, isAlone: true })).toMatch(/^in probation.*no other node/);
   });
 
-  test("without a leader, and tells who is missing for one", () => {
-    expect(why(0)).toMatch(/^no leader: an election is under way; if it lasts, see what the other/);
-    expect(why(0, { others: { 2: { healthy: false } } })).toMatch(/an election is under way/);
+  test("a node without a leader is not ready, and the reason lists the unavailable voters", () => {
+    expect(why(0)).toMatch(/^no leader: an election is in progress; if this persists, check/);
+    expect(why(0, { others: { 2: { healthy: false } } })).toMatch(/an election is in progress/);
     const down = why(0, { others: { 2: { healthy: false }, 3: { role: "probation" } } });
-    expect(down).toMatch(/^no leader: 1 of 3 voters can elect one, 2 are needed; node 2 does not /);
-    expect(down).toMatch(/answer, node 3 lost its data and may not vote; start these nodes with/);
+    expect(down).toMatch(
+      /^no leader: 1 of 3 voters are available, but a quorum needs 2; node 2 is /,
+    );
+    expect(down).toMatch(
+      /unreachable, node 3 lost its data and cannot vote; start these nodes with/,
+    );
     const empty = why(0, { others: { 2: { role: "unknown" }, 3: { role: "unknown" } } });
-    expect(why(0, { amnesiacs: [3] })).toMatch(/an election is under way/);
+    expect(why(0, { amnesiacs: [3] })).toMatch(/an election is in progress/);
     const old = why(0, { amnesiacs: [2], others: { 3: { healthy: false } } });
-    expect(old).toMatch(/node 2 has an old copy of its data, node 3 does not answer/);
-    expect(empty).toMatch(/node 2 is starting or has an empty disk, node 3 is starting/);
+    expect(old).toMatch(/node 2 has a stale copy of its data, node 3 is unreachable/);
+    expect(empty).toMatch(/node 2 is starting or has an empty data directory, node 3 is starting/);
   });
 });
 
-test("a reason is told once it lasts, again when it changes, and so is its end", () => {
-  const watch = new UnreadyWatch();
-  const look = (why: string | undefined, seconds: number): string | undefined =>
-    watch.look(why, monotonic(seconds * 1_000))?.event;
-  expect(look("starting", 0)).toBeUndefined();
-  expect(look("no leader", 4.999)).toBeUndefined();
-  expect(look("no leader", 5)).toBe("node.unready");
-  expect(look("in probation", 19.999)).toBeUndefined();
-  expect(look("in probation", 20)).toBe("node.unready");
-  expect(look("no leader", 21)).toBeUndefined();
+test("a reason is logged when it persists, when it changes and when it ends", () => {
+  const log = new UnreadyWatch();
+  const eventAt = (why: string | undefined, seconds: number): string | undefined =>
+    log.look(why, monotonic(seconds * 1_000))?.event;
+  expect(eventAt("starting", 0)).toBeUndefined();
+  expect(eventAt("no leader", 4.999)).toBeUndefined();
+  expect(eventAt("no leader", 5)).toBe("node.unready");
+  expect(eventAt("in probation", 19.999)).toBeUndefined();
+  expect(eventAt("in probation", 20)).toBe("node.unready");
+  expect(eventAt("no leader", 21)).toBeUndefined();
   // An unchanged reason is logged again after ten minutes.
-  expect(look("in probation", 619.999)).toBeUndefined();
-  expect(look("in probation", 620)).toBe("node.unready");
-  expect(look(undefined, 630)).toBe("node.ready");
-  expect(look(undefined, 631)).toBeUndefined();
+  expect(eventAt("in probation", 619.999)).toBeUndefined();
+  expect(eventAt("in probation", 620)).toBe("node.unready");
+  expect(eventAt(undefined, 630)).toBe("node.ready");
+  expect(eventAt(undefined, 631)).toBeUndefined();
   // The timer restarts, and a reason that was never logged has no end event.
-  expect(look("no leader", 640)).toBeUndefined();
-  expect(look(undefined, 644)).toBeUndefined();
-  expect(look("no leader", 646)).toBeUndefined();
+  expect(eventAt("no leader", 640)).toBeUndefined();
+  expect(eventAt(undefined, 644)).toBeUndefined();
+  expect(eventAt("no leader", 646)).toBeUndefined();
 });
 
-test("its lines in the log say why, and for how long", () => {
-  const watch = new UnreadyWatch();
+test("the readiness log events contain the reason and its duration", () => {
+  const log = new UnreadyWatch();
   const lines: unknown[] = [];
   const events = { log: (...line: readonly unknown[]) => lines.push(line) };
   for (const [why, ms] of [
@@ -119,7 +123,7 @@ test("its lines in the log say why, and for how long", () => {
     ["no leader", 6_000],
     [undefined, 9_000],
   ] as const)
-    watch.tell(why, monotonic(ms), events);
+    log.tell(why, monotonic(ms), events);
   expect(lines).toEqual([
     ["warn", "node.unready", { why: "no leader", lastsMs: 5_000 }],
     ["info", "node.ready", { lastsMs: 8_000 }],

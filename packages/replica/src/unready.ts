@@ -8,7 +8,7 @@ import type { Replica } from "./replica.ts";
 import { whyNotCounted } from "./standing.ts";
 
 /** The delay before the first log message. An election, a leader restart and a normal start all take less. */
-const TELL_AFTER_MS = 5_000;
+const LOG_AFTER_MS = 5_000;
 /** The interval at which an unchanged reason is logged again. */
 const REMIND_MS = 600_000;
 /** The minimum interval before a different reason is logged, since reasons alternate when a peer flaps. */
@@ -16,15 +16,15 @@ const NEXT_AFTER_MS = 15_000;
 
 /** The advice for the operator of a single-node cluster whose data is corrupt. */
 export const ALONE =
-  "no other node can fill it again: put a backup into an empty directory with kqueuey restore, or begin anew with one";
+  "no other node can repair it: restore a backup into an empty directory with kqueuey restore, or start a new cluster in one";
 
 /** The part of a replica that the readiness check reads. */
 export interface UnreadyReplica extends Pick<Replica, "role"> {
-  readonly raft: { status(): UnreadyStatus } & Pick<Raft, "recordedMatches">;
+  readonly raft: { status(): ReadinessStatus } & Pick<Raft, "recordedMatches">;
   readonly machine: Pick<QueueMachine, "secret">;
 }
 
-type UnreadyStatus = Pick<
+type ReadinessStatus = Pick<
   RaftStatus,
   "id" | "incarnation" | "probation" | "membership" | "amnesiacs"
 >;
@@ -48,40 +48,41 @@ export function whyUnready(replica: UnreadyReplica, node: Surroundings): string 
   const isNaming = leader === status.id || (leader !== 0 && node.isNaming(leader));
   const why = whyNotCounted(status, raft.recordedMatches(), isNaming ? node.boot : undefined);
   if (status.probation) {
-    return node.isAlone ? `in probation: its data is damaged, and ${ALONE}` : why;
+    return node.isAlone ? `in probation: the data is corrupt, and ${ALONE}` : why;
   }
   if (leader === 0) return whyNoLeader(status, (id) => node.report(id));
   return machine.secret === undefined ? "catching up" : why;
 }
 
 /** Explains the lack of a leader by listing the voters that cannot take part in an election. */
-function whyNoLeader(status: UnreadyStatus, report: (id: NodeId) => NodeReport): string {
+function whyNoLeader(status: ReadinessStatus, report: (id: NodeId) => NodeReport): string {
   const voters = status.membership.members.filter(({ role }) => role === "voter");
   const needed = majoritySize(voters.length);
   const absent: string[] = [];
   for (const { id } of voters) {
     if (id === status.id) continue;
     const { healthy, role } = report(id);
-    if (!healthy) absent.push(`node ${id} does not answer`);
-    else if (role === "probation") absent.push(`node ${id} lost its data and may not vote`);
-    else if (status.amnesiacs.includes(id)) absent.push(`node ${id} has an old copy of its data`);
-    else if (role === "unknown") absent.push(`node ${id} is starting or has an empty disk`);
+    if (!healthy) absent.push(`node ${id} is unreachable`);
+    else if (role === "probation") absent.push(`node ${id} lost its data and cannot vote`);
+    else if (status.amnesiacs.includes(id)) absent.push(`node ${id} has a stale copy of its data`);
+    else if (role === "unknown")
+      absent.push(`node ${id} is starting or has an empty data directory`);
   }
-  const able = voters.length - absent.length;
-  if (able >= needed) {
+  const available = voters.length - absent.length;
+  if (available >= needed) {
     // Only a node with later entries can detect a stale disk, so the cause may be visible only on another node.
-    return "no leader: an election is under way; if it lasts, see what the other nodes' /readyz say";
+    return "no leader: an election is in progress; if this persists, check /readyz on the other nodes";
   }
   const missing = absent.join(", ");
   const next =
-    "start these nodes with the data that they had; if that is gone for good: kqueuey recover";
-  return `no leader: ${able} of ${voters.length} voters can elect one, ${needed} are needed; ${missing}; ${next}`;
+    "start these nodes with their original data or, if it is permanently lost, run kqueuey recover";
+  return `no leader: ${available} of ${voters.length} voters are available, but a quorum needs ${needed}; ${missing}; ${next}`;
 }
 
 /** Logs why a node is not ready, with a rate limit, and when it is ready again. */
 export class UnreadyWatch {
   #sinceMs: number | undefined;
-  #told: { readonly why: string; readonly atMs: number } | undefined;
+  #logged: { readonly why: string; readonly atMs: number } | undefined;
 
   /** Records the current reason, if any, and logs an event if one is due. */
   tell(why: string | undefined, nowMs: MonotonicMs, events: Pick<NodeEvents, "log">): void {
@@ -98,19 +99,22 @@ export class UnreadyWatch {
     nowMs: MonotonicMs,
   ): { readonly event: "node.unready" | "node.ready"; readonly lastsMs: number } | undefined {
     const sinceMs = this.#sinceMs ?? nowMs;
-    const told = this.#told;
+    const logged = this.#logged;
     const lastsMs = Math.round(nowMs - sinceMs);
     if (why === undefined) {
       this.#sinceMs = undefined;
-      this.#told = undefined;
-      return told === undefined ? undefined : { event: "node.ready", lastsMs };
+      this.#logged = undefined;
+      return logged === undefined ? undefined : { event: "node.ready", lastsMs };
     }
     this.#sinceMs = sinceMs;
-    if (lastsMs < TELL_AFTER_MS) return undefined;
-    if (told !== undefined && nowMs - told.atMs < (told.why === why ? REMIND_MS : NEXT_AFTER_MS)) {
+    if (lastsMs < LOG_AFTER_MS) return undefined;
+    if (
+      logged !== undefined &&
+      nowMs - logged.atMs < (logged.why === why ? REMIND_MS : NEXT_AFTER_MS)
+    ) {
       return undefined;
     }
-    this.#told = { why, atMs: nowMs };
+    this.#logged = { why, atMs: nowMs };
     return { event: "node.unready", lastsMs };
   }
 }

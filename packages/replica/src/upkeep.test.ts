@@ -10,7 +10,7 @@ import { decodeGroupMeta } from "./wire/group-meta.ts";
 
 const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];
 const QUEUE = queueId(1);
-const FAILED: StoreFailure = { code: "io", message: "the disk refused" };
+const FAILED: StoreFailure = { code: "io", message: "disk error" };
 
 /** Builds a state after three entries, which create a queue, send a message and purge the queue. */
 function purgedMachine(): QueueMachine {
@@ -69,7 +69,7 @@ class Bench {
         recordedMatches: () => [],
         status: () => ({ id: one, applied: logIndex(9), peers: this.peers }),
       },
-      keptRequests: { keep: () => this.log.push("kept requests") },
+      keptRequests: { keep: () => this.log.push("persisted dedup") },
     },
   );
 
@@ -92,19 +92,19 @@ beforeEach(() => {
   bench = new Bench();
 });
 
-test("is due five times a second", () => {
+test("maintenance is due every 200 ms", () => {
   const isDue = (ms: number): boolean => bench.upkeep.isDue(monotonic(ms));
   expect(isDue(0)).toBe(true);
   bench.run();
   expect([isDue(199), isDue(200)]).toEqual([false, true]);
 });
 
-test("frees what was purged, and tells the store whose bodies nobody needs", () => {
-  expect(bench.run()).toEqual(["1 of 2 died", "needed from 10", "kept requests"]);
-  expect(bench.run()).toEqual(["needed from 10", "kept requests"]);
+test("maintenance frees purged messages and reports their dead bodies to the store", () => {
+  expect(bench.run()).toEqual(["1 of 2 died", "needed from 10", "persisted dedup"]);
+  expect(bench.run()).toEqual(["needed from 10", "persisted dedup"]);
 });
 
-test("keeps the log for followers that are there, and gives up what the store gave up", () => {
+test("the leader keeps the log for active followers, and Raft compacts what the store has dropped", () => {
   const match = logIndex(5);
   bench.peers = [
     { id: one, active: true, match: logIndex(1) },
@@ -121,7 +121,7 @@ test("keeps the log for followers that are there, and gives up what the store ga
   expect(compacted).toEqual([["compacted to 1"], [], ["compacted to 9"], []]);
 });
 
-test("makes a checkpoint once enough was written, the leader a quarter later than the others", () => {
+test("a checkpoint starts at the byte threshold, which is 25% higher on the leader", () => {
   const begins = (bytes: number, isLeader: boolean): boolean => {
     bench.bytes = bytes;
     bench.isLeader = isLeader;
@@ -150,7 +150,7 @@ test("makes a checkpoint once enough was written, the leader a quarter later tha
   expect(begins(1_000, false)).toBe(false);
 });
 
-test("makes none while there is nothing new that it could have", () => {
+test("no checkpoint starts unless new entries have been applied", () => {
   bench.bytes = 1_000;
   bench.covered = 3;
   expect(bench.run()).not.toContain("began");
@@ -158,13 +158,13 @@ test("makes none while there is nothing new that it could have", () => {
   expect(bench.run()).toContain("began");
 });
 
-test("makes one also when it frees log that nothing else will", () => {
+test("a checkpoint starts when the store reports that it would free log space", () => {
   expect(bench.run()).not.toContain("began");
   bench.isWorthIt = true;
   expect(bench.run()).toContain("began");
 });
 
-test("has snapshots made of checkpoints that are new enough, once the state is that far", () => {
+test("a snapshot request is served by the first checkpoint that covers its index", () => {
   const snapshots = (): string[] => bench.run().filter((line) => /^(snapshot|began)/.test(line));
   for (const from of [2, 3, 4]) bench.upkeep.snapshot(logIndex(from), () => undefined);
   bench.covered = 2;
@@ -176,7 +176,7 @@ test("has snapshots made of checkpoints that are new enough, once the state is t
   expect([snapshots(), snapshots()]).toEqual([["snapshot from 4"], []]);
 });
 
-test("a full follower that takes nothing for five seconds is no longer waited for like the others", () => {
+test("the log is not kept for a full follower that has made no progress for five seconds", () => {
   const three = nodeId(3);
   const neededAt = (nowMs: number, matches: readonly [number, number]): string | undefined => {
     bench.peers = [two, three].map((id, at) => ({

@@ -15,7 +15,7 @@ import type {
 import type { KeptRequests } from "./kept-requests.ts";
 import { encodeGroupMeta } from "./wire/group-meta.ts";
 
-const LOOK_EVERY_MS = 200;
+const RUN_INTERVAL_MS = 200;
 /** The number of pages of purged messages that are freed per run. */
 const SWEEP_PAGES = 64;
 /** A full follower that has accepted no entry for this long is assumed to have no space for the next one. */
@@ -58,47 +58,47 @@ export class Upkeep {
   readonly #checkpointEveryBytes: number;
   readonly #store: UpkeepParts["store"];
   readonly #raft: UpkeepParts["raft"];
-  readonly #keptRequests: UpkeepParts["keptRequests"];
-  #nextLookMs = 0;
+  readonly #dedupStore: UpkeepParts["keptRequests"];
+  #nextRunMs = 0;
   /** The match index of each full follower, and when it last changed. */
   #full = new Map<NodeId, { readonly match: LogIndex; readonly sinceMs: MonotonicMs }>();
   #compactedTo: LogIndex = logIndex(0);
   /** The pending snapshot requests, each with the lowest index that it must cover. */
-  #wanted: { readonly from: LogIndex; readonly done: StoreDone<SnapshotSender> }[] = [];
+  #snapshotRequests: { readonly from: LogIndex; readonly done: StoreDone<SnapshotSender> }[] = [];
 
-  constructor(limits: { readonly checkpointEveryBytes: number }, parts: UpkeepParts) {
+  constructor(limits: { readonly checkpointEveryBytes: number }, deps: UpkeepParts) {
     this.#checkpointEveryBytes = limits.checkpointEveryBytes;
-    this.#store = parts.store;
-    this.#raft = parts.raft;
-    this.#keptRequests = parts.keptRequests;
+    this.#store = deps.store;
+    this.#raft = deps.raft;
+    this.#dedupStore = deps.keptRequests;
   }
 
   /** Requests a snapshot that covers at least index `from`. */
   snapshot(from: LogIndex, done: StoreDone<SnapshotSender>): void {
-    this.#wanted.push({ from, done });
+    this.#snapshotRequests.push({ from, done });
   }
 
   isDue(nowMs: MonotonicMs): boolean {
-    return nowMs >= this.#nextLookMs;
+    return nowMs >= this.#nextRunMs;
   }
 
   /** Runs the maintenance. Call it when `isDue` is true and no snapshot is being installed. */
   run(nowMs: MonotonicMs, context: UpkeepContext): void {
-    this.#nextLookMs = nowMs + LOOK_EVERY_MS;
+    this.#nextRunMs = nowMs + RUN_INTERVAL_MS;
     context.machine.sweep(SWEEP_PAGES);
     context.machine.drainReleasedBodies((entry, count) => this.#store.bodiesDied(entry, count));
-    this.#giveUpLog(context, nowMs);
-    this.#keptRequests.keep(context.machine);
+    this.#compactLog(context, nowMs);
+    this.#dedupStore.keep(context.machine);
     const stats = this.#store.stats();
     if (stats.checkpointRunning) return;
-    const isWanted = this.#offerWanted(context.machine.appliedIndex);
+    const isRequested = this.#serveSnapshotRequests(context.machine.appliedIndex);
     // The leader checkpoints last, so that its followers have finished theirs and can take over meanwhile.
     const due = this.#checkpointEveryBytes * (context.isLeader ? 1.25 : 1);
     const applied = context.machine.appliedIndex;
     // Without a quorum, the log grows but the state does not, and repeating the same checkpoint would be useless.
     const isNew = applied > (this.#store.latestCheckpoint()?.index ?? 0);
     const isDue =
-      isWanted ||
+      isRequested ||
       (isNew && stats.uncheckpointedBytes >= due) ||
       this.#store.isCheckpointWorthwhile(applied);
     if (isDue && this.#checkpoint(context)) context.began();
@@ -121,15 +121,15 @@ export class Upkeep {
   /**
    * Serves the snapshot requests that the latest checkpoint covers. Returns true if a new checkpoint would serve more.
    */
-  #offerWanted(applied: LogIndex): boolean {
+  #serveSnapshotRequests(applied: LogIndex): boolean {
     const covered = this.#store.latestCheckpoint()?.index ?? -1;
-    const ready = this.#wanted.filter(({ from }) => from <= covered);
-    this.#wanted = this.#wanted.filter(({ from }) => from > covered);
+    const ready = this.#snapshotRequests.filter(({ from }) => from <= covered);
+    this.#snapshotRequests = this.#snapshotRequests.filter(({ from }) => from > covered);
     for (const { from, done } of ready) this.#store.createSnapshot(done, from);
-    return this.#wanted.some(({ from }) => from <= applied);
+    return this.#snapshotRequests.some(({ from }) => from <= applied);
   }
 
-  #giveUpLog(context: UpkeepContext, nowMs: MonotonicMs): void {
+  #compactLog(context: UpkeepContext, nowMs: MonotonicMs): void {
     const status = this.#raft.status();
     let needed: number = status.applied + 1;
     let lacked: LogIndex | undefined;

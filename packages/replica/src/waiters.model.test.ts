@@ -93,42 +93,45 @@ interface Both {
   serial: number;
 }
 
-test.each([1, 2])("lines are served in order, whoever leaves them on the way (seed %i)", (seed) => {
-  const random = new Prng(seed);
-  const outsider: Waiter = {
-    queue: QUEUES[0],
-    maxMessages: 1,
-    deadlineMs: monotonic(0),
-    serial: 0,
-    state: "over",
-    promised: 0,
-  };
-  const model = new Model();
-  const both: Both = { waiters: new Waiters(LIMIT), model, gone: [outsider], serial: 0 };
-  const { waiters } = both;
-  for (let at = 0; at < 2_000; at++) {
-    step(random, { nowMs: at, grows: at % 1_000 < 500 }, both);
-    const seen = QUEUES.map((queue) => [
-      waiters.waitingFor(queue),
-      waiters.isAwaited(queue),
-      waiters.promised(queue),
-      waiters.coming(queue),
-    ]);
-    const expected = QUEUES.map((queue) => [
-      model.line(queue).length,
-      model.line(queue).length > 0,
-      model.promised(queue),
-      model.coming.get(queue) ?? 0,
-    ]);
-    const { length } = model.waiting;
-    expect([waiters.waiting, waiters.full, ...seen]).toEqual([
-      length,
-      length >= LIMIT,
-      ...expected,
-    ]);
-  }
-  const first = [...model.line(QUEUES[0])];
-  expect(waiters.takeAllOf(QUEUES[0])).toEqual(first);
-  expect(waiters.takeAll()).toEqual(model.line(QUEUES[1]));
-  expect([waiters.waiting, waiters.takeExpired(monotonic(1e9))]).toEqual([0, undefined]);
-});
+test.each([1, 2])(
+  "wait queues match the model under random waits, cancellations and timeouts (seed %i)",
+  (seed) => {
+    const random = new Prng(seed);
+    const outsider: Waiter = {
+      queue: QUEUES[0],
+      maxMessages: 1,
+      deadlineMs: monotonic(0),
+      serial: 0,
+      state: "over",
+      promised: 0,
+    };
+    const model = new Model();
+    const both: Both = { waiters: new Waiters(LIMIT), model, gone: [outsider], serial: 0 };
+    const { waiters } = both;
+    for (let at = 0; at < 2_000; at++) {
+      step(random, { nowMs: at, grows: at % 1_000 < 500 }, both);
+      const seen = QUEUES.map((queue) => [
+        waiters.waitingFor(queue),
+        waiters.isAwaited(queue),
+        waiters.promised(queue),
+        waiters.coming(queue),
+      ]);
+      const expected = QUEUES.map((queue) => [
+        model.line(queue).length,
+        model.line(queue).length > 0,
+        model.promised(queue),
+        model.coming.get(queue) ?? 0,
+      ]);
+      const { length } = model.waiting;
+      expect([waiters.waiting, waiters.full, ...seen]).toEqual([
+        length,
+        length >= LIMIT,
+        ...expected,
+      ]);
+    }
+    const first = [...model.line(QUEUES[0])];
+    expect(waiters.takeAllOf(QUEUES[0])).toEqual(first);
+    expect(waiters.takeAll()).toEqual(model.line(QUEUES[1]));
+    expect([waiters.waiting, waiters.takeExpired(monotonic(1e9))]).toEqual([0, undefined]);
+  },
+);

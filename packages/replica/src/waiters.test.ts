@@ -14,8 +14,8 @@ function waiter(maxMessages: number, deadlineMs = 1_000, of: QueueId = queue): W
   return { ...about, serial, state: "waiting", promised: 0 };
 }
 
-describe("long polls on the leader", () => {
-  test("no more receives are let go than messages are there", () => {
+describe("Waiters", () => {
+  test("waiters are dispatched only while unreserved messages are available", () => {
     const waiters = new Waiters(10);
     const [a, b, c] = [waiter(3), waiter(3), waiter(3)];
     for (const each of [a, b, c]) waiters.wait(each);
@@ -28,7 +28,7 @@ describe("long polls on the leader", () => {
     expect(waiters.letGo(queue, 4)).toBe(c);
   });
 
-  test("is awaited while receives wait, and forgets what was to come once it came", () => {
+  test("a queue is awaited while it has waiters, and its incoming count resets when the send finishes", () => {
     const waiters = new Waiters(10);
     const [a, b] = [waiter(1), waiter(1)];
     expect(waiters.isAwaited(queue)).toBe(false);
@@ -56,7 +56,7 @@ describe("long polls on the leader", () => {
     expect(waiters.letGo(queue, 1)).toBe(a);
   });
 
-  test("each waiter is told once that its time is over, earliest first", () => {
+  test("each waiter expires exactly once, in deadline order", () => {
     const waiters = new Waiters(10);
     const [late, early] = [waiter(1, 200), waiter(1, 100)];
     waiters.wait(late);
@@ -71,7 +71,7 @@ describe("long polls on the leader", () => {
     expect(waiters.waiting).toBe(0);
   });
 
-  test("a cancelled waiter is granted nothing, and lines do not grow with those that left", () => {
+  test("cancelled waiters are never dispatched", () => {
     const waiters = new Waiters(1_000_000);
     const stays = waiter(1);
     waiters.wait(stays);
@@ -86,7 +86,7 @@ describe("long polls on the leader", () => {
     expect(waiters.letGo(queue, 5)).toBeUndefined();
   });
 
-  test("everybody is taken out when leadership is gone", () => {
+  test("takeAll removes the waiting receives but not the proposed ones", () => {
     const waiters = new Waiters(10);
     const [a, b] = [waiter(1), waiter(1)];
     waiters.wait(a);
@@ -97,7 +97,7 @@ describe("long polls on the leader", () => {
   });
 });
 
-test("hundreds of thousands may wait for one queue, be put back together and go", () => {
+test("300,000 waiters on one queue can be dispatched, put back and cancelled", () => {
   const waiters = new Waiters(1_000_000);
   const all = Array.from({ length: 300_000 }, () => waiter(1));
   for (const each of all) waiters.wait(each);
@@ -111,7 +111,7 @@ test("hundreds of thousands may wait for one queue, be put back together and go"
   expect(waiters.letGo(queue, 1)).toBe(all[160_000]);
 });
 
-test("receives that no longer wait take no memory, however they left their lines", async () => {
+test("cancelled and served waiters are freed", async () => {
   const waiters = new Waiters(10);
   waiters.wait(waiter(1));
   const leave = (of: QueueId, how: (waiter: Waiter) => void): WeakRef<Waiter> => {
@@ -143,7 +143,7 @@ test("receives that no longer wait take no memory, however they left their lines
   expect(waiters.waiting).toBe(2);
 });
 
-test("receives that were served take no memory while one of a quiet queue waits on", () => {
+test("served waiters are freed while a long poll on an idle queue keeps waiting", () => {
   const growth = heapGrowth(() => {
     const waiters = new Waiters(10);
     waiters.wait(waiter(1, 1_000, queueId(2)));
@@ -159,21 +159,21 @@ test("receives that were served take no memory while one of a quiet queue waits 
 
 test.each<[string, (waiters: Waiters, queue: QueueId) => void]>([
   [
-    "whose messages came",
+    "whose sends have finished",
     (waiters, of) => {
       waiters.expect(of, 1);
       waiters.arrived(of, 1);
     },
   ],
   [
-    "that went while receives waited",
+    "that were deleted while receives waited",
     (waiters, of) => {
       waiters.wait(waiter(1, 0, of));
       waiters.takeAllOf(of);
       waiters.takeExpired(monotonic(0));
     },
   ],
-])("queues %s take no memory, however many there were", (_, pass) => {
+])("queues %s use no memory, regardless of their number", (_, pass) => {
   const growth = heapGrowth(() => {
     const waiters = new Waiters(10);
     for (let id = 1; id <= 5_000; id++) pass(waiters, queueId(id));

@@ -34,7 +34,7 @@ interface QueueWaiters {
 }
 
 /** The number of stale items that the deadline heap may hold, on top of one per waiter, before it is rebuilt. */
-const SPARE = 250;
+const HEAP_SLACK = 250;
 
 /** The wait queues and the reservations of all message queues. */
 export class Waiters {
@@ -90,15 +90,15 @@ export class Waiters {
   arrived(queue: QueueId, count: number): void {
     const waiters = this.#of(queue);
     waiters.coming -= count;
-    assert(waiters.coming >= 0, "more messages came than were expected");
-    this.#tidy(queue, waiters);
+    assert(waiters.coming >= 0, "more messages arrived than were expected");
+    this.#dropIfIdle(queue, waiters);
   }
 
   /** Adds a receive to the end of its wait queue. */
   wait(waiter: Waiter): void {
-    assert(waiter.state === "waiting", "only a waiting receive joins the line");
+    assert(waiter.state === "waiting", "only a waiting receive can be enqueued");
     this.#of(waiter.queue).line.push(waiter);
-    this.#expectEnd(waiter);
+    this.#trackDeadline(waiter);
   }
 
   /** Dequeues the next waiter and reserves messages for it, if any of the `available` messages are unreserved. */
@@ -121,34 +121,34 @@ export class Waiters {
 
   /** Releases the reservation of a proposed receive that was applied or lost. */
   settle(waiter: Waiter): void {
-    assert(waiter.state === "proposed", "only a proposed receive is settled");
+    assert(waiter.state === "proposed", "only a proposed receive can be settled");
     const waiters = this.#of(waiter.queue);
     waiters.promised -= waiter.promised;
     waiter.promised = 0;
     waiter.state = "over";
-    this.#tidy(waiter.queue, waiters);
+    this.#dropIfIdle(waiter.queue, waiters);
   }
 
   /** Returns a settled receive that got no messages and has time left to the front of its wait queue. */
   putBack(waiter: Waiter): void {
-    assert(waiter.state === "over", "only a settled receive is put back");
+    assert(waiter.state === "over", "only a settled receive can be put back");
     waiter.state = "waiting";
     const waiters = this.#of(waiter.queue);
     if (waiters.head === 0) {
       // Thousands may return at once, so add many free slots to avoid shifting the array for each of them.
-      const room = Array.from({ length: (waiters.line.length >> 1) + 1 }, () => waiter);
-      waiters.line = room.concat(waiters.line);
-      waiters.head = room.length;
+      const padding = Array.from({ length: (waiters.line.length >> 1) + 1 }, () => waiter);
+      waiters.line = padding.concat(waiters.line);
+      waiters.head = padding.length;
     }
     waiters.head -= 1;
     waiters.line[waiters.head] = waiter;
-    this.#expectEnd(waiter);
+    this.#trackDeadline(waiter);
   }
 
   /** Removes a waiter whose caller has gone. Returns false if it was not waiting. */
   cancel(waiter: Waiter): boolean {
     if (waiter.state !== "waiting") return false;
-    this.#leave(waiter);
+    this.#remove(waiter);
     return true;
   }
 
@@ -161,7 +161,7 @@ export class Waiters {
       }
       this.#deadlines.pop();
       if (first.state !== "waiting") continue; // Already removed, or a duplicate heap item.
-      this.#leave(first);
+      this.#remove(first);
       return first;
     }
   }
@@ -183,7 +183,7 @@ export class Waiters {
     waiters.line.length = 0;
     waiters.head = 0;
     waiters.gone = 0;
-    this.#tidy(queue, waiters);
+    this.#dropIfIdle(queue, waiters);
     return all;
   }
 
@@ -197,10 +197,10 @@ export class Waiters {
   }
 
   /** Counts an enqueued waiter and adds it to the deadline heap. */
-  #expectEnd(waiter: Waiter): void {
+  #trackDeadline(waiter: Waiter): void {
     this.#waiting += 1;
     this.#deadlines.push(waiter);
-    if (this.#deadlines.size <= this.#waiting * 2 + SPARE) return;
+    if (this.#deadlines.size <= this.#waiting * 2 + HEAP_SLACK) return;
     // Rebuild the heap, because served waiters pile up behind a long poll on an idle queue.
     this.#deadlines.clear();
     for (const { line, head } of this.#queues.values()) {
@@ -226,7 +226,7 @@ export class Waiters {
   }
 
   /** Removes a waiter from the middle of its wait queue, and compacts the array if it is mostly gaps. */
-  #leave(waiter: Waiter): void {
+  #remove(waiter: Waiter): void {
     waiter.state = "over";
     this.#waiting -= 1;
     const waiters = this.#of(waiter.queue);
@@ -235,11 +235,11 @@ export class Waiters {
     waiters.line = waiters.line.slice(waiters.head).filter((other) => other.state === "waiting");
     waiters.head = 0;
     waiters.gone = 0;
-    this.#tidy(waiter.queue, waiters);
+    this.#dropIfIdle(waiter.queue, waiters);
   }
 
-  #tidy(queue: QueueId, waiters: QueueWaiters): void {
-    const isInHand = waiters.promised > 0 || waiters.coming > 0;
-    if (!isInHand && waiters.head === waiters.line.length) this.#queues.delete(queue);
+  #dropIfIdle(queue: QueueId, waiters: QueueWaiters): void {
+    const hasProposals = waiters.promised > 0 || waiters.coming > 0;
+    if (!hasProposals && waiters.head === waiters.line.length) this.#queues.delete(queue);
   }
 }

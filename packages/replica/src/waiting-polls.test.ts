@@ -157,13 +157,13 @@ function counts(): readonly number[] {
   return bench.replies.map((reply) => (reply.kind === "granted" ? reply.grant.count : -1));
 }
 
-describe("ten thousand waiting polls", () => {
-  test("cost nothing while nothing happens", () => {
+describe("ten thousand long polls", () => {
+  test("waiting polls cost nothing while all queues are idle", () => {
     for (let tick = 0; tick < 1_900; tick++) bench.pass(10);
     expect([bench.looks, bench.proposals, bench.replies.length]).toEqual([0, 0, 0]);
   });
 
-  test("cost nothing for what happens in another queue", () => {
+  test("waiting polls cost nothing when another queue is busy", () => {
     for (let at = 0; at < 100; at++) {
       bench.send(BUSY);
       bench.pass(1);
@@ -173,7 +173,7 @@ describe("ten thousand waiting polls", () => {
     expect(bench.looks).toBeLessThanOrEqual(200);
   });
 
-  test("wake one at a time: a message costs one proposal, and the first in line gets it", () => {
+  test("one message causes one proposal and goes to the first waiting poll", () => {
     bench.send(QUIET);
     bench.pass(1);
     bench.commit();
@@ -182,7 +182,7 @@ describe("ten thousand waiting polls", () => {
     expect(bench.looks).toBeLessThan(20);
   });
 
-  test("wake when a delay ends", () => {
+  test("a waiting poll wakes when a message's delay expires", () => {
     bench.send(QUIET, 500);
     bench.pass(499);
     bench.commit();
@@ -192,7 +192,7 @@ describe("ten thousand waiting polls", () => {
     expect(counts()).toEqual([1]);
   });
 
-  test("wake when a lease ends", () => {
+  test("a waiting poll wakes when a lease expires", () => {
     bench.send(QUIET);
     bench.pass(1);
     bench.commit();
@@ -206,17 +206,20 @@ describe("ten thousand waiting polls", () => {
     expect(counts().at(-1)).toBe(1);
   });
 
-  test.each(["extend", "release"] as const)("wake when a lease is given back by %s", (kind) => {
-    bench.send(QUIET);
-    bench.pass(1);
-    bench.commit();
-    bench.giveBack(kind);
-    bench.pass(1);
-    bench.commit();
-    expect(counts()).toEqual([1, 1]);
-  });
+  test.each(["extend", "release"] as const)(
+    "a waiting poll wakes when a lease is ended by %s",
+    (kind) => {
+      bench.send(QUIET);
+      bench.pass(1);
+      bench.commit();
+      bench.giveBack(kind);
+      bench.pass(1);
+      bench.commit();
+      expect(counts()).toEqual([1, 1]);
+    },
+  );
 
-  test("of callers that hung up are granted nothing, and leave without work", () => {
+  test("cancelled polls are granted nothing and cause no proposals", () => {
     for (const ticket of bench.tickets) bench.cancel(ticket);
     bench.looks = 0;
     bench.send(QUIET);
@@ -228,14 +231,14 @@ describe("ten thousand waiting polls", () => {
     expect(counts()).toEqual([1]);
   });
 
-  test("are each answered once and empty when the node stops, without a proposal", () => {
+  test("on shutdown, each waiting poll gets one empty response without a proposal", () => {
     bench.endAll();
     bench.endAll();
     expect(counts()).toEqual(Array.from({ length: POLLS }, () => 0));
     expect(bench.proposals).toBe(0);
   });
 
-  test("are each told once that their queue is gone, without a proposal", () => {
+  test("when the queue is deleted, each waiting poll fails once without a proposal", () => {
     bench.delete(BUSY);
     bench.pass(1);
     expect(bench.replies).toEqual([]);
@@ -248,7 +251,7 @@ describe("ten thousand waiting polls", () => {
     expect(bench.proposals).toBe(0);
   });
 
-  test("are each answered once and empty when their time is over", () => {
+  test("at its deadline, each waiting poll gets one empty response without a proposal", () => {
     bench.pass(WAIT_MS - 1);
     expect(bench.replies).toHaveLength(0);
     bench.pass(1);

@@ -3,7 +3,7 @@ import type { MonotonicMs } from "@kqueuey/base";
 import type { NodeEvents } from "./node-config.ts";
 
 /** The minimum interval between slow-disk warnings. */
-const TELL_EVERY_MS = 60_000;
+const WARN_INTERVAL_MS = 60_000;
 
 /** Counts the writes in flight and measures the time since the last progress. */
 export class WriteWatch {
@@ -38,8 +38,9 @@ export class SlowDiskLog {
 
   tell(nowMs: MonotonicMs, events: Pick<NodeEvents, "log">): void {
     if (nowMs < this.#nextMs) return;
-    this.#nextMs = nowMs + TELL_EVERY_MS;
-    const why = "a write takes longer than the election timeout; everything waits for it";
+    this.#nextMs = nowMs + WARN_INTERVAL_MS;
+    const why =
+      "a WAL write is taking longer than the election timeout and is blocking all later writes";
     events.log("warn", "disk.slow", { why });
   }
 }

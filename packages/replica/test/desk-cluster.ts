@@ -34,7 +34,7 @@ export const CLUSTER: Uint8Array = new Uint8Array(16).fill(7);
 export const QUEUE: QueueId = queueId(1);
 const STEP_MS = 10;
 /** The initial wall-clock time, in November 2023. */
-const WALL_BEGAN_MS = 1_700_000_000_000;
+const WALL_START_MS = 1_700_000_000_000;
 
 /** One node, whose disk outlives its process. */
 export class DeskNode {
@@ -54,8 +54,8 @@ export class DeskNode {
   }
 
   /** Empties the log and returns the lines that had this prefix. */
-  take(beginning: string): string[] {
-    return this.log.splice(0).filter((line) => line.startsWith(beginning));
+  take(prefix: string): string[] {
+    return this.log.splice(0).filter((line) => line.startsWith(prefix));
   }
 }
 
@@ -84,7 +84,7 @@ export class DeskCluster {
   }
 
   get wall(): WallTimeMs {
-    return wallTime(WALL_BEGAN_MS + this.#nowMs);
+    return wallTime(WALL_START_MS + this.#nowMs);
   }
 
   /** The current leader, if there is one. */
@@ -127,8 +127,8 @@ export class DeskCluster {
   /** Sends a request to a node and returns the reply, if one arrives within ten seconds. */
   ask(node: DeskNode, request: EngineRequest): EngineReply | undefined {
     let reply: EngineReply | undefined;
-    node.engine.call(GROUP, request, (said) => {
-      reply = said;
+    node.engine.call(GROUP, request, (response) => {
+      reply = response;
     });
     this.pass(10_000, () => reply !== undefined);
     return reply;

@@ -27,7 +27,7 @@ export function heapGrowth(make: () => unknown): number {
     made.push(make());
     return heapBytes() - before;
   });
-  return must(growths.toSorted((a, b) => a - b)[2], "the one in the middle");
+  return must(growths.toSorted((a, b) => a - b)[2], "the median");
 }
 
 function heapBytes(): number {

@@ -14,28 +14,37 @@ export type Pinned<T> = readonly (readonly [begins: string, message: T])[];
  */
 export function pin<T>(name: string, { encode, decode }: Codec<T>, pinned: Pinned<T>): void {
   describe(name, () => {
-    test.each(pinned)("%s… is what it always was", (begins, message) => {
-      const bytes = encode(message);
-      expect(toHex(bytes).slice(0, begins.length)).toBe(begins);
-      expect(decode(bytes)).toEqual(message);
-    });
+    test.each(pinned)(
+      "the encoding that starts with %s is stable and survives a round trip",
+      (begins, message) => {
+        const bytes = encode(message);
+        expect(toHex(bytes).slice(0, begins.length)).toBe(begins);
+        expect(decode(bytes)).toEqual(message);
+      },
+    );
 
-    test.each(pinned)("%s… is refused, or a shorter one, when it is cut", (_begins, message) => {
-      const bytes = encode(message);
-      const others = [new Uint8Array([...bytes, 0])];
-      for (let at = 0; at < bytes.length; at++) others.push(bytes.slice(0, at));
-      for (const other of others) {
-        const read = decode(other);
-        if (read !== undefined) expect(toHex(encode(read))).toBe(toHex(other));
-      }
-    });
+    test.each(pinned)(
+      "the encoding that starts with %s is rejected or decodes consistently when truncated or extended",
+      (_begins, message) => {
+        const bytes = encode(message);
+        const others = [new Uint8Array([...bytes, 0])];
+        for (let at = 0; at < bytes.length; at++) others.push(bytes.slice(0, at));
+        for (const other of others) {
+          const read = decode(other);
+          if (read !== undefined) expect(toHex(encode(read))).toBe(toHex(other));
+        }
+      },
+    );
 
-    test.each(pinned)("%s… is never thrown at when a byte is another", (_begins, message) => {
-      const bytes = encode(message);
-      for (let at = 0; at < bytes.length; at++) {
-        for (const byte of [0, 0xff]) decode(bytes.with(at, byte));
-      }
-    });
+    test.each(pinned)(
+      "the encoding that starts with %s never throws when a byte is corrupt",
+      (_begins, message) => {
+        const bytes = encode(message);
+        for (let at = 0; at < bytes.length; at++) {
+          for (const byte of [0, 0xff]) decode(bytes.with(at, byte));
+        }
+      },
+    );
   });
 }
 

@@ -30,7 +30,7 @@ export const TRY_AGAIN = {
   hash: new Uint8Array(16).fill(7),
 } as const satisfies RequestId;
 
-export const FAILED: StoreFailure = { code: "io", message: "the disk refused" };
+export const FAILED: StoreFailure = { code: "io", message: "disk error" };
 
 type Read = (how: "read" | "lost" | "failed" | "dropped") => void;
 

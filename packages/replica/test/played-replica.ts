@@ -29,7 +29,7 @@ import type { SnapshotMessage } from "../src/wire/snapshot-message.ts";
 import { CLUSTER, GROUP, storagePortsOf } from "./desk-cluster.ts";
 
 /** The initial wall-clock time, in November 2023. */
-const WALL_BEGAN_MS = 1_700_000_000_000;
+const WALL_START_MS = 1_700_000_000_000;
 
 type Times = Pick<RaftPacket, "clusterTime" | "reckoned">;
 
@@ -57,9 +57,9 @@ export class PlayedReplica {
   /** While true, loading an installed snapshot never completes. */
   isLoadingSlow = false;
   #nowMs = 1_000;
-  readonly #turn: (() => void)[] = [];
+  readonly #deferred: (() => void)[] = [];
   /** The identities of the peers that have restarted. */
-  readonly #starts = new Map<NodeId, Pick<Identity, "boot" | "bootLastIndex">>();
+  readonly #boots = new Map<NodeId, Pick<Identity, "boot" | "bootLastIndex">>();
 
   /** Creates node 1 of a group of `size` nodes. */
   constructor(
@@ -107,7 +107,7 @@ export class PlayedReplica {
       },
     );
     disk.run();
-    if (opened?.ok !== true) throw new Error("the replica was to open");
+    if (opened?.ok !== true) throw new Error("expected the replica to open");
     const bounds: ReplicaLimits = {
       waitingPollsMax: 10,
       proposedBytesMax: 4 * 1_048_576,
@@ -124,7 +124,7 @@ export class PlayedReplica {
   }
 
   get wall(): WallTimeMs {
-    return wallTime(WALL_BEGAN_MS + this.#nowMs);
+    return wallTime(WALL_START_MS + this.#nowMs);
   }
 
   /** The index of the last log entry. */
@@ -136,10 +136,11 @@ export class PlayedReplica {
   run(): void {
     for (let isBusy = true; isBusy; ) {
       if (!this.isDiskStuck) this.disk.run();
-      for (const task of this.#turn.splice(0)) task();
+      for (const task of this.#deferred.splice(0)) task();
       const hasMore = this.replica.run(this.now, this.wall);
-      if (!hasMore && this.replica.raft.hasReady()) throw new Error("it left something undone");
-      isBusy = hasMore || this.#turn.length > 0 || (!this.isDiskStuck && this.disk.pending > 0);
+      if (!hasMore && this.replica.raft.hasReady())
+        throw new Error("run returned false with work remaining");
+      isBusy = hasMore || this.#deferred.length > 0 || (!this.isDiskStuck && this.disk.pending > 0);
     }
   }
 
@@ -185,8 +186,8 @@ export class PlayedReplica {
   agree(peers: readonly NodeId[] = this.others, times: Partial<Times> = {}): void {
     while (this.sent.length > 0) {
       for (const { message } of this.sent.splice(0)) {
-        const answer = peers.includes(message.to) ? this.#agreementWith(message) : undefined;
-        if (answer !== undefined) this.hear(answer, times);
+        const response = peers.includes(message.to) ? this.#acknowledgementOf(message) : undefined;
+        if (response !== undefined) this.hear(response, times);
       }
     }
   }
@@ -197,7 +198,7 @@ export class PlayedReplica {
       this.agree(peers);
       return this.replica.isLeader;
     };
-    if (!this.pass(5_000, isLeading)) throw new Error("it was to be elected");
+    if (!this.pass(5_000, isLeading)) throw new Error("expected the replica to be elected");
   }
 
   /** Advances the clock while `peers` acknowledge everything. */
@@ -210,22 +211,22 @@ export class PlayedReplica {
 
   /** Simulates the restart of a peer that has the whole log. */
   restart(peer: NodeId, boot: number): void {
-    this.#starts.set(peer, { boot, bootLastIndex: this.replica.raft.lastIndex });
+    this.#boots.set(peer, { boot, bootLastIndex: this.replica.raft.lastIndex });
   }
 
   /** Submits a request and returns its ticket and the array that collects its replies. */
   ask(request: EngineRequest): { readonly replies: readonly EngineReply[]; ticket: Ticket } {
     const replies: EngineReply[] = [];
-    const reply = (said: EngineReply): void => void replies.push(said);
+    const reply = (response: EngineReply): void => void replies.push(response);
     const ticket: Ticket = { reply, cancelled: false, origin: 0, receive: 0 };
     this.replica.submit(ticket, request);
     this.run();
     return { replies, ticket };
   }
 
-  #agreementWith(message: RaftMessage): RaftMessage | undefined {
+  #acknowledgementOf(message: RaftMessage): RaftMessage | undefined {
     const { from: to, to: from } = message;
-    const start = this.#starts.get(from) ?? { boot: 5, bootLastIndex: logIndex(0) };
+    const start = this.#boots.get(from) ?? { boot: 5, bootLastIndex: logIndex(0) };
     const identity = { incarnation: incarnation(1), ...start };
     const about = { from, to, term: message.term, identity };
     switch (message.kind) {
@@ -245,7 +246,7 @@ export class PlayedReplica {
   }
 
   #outside(): ReplicaOutside {
-    const later = (task: () => void): void => void this.#turn.push(task);
+    const later = (task: () => void): void => void this.#deferred.push(task);
     const store = this.storage.group(GROUP);
     return {
       readAnswer: new AnswerRoom().reader(store),
@@ -257,7 +258,7 @@ export class PlayedReplica {
         this.sent.push({ message, times: { clusterTime, reckoned } }),
       sendSnapshot: (to, message) => this.snapshots.push({ to, message }),
       sendHash: (index) => this.log.push(`hash of ${index}`),
-      sendAges: (to, { kind }) => this.log.push(`${kind} ages to ${to}`),
+      sendAges: (to, { kind }) => this.log.push(`dedup ${kind} to ${to}`),
       later,
       keepAnchor: (_anchor, done) => {
         this.log.push("anchor");

@@ -55,7 +55,8 @@ export class HandLog {
       maxBytes: 1_000_000,
     });
     const outcome = must(this.write(command)[0], "an outcome");
-    if (outcome.kind !== "granted") throw new Error(`the receive was ${outcome.kind}`);
+    if (outcome.kind !== "granted")
+      throw new Error(`expected a grant, but the outcome was ${outcome.kind}`);
     return outcome;
   }
 }

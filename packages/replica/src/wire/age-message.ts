@@ -34,8 +34,8 @@ export type AgeMessage =
       readonly records: Uint8Array;
     };
 
-const WHICH = 1;
-const AGES = 2;
+const LIST = 1;
+const GENERATIONS = 2;
 const WANT = 3;
 const CHUNK = 4;
 const KINDS: readonly (ArchivedGeneration["of"] | undefined)[] = [undefined, "calls", "keys"];
@@ -45,12 +45,12 @@ export function encodeAgeMessage(message: AgeMessage): Uint8Array {
   const writer = new ByteWriter();
   switch (message.kind) {
     case "which":
-      writer.u8(WHICH);
+      writer.u8(LIST);
       break;
     case "ages":
-      writer.u8(AGES);
+      writer.u8(GENERATIONS);
       for (const age of message.ages) {
-        writeName(writer, age);
+        writeId(writer, age);
         writer.u48(age.endedAt);
         writer.u16(age.chunks);
       }
@@ -58,7 +58,7 @@ export function encodeAgeMessage(message: AgeMessage): Uint8Array {
     case "want":
     case "chunk":
       writer.u8(message.kind === "want" ? WANT : CHUNK);
-      writeName(writer, message.age);
+      writeId(writer, message.age);
       writer.u16(message.chunk);
       if (message.kind === "chunk") writer.raw(message.records);
       break;
@@ -70,27 +70,27 @@ export function encodeAgeMessage(message: AgeMessage): Uint8Array {
 export function decodeAgeMessage(bytes: Uint8Array): AgeMessage | undefined {
   const reader = new ByteReader(bytes);
   switch (reader.u8()) {
-    case WHICH:
+    case LIST:
       return reader.ok && reader.remaining === 0 ? { kind: "which" } : undefined;
-    case AGES: {
+    case GENERATIONS: {
       const ages: AgeOutline[] = [];
       while (reader.remaining > 0 && reader.ok) {
-        const name = readName(reader);
+        const id = readId(reader);
         const endedAt = reader.u48();
         const chunks = reader.u16();
-        if (name === undefined) return undefined;
-        ages.push({ ...name, endedAt, chunks });
+        if (id === undefined) return undefined;
+        ages.push({ ...id, endedAt, chunks });
       }
       return reader.ok ? { kind: "ages", ages } : undefined;
     }
     case WANT: {
-      const age = readName(reader);
+      const age = readId(reader);
       const chunk = reader.u16();
       if (age === undefined || !reader.ok || reader.remaining > 0) return undefined;
       return { kind: "want", age, chunk };
     }
     case CHUNK: {
-      const age = readName(reader);
+      const age = readId(reader);
       const chunk = reader.u16();
       const records = reader.raw(reader.remaining);
       return age === undefined || !reader.ok ? undefined : { kind: "chunk", age, chunk, records };
@@ -100,12 +100,12 @@ export function decodeAgeMessage(bytes: Uint8Array): AgeMessage | undefined {
   }
 }
 
-function writeName(writer: ByteWriter, { of, startedAt }: AgeName): void {
+function writeId(writer: ByteWriter, { of, startedAt }: AgeName): void {
   writer.u8(KINDS.indexOf(of));
   writer.u48(startedAt);
 }
 
-function readName(reader: ByteReader): AgeName | undefined {
+function readId(reader: ByteReader): AgeName | undefined {
   const of = KINDS[reader.u8()];
   const startedAt = reader.u48();
   return of === undefined ? undefined : { of, startedAt };

@@ -17,7 +17,7 @@ export type CopyMessage =
 
 const ENTRY = 1;
 const BODY = 2;
-const GIVEN = 3;
+const DATA = 3;
 const NONE = 4;
 const LOST = 5;
 
@@ -26,11 +26,11 @@ export function encodeCopyMessage(message: CopyMessage): Uint8Array {
   const writer = new ByteWriter();
   if (message.kind === "answer") {
     const { lent } = message;
-    const given = lent instanceof Uint8Array ? lent : undefined;
-    if (given !== undefined) writer.u8(GIVEN);
+    const data = lent instanceof Uint8Array ? lent : undefined;
+    if (data !== undefined) writer.u8(DATA);
     else writer.u8(lent === "lost" ? LOST : NONE);
     writer.u53(message.serial);
-    if (given !== undefined) writer.raw(given);
+    if (data !== undefined) writer.raw(data);
     return writer.take();
   }
   const { wanted, serial } = message;
@@ -49,9 +49,9 @@ export function decodeCopyMessage(bytes: Uint8Array): CopyMessage | undefined {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();
   const serial = reader.u53();
-  if (kind === GIVEN) {
-    const given = reader.raw(reader.remaining);
-    return reader.ok ? { kind: "answer", serial, lent: given } : undefined;
+  if (kind === DATA) {
+    const data = reader.raw(reader.remaining);
+    return reader.ok ? { kind: "answer", serial, lent: data } : undefined;
   }
   let message: CopyMessage | undefined;
   if (kind === NONE) message = { kind: "answer", serial, lent: undefined };

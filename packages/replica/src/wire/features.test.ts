@@ -8,7 +8,7 @@ import { newerSnapshotKind } from "./snapshot-message.ts";
 
 const [two, three] = [nodeId(2), nodeId(3)];
 
-test("a peer understands what it said, as long as its connection lasts", () => {
+test("a peer supports the features it reported until its connection closes", () => {
   const features = new PeerFeatures(() => undefined);
   expect(features.understands(two, "repair")).toBe(false);
   features.told(two, ["repair", "of a later version"]);
@@ -21,7 +21,7 @@ test("a peer understands what it said, as long as its connection lasts", () => {
   expect(features.understands(three, "repair")).toBe(true);
 });
 
-test("what a newer peer sends is named once a connection, not taken for garbage", () => {
+test("an unknown message kind from a peer is reported once per connection", () => {
   const lines: string[] = [];
   const features = new PeerFeatures((peer, what) => lines.push(`${peer} ${what}`));
   for (const peer of [two, two, three]) features.unread(peer, "frames of kind 10");
@@ -31,7 +31,7 @@ test("what a newer peer sends is named once a connection, not taken for garbage"
   expect(lines).toHaveLength(3);
 });
 
-test("kinds of later versions are told from what is no message", () => {
+test("message kinds from newer versions are distinguished from malformed messages", () => {
   expect(decodeFrame(new Uint8Array([200, 1, 2]))).toBeUndefined();
   expect(newerFrameKind(new Uint8Array([200, 1, 2]))).toBe(200);
   for (const garbage of [[0, 1, 2], [4], []]) {
@@ -44,7 +44,7 @@ test("kinds of later versions are told from what is no message", () => {
   expect(newerSnapshotKind(new Uint8Array([5]))).toBeUndefined();
 });
 
-test("a features frame may grow: what follows its names belongs to later versions", () => {
+test("a features frame decodes with trailing bytes or without its optional fields", () => {
   const names = ["repair", "x".repeat(100)];
   const members = [{ id: two, address: "10.0.0.2:9325" }];
   const frame = { kind: "features", names, members, about: "a disk" } as const;

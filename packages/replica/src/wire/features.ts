@@ -56,8 +56,8 @@ export const FEATURES_MAX = 1_000;
 
 /** The features that each connected peer has reported. */
 export class PeerFeatures {
-  readonly #named = new Map<NodeId, ReadonlySet<string>>();
-  readonly #unread = new Set<string>();
+  readonly #features = new Map<NodeId, ReadonlySet<string>>();
+  readonly #warned = new Set<string>();
   readonly #warn: (peer: NodeId, what: string) => void;
 
   /** `warn` is called for the first message of each unknown kind from a peer. */
@@ -67,18 +67,18 @@ export class PeerFeatures {
 
   /** Records a peer's features, which may include unknown ones from a newer version. */
   told(peer: NodeId, names: readonly string[]): void {
-    this.#named.set(peer, new Set(names));
+    this.#features.set(peer, new Set(names));
   }
 
   /** Forgets a disconnected peer's features, because it may return as a different version, even an older one. */
   forget(peer: NodeId): void {
-    this.#named.delete(peer);
-    for (const key of this.#unread) if (key.startsWith(`${peer} `)) this.#unread.delete(key);
+    this.#features.delete(peer);
+    for (const key of this.#warned) if (key.startsWith(`${peer} `)) this.#warned.delete(key);
   }
 
   /** Returns true if the process currently running as `peer` has reported the feature. */
   understands(peer: NodeId, feature: string): boolean {
-    return this.#named.get(peer)?.has(feature) === true;
+    return this.#features.get(peer)?.has(feature) === true;
   }
 
   /** Returns true if all `peers` support the feature, as required for formats that every node reads. */
@@ -89,8 +89,8 @@ export class PeerFeatures {
   /** Warns, once per connection and kind, that a peer sent a message of an unknown kind. */
   unread(peer: NodeId, what: string): void {
     const key = `${peer} ${what}`;
-    if (this.#unread.has(key)) return;
-    this.#unread.add(key);
+    if (this.#warned.has(key)) return;
+    this.#warned.add(key);
     this.#warn(peer, what);
   }
 }

@@ -111,14 +111,14 @@ const HASH = 7;
 const STATUS = 8;
 const FEATURES = 9;
 const CONDITIONS = 10;
-const COPY = 11;
-const AGES = 12;
-const KNOWN = 13;
-const CARRIERS = { snapshot: SNAPSHOT, copy: COPY, ages: AGES } as const;
+const REPAIR = 11;
+const DEDUP = 12;
+const TRACED_REQUEST = 13;
+const CARRIERS = { snapshot: SNAPSHOT, copy: REPAIR, ages: DEDUP } as const;
 const FROM_LEADER = 1;
-const RECKONED = 2;
+const ESTIMATED = 2;
 /** Older versions write their remaining wait time, which is always lower, into this field, and never read it. */
-const TERMS_SENT = 0x8000_0000;
+const HAS_PRECONDITION = 0x8000_0000;
 const ROLES: readonly NodeRole[] = [
   "leader",
   "follower",
@@ -149,9 +149,9 @@ export function raftFrame(packets: readonly OutgoingPacket[]): Uint8Array[] {
   return chunks;
 }
 
-function timeFlagOf({ clusterTime: told, reckoned }: OutgoingPacket): number {
-  if (told !== undefined) return FROM_LEADER;
-  return reckoned === undefined ? 0 : RECKONED;
+function timeFlagOf({ clusterTime: leaderTime, reckoned }: OutgoingPacket): number {
+  if (leaderTime !== undefined) return FROM_LEADER;
+  return reckoned === undefined ? 0 : ESTIMATED;
 }
 
 /** Encodes any frame except `raft` as chunks. */
@@ -161,12 +161,12 @@ export function controlFrame(frame: Exclude<Frame, { kind: "raft" }>): Uint8Arra
     case "request":
       if (frame.callId === undefined) head.u8(REQUEST);
       else {
-        head.u8(KNOWN);
+        head.u8(TRACED_REQUEST);
         head.text(frame.callId);
       }
       head.u53(frame.serial);
       head.u16(frame.group);
-      head.u32(frame.terms === undefined ? 0 : TERMS_SENT + frame.terms);
+      head.u32(frame.terms === undefined ? 0 : HAS_PRECONDITION + frame.terms);
       return [head.take(), frame.request];
     case "reply":
       head.u8(REPLY);
@@ -227,7 +227,7 @@ export function decodeFrame(bytes: Uint8Array): Frame | undefined {
       return decodeRaft(reader);
     case REQUEST:
       return decodeRequestOf(reader);
-    case KNOWN:
+    case TRACED_REQUEST:
       return decodeRequestOf(reader, reader.text());
     case REPLY: {
       const serial = reader.u53();
@@ -246,9 +246,9 @@ export function decodeFrame(bytes: Uint8Array): Frame | undefined {
     }
     case SNAPSHOT:
       return decodeCarrier(reader, "snapshot");
-    case COPY:
+    case REPAIR:
       return decodeCarrier(reader, "copy");
-    case AGES:
+    case DEDUP:
       return decodeCarrier(reader, "ages");
     case HASH: {
       const group = reader.u16();
@@ -280,7 +280,7 @@ export function decodeFrame(bytes: Uint8Array): Frame | undefined {
 /** Returns the frame's kind if it is from a newer version. */
 export function newerFrameKind(bytes: Uint8Array): number | undefined {
   const kind = new ByteReader(bytes).u8();
-  return kind > KNOWN ? kind : undefined;
+  return kind > TRACED_REQUEST ? kind : undefined;
 }
 
 function decodeRequestOf(reader: ByteReader, callId?: string): Frame | undefined {
@@ -289,9 +289,9 @@ function decodeRequestOf(reader: ByteReader, callId?: string): Frame | undefined
   const word = reader.u32();
   const request = reader.raw(reader.remaining);
   if (!reader.ok) return undefined;
-  const terms = word >= TERMS_SENT ? word - TERMS_SENT : undefined;
-  const known = callId === undefined ? {} : { callId };
-  return { kind: "request", serial, group: groupId(group), terms, ...known, request };
+  const terms = word >= HAS_PRECONDITION ? word - HAS_PRECONDITION : undefined;
+  const trace = callId === undefined ? {} : { callId };
+  return { kind: "request", serial, group: groupId(group), terms, ...trace, request };
 }
 
 /** Decodes a frame that only wraps a message between a group's replicas. */
@@ -334,7 +334,7 @@ function decodeRaft(reader: ByteReader): Frame | undefined {
     packets.push({
       group: groupId(group),
       clusterTime: (flags & FROM_LEADER) === 0 ? undefined : clusterTime(time),
-      reckoned: flags === RECKONED ? clusterTime(time) : undefined,
+      reckoned: flags === ESTIMATED ? clusterTime(time) : undefined,
       message,
     });
   }

@@ -132,7 +132,7 @@ const SNAPSHOTS: Pinned<SnapshotMessage> = [
   ["05070707070707070707070707070707", { kind: "gone", id: id16 }],
 ];
 
-const COPIES: Pinned<CopyMessage> = [
+const REPAIR_MESSAGES: Pinned<CopyMessage> = [
   [
     "01010000000000000002000000000000",
     { kind: "ask", serial: 1, wanted: { kind: "entry", entry: logIndex(2), length: 3, crc: 4 } },
@@ -148,7 +148,7 @@ const COPIES: Pinned<CopyMessage> = [
 
 const CALLS = { of: "calls", startedAt: 60_000 } as const;
 const KEYS = { of: "keys", startedAt: 60_001 } as const;
-const AGES: Pinned<AgeMessage> = [
+const DEDUP_MESSAGES: Pinned<AgeMessage> = [
   ["01", { kind: "which" }],
   [
     "020160ea000000000900000000000300",
@@ -180,42 +180,42 @@ const META: GroupMeta = {
 };
 
 const SNAPSHOT = { encode: encodeSnapshotMessage, decode: decodeSnapshotMessage };
-const COPY = { encode: encodeCopyMessage, decode: decodeCopyMessage };
-const AGE = { encode: encodeAgeMessage, decode: decodeAgeMessage };
+const REPAIR = { encode: encodeCopyMessage, decode: decodeCopyMessage };
+const DEDUP = { encode: encodeAgeMessage, decode: decodeAgeMessage };
 const GROUP_META = { encode: encodeGroupMeta, decode: decodeGroupMeta };
 
 pin("a frame", FRAME, FRAMES);
 pin("a request", { encode: encodeRequest, decode: decodeRequest }, REQUESTS);
-pin("a word about snapshots", SNAPSHOT, SNAPSHOTS);
-pin("a word about copies", COPY, COPIES);
-pin("a word about earlier requests", AGE, AGES);
-pin("a group's members", GROUP_META, [["01010000000000000004000000020001", META]]);
+pin("a snapshot message", SNAPSHOT, SNAPSHOTS);
+pin("a repair message", REPAIR, REPAIR_MESSAGES);
+pin("a deduplication sync message", DEDUP, DEDUP_MESSAGES);
+pin("group metadata", GROUP_META, [["01010000000000000004000000020001", META]]);
 
-test("what a frame's place has no meaning for is refused", () => {
+test("a message with an invalid enum value is rejected", () => {
   const request = { encode: encodeRequest, decode: decodeRequest };
-  const figures = { search: "", names: [], sort: "name", descending: true, offset: 0 } as const;
+  const stats = { search: "", names: [], sort: "name", descending: true, offset: 0 } as const;
   const peek = { queueId: queueId(1), order: "all", after: 0, limit: 1, bodyBytes: 0 } as const;
   const status = { term: term(7), applied: logIndex(8), clientUrl: "u" };
-  const asked = { kind: "entry", entry: logIndex(2), length: 3, crc: 4 } as const;
+  const entry = { kind: "entry", entry: logIndex(2), length: 3, crc: 4 } as const;
   expectRefused(FRAME, { kind: "greet", state: "new", term: term(4) }, 1);
   expectRefused(FRAME, { kind: "status", role: "leader", ...status }, 1);
   expectRefused(request, { kind: "look", question: { kind: "peek", ...peek } }, 8);
-  expectRefused(request, { kind: "look", question: { kind: "figures", ...figures, limit: 1 } }, 5);
-  expectRefused(AGE, { kind: "ages", ages: [{ ...CALLS, endedAt: 9, chunks: 3 }] }, 1);
-  expectRefused(AGE, { kind: "want", age: CALLS, chunk: 1 }, 1, 0);
-  expectRefused(AGE, { kind: "chunk", age: CALLS, chunk: 1, records: data }, 1);
-  expectRefused(COPY, { kind: "ask", serial: 1, wanted: asked }, 0, 6);
+  expectRefused(request, { kind: "look", question: { kind: "figures", ...stats, limit: 1 } }, 5);
+  expectRefused(DEDUP, { kind: "ages", ages: [{ ...CALLS, endedAt: 9, chunks: 3 }] }, 1);
+  expectRefused(DEDUP, { kind: "want", age: CALLS, chunk: 1 }, 1, 0);
+  expectRefused(DEDUP, { kind: "chunk", age: CALLS, chunk: 1, records: data }, 1);
+  expectRefused(REPAIR, { kind: "ask", serial: 1, wanted: entry }, 0, 6);
   expectRefused(GROUP_META, META, 21);
 });
 
-test("more features than there may be are refused before they take memory", () => {
+test("a features frame with more than 1,000 names is rejected", () => {
   const names = Array.from({ length: 1_001 }, (_, i) => `${i}`);
   const features = { kind: "features", members: [], about: "" } as const;
   expect(FRAME.decode(FRAME.encode({ ...features, names: names.slice(1) }))).toBeDefined();
   expect(FRAME.decode(FRAME.encode({ ...features, names }))).toBeUndefined();
 });
 
-test("raft's messages of several groups share a frame, each with what its sender knows of time", () => {
+test("Raft messages of several groups share a frame, each with its own time field", () => {
   const message = Uint8Array.of(9);
   const untimed = { clusterTime: undefined, reckoned: undefined, message };
   const packets = [
@@ -235,7 +235,7 @@ test("raft's messages of several groups share a frame, each with what its sender
   }
 });
 
-test("a frame that can't be made leaves nothing in the next", () => {
+test("an encoding error leaves no bytes in the next frame", () => {
   const cancel = { kind: "cancel", serial: 3 } as const;
   const packet = { group: groupId(1), clusterTime: undefined, reckoned: undefined, message: data };
   const expected = [joined(controlFrame(cancel)), joined(raft([packet]))];
@@ -245,7 +245,7 @@ test("a frame that can't be made leaves nothing in the next", () => {
   }
 });
 
-test("a group's members of a later version are told from what is none", () => {
+test("group metadata of a newer version is distinguished from malformed bytes", () => {
   const bytes = encodeGroupMeta(META);
   expect(newerGroupMeta(bytes)).toBeUndefined();
   expect(newerGroupMeta(new Uint8Array(0))).toBeUndefined();

@@ -19,44 +19,44 @@ import {
 
 const PEEK = 1;
 const EXPLAIN = 2;
-const FIGURES = 3;
+const STATS = 3;
 
 /** Encodes an inspection query. */
-export function encodeQuestion(writer: ByteWriter, question: LookQuestion): void {
-  switch (question.kind) {
+export function encodeQuestion(writer: ByteWriter, query: LookQuestion): void {
+  switch (query.kind) {
     case "peek":
       writer.u8(PEEK);
-      writer.u48(question.queueId);
-      writer.u8(PEEK_ORDERS.indexOf(question.order));
-      writer.u48(question.after);
-      writer.u16(question.limit);
-      writer.u32(question.bodyBytes);
+      writer.u48(query.queueId);
+      writer.u8(PEEK_ORDERS.indexOf(query.order));
+      writer.u48(query.after);
+      writer.u16(query.limit);
+      writer.u32(query.bodyBytes);
       return;
     case "explain":
       writer.u8(EXPLAIN);
-      writer.u48(question.queueId);
-      writer.raw(question.id);
+      writer.u48(query.queueId);
+      writer.raw(query.id);
       return;
     case "figures":
-      writer.u8(FIGURES);
-      writer.text(question.search);
-      writer.u16(question.names.length);
-      for (const name of question.names) writer.text(name);
-      writer.u8(FIGURE_SORTS.indexOf(question.sort));
-      writer.u8(question.descending ? 1 : 0);
-      writer.u32(question.offset);
-      writer.u16(question.limit);
+      writer.u8(STATS);
+      writer.text(query.search);
+      writer.u16(query.names.length);
+      for (const name of query.names) writer.text(name);
+      writer.u8(FIGURE_SORTS.indexOf(query.sort));
+      writer.u8(query.descending ? 1 : 0);
+      writer.u32(query.offset);
+      writer.u16(query.limit);
       return;
   }
 }
 
 /** Decodes a query. Returns undefined if the bytes are malformed. */
 export function decodeQuestion(reader: ByteReader): LookQuestion | undefined {
-  const question = readQuestion(reader);
-  return reader.ok && reader.remaining === 0 ? question : undefined;
+  const query = readQuery(reader);
+  return reader.ok && reader.remaining === 0 ? query : undefined;
 }
 
-function readQuestion(reader: ByteReader): LookQuestion | undefined {
+function readQuery(reader: ByteReader): LookQuestion | undefined {
   switch (reader.u8()) {
     case PEEK: {
       const id = readId(reader);
@@ -72,7 +72,7 @@ function readQuestion(reader: ByteReader): LookQuestion | undefined {
       const bytes = reader.raw(MESSAGE_ID_BYTES).slice();
       return id === undefined ? undefined : { kind: "explain", queueId: id, id: bytes };
     }
-    case FIGURES: {
+    case STATS: {
       const search = reader.text();
       const names = readList(reader, (each) => each.text());
       const sort = FIGURE_SORTS[reader.u8()];
@@ -90,25 +90,25 @@ function readQuestion(reader: ByteReader): LookQuestion | undefined {
 const NO_QUEUE = 0;
 
 /** Encodes the result of an inspection query. */
-export function encodeAnswer(writer: ByteWriter, answer: LookAnswer): void {
-  switch (answer.kind) {
+export function encodeAnswer(writer: ByteWriter, result: LookAnswer): void {
+  switch (result.kind) {
     case "no-queue":
       writer.u8(NO_QUEUE);
       return;
     case "peeked":
       writer.u8(PEEK);
-      writer.u48(answer.nextAfter ?? 0);
-      writer.u16(answer.messages.length);
-      for (const message of answer.messages) writeMessage(writer, message);
+      writer.u48(result.nextAfter ?? 0);
+      writer.u16(result.messages.length);
+      for (const message of result.messages) writeMessage(writer, message);
       return;
     case "explained": {
-      const { why, message, blocker } = answer;
+      const { why, message, blocker } = result;
       writer.u8(EXPLAIN);
       writer.u48(why.deadLetterQueue ?? 0);
       writer.u48(why.ahead);
       writer.u8(flagsOf([why.isAheadInGroups, why.isNoisy, why.isFull]));
-      writer.u32(answer.waiting);
-      writer.u48(answer.askedAgoMs === undefined ? 0 : Math.floor(answer.askedAgoMs) + 1);
+      writer.u32(result.waiting);
+      writer.u48(result.askedAgoMs === undefined ? 0 : Math.floor(result.askedAgoMs) + 1);
       writer.u8(message === undefined ? 0 : 1);
       if (message !== undefined) writeMessage(writer, message);
       writer.u8(blocker === undefined ? 0 : 1);
@@ -116,16 +116,16 @@ export function encodeAnswer(writer: ByteWriter, answer: LookAnswer): void {
       return;
     }
     case "figures":
-      writer.u8(FIGURES);
-      writer.u32(answer.found);
-      writer.u32(answer.queueCount);
-      writeFigures(writer, answer.total);
-      writer.u16(answer.queues.length);
-      for (const queue of answer.queues) {
+      writer.u8(STATS);
+      writer.u32(result.found);
+      writer.u32(result.queueCount);
+      writeStats(writer, result.total);
+      writer.u16(result.queues.length);
+      for (const queue of result.queues) {
         writer.u48(queue.id);
         writer.text(queue.name);
         writer.u48(queue.deadLetterQueue);
-        writeFigures(writer, queue);
+        writeStats(writer, queue);
       }
       return;
   }
@@ -145,15 +145,15 @@ export function decodeAnswer(reader: ByteReader): LookAnswer | undefined {
     }
     case EXPLAIN:
       return readExplained(reader);
-    case FIGURES: {
+    case STATS: {
       const found = reader.u32();
       const queueCount = reader.u32();
-      const total = readFigures(reader);
+      const total = readStats(reader);
       const queues = readList(reader, (each): SeenQueue | undefined => {
         const id = readId(each);
         const name = each.text();
         const deadLetterQueue = readId(each) ?? 0;
-        return id && { id, name, deadLetterQueue, ...readFigures(each) };
+        return id && { id, name, deadLetterQueue, ...readStats(each) };
       });
       return queues && { kind: "figures", queues, found, total, queueCount };
     }
@@ -163,22 +163,22 @@ export function decodeAnswer(reader: ByteReader): LookAnswer | undefined {
 }
 
 function readExplained(reader: ByteReader): LookAnswer | undefined {
-  const letters = reader.u48();
+  const deadLetterId = reader.u48();
   const ahead = reader.u48();
   const flags = reader.u8();
   const waiting = reader.u32();
-  const asked = reader.u48();
+  const lastReceive = reader.u48();
   const message = reader.u8() === 0 ? undefined : readMessage(reader);
   const blocker = reader.u8() === 0 ? undefined : readView(reader);
   if (!reader.ok) return undefined;
   const why = {
-    deadLetterQueue: letters === 0 ? undefined : queueId(letters),
+    deadLetterQueue: deadLetterId === 0 ? undefined : queueId(deadLetterId),
     ahead,
     isAheadInGroups: (flags & 1) !== 0,
     isNoisy: (flags & 2) !== 0,
     isFull: (flags & 4) !== 0,
   };
-  const askedAgoMs = asked === 0 ? undefined : asked - 1;
+  const askedAgoMs = lastReceive === 0 ? undefined : lastReceive - 1;
   return { kind: "explained", why, message, blocker, waiting, askedAgoMs };
 }
 
@@ -257,21 +257,21 @@ function readView(reader: ByteReader): SeenMessage["view"] | undefined {
   };
 }
 
-type Figures = Extract<LookAnswer, { kind: "figures" }>["total"];
+type Stats = Extract<LookAnswer, { kind: "figures" }>["total"];
 
-function writeFigures(writer: ByteWriter, figures: Figures): void {
-  writer.u48(figures.available);
-  writer.u48(figures.inFlight);
-  writer.u48(figures.delayed);
+function writeStats(writer: ByteWriter, stats: Stats): void {
+  writer.u48(stats.available);
+  writer.u48(stats.inFlight);
+  writer.u48(stats.delayed);
   // The time is negative for a message that was moved here from before this cluster's time began.
-  writer.u48(figures.oldestSecond === undefined ? 0 : Math.max(0, figures.oldestSecond) + 1);
-  writer.u48(figures.sent);
-  writer.u48(figures.received);
-  writer.u48(figures.deleted);
-  writer.u32(figures.waiting);
+  writer.u48(stats.oldestSecond === undefined ? 0 : Math.max(0, stats.oldestSecond) + 1);
+  writer.u48(stats.sent);
+  writer.u48(stats.received);
+  writer.u48(stats.deleted);
+  writer.u32(stats.waiting);
 }
 
-function readFigures(reader: ByteReader): Figures {
+function readStats(reader: ByteReader): Stats {
   const available = reader.u48();
   const inFlight = reader.u48();
   const delayed = reader.u48();

@@ -6,7 +6,7 @@ import { queueId, sequence, sessionId, TASK_ID_BYTES } from "@kqueuey/queue";
 
 type Plain = Exclude<Outcome, GrantedOutcome>;
 
-const REFUSED = 1;
+const REJECTED = 1;
 const SENT = 2;
 const SETTLED = 3;
 const DONE = 4;
@@ -15,7 +15,7 @@ const SESSION = 6;
 const ACCEPTED = 7;
 const MOVE = 8;
 /** A flag of a `sent` outcome: the sequence number of each message follows. */
-const EACH = 2;
+const HAS_SEQUENCES = 2;
 const REASONS: readonly RejectionReason[] = [
   "queue-not-found",
   "session-expired",
@@ -38,7 +38,7 @@ const STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
 export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
   switch (outcome.kind) {
     case "refused":
-      writer.u8(REFUSED);
+      writer.u8(REJECTED);
       writer.u8(REASONS.indexOf(outcome.reason));
       return;
     case "sent":
@@ -46,7 +46,7 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
       writer.u48(outcome.queueId);
       writer.u48(outcome.firstSequence);
       writer.u16(outcome.count);
-      writer.u8((outcome.replayed ? 1 : 0) | (outcome.sequences === undefined ? 0 : EACH));
+      writer.u8((outcome.replayed ? 1 : 0) | (outcome.sequences === undefined ? 0 : HAS_SEQUENCES));
       for (const number of outcome.sequences ?? []) writer.u48(number);
       return;
     case "settled":
@@ -90,7 +90,7 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
 /** Decodes an outcome. Returns undefined if the bytes are malformed. */
 export function decodeOutcome(reader: ByteReader): Plain | undefined {
   switch (reader.u8()) {
-    case REFUSED: {
+    case REJECTED: {
       const reason = REASONS[reader.u8()];
       return reason === undefined ? undefined : { kind: "refused", reason };
     }
@@ -98,8 +98,8 @@ export function decodeOutcome(reader: ByteReader): Plain | undefined {
       const [id, first, count] = [reader.u48(), reader.u48(), reader.u16()];
       if (!reader.ok || id === 0 || first === 0) return undefined;
       const flags = reader.u8();
-      const hasEach = (flags & EACH) !== 0;
-      const each = hasEach ? { sequences: readSequences(reader, count) } : {};
+      const hasSequences = (flags & HAS_SEQUENCES) !== 0;
+      const each = hasSequences ? { sequences: readSequences(reader, count) } : {};
       if (!reader.ok) return undefined;
       const sent = { kind: "sent", queueId: queueId(id), firstSequence: sequence(first) } as const;
       return { count, replayed: (flags & 1) === 1, ...sent, ...each };

@@ -78,8 +78,8 @@ function bytesOf(message: RaftMessage): Uint8Array {
   return Uint8Array.from(Buffer.concat(encodeRaftMessage(message)));
 }
 
-describe("Raft messages as bytes", () => {
-  test("every kind comes back as it was", () => {
+describe("the Raft message encoding", () => {
+  test("every kind of Raft message survives a round trip", () => {
     const random = new Prng(1);
     for (let round = 0; round < 60; round++) {
       for (const message of randomMessages(random)) {
@@ -88,7 +88,7 @@ describe("Raft messages as bytes", () => {
     }
   });
 
-  test("large data is sent from where it is, between what is not", () => {
+  test("entry data of 4,096 bytes or more is sent without copying", () => {
     const sizes = [10, 5_000, 4_096, 0, 4_095, 9_000, 3];
     const entries = sizes.map((size, i): Entry => {
       const data = new Uint8Array(size).fill(i + 1);
@@ -105,7 +105,7 @@ describe("Raft messages as bytes", () => {
     expect(endsLarge.map((chunk) => chunk.length)).toEqual([expect.any(Number), 5_000]);
   });
 
-  test("the layout of version 1 does not change", () => {
+  test("the version 1 layout of Raft messages is stable", () => {
     const head = { from: nodeId(1), to: nodeId(2), term: term(300) };
     const identity = { incarnation: incarnation(1), boot: 200, bootLastIndex: logIndex(5) };
     const data = new Uint8Array([0xaa, 0xbb]);
@@ -128,7 +128,7 @@ describe("Raft messages as bytes", () => {
     expect(toHex(bytesOf(accepted))).toBe("0601000200ac020801c80105");
   });
 
-  test("cut, lengthened or garbled bytes give undefined or a message, and never throw", () => {
+  test("truncated or extended Raft messages are rejected, and corrupt ones never throw", () => {
     const random = new Prng(2);
     for (let round = 0; round < 50; round++) {
       for (const message of randomMessages(random)) {
@@ -147,7 +147,7 @@ describe("Raft messages as bytes", () => {
     }
   });
 
-  test("random bytes never throw", () => {
+  test("decoding random bytes never throws", () => {
     const random = new Prng(3);
     for (let round = 0; round < 20_000; round++) {
       const bytes = new Uint8Array(random.between(0, 60)).map(() => random.nextU32() & 0xff);
@@ -156,12 +156,12 @@ describe("Raft messages as bytes", () => {
     }
   });
 
-  test("an append that claims more entries than it has room for is refused before any is made", () => {
+  test("an append with an entry count larger than its data is rejected", () => {
     const bytes = new Uint8Array([5, 1, 0, 2, 0, 1, 0, 0, 0, 0xff, 0xff, 0xff, 0x7f, 0, 0, 0]);
     expect(decodeRaftMessage(bytes)).toBeUndefined();
   });
 
-  test("what is out of range is refused, and what is just inside it is not", () => {
+  test("out-of-range fields are rejected and boundary values are accepted", () => {
     const head = { from: nodeId(1), to: nodeId(1), term: term(1) };
     const beat = { kind: "heartbeat", ...head, round: 0 } as const;
     const highest = { ...beat, commit: logIndex(2 ** 52) };
@@ -174,13 +174,13 @@ describe("Raft messages as bytes", () => {
       boot: 1,
     } as const;
     expect(decodeRaftMessage(bytesOf(last))).toEqual(last);
-    const refused = [
+    const invalid = [
       [11, 1, 0, 1, 0, 1, 0x80, 0x80, 0x80, 0x80, 0x10, 1], // an incarnation of 2^32
       [10, 0, 0, 1, 0, 1], // sender 0
       [10, 1, 0, 0, 0, 1], // recipient 0
       [2, 1, 0, 1, 0, 1, 2, 1, 1, 1], // an invalid granted flag
       [5, 1, 0, 1, 0, 1, 0, 0, 0, 1, 9, 0, 0], // an unknown entry kind
     ];
-    for (const bytes of refused) expect(decodeRaftMessage(new Uint8Array(bytes))).toBeUndefined();
+    for (const bytes of invalid) expect(decodeRaftMessage(new Uint8Array(bytes))).toBeUndefined();
   });
 });

@@ -218,14 +218,14 @@ function readBody(reader: ByteReader, tag: number, head: Head): RaftMessage | un
     case TAGS["append-request"]:
       return readAppend(reader, head);
     default:
-      return readAnswer(reader, tag, head);
+      return readOtherBody(reader, tag, head);
   }
 }
 
 /**
  * Decodes the remaining kinds. The hottest one copies the header field by field, because spreads are slow in Node 20.
  */
-function readAnswer(reader: ByteReader, tag: number, head: Head): RaftMessage | undefined {
+function readOtherBody(reader: ByteReader, tag: number, head: Head): RaftMessage | undefined {
   switch (tag) {
     case TAGS["append-accepted"]:
       return {

@@ -126,7 +126,7 @@ const PLAIN = { ...SEEN.view, untilMs: undefined, sourceQueue: undefined, failur
 const COUNTS = { available: 1, inFlight: 2, delayed: 3, sent: 4, received: 5, deleted: 6 };
 const UNKNOWN = { deadLetterQueue: undefined, ahead: 0, isAheadInGroups: false };
 
-const ANSWERS: Pinned<LookAnswer> = [
+const INSPECT_RESULTS: Pinned<LookAnswer> = [
   ["00", { kind: "no-queue" }],
   ["010000000000000000", { kind: "peeked", messages: [], nextAfter: undefined }],
   [
@@ -246,7 +246,9 @@ const ENTRY = { name: "orders", queueId: queueId(1), group: groupId(2), placemen
 
 const REPLIES: Pinned<EngineReply> = [
   ...OUTCOMES.map(([begins, outcome]) => [`01${begins}`, { kind: "outcome", outcome }] as const),
-  ...ANSWERS.map(([begins, answer]) => [`09${begins}`, { kind: "looked", answer }] as const),
+  ...INSPECT_RESULTS.map(
+    ([begins, answer]) => [`09${begins}`, { kind: "looked", answer }] as const,
+  ),
   ["02010000000000000a00000000000100", grantOf(0, {})],
   ["02010000000000010a00000000000300", grantOf(2, { replayed: true })],
   ["02010000000000020a00000000000300", grantOf(2, ORIGINS)],
@@ -287,7 +289,7 @@ const REPLIES: Pinned<EngineReply> = [
 
 pin("a reply", REPLY, REPLIES);
 
-test("what a reply's place has no meaning for is refused", () => {
+test("a reply with an invalid enum value is rejected", () => {
   const reserved = { kind: "reserved", group: groupId(0), placement: 0, state: "active" } as const;
   const outcome = { ...reserved, queueId: queueId(1), created: true, replayed: false };
   const done = { destination: undefined, perSecond: undefined, failure: "none" } as const;
@@ -303,7 +305,7 @@ test("what a reply's place has no meaning for is refused", () => {
   expectRefused(REPLY, { kind: "looked", answer }, 16);
 });
 
-test("more than there may be is refused before it takes memory", () => {
+test("a reply with too many messages, tasks or tags is rejected", () => {
   const failures = Array.from({ length: 1_001 }, () => "");
   const done = { destination: undefined, perSecond: undefined, failure: "none" } as const;
   const tasks = Array.from({ length: 11 }, () => ({
@@ -321,25 +323,25 @@ test("more than there may be is refused before it takes memory", () => {
   tags.set("tag64", "");
   expect(read({ kind: "described", view: { ...VIEW, tags } })).toBeUndefined();
 });
-test("times that are no whole ms, or from before the cluster's began, travel as the nearest that is", () => {
+test("a negative time is encoded as zero and a fractional one is rounded down", () => {
   const total = { ...COUNTS, oldestSecond: -5, waiting: 0 };
-  const figures = { kind: "figures", queues: [], found: 0, total, queueCount: 0 } as const;
-  const answer = REPLY.decode(encodeReply({ kind: "looked", answer: figures }));
+  const stats = { kind: "figures", queues: [], found: 0, total, queueCount: 0 } as const;
+  const answer = REPLY.decode(encodeReply({ kind: "looked", answer: stats }));
   expect(answer).toMatchObject({ answer: { total: { oldestSecond: 0 } } });
   const why = { ...UNKNOWN, isNoisy: false, isFull: false };
   const nothing = { message: undefined, blocker: undefined, waiting: 0 };
   const explained = { kind: "explained", why, ...nothing, askedAgoMs: 7.9 } as const;
-  const told = REPLY.decode(encodeReply({ kind: "looked", answer: explained }));
-  expect(told).toMatchObject({ answer: { askedAgoMs: 7 } });
+  const decoded = REPLY.decode(encodeReply({ kind: "looked", answer: explained }));
+  expect(decoded).toMatchObject({ answer: { askedAgoMs: 7 } });
 });
 
-test("a queue's times that are longer than their fields travel as the longest that these hold", () => {
+test("a queue's durations are clamped to 32 bits on the wire", () => {
   const longest = 4_294_967_295;
   const attributes = { ...VIEW.attributes, delayMs: longest, retentionMs: longest };
   // A duration above 24.8 days is stored in whole seconds, so the native API's maximum is rounded up slightly.
   const longer = { ...attributes, delayMs: 31_536_000_000, retentionMs: 4_294_968_000 };
-  const told = REPLY.decode(
+  const decoded = REPLY.decode(
     encodeReply({ kind: "described", view: { ...VIEW, attributes: longer } }),
   );
-  expect(told).toMatchObject({ view: { attributes } });
+  expect(decoded).toMatchObject({ view: { attributes } });
 });

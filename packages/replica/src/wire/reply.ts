@@ -19,7 +19,7 @@ const LISTED = 5;
 const FAILED = 6;
 const NOT_LEADER = 7;
 const TASKS = 8;
-const LOOKED = 9;
+const INSPECTED = 9;
 const CATALOGUE_STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
 
 /** Encodes a reply. */
@@ -55,7 +55,7 @@ export function encodeReply(reply: EngineReply): Uint8Array {
       for (const name of reply.names) writer.text(name);
       break;
     case "looked":
-      writer.u8(LOOKED);
+      writer.u8(INSPECTED);
       encodeAnswer(writer, reply.answer);
       break;
     case "failed":
@@ -106,7 +106,7 @@ function decodeSmall(kind: number, reader: ByteReader): EngineReply | undefined 
       for (let i = 0; i < count && reader.ok; i++) names.push(reader.text());
       return { kind: "listed", names };
     }
-    case LOOKED: {
+    case INSPECTED: {
       const answer = decodeAnswer(reader);
       return answer === undefined ? undefined : { kind: "looked", answer };
     }

@@ -10,7 +10,7 @@ const DESCRIBE = 3;
 const FIND = 4;
 const LIST = 5;
 const MOVE_TASKS = 6;
-const LOOK = 7;
+const INSPECT = 7;
 
 /** Encodes a request, without its precondition, which the frame carries. */
 export function encodeRequest(request: EngineRequest): Uint8Array {
@@ -44,7 +44,7 @@ export function encodeRequest(request: EngineRequest): Uint8Array {
       writer.u16(request.limit);
       break;
     case "look":
-      writer.u8(LOOK);
+      writer.u8(INSPECT);
       encodeQuestion(writer, request.question);
       break;
   }
@@ -85,7 +85,7 @@ export function decodeRequest(bytes: Uint8Array, terms?: number): EngineRequest 
       if (!reader.ok || reader.remaining > 0) return undefined;
       return { kind: "list", prefix, after, limit };
     }
-    case LOOK: {
+    case INSPECT: {
       const question = decodeQuestion(reader);
       return question === undefined ? undefined : { kind: "look", question };
     }

@@ -27,7 +27,7 @@ export type SnapshotMessage =
 const ID_BYTES = 16;
 const OFFER = 1;
 const WANT = 2;
-const PIECE = 3;
+const CHUNK = 3;
 const DONE = 4;
 const GONE = 5;
 
@@ -46,7 +46,7 @@ export function encodeSnapshotMessage(message: SnapshotMessage): Uint8Array {
       writer.u32(message.piece);
       break;
     case "piece":
-      writer.u8(PIECE);
+      writer.u8(CHUNK);
       writer.raw(message.id);
       writer.u32(message.piece);
       writer.raw(message.bytes);
@@ -77,19 +77,19 @@ export function decodeSnapshotMessage(bytes: Uint8Array): SnapshotMessage | unde
   switch (kind) {
     case WANT: {
       const piece = reader.u32();
-      return whole(reader) ? { kind: "want", id, piece } : undefined;
+      return isFullyRead(reader) ? { kind: "want", id, piece } : undefined;
     }
-    case PIECE: {
+    case CHUNK: {
       const piece = reader.u32();
       const rest = reader.raw(reader.remaining);
       return reader.ok ? { kind: "piece", id, piece, bytes: rest } : undefined;
     }
     case DONE: {
       const installed = reader.u8() === 1;
-      return whole(reader) ? { kind: "done", id, installed } : undefined;
+      return isFullyRead(reader) ? { kind: "done", id, installed } : undefined;
     }
     case GONE:
-      return whole(reader) ? { kind: "gone", id } : undefined;
+      return isFullyRead(reader) ? { kind: "gone", id } : undefined;
     default:
       return undefined;
   }
@@ -101,6 +101,6 @@ export function newerSnapshotKind(bytes: Uint8Array): number | undefined {
   return kind > GONE ? kind : undefined;
 }
 
-function whole(reader: ByteReader): boolean {
+function isFullyRead(reader: ByteReader): boolean {
   return reader.ok && reader.remaining === 0;
 }

@@ -82,7 +82,7 @@ const seen: SeenMessage = {
   record: new Uint8Array([1, 2, 3]),
   bodyLength: 70,
 };
-const figures = {
+const stats = {
   available: 1,
   inFlight: 2,
   delayed: 3,
@@ -92,7 +92,7 @@ const figures = {
   deleted: 6,
   waiting: 7,
 };
-const answers: LookAnswer[] = [
+const results: LookAnswer[] = [
   { kind: "no-queue" },
   { kind: "peeked", messages: [seen, { ...seen, record: undefined }], nextAfter: sequence(4) },
   {
@@ -111,9 +111,9 @@ const answers: LookAnswer[] = [
   },
   {
     kind: "figures",
-    queues: [{ id: queueId(1), name: "orders", deadLetterQueue: 0, ...figures }],
+    queues: [{ id: queueId(1), name: "orders", deadLetterQueue: 0, ...stats }],
     found: 1,
-    total: { ...figures, oldestSecond: undefined },
+    total: { ...stats, oldestSecond: undefined },
     queueCount: 2,
   },
 ];
@@ -247,18 +247,18 @@ const replies: EngineReply[] = [
   { kind: "listed", names: ["a", "b"] },
   { kind: "failed", code: "THROTTLED", message: "later" },
   { kind: "not-leader", leader: nodeId(3) },
-  ...answers.map((answer) => ({ kind: "looked", answer }) as const),
+  ...results.map((answer) => ({ kind: "looked", answer }) as const),
 ];
 
-describe("what nodes say to each other", () => {
-  test("every request and reply comes back as it was", () => {
+describe("the wire formats", () => {
+  test("every request and reply survives a round trip", () => {
     for (const request of requests) expect(decodeRequest(encodeRequest(request))).toEqual(request);
     for (const reply of replies) {
       expect(decodeReply(new ByteReader(encodeReply(reply)))).toEqual(reply);
     }
   });
 
-  test("every frame comes back as it was", () => {
+  test("every control frame survives a round trip", () => {
     const frames: Exclude<Frame, { kind: "raft" }>[] = [
       { kind: "request", serial: 1, group: groupId(0), terms: 5, request: new Uint8Array([1]) },
       { kind: "reply", serial: 2, reply: new Uint8Array([2]) },
@@ -279,7 +279,7 @@ describe("what nodes say to each other", () => {
     for (const frame of frames) expect(decodeFrame(join(controlFrame(frame)))).toEqual(frame);
   });
 
-  test("raft messages of several groups share a frame", () => {
+  test("a frame with Raft messages of several groups survives a round trip", () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.integer({ min: 0, max: 65_535 }), fc.option(number48), bytes), {
@@ -300,7 +300,7 @@ describe("what nodes say to each other", () => {
     );
   });
 
-  test("snapshot messages and checkpoint facts come back as they were", () => {
+  test("snapshot messages survive a round trip", () => {
     const id = new Uint8Array(16).fill(3);
     const piece = { kind: "piece", id, piece: 7, bytes: new Uint8Array([1, 2]) } as const;
     expect(decodeSnapshotMessage(encodeSnapshotMessage(piece))).toEqual(piece);
@@ -308,7 +308,7 @@ describe("what nodes say to each other", () => {
     expect(decodeSnapshotMessage(encodeSnapshotMessage(offer))).toEqual(offer);
   });
 
-  test("messages of earlier requests come back as they were", () => {
+  test("deduplication sync messages survive a round trip", () => {
     const age = { of: "keys", startedAt: 60_000 } as const;
     const messages: AgeMessage[] = [
       { kind: "which" },
@@ -321,7 +321,7 @@ describe("what nodes say to each other", () => {
     }
   });
 
-  test("any bytes are answered with undefined, never with an exception", () => {
+  test("no decoder throws on arbitrary bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (garbage) => {
         decodeFrame(garbage);
@@ -335,7 +335,7 @@ describe("what nodes say to each other", () => {
     );
   });
 
-  test("every message cut short, or with a byte changed, is read or refused, never thrown at", () => {
+  test("no decoder throws on a truncated or corrupt request or reply", () => {
     const whole = [...replies.map(encodeReply), ...requests.map(encodeRequest)];
     for (const message of whole) {
       for (let at = 0; at < message.length; at++) {
