@@ -163,7 +163,7 @@ export function diskFailure(error: DiskError, path: string): StoreFailure {
 export type DecodeProblem = string | NewerFormat;
 
 /** Builds the failure for an unusable file: corruption, or `newer-format` if a newer version wrote it. */
-export function damage(path: string, problem: DecodeProblem): StoreFailure {
+export function corruptionFailure(path: string, problem: DecodeProblem): StoreFailure {
   if (typeof problem === "string") return { code: "damaged", message: `${path}: ${problem}` };
   return newerFailure({ ...problem, what: `${path}: ${problem.what}` });
 }

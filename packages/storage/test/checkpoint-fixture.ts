@@ -100,7 +100,7 @@ export class CheckpointFixture {
   /** The index up to which the log is durable. */
   durable: number = Number.MAX_SAFE_INTEGER;
   /** False while a read may still need entries that the last checkpoint omitted. */
-  maySettle = true;
+  mayReleaseDead = true;
   /** The index of the last entry. */
   index = 0;
 
@@ -218,8 +218,8 @@ export class CheckpointFixture {
   /** Loads the generation from disk, as a restart does. */
   load(receiving = false): StoreResult<LoadedGeneration> {
     let loaded: StoreResult<LoadedGeneration> | undefined;
-    const ports = { disk: this.disk, crc32, wal: this.log.wal, group: GROUP };
-    loadGeneration(ports, { number: 1, receiving }, (result) => {
+    const deps = { disk: this.disk, crc32, wal: this.log.wal, group: GROUP };
+    loadGeneration(deps, { number: 1, receiving }, (result) => {
       assert(loaded === undefined, "a generation is loaded once");
       loaded = result;
     });
@@ -274,7 +274,7 @@ export class CheckpointFixture {
       bodySegments: () => this.source.bodySegments(),
       published: (meta) => this.published.push(meta),
       lastRead: () => 5,
-      maySettle: (number) => this.maySettle || number < 5,
+      mayReleaseDead: (number) => this.mayReleaseDead || number < 5,
       failed: (failure) => this.failures.push(failure),
     });
   }
@@ -303,11 +303,11 @@ function entriesOf(map: EntryMap): (readonly number[])[] {
   return map
     .chunkNumbers()
     .flatMap((number) =>
-      [...map.bodyEntries(number)].map(({ index, place, born }) => [
+      [...map.bodyEntries(number)].map(({ index, location, born }) => [
         index,
-        place.segment,
-        place.position,
-        place.length,
+        location.segment,
+        location.position,
+        location.length,
         born,
       ]),
     );

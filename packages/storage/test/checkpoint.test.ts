@@ -125,13 +125,13 @@ describe("Checkpointer", () => {
     fixture.checkpoint();
     fixture.map.advanceLog(5_000);
     for (let index = 1; index <= 4_999; index++) fixture.map.died(index, 1);
-    fixture.maySettle = false;
+    fixture.mayReleaseDead = false;
     const begun = fixture.begin();
     fixture.work();
     expect(begun.result?.ok).toBe(true);
     expect([fixture.checkpointer.running, fixture.map.entries]).toEqual([true, 5_000]);
     expect(fixture.contents().entries.map(([index]) => index)).toEqual([5_000]);
-    fixture.maySettle = true;
+    fixture.mayReleaseDead = true;
     const results = [1, 2, 3].map(() => fixture.checkpointer.pump(1_000));
     expect([results, fixture.map.entries]).toEqual([[true, true, false], 1]);
     expect(fixture.checkpointer.running).toBe(false);
@@ -171,12 +171,12 @@ describe("Checkpointer", () => {
 
   test("a stopped checkpointer reports nothing, at whichever step it was stopped", () => {
     for (const error of [undefined, { code: "no-space", message: "full" } as const]) {
-      for (let steps = 0, isOver = false; !isOver; steps++) {
+      for (let steps = 0, isFinished = false; !isFinished; steps++) {
         const fixture = changed();
         const begun = fixture.begin();
         fixture.disk.fault = (request) => (request === "sync" ? error : undefined);
         workStepwise(fixture, steps);
-        isOver = !fixture.checkpointer.running;
+        isFinished = !fixture.checkpointer.running;
         fixture.checkpointer.stop();
         const reported = (): unknown => [
           begun.result,
@@ -186,7 +186,7 @@ describe("Checkpointer", () => {
         ];
         const before = reported();
         expect(fixture.units.ended, `after ${steps} requests`).toHaveLength(2);
-        fixture.disk.fault = () => ({ code: "io", message: "sick" });
+        fixture.disk.fault = () => ({ code: "io", message: "I/O error" });
         fixture.disk.run();
         expect(reported(), `after ${steps} requests`).toEqual(before);
         expect(fixture.checkpointer.pump(1_000)).toBe(false);
@@ -195,12 +195,12 @@ describe("Checkpointer", () => {
   });
 
   test("a stopped checkpointer leaves no file open, at whichever step it was stopped", () => {
-    for (let steps = 0, isOver = false; !isOver; steps++) {
+    for (let steps = 0, isFinished = false; !isFinished; steps++) {
       const fixture = changed();
       const open = openFilesOf(fixture.disk);
       fixture.begin();
       workStepwise(fixture, steps);
-      isOver = !fixture.checkpointer.running;
+      isFinished = !fixture.checkpointer.running;
       fixture.checkpointer.stop();
       fixture.disk.run();
       const left = open().filter((path) => path.startsWith(FOLDER));
@@ -224,7 +224,7 @@ describe("Checkpointer", () => {
       [true, [true, true]],
     ] as const) {
       const fixture = changed();
-      fixture.maySettle = false;
+      fixture.mayReleaseDead = false;
       if (!isDurable) fixture.durable = fixture.index;
       fixture.begin();
       fixture.work();
@@ -387,12 +387,12 @@ describe("a checkpoint with one failing disk request", () => {
     check: (fixture: CheckpointFixture, request: string) => void,
   ): void {
     const requests: string[] = [];
-    for (let refused = 0, last = ""; ; refused++, last = "") {
+    for (let failing = 0, last = ""; ; failing++, last = "") {
       const fixture = changed();
-      let asked = 0;
+      let requestCount = 0;
       fixture.disk.fault = (request, path) => {
         if (request === "close" || (path.endsWith(PAGE) && request === "remove")) return undefined;
-        if (asked++ !== refused) return undefined;
+        if (requestCount++ !== failing) return undefined;
         last = `${request} ${path.slice(FOLDER.length + 1)}`;
         return error;
       };
@@ -427,7 +427,7 @@ describe("a checkpoint with one failing disk request", () => {
 
   test("an I/O error at any step fails the store and leaves the old or the new checkpoint", () => {
     const before = changed().contents();
-    failEachRequest({ code: "io", message: "sick" }, (fixture, request) => {
+    failEachRequest({ code: "io", message: "I/O error" }, (fixture, request) => {
       expect(fixture.failures, request).toMatchObject([{ code: "io" }]);
       expect(fixture.checkpointer.pump(1_000)).toBe(false);
       const { index, units } = fixture.contents();
@@ -489,7 +489,7 @@ describe("loadGeneration", () => {
 
   test("a missing, truncated or altered page file is reported as corruption", () => {
     const path = `${FOLDER}/${PAGE}`;
-    for (const [spoil, message] of [
+    for (const [injectCorruption, message] of [
       [(fixture: CheckpointFixture) => fixture.disk.remove(path, () => undefined), "is missing"],
       [
         (fixture: CheckpointFixture) =>
@@ -505,7 +505,7 @@ describe("loadGeneration", () => {
       [(fixture: CheckpointFixture) => fixture.disk.contents(path).fill(0, 5_200), "the unit at"],
     ] as const) {
       const fixture = changed();
-      spoil(fixture);
+      injectCorruption(fixture);
       fixture.disk.run();
       const open = openFilesOf(fixture.disk);
       const loaded = fixture.load();
@@ -517,17 +517,18 @@ describe("loadGeneration", () => {
   });
 
   test("an I/O error in any request fails the load", () => {
-    for (let refused = 0, wasRefused = true; wasRefused; refused++) {
+    for (let failing = 0, didFail = true; didFail; failing++) {
       const fixture = changed();
-      let asked = 0;
-      wasRefused = false;
+      let requestCount = 0;
+      didFail = false;
       fixture.disk.fault = (request) => {
-        if (request === "close" || request === "remove" || asked++ !== refused) return undefined;
-        wasRefused = true;
-        return { code: "io", message: "sick" };
+        if (request === "close" || request === "remove" || requestCount++ !== failing)
+          return undefined;
+        didFail = true;
+        return { code: "io", message: "I/O error" };
       };
       const loaded = fixture.load();
-      expect(loaded.ok, `request ${refused}`).toBe(!wasRefused);
+      expect(loaded.ok, `request ${failing}`).toBe(!didFail);
       if (!loaded.ok) expect(loaded.failure.code).toBe("io");
     }
   });

@@ -11,7 +11,7 @@ import type { StepDone } from "../src/io/files.ts";
 import type { StoreFailure } from "../src/store-types.ts";
 import { MemoryDisk } from "../src/testing/memory-disk.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
-import { answerOf } from "./snapshot-fixture.ts";
+import { resultOf } from "./snapshot-fixture.ts";
 
 const MIB = 1024 * 1024;
 const FILE_HEADER = 16;
@@ -34,7 +34,7 @@ class Pages {
       this.requests.push(`${request} ${path.slice(-1)}`);
       return undefined;
     };
-    const reserve = { giveUp: (done: (freed: boolean) => void) => done(false) };
+    const reserve = { release: (done: (freed: boolean) => void) => done(false) };
     const nextNumber = () => generation.takePageNumber();
     this.writer = new PageWriter({ disk, crc32: crc, reserve, folder, group, nextNumber });
   }
@@ -110,7 +110,7 @@ describe("reading units from page files", () => {
     const stream = UnitStream.of({ disk, crc32, folder, group }, [{ kind: "machine", table }]);
     const batches: number[][] = [];
     for (;;) {
-      const read = answerOf<readonly StreamedUnit[]>(disk, (done) => stream.next(bytesMax, done));
+      const read = resultOf<readonly StreamedUnit[]>(disk, (done) => stream.next(bytesMax, done));
       assert(read.ok, "units are read");
       if (read.value.length === 0) return batches;
       batches.push(read.value.map(({ key }) => key));
@@ -148,16 +148,16 @@ describe("reading units from page files", () => {
     );
     const { disk, generation } = pages;
     const open = openFilesOf(disk);
-    const load = (refused: number): unknown[] => {
+    const load = (failing: number): unknown[] => {
       pages.requests.length = 0;
-      const answers: unknown[] = [];
+      const results: unknown[] = [];
       const from = { generation, kind: "machine", table } as const;
-      const take = ({ key }: { readonly key: number }) => (key === refused ? "is odd" : undefined);
-      loadUnits({ disk, crc32 }, from, take, (failure) => answers.push(failure));
+      const take = ({ key }: { readonly key: number }) => (key === failing ? "is odd" : undefined);
+      loadUnits({ disk, crc32 }, from, take, (failure) => results.push(failure));
       disk.run();
       expect(pages.requests).toEqual(["open 1", "read 1", "read 1", "close 1"]);
       expect(open()).toEqual([]);
-      return answers;
+      return results;
     };
     expect(load(-1)).toEqual([undefined]);
     expect(load(3)).toMatchObject([{ code: "damaged", message: expect.stringContaining("odd") }]);

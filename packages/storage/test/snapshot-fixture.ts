@@ -4,9 +4,9 @@ import { crc32 } from "node:zlib";
 import { assert, must, Prng } from "@kqueuey/base";
 import { decodeBlockTable } from "../src/bodies/body-block.ts";
 import type { LoadedGeneration } from "../src/checkpoint/load-generation.ts";
-import { DEFAULT_LIMITS, type GroupPorts, Pacer } from "../src/group/group-deps.ts";
-import { SnapshotSenders } from "../src/snapshot/snapshot-provider.ts";
-import { Installations } from "../src/snapshot/snapshot-receiver.ts";
+import { DEFAULT_LIMITS, type GroupDeps, Pacer } from "../src/group/group-deps.ts";
+import { SnapshotProvider } from "../src/snapshot/snapshot-provider.ts";
+import { SnapshotReceiver } from "../src/snapshot/snapshot-receiver.ts";
 import type { SnapshotInstaller, SnapshotSender } from "../src/snapshot/types.ts";
 import type { CheckpointMeta, StoreDone, StoreFailure, StoreResult } from "../src/store-types.ts";
 import type { MemoryDisk } from "../src/testing/memory-disk.ts";
@@ -14,7 +14,7 @@ import { TOY_FRAMING } from "../src/testing/toy-machine.ts";
 import { CheckpointFixture, GROUP, unitsOf } from "./checkpoint-fixture.ts";
 import { openedFixture, type WalFixture } from "./wal-fixture.ts";
 
-export function portsOf(log: WalFixture): GroupPorts {
+export function depsOf(log: WalFixture): GroupDeps {
   return {
     disk: log.disk,
     crc32,
@@ -25,35 +25,35 @@ export function portsOf(log: WalFixture): GroupPorts {
     limits: { ...DEFAULT_LIMITS, snapshotIdleMs: 1_000 },
     reserve: { release: (done) => done(false) },
     pacer: new Pacer(10_000_000_000),
-    copies: undefined,
+    peers: undefined,
     failed: () => undefined,
   };
 }
 
 /** Runs a request to completion and returns its result. */
-export function answerOf<T>(
+export function resultOf<T>(
   disk: MemoryDisk,
   request: (done: StoreDone<T>) => void,
 ): StoreResult<T> {
-  let answer: StoreResult<T> | undefined;
+  let response: StoreResult<T> | undefined;
   request((result) => {
-    assert(answer === undefined, "a request completes once");
-    answer = result;
+    assert(response === undefined, "a request completes once");
+    response = result;
   });
   disk.run();
-  return must(answer, "a result");
+  return must(response, "a result");
 }
 
 /** A node that provides snapshots. Corrupt entries stay corrupt unless the test sets `repair`. */
 export class Sender {
   readonly state: CheckpointFixture;
-  readonly ports: GroupPorts;
-  readonly senders: SnapshotSenders;
+  readonly deps: GroupDeps;
+  readonly provider: SnapshotProvider;
   readonly failures: StoreFailure[] = [];
   /** The entries whose repair was requested. */
   readonly repairRequests: number[] = [];
-  isPartlyDamaged = false;
-  mend: (index: number) => void = () => undefined;
+  isPartlyCorrupt = false;
+  repair: (index: number) => void = () => undefined;
   /** If set, repairs are queued here until the test runs them. */
   held: (() => void)[] | undefined;
 
@@ -69,8 +69,8 @@ export class Sender {
     assert(state.checkpoint().ok, "a checkpoint");
     state.write(70);
     this.state = state;
-    this.ports = portsOf(state.log);
-    this.senders = new SnapshotSenders(this.ports, (failure) => this.failures.push(failure));
+    this.deps = depsOf(state.log);
+    this.provider = new SnapshotProvider(this.deps, (failure) => this.failures.push(failure));
   }
 
   get disk(): MemoryDisk {
@@ -80,25 +80,25 @@ export class Sender {
   /** Requests a snapshot without running the disk. */
   request(done: StoreDone<SnapshotSender>, least = 0): void {
     const { generation, map, source } = this.state;
-    const mender = {
-      mend: (index: number, mended: () => void): void => {
+    const repairer = {
+      repair: (index: number, repaired: () => void): void => {
         this.repairRequests.push(index);
-        const mend = (): void => {
-          this.mend(index);
-          mended();
+        const repair = (): void => {
+          this.repair(index);
+          repaired();
         };
-        if (this.held === undefined) mend();
-        else this.held.push(mend);
+        if (this.held === undefined) repair();
+        else this.held.push(repair);
       },
-      isPartlyDamaged: (_: number, done: (isPartial: boolean) => void): void => {
-        done(this.isPartlyDamaged);
+      isPartlyCorrupt: (_: number, done: (isPartial: boolean) => void): void => {
+        done(this.isPartlyCorrupt);
       },
     };
-    this.senders.create({ generation, map, source, mender }, least, done);
+    this.provider.create({ generation, map, source, repairer }, least, done);
   }
 
   create(least = 0): StoreResult<SnapshotSender> {
-    return answerOf(this.disk, (done) => this.request(done, least));
+    return resultOf(this.disk, (done) => this.request(done, least));
   }
 
   created(least = 0): SnapshotSender {
@@ -108,7 +108,7 @@ export class Sender {
   }
 
   read(snapshot: SnapshotSender, number: number): StoreResult<Uint8Array> {
-    return answerOf(this.disk, (done) => snapshot.readChunk(number, done));
+    return resultOf(this.disk, (done) => snapshot.readChunk(number, done));
   }
 
   /** The state that a receiver must end up with: everything except the entry after the checkpoint. */
@@ -133,7 +133,7 @@ export class Receiver {
   readonly log: WalFixture;
   readonly installed: LoadedGeneration[] = [];
   readonly failures: StoreFailure[] = [];
-  readonly installations: Installations;
+  readonly snapshotReceiver: SnapshotReceiver;
   isQuiet = true;
   holdsLast = false;
   /** The index of its own latest checkpoint. */
@@ -145,12 +145,12 @@ export class Receiver {
 
   constructor(log: WalFixture = openedFixture()) {
     this.log = log;
-    const giveUp = (done: (isFreed: boolean) => void): void => {
+    const release = (done: (isFreed: boolean) => void): void => {
       this.reserveReleases += 1;
       done(this.onReserveRelease());
     };
-    const ports = { ...portsOf(log), reserve: { giveUp } };
-    this.installations = new Installations(ports, {
+    const deps = { ...depsOf(log), reserve: { release } };
+    this.snapshotReceiver = new SnapshotReceiver(deps, {
       generationNumber: () => this.generation,
       covered: () => this.covered,
       hasEntry: () => this.holdsLast,
@@ -174,7 +174,7 @@ export class Receiver {
   }
 
   begin(manifest: Uint8Array): StoreResult<SnapshotInstaller> {
-    return answerOf(this.disk, (done) => this.installations.begin(manifest, done));
+    return resultOf(this.disk, (done) => this.snapshotReceiver.begin(manifest, done));
   }
 
   begun(manifest: Uint8Array): SnapshotInstaller {
@@ -188,11 +188,11 @@ export class Receiver {
     number: number,
     bytes: Uint8Array,
   ): StoreResult<{ readonly accepted: boolean }> {
-    return answerOf(this.disk, (done) => installer.accept(number, bytes, done));
+    return resultOf(this.disk, (done) => installer.accept(number, bytes, done));
   }
 
   install(installer: SnapshotInstaller): StoreResult<CheckpointMeta> {
-    return answerOf(this.disk, (done) => installer.install(done));
+    return resultOf(this.disk, (done) => installer.install(done));
   }
 
   /** The names in the group's directory. */
@@ -210,11 +210,14 @@ export class Receiver {
     const loaded = must(this.installed.at(-1), "a snapshot was installed");
     const { generation, map, source } = loaded;
     const data: Record<string, string> = {};
-    for (const { index, place } of map
+    for (const { index, location } of map
       .chunkNumbers()
       .flatMap((each) => [...map.bodyEntries(each)])) {
-      const read = answerOf<Uint8Array>(this.disk, (done) => source.read(place, done));
-      assert(read.ok && crc32(read.value) === place.crc, `the block of entry ${index} is intact`);
+      const read = resultOf<Uint8Array>(this.disk, (done) => source.read(location, done));
+      assert(
+        read.ok && crc32(read.value) === location.crc,
+        `the block of entry ${index} is intact`,
+      );
       const table = decodeBlockTable(read.value, crc32);
       assert(
         table !== "corrupt" && "index" in table && table.index === index,
@@ -227,7 +230,7 @@ export class Receiver {
 }
 
 /** Reads all chunks of a snapshot. */
-export function piecesOf(sender: Sender, snapshot: SnapshotSender): Uint8Array[] {
+export function chunksOf(sender: Sender, snapshot: SnapshotSender): Uint8Array[] {
   return Array.from({ length: snapshot.chunkCount }, (_, number) => {
     const read = sender.read(snapshot, number);
     assert(read.ok, "a chunk is read");
@@ -239,10 +242,10 @@ export function piecesOf(sender: Sender, snapshot: SnapshotSender): Uint8Array[]
 export function send(
   receiver: Receiver,
   installer: SnapshotInstaller,
-  pieces: readonly Uint8Array[],
+  chunks: readonly Uint8Array[],
 ): void {
-  for (const number of new Prng(5).shuffle([...pieces.keys()])) {
-    const taken = receiver.accept(installer, number, must(pieces[number], "a chunk"));
+  for (const number of new Prng(5).shuffle([...chunks.keys()])) {
+    const taken = receiver.accept(installer, number, must(chunks[number], "a chunk"));
     assert(taken.ok && taken.value.accepted, "a chunk is accepted");
   }
   assert(installer.missingCount === 0, "missingCount is 0");

@@ -5,26 +5,26 @@ import type { DiskError } from "../src/io/disk.ts";
 import type { SnapshotInstaller } from "../src/snapshot/types.ts";
 import type { DiskRequest } from "../src/testing/memory-disk.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
-import { piecesOf, Receiver, Sender, send } from "./snapshot-fixture.ts";
+import { chunksOf, Receiver, Sender, send } from "./snapshot-fixture.ts";
 
 const FULL: DiskError = { code: "no-space", message: "full" };
-const IO_ERROR: DiskError = { code: "io", message: "sick" };
+const IO_ERROR: DiskError = { code: "io", message: "I/O error" };
 
 const sender = new Sender();
 const snapshot = sender.created();
-const pieces = piecesOf(sender, snapshot);
-const piece = must(pieces[0], "a chunk");
+const chunks = chunksOf(sender, snapshot);
+const chunk = must(chunks[0], "a chunk");
 sender.state.checkpoint();
 const later = sender.created(snapshot.meta.index + 1);
 
-function injectFault({ disk }: Receiver, refused: DiskRequest, error: DiskError, name = ""): void {
-  disk.fault = (request, path) => (request === refused && path.includes(name) ? error : undefined);
+function injectFault({ disk }: Receiver, failing: DiskRequest, error: DiskError, name = ""): void {
+  disk.fault = (request, path) => (request === failing && path.includes(name) ? error : undefined);
 }
 
 function complete(): { readonly receiver: Receiver; readonly installer: SnapshotInstaller } {
   const receiver = new Receiver();
   const installer = receiver.begun(snapshot.manifest);
-  send(receiver, installer, pieces);
+  send(receiver, installer, chunks);
   return { receiver, installer };
 }
 
@@ -39,7 +39,7 @@ describe("the reserve during a snapshot transfer", () => {
       const receiver = new Receiver();
       receiver.disk.fault = (request) => {
         if (request !== "write") return undefined;
-        if (isStopped) receiver.installations.stop();
+        if (isStopped) receiver.snapshotReceiver.stop();
         return error;
       };
       expect(receiver.begin(snapshot.manifest).ok).toBe(false);
@@ -55,7 +55,7 @@ describe("the reserve during a snapshot transfer", () => {
     const receiver = new Receiver();
     const installer = receiver.begun(snapshot.manifest);
     if (error !== undefined) injectFault(receiver, "write", error);
-    expect(receiver.accept(installer, 0, piece).ok).toBe(error === undefined);
+    expect(receiver.accept(installer, 0, chunk).ok).toBe(error === undefined);
     expect(receiver.reserveReleases).toBe(times);
   });
 
@@ -82,27 +82,27 @@ describe("reclaiming during an install", () => {
   /** Returns `switching` at each stage: before the install, marker unsent, queued, being written, durable, and done. */
   function switchingStates(isFull: boolean): readonly boolean[] {
     const { receiver, installer } = complete();
-    const { log, installations, disk } = receiver;
+    const { log, snapshotReceiver, disk } = receiver;
     vi.spyOn(log.wal, "isFull", "get").mockReturnValue(isFull);
     const stats = log.wal.stats();
     const append = log.wal.append.bind(log.wal);
     const appends = vi.spyOn(log.wal, "append").mockReturnValue("accepted");
-    const seen = [installations.switching];
+    const seen = [snapshotReceiver.switching];
     receiver.isQuiet = false;
     installer.install(() => undefined);
     disk.run();
-    seen.push(installations.switching);
+    seen.push(snapshotReceiver.switching);
     receiver.isQuiet = true;
-    installations.tick();
-    installations.tick();
+    snapshotReceiver.tick();
+    snapshotReceiver.tick();
     expect(appends).toHaveBeenCalledOnce();
-    seen.push(installations.switching);
+    seen.push(snapshotReceiver.switching);
     append(...must(appends.mock.calls[0], "the marker"));
-    seen.push(installations.switching);
+    seen.push(snapshotReceiver.switching);
     while (log.wal.stats().groupsWritten === stats.groupsWritten) disk.step();
-    seen.push(installations.switching);
+    seen.push(snapshotReceiver.switching);
     disk.run();
-    return [...seen, installations.switching];
+    return [...seen, snapshotReceiver.switching];
   }
 
   test("nothing of the old state may be reclaimed during an install", () => {
@@ -118,12 +118,12 @@ describe("a received snapshot", () => {
   test("a partial snapshot is kept when an I/O error prevents beginning a later one", () => {
     const receiver = new Receiver();
     const openFiles = openFilesOf(receiver.disk);
-    receiver.accept(receiver.begun(snapshot.manifest), 0, piece);
+    receiver.accept(receiver.begun(snapshot.manifest), 0, chunk);
     injectFault(receiver, "write", IO_ERROR);
     expect(receiver.begin(later.manifest).ok).toBe(false);
     receiver.disk.fault = undefined;
     expect(receiver.begun(snapshot.manifest).missingCount).toBe(snapshot.chunkCount - 1);
-    receiver.installations.stop();
+    receiver.snapshotReceiver.stop();
     receiver.disk.run();
     expect(openFiles()).toEqual([]);
   });
@@ -140,9 +140,9 @@ describe("a received snapshot", () => {
   test("stopping while a later snapshot begins leaves no file open", () => {
     const receiver = new Receiver();
     const openFiles = openFilesOf(receiver.disk);
-    receiver.accept(receiver.begun(snapshot.manifest), 0, piece);
-    receiver.installations.begin(later.manifest, () => undefined);
-    receiver.installations.stop();
+    receiver.accept(receiver.begun(snapshot.manifest), 0, chunk);
+    receiver.snapshotReceiver.begin(later.manifest, () => undefined);
+    receiver.snapshotReceiver.stop();
     receiver.disk.run();
     expect(openFiles()).toEqual([]);
   });
@@ -156,7 +156,7 @@ describe("a received snapshot", () => {
   test("the disk is searched for a partial snapshot only once", () => {
     const receiver = complete().receiver.restarted();
     const lists = vi.spyOn(receiver.disk, "list");
-    receiver.installations.tick();
+    receiver.snapshotReceiver.tick();
     expect(receiver.begun(snapshot.manifest).missingCount).toBe(0);
     expect(lists).toHaveBeenCalledOnce();
   });
@@ -168,7 +168,7 @@ describe("a received snapshot", () => {
     again.generation = receiver.generation;
     again.covered = snapshot.meta.index;
     again.holdsLast = true;
-    again.installations.tick();
+    again.snapshotReceiver.tick();
     again.disk.run();
     expect(again.names()).toEqual(["current", "gen-00000002"]);
   });
@@ -176,19 +176,19 @@ describe("a received snapshot", () => {
   test("an active transfer is kept even if the log has the snapshot's last entry", () => {
     const { receiver } = complete();
     receiver.holdsLast = true;
-    receiver.installations.tick();
+    receiver.snapshotReceiver.tick();
     receiver.disk.run();
     expect(receiver.names()).toEqual(["gen-00000002"]);
   });
 
   test("a snapshot being installed is kept even if a checkpoint covers it meanwhile", () => {
     const { receiver, installer } = complete();
-    const answers: boolean[] = [];
-    installer.install(({ ok }) => answers.push(ok));
+    const results: boolean[] = [];
+    installer.install(({ ok }) => results.push(ok));
     receiver.covered = snapshot.meta.index;
-    receiver.installations.tick();
+    receiver.snapshotReceiver.tick();
     receiver.disk.run();
-    expect([answers, receiver.names()]).toEqual([[true], ["current", "gen-00000002"]]);
+    expect([results, receiver.names()]).toEqual([[true], ["current", "gen-00000002"]]);
   });
 });
 
@@ -200,12 +200,12 @@ test.each([
   (code, isStopped, count) => {
     const { receiver, installer } = complete();
     const appends = vi.spyOn(receiver.log.wal, "append").mockReturnValue("accepted");
-    const answers: boolean[] = [];
-    installer.install(({ ok }) => answers.push(ok));
+    const results: boolean[] = [];
+    installer.install(({ ok }) => results.push(ok));
     receiver.disk.run();
-    if (isStopped) receiver.installations.stop();
+    if (isStopped) receiver.snapshotReceiver.stop();
     const [, , done] = must(appends.mock.calls[0], "the marker");
     done({ ok: false, failure: { code, message: "over" } });
-    expect([answers.length, receiver.failures]).toEqual([count, []]);
+    expect([results.length, receiver.failures]).toEqual([count, []]);
   },
 );

@@ -6,7 +6,7 @@ import { encodeBlockTable } from "../src/bodies/body-block.ts";
 import { EntryMap } from "../src/bodies/entry-map.ts";
 import { bodySegmentRef } from "../src/bodies/segment-ledger.ts";
 import { checkUnitRecord } from "../src/checkpoint/page-format.ts";
-import { BodyPlan, type DamagedEntries } from "../src/snapshot/body-plan.ts";
+import { BodyPlan, type UnrepairableEntries } from "../src/snapshot/body-plan.ts";
 import { MapPlan } from "../src/snapshot/map-plan.ts";
 import {
   decodeRoot,
@@ -17,11 +17,11 @@ import {
 import { UnitExtractor } from "../src/snapshot/unit-extractor.ts";
 import type { CheckpointUnit } from "../src/store-types.ts";
 import { CheckpointFixture, GROUP } from "./checkpoint-fixture.ts";
-import { answerOf, piecesOf, Sender } from "./snapshot-fixture.ts";
+import { chunksOf, resultOf, Sender } from "./snapshot-fixture.ts";
 
 const MIB = 1024 * 1024;
 const HEADER = new Uint8Array(16).fill(0xee);
-const NONE: DamagedEntries = { partial: new Set(), blank: new Set() };
+const NONE: UnrepairableEntries = { partial: new Set(), blank: new Set() };
 
 /** A plan of two files. The first is exactly full, and the second has 300 small entries. */
 class PlanFixture {
@@ -31,23 +31,23 @@ class PlanFixture {
   readonly contents: Buffer;
   readonly blocks: Uint8Array[] = [];
 
-  constructor(known = NONE, wrong: readonly number[] = []) {
+  constructor(known = NONE, problem: readonly number[] = []) {
     this.plan = new BodyPlan(known);
     this.state.write(30_000);
     const { segment, position: begin } = must(this.state.map.locate(1), "the entry's location");
     const data = must(this.state.data.get(1), "its data");
     for (let at = 0; at < data.length; at++) data[at] = (at * 31) & 0xff;
     this.state.disk.contents("wal/0000000001.seg").set(data, begin);
-    const place = { segment, position: begin, kind: 1, crc: 0 };
-    this.plan.add(1, { ...place, length: 40 * MIB }, 1);
-    this.plan.add(2, { ...place, length: 24 * MIB - 16 - 2 * 28 }, 1);
+    const location = { segment, position: begin, kind: 1, crc: 0 };
+    this.plan.add(1, { ...location, length: 40 * MIB }, 1);
+    this.plan.add(2, { ...location, length: 24 * MIB - 16 - 2 * 28 }, 1);
     for (let entry = 0; entry < 300; entry++) {
       const index = 3 + entry * 10;
       const length = 1 + (entry % 50);
       const from = entry * 61;
       const own = data.subarray(from, from + length);
-      const crc = wrong.includes(index) ? 1 : crc32(own);
-      this.plan.add(index, { ...place, position: begin + from, length, crc }, 1 + (entry % 3));
+      const crc = problem.includes(index) ? 1 : crc32(own);
+      this.plan.add(index, { ...location, position: begin + from, length, crc }, 1 + (entry % 3));
       const table = encodeBlockTable(index, [{ offset: 0, length }], crc32);
       this.blocks.push(
         Buffer.concat([table, known.blank.has(index) ? new Uint8Array(length) : own]),
@@ -59,7 +59,7 @@ class PlanFixture {
   read(from: number, upTo: number): Uint8Array {
     const file = must(this.plan.files[1], "the second file");
     const io = { source: this.state.source, crc32, header: HEADER };
-    const read = answerOf<Uint8Array>(this.state.disk, (done) =>
+    const read = resultOf<Uint8Array>(this.state.disk, (done) =>
       this.plan.read(io, { file, from, upTo }, done),
     );
     assert(read.ok, "bodies are read");
@@ -67,12 +67,12 @@ class PlanFixture {
   }
 
   /** Reads and verifies the second file sequentially, in chunks. */
-  check(pieceBytes: number): void {
+  check(chunkBytes: number): void {
     const file = must(this.plan.files[1], "the second file");
     const state = { crc: 0, blockCrc: 0 };
-    for (let from = 0; from < file.length; from += pieceBytes) {
-      const piece = this.read(from, Math.min(file.length, from + pieceBytes));
-      this.plan.check(crc32, { file, from, piece }, state);
+    for (let from = 0; from < file.length; from += chunkBytes) {
+      const chunk = this.read(from, Math.min(file.length, from + chunkBytes));
+      this.plan.check(crc32, { file, from, chunk }, state);
     }
   }
 }
@@ -89,8 +89,8 @@ describe("BodyPlan", () => {
     for (let round = 0; round < 60; round++) {
       const from = random.between(0, contents.length - 1);
       const upTo = random.between(from + 1, Math.min(contents.length, from + 3_000));
-      const isRight = contents.subarray(from, upTo).equals(planned.read(from, upTo));
-      expect(isRight, `${from} to ${upTo}`).toBe(true);
+      const isValid = contents.subarray(from, upTo).equals(planned.read(from, upTo));
+      expect(isValid, `${from} to ${upTo}`).toBe(true);
     }
     for (const upTo of [...Array(120).keys(), contents.length - 1])
       expect(contents.subarray(0, upTo + 1).equals(planned.read(0, upTo + 1)), `${upTo}`).toBe(
@@ -100,7 +100,7 @@ describe("BodyPlan", () => {
 
   test("locationOf returns the source location of planned entries only", () => {
     const { plan } = new PlanFixture();
-    const lengths = [0, 3, 4, 13, 22, 2_993, 2_994].map((index) => plan.placeOf(index)?.length);
+    const lengths = [0, 3, 4, 13, 22, 2_993, 2_994].map((index) => plan.locationOf(index)?.length);
     expect(lengths).toEqual([undefined, 1, undefined, 2, undefined, 50, undefined]);
   });
 
@@ -110,7 +110,7 @@ describe("BodyPlan", () => {
     plan.add(1, { segment: bodySegmentRef(1), position: 16, length: 60, kind: 0, crc: 0 }, 1);
     const file = must(plan.files[0], "a file");
     const io = { source: state.source, crc32, header: HEADER };
-    const read = answerOf<Uint8Array>(state.disk, (done) =>
+    const read = resultOf<Uint8Array>(state.disk, (done) =>
       plan.read(io, { file, from: 16, upTo: file.length }, done),
     );
     expect(read).toEqual({ ok: true, value: new Uint8Array(60) });
@@ -119,17 +119,17 @@ describe("BodyPlan", () => {
   test("checking the end of one file does not report entries of the next", () => {
     const { plan } = new PlanFixture();
     const range = { file: must(plan.files[0], "a file"), from: 64 * MIB - 10 };
-    plan.check(crc32, { ...range, piece: new Uint8Array(10) }, { crc: 0, blockCrc: 0 });
-    expect(plan.damaged).toEqual([2]);
+    plan.check(crc32, { ...range, chunk: new Uint8Array(10) }, { crc: 0, blockCrc: 0 });
+    expect(plan.corrupt).toEqual([2]);
   });
 
   test("check finds the corrupt entries regardless of the chunk size", () => {
     // The block of entry 13 ends after 75 bytes.
-    for (const pieceBytes of [13, 75, 100, 4_000, 100_000]) {
+    for (const chunkBytes of [13, 75, 100, 4_000, 100_000]) {
       const known = { partial: new Set([23]), blank: new Set([33]) };
       const planned = new PlanFixture(known, [13, 23, 33, 2_993]);
-      planned.check(pieceBytes);
-      expect(planned.plan.damaged).toEqual([13, 2_993]);
+      planned.check(chunkBytes);
+      expect(planned.plan.corrupt).toEqual([13, 2_993]);
       const sums = planned.blocks.map((block) => crc32(block));
       expect(planned.blocks.map((_, at) => planned.plan.blockCrc(at + 2))).toEqual(sums);
     }
@@ -142,10 +142,10 @@ describe("BodyPlan", () => {
       [16 * 1024 + 1, 2],
     ] as const) {
       const { state } = new PlanFixture();
-      const place = must(state.map.locate(1), "the entry's location");
+      const location = must(state.map.locate(1), "the entry's location");
       const plan = new BodyPlan(NONE);
-      plan.add(1, { ...place, length: 10 }, 1);
-      plan.add(2, { ...place, position: place.position + 10 + gap, length: 10 }, 1);
+      plan.add(1, { ...location, length: 10 }, 1);
+      plan.add(2, { ...location, position: location.position + 10 + gap, length: 10 }, 1);
       const file = must(plan.files[0], "a file");
       let count = 0;
       state.disk.fault = (request) => {
@@ -153,7 +153,7 @@ describe("BodyPlan", () => {
         return undefined;
       };
       const io = { source: state.source, crc32, header: HEADER };
-      answerOf(state.disk, (done) => plan.read(io, { file, from: 0, upTo: file.length }, done));
+      resultOf(state.disk, (done) => plan.read(io, { file, from: 0, upTo: file.length }, done));
       expect(count).toBe(reads);
     }
   });
@@ -173,7 +173,7 @@ describe("MapPlan", () => {
     }
     const loaded = new EntryMap(0);
     for (let row = 0; row < map.table.size; row++) {
-      const { file, position, length, crc } = map.table.placeAt(row);
+      const { file, position, length, crc } = map.table.locationAt(row);
       const key = map.table.keyAt(row);
       const record = whole.subarray(position, position + length);
       const bytes = must(
@@ -184,9 +184,9 @@ describe("MapPlan", () => {
     }
     const entries = loaded.chunkNumbers().flatMap((number) => [...loaded.bodyEntries(number)]);
     expect(entries).toHaveLength(302);
-    for (const [row, { index, place, born }] of entries.entries()) {
+    for (const [row, { index, location, born }] of entries.entries()) {
       expect([index, born]).toEqual([plan.index(row), plan.born(row)]);
-      expect(place).toEqual({
+      expect(location).toEqual({
         segment: bodySegmentRef(row < 2 ? 1 : 2),
         position: plan.start(row),
         length: plan.blockLength(row),
@@ -209,7 +209,7 @@ describe("reading a range of a MapPlan", () => {
     map.layOut(9);
     expect(map.table.size).toBe(3);
     for (let row = 0; row < map.table.size; row++) {
-      const { position, length } = map.table.placeAt(row);
+      const { position, length } = map.table.locationAt(row);
       sums = 0;
       map.read(HEADER, { from: position, upTo: position + length });
       expect(sums, "checksums of one unit's header and bytes").toBe(2);
@@ -249,20 +249,20 @@ describe("the snapshot root", () => {
   test("an inconsistent, truncated or corrupt snapshot root is rejected", () => {
     const [manifest, pages] = files;
     assert(manifest !== undefined && pages !== undefined, "files");
-    const wrongOf = (changed: readonly SnapshotFile[], pieces: number): unknown => {
-      const root = { meta, files: changed, digests: new Uint8Array(pieces * 16) };
+    const decodeWith = (changed: readonly SnapshotFile[], chunks: number): unknown => {
+      const root = { meta, files: changed, digests: new Uint8Array(chunks * 16) };
       return decodeRoot(encodeRoot(GROUP, root, crc32), GROUP, crc32);
     };
-    expect(wrongOf([manifest], 1)).toHaveProperty("files");
-    expect(wrongOf([manifest], 2)).toEqual({ wrong: "is malformed" });
-    expect(wrongOf([manifest, pages, pages], 5)).toEqual({
-      wrong: "lists a file twice or lacks a manifest",
+    expect(decodeWith([manifest], 1)).toHaveProperty("files");
+    expect(decodeWith([manifest], 2)).toEqual({ problem: "is malformed" });
+    expect(decodeWith([manifest, pages, pages], 5)).toEqual({
+      problem: "lists a file twice or lacks a manifest",
     });
-    expect(wrongOf([pages], 2)).toEqual({ wrong: "lists a file twice or lacks a manifest" });
-    const empty = wrongOf([manifest, { ...pages, length: 0 }], 1);
-    expect(empty).toEqual({ wrong: "lists an empty file or a file of an unknown kind" });
+    expect(decodeWith([pages], 2)).toEqual({ problem: "lists a file twice or lacks a manifest" });
+    const empty = decodeWith([manifest, { ...pages, length: 0 }], 1);
+    expect(empty).toEqual({ problem: "lists an empty file or a file of an unknown kind" });
     const bytes = encodeRoot(GROUP, { meta, files, digests }, crc32);
-    expect(decodeRoot(bytes, groupId(9), crc32)).toHaveProperty("wrong");
+    expect(decodeRoot(bytes, groupId(9), crc32)).toHaveProperty("problem");
     expect(decodeRoot(bytes.subarray(0, 19), GROUP, crc32)).toEqual({ problem: "is truncated" });
     expect(decodeRoot(bytes.subarray(0, 20), GROUP, crc32)).toEqual({
       problem: "is corrupt (checksum mismatch)",
@@ -303,8 +303,8 @@ describe("UnitExtractor", () => {
     const snapshot = sender.created();
     const root = decodeRoot(snapshot.manifest, GROUP, crc32);
     assert("files" in root, "a root");
-    const pieces = piecesOf(sender, snapshot);
-    expect(pieces, "one chunk per file").toHaveLength(root.files.length);
+    const chunks = chunksOf(sender, snapshot);
+    expect(chunks, "one chunk per file").toHaveLength(root.files.length);
     const extracted = (partBytes: number, corruptFile?: number): number[] => {
       const keys: number[] = [];
       const extractor = new UnitExtractor(
@@ -313,7 +313,7 @@ describe("UnitExtractor", () => {
         ({ key }) => keys.push(key),
       );
       for (const [at, file] of root.files.entries()) {
-        const bytes = must(pieces[at], "a chunk").slice();
+        const bytes = must(chunks[at], "a chunk").slice();
         if (at === corruptFile) bytes[100] = (bytes[100] ?? 0) ^ 1;
         for (let position = 0; position < bytes.length; position += partBytes) {
           const part = bytes.subarray(position, position + partBytes);

@@ -39,30 +39,30 @@ function received(sender: Sender, snapshot: SnapshotSender): ReceivedState {
 
 /** Requests a snapshot `times` times. The returned array receives "ok" or a failure code for each. */
 function requestTimes(sender: Sender, times: number): string[] {
-  const answers: string[] = [];
+  const results: string[] = [];
   for (let at = 0; at < times; at++)
-    sender.request((made) => answers.push(made.ok ? "ok" : made.failure.code));
-  return answers;
+    sender.request((made) => results.push(made.ok ? "ok" : made.failure.code));
+  return results;
 }
 
 describe("SnapshotProvider", () => {
   test("one snapshot is prepared for all waiting requests, at the background rate", () => {
     const sender = new Sender();
-    const { senders, ports, disk } = sender;
-    expect([senders.planning, senders.neededFrom]).toEqual([false, Number.MAX_SAFE_INTEGER]);
-    ports.pacer.tick(0);
-    ports.pacer.spend(2_000_000_000);
-    const answers = requestTimes(sender, 65);
+    const { provider, deps, disk } = sender;
+    expect([provider.planning, provider.neededFrom]).toEqual([false, Number.MAX_SAFE_INTEGER]);
+    deps.pacer.tick(0);
+    deps.pacer.spend(2_000_000_000);
+    const results = requestTimes(sender, 65);
     disk.run();
-    expect(answers, "only 64 requests may wait").toEqual(["closed"]);
-    expect([senders.planning, senders.neededFrom]).toEqual([true, 16]);
-    senders.tick(5_000);
+    expect(results, "only 64 requests may wait").toEqual(["closed"]);
+    expect([provider.planning, provider.neededFrom]).toEqual([true, 16]);
+    provider.tick(5_000);
     disk.run();
-    expect(answers).toHaveLength(1);
-    ports.pacer.tick(1_000);
-    senders.tick(9_000);
+    expect(results).toHaveLength(1);
+    deps.pacer.tick(1_000);
+    provider.tick(9_000);
     disk.run();
-    expect([answers.length, new Set(answers.slice(1)), senders.planning]).toEqual([
+    expect([results.length, new Set(results.slice(1)), provider.planning]).toEqual([
       65,
       new Set(["ok"]),
       false,
@@ -72,30 +72,30 @@ describe("SnapshotProvider", () => {
 
   test("a snapshot with many map chunks is planned over several ticks", () => {
     const sender = new Sender();
-    const { state, senders, disk } = sender;
+    const { state, provider, disk } = sender;
     for (let chunk = 1; chunk < 40; chunk++) {
       state.index = chunk * 1_024;
       state.write(50);
     }
     assert(state.checkpoint().ok, "a checkpoint");
-    const answers = requestTimes(sender, 1);
+    const results = requestTimes(sender, 1);
     let ticks = 1;
-    for (; senders.planning; ticks++) senders.tick(ticks);
+    for (; provider.planning; ticks++) provider.tick(ticks);
     expect(ticks).toBe(3);
-    for (; answers.length === 0; ticks++) {
+    for (; results.length === 0; ticks++) {
       disk.run();
-      senders.tick(ticks);
+      provider.tick(ticks);
     }
-    expect([answers, ticks]).toEqual([["ok"], 6]);
+    expect([results, ticks]).toEqual([["ok"], 6]);
   });
 
   test("stop fails the requests that are waiting for a snapshot", () => {
     const sender = new Sender();
-    const answers = requestTimes(sender, 2);
-    sender.senders.stop();
+    const results = requestTimes(sender, 2);
+    sender.provider.stop();
     sender.disk.run();
     expect(sender.create().ok).toBe(true);
-    expect(answers, "each request completes once").toEqual(["closed", "closed"]);
+    expect(results, "each request completes once").toEqual(["closed", "closed"]);
   });
 
   test("a snapshot request fails if there is no checkpoint", () => {
@@ -107,50 +107,50 @@ describe("SnapshotProvider", () => {
 
   test("a snapshot is released after it has been idle for snapshotIdleMs", () => {
     const sender = new Sender();
-    const { senders, disk } = sender;
+    const { provider, disk } = sender;
     const snapshot = sender.created();
-    senders.tick(1_000);
+    provider.tick(1_000);
     expect(sender.read(snapshot, 0).ok).toBe(true);
-    senders.tick(2_000);
-    expect(senders.neededFrom).toBe(snapshot.meta.index + 1);
+    provider.tick(2_000);
+    expect(provider.neededFrom).toBe(snapshot.meta.index + 1);
     let isRead = false;
     snapshot.readChunk(snapshot.chunkCount - 1, (read) => {
       isRead = read.ok;
     });
-    senders.tick(9_000);
+    provider.tick(9_000);
     disk.run();
     expect(isRead, "a read in flight keeps the snapshot").toBe(true);
     const other = sender.created();
-    senders.tick(10_000);
+    provider.tick(10_000);
     snapshot.release();
     expect(sender.read(snapshot, 0)).toMatchObject({ ok: false, failure: { code: "closed" } });
-    senders.tick(11_000);
-    expect(senders.neededFrom).toBe(snapshot.meta.index + 1);
-    senders.tick(11_001);
-    expect(senders.neededFrom).toBe(Number.MAX_SAFE_INTEGER);
+    provider.tick(11_000);
+    expect(provider.neededFrom).toBe(snapshot.meta.index + 1);
+    provider.tick(11_001);
+    expect(provider.neededFrom).toBe(Number.MAX_SAFE_INTEGER);
     expect(sender.read(other, 0)).toMatchObject({ ok: false, failure: { code: "closed" } });
   });
 
   test("the idle timer restarts when a snapshot becomes ready, is requested or is first released", () => {
     const sender = new Sender();
-    const { senders, ports, disk } = sender;
-    const isThere = (nowMs: number): boolean => {
-      senders.tick(nowMs);
-      return senders.neededFrom < Number.MAX_SAFE_INTEGER;
+    const { provider, deps, disk } = sender;
+    const isPresent = (nowMs: number): boolean => {
+      provider.tick(nowMs);
+      return provider.neededFrom < Number.MAX_SAFE_INTEGER;
     };
-    ports.pacer.tick(0);
-    ports.pacer.spend(1_000_000_000);
+    deps.pacer.tick(0);
+    deps.pacer.spend(1_000_000_000);
     requestTimes(sender, 1);
-    ports.pacer.tick(1_000);
-    senders.tick(9_000);
+    deps.pacer.tick(1_000);
+    provider.tick(9_000);
     disk.run();
-    expect(isThere(10_000)).toBe(true);
+    expect(isPresent(10_000)).toBe(true);
     const snapshot = sender.created();
-    expect(isThere(11_000)).toBe(true);
+    expect(isPresent(11_000)).toBe(true);
     snapshot.release();
-    expect(isThere(11_500)).toBe(true);
+    expect(isPresent(11_500)).toBe(true);
     snapshot.release();
-    expect([isThere(12_000), isThere(12_001)]).toEqual([true, false]);
+    expect([isPresent(12_000), isPresent(12_001)]).toEqual([true, false]);
   });
 
   test("a snapshot is replaced only when a caller needs a later one", () => {
@@ -180,10 +180,10 @@ describe("SnapshotProvider", () => {
 
   test("a checkpoint is wanted when a follower's snapshot is the latest and mostly dead", () => {
     const sender = new Sender();
-    const { state, senders } = sender;
-    const wants = (): boolean => senders.wantsCheckpoint(state);
+    const { state, provider } = sender;
+    const wants = (): boolean => provider.wantsCheckpoint(state);
     sender.created();
-    senders.keepLog();
+    provider.keepLog();
     expect(wants()).toBe(false);
     for (let index = 1; index <= 14; index++) state.map.died(index, 1);
     expect(wants()).toBe(true);
@@ -193,15 +193,15 @@ describe("SnapshotProvider", () => {
 
   test("on a full disk a snapshot is released as soon as it has no holder or reader", () => {
     const sender = new Sender();
-    const { senders, ports, disk } = sender;
+    const { provider, deps, disk } = sender;
     const isOffered = (): boolean => {
-      senders.tick(1);
-      return senders.neededFrom < Number.MAX_SAFE_INTEGER;
+      provider.tick(1);
+      return provider.neededFrom < Number.MAX_SAFE_INTEGER;
     };
     sender.created().release();
     expect(isOffered()).toBe(true);
     const snapshot = sender.created();
-    vi.spyOn(ports.wal, "isFull", "get").mockReturnValue(true);
+    vi.spyOn(deps.wal, "isFull", "get").mockReturnValue(true);
     expect(isOffered()).toBe(true);
     snapshot.readChunk(snapshot.chunkCount - 1, () => undefined);
     snapshot.release();
@@ -212,33 +212,33 @@ describe("SnapshotProvider", () => {
 
   test("log of half a snapshot's size is retained for a follower, until a stop or a full disk", () => {
     const sender = new Sender(100_000);
-    const { senders, ports } = sender;
+    const { provider, deps } = sender;
     const { bytes } = sender.created();
-    const kept = [senders.logBytes];
-    senders.keepLog();
-    senders.tick(1);
-    kept.push(senders.logBytes);
-    senders.stop();
+    const kept = [provider.logBytes];
+    provider.keepLog();
+    provider.tick(1);
+    kept.push(provider.logBytes);
+    provider.stop();
     sender.created();
-    kept.push(senders.logBytes);
-    senders.keepLog();
-    vi.spyOn(ports.wal, "isFull", "get").mockReturnValue(true);
-    senders.tick(2);
-    const parts = [...kept, senders.logBytes].map((each) => each / bytes);
+    kept.push(provider.logBytes);
+    provider.keepLog();
+    vi.spyOn(deps.wal, "isFull", "get").mockReturnValue(true);
+    provider.tick(2);
+    const parts = [...kept, provider.logBytes].map((each) => each / bytes);
     expect(parts).toEqual([0, expect.closeTo(0.5, 1), 0, 0]);
   });
 
   test("releasing a sender of the previous snapshot does not affect the current one", () => {
     const sender = new Sender();
-    const { senders, ports, state } = sender;
+    const { provider, deps, state } = sender;
     const first = sender.created();
     assert(state.checkpoint().ok, "a checkpoint");
     const second = sender.created(first.meta.index + 1);
-    vi.spyOn(ports.wal, "isFull", "get").mockReturnValue(true);
+    vi.spyOn(deps.wal, "isFull", "get").mockReturnValue(true);
     const neededFrom = [first, second].map((snapshot) => {
       snapshot.release();
-      senders.tick(1);
-      return senders.neededFrom;
+      provider.tick(1);
+      return provider.neededFrom;
     });
     expect(neededFrom).toEqual([second.meta.index + 1, Number.MAX_SAFE_INTEGER]);
   });
@@ -246,15 +246,15 @@ describe("SnapshotProvider", () => {
   test("every byte read during preparation counts against the background rate", () => {
     const units = 3_000 + 17 + 1 + 17;
     const bytes = new Sender().created().bytes + units;
-    for (const [more, answers] of [
+    for (const [more, results] of [
       [0, []],
       [1, ["ok"]],
     ] as const) {
       const sender = new Sender();
-      sender.ports.pacer.spend(1_000_000_000 - bytes - more);
+      sender.deps.pacer.spend(1_000_000_000 - bytes - more);
       const given = requestTimes(sender, 1);
       sender.disk.run();
-      expect(given).toEqual(answers);
+      expect(given).toEqual(results);
     }
   });
 
@@ -288,18 +288,18 @@ describe("SnapshotProvider", () => {
     // The steps cover both the digests of the files and the verification of the units.
     for (let steps = 0; steps < 14; steps++) {
       const sender = new Sender();
-      const { state, senders, disk } = sender;
+      const { state, provider, disk } = sender;
       const open = openFilesOf(disk);
-      const answers = requestTimes(sender, 1);
+      const results = requestTimes(sender, 1);
       for (let step = 0; step < steps; step++) disk.step();
-      senders.stop();
+      provider.stop();
       let reads = 0;
       disk.fault = (request, path) => {
         if (request === "read" && !path.includes("pages")) reads += 1;
         return undefined;
       };
       disk.run();
-      expect(answers).toEqual(["closed"]);
+      expect(results).toEqual(["closed"]);
       expect(reads, `after ${steps} requests`).toBeLessThanOrEqual(2);
       expect(state.log.wal.segments()[0]?.pins).toBe(0);
       const pages = open().filter((path) => path.includes("pages"));
@@ -309,7 +309,7 @@ describe("SnapshotProvider", () => {
 
   test("a snapshot pins its page files and segments until it is released", () => {
     const sender = new Sender();
-    const { state, senders, disk } = sender;
+    const { state, provider, disk } = sender;
     const open = openFilesOf(disk);
     sender.created();
     for (const key of [1, 77]) state.units.set(key, 9);
@@ -320,7 +320,7 @@ describe("SnapshotProvider", () => {
       state.source.removeBodySegment(bodySegmentRef(1)),
     ];
     expect(held()).toEqual([true, 1, false]);
-    senders.stop();
+    provider.stop();
     disk.run();
     expect(held()).toEqual([false, 0, true]);
     expect(open().filter((path) => path.includes("pages"))).toEqual([]);
@@ -332,7 +332,7 @@ describe("corrupt bodies on the sender", () => {
     const sender = new Sender();
     const intact = sender.expected();
     for (const index of [1, 3, 13]) flip(sender, index);
-    sender.mend = (index) => flip(sender, index);
+    sender.repair = (index) => flip(sender, index);
     const snapshot = sender.created();
     expect(sender.repairRequests).toEqual([1, 3, 13]);
     expect(received(sender, snapshot)).toEqual(intact);
@@ -347,14 +347,14 @@ describe("corrupt bodies on the sender", () => {
     requestTimes(sender, 1);
     sender.disk.run();
     expect(pins()).toBe(1);
-    sender.senders.stop();
+    sender.provider.stop();
     expect(pins()).toBe(0);
   });
 
   test("a later snapshot can be created after one that needed repairs", () => {
     const sender = new Sender();
     flip(sender, 1);
-    sender.mend = (index) => flip(sender, index);
+    sender.repair = (index) => flip(sender, index);
     const { index } = sender.created().meta;
     assert(sender.state.checkpoint().ok, "a checkpoint");
     expect(sender.created(index + 1).meta.index).toBeGreaterThan(index);
@@ -362,59 +362,59 @@ describe("corrupt bodies on the sender", () => {
 
   test("preparation restarts only after all repairs of the current round have finished", () => {
     const sender = new Sender();
-    const { disk, senders } = sender;
-    const damaged = new Set([1, 3, 13]);
-    for (const index of damaged) flip(sender, index);
-    sender.mend = (index) => {
-      if (damaged.delete(index)) flip(sender, index);
+    const { disk, provider } = sender;
+    const corrupt = new Set([1, 3, 13]);
+    for (const index of corrupt) flip(sender, index);
+    sender.repair = (index) => {
+      if (corrupt.delete(index)) flip(sender, index);
     };
     const held: (() => void)[] = [];
     sender.held = held;
     const before = requestTimes(sender, 1);
     disk.run();
-    senders.stop();
-    const answers = requestTimes(sender, 1);
+    provider.stop();
+    const results = requestTimes(sender, 1);
     disk.run();
-    answers.push(...requestTimes(sender, 1));
+    results.push(...requestTimes(sender, 1));
     disk.run();
     expect([before, sender.repairRequests]).toEqual([["closed"], [1, 3, 13, 1, 3, 13]]);
-    const isPreparing = held.map((mend) => {
-      mend();
+    const isPreparing = held.map((repair) => {
+      repair();
       return disk.pending > 0;
     });
     expect(isPreparing).toEqual([false, false, false, false, false, true]);
     disk.run();
-    expect(answers).toEqual(["ok"]);
+    expect(results).toEqual(["ok"]);
   });
 
   test("a snapshot repairs at most eight entries concurrently", () => {
     const sender = new Sender();
     for (let index = 1; index <= 13; index++) flip(sender, index);
-    sender.mend = (index) => flip(sender, index);
+    sender.repair = (index) => flip(sender, index);
     const held: (() => void)[] = [];
     sender.held = held;
-    const answers = requestTimes(sender, 1);
+    const results = requestTimes(sender, 1);
     sender.disk.run();
     expect(held.length).toBe(8);
     held[0]?.();
     expect(held.length).toBe(9);
-    for (const mend of held.slice(1)) mend();
-    for (const mend of held.slice(9)) mend();
+    for (const repair of held.slice(1)) repair();
+    for (const repair of held.slice(9)) repair();
     sender.disk.run();
-    expect([sender.repairRequests.length, answers]).toEqual([13, ["ok"]]);
+    expect([sender.repairRequests.length, results]).toEqual([13, ["ok"]]);
   });
 
   test("an unrepairable entry is sent unchanged if only its bodies are corrupt, else as zeroes", () => {
-    for (const isPartlyDamaged of [true, false]) {
+    for (const isPartlyCorrupt of [true, false]) {
       const sender = new Sender();
       const intact = sender.expected();
       const { bytes, at } = dataOf(sender, 4);
       flip(sender, 4);
-      sender.isPartlyDamaged = isPartlyDamaged;
+      sender.isPartlyCorrupt = isPartlyCorrupt;
       const found = received(sender, sender.created());
       expect(sender.repairRequests).toEqual([4]);
       const length = sender.state.data.get(4)?.length ?? 0;
-      const sent = isPartlyDamaged ? bytes.subarray(at, at + length) : new Uint8Array(length);
+      const sent = isPartlyCorrupt ? bytes.subarray(at, at + length) : new Uint8Array(length);
       expect(found).toEqual({ ...intact, data: { ...intact.data, 4: sumOf(sent) } });
     }
   });
@@ -426,7 +426,7 @@ describe("corrupt bodies on the sender", () => {
     const last = snapshot.chunkCount - 1;
     expect(sender.read(snapshot, last)).toMatchObject({ ok: false, failure: { code: "closed" } });
     expect(sender.failures).toEqual([]);
-    sender.mend = (index) => flip(sender, index);
+    sender.repair = (index) => flip(sender, index);
     expect(sender.read(sender.created(), last).ok).toBe(true);
     expect(sender.repairRequests).toEqual([1]);
   });
@@ -447,18 +447,18 @@ describe("corrupt page files on the sender", () => {
 
 describe("a sender with one failing disk request", () => {
   test("an I/O error at any step fails the snapshot request, and a retry succeeds", () => {
-    for (let refused = 0, wasRefused = true; wasRefused; refused++) {
+    for (let failing = 0, didFail = true; didFail; failing++) {
       const sender = new Sender();
-      let asked = 0;
-      wasRefused = false;
+      let requestCount = 0;
+      didFail = false;
       sender.disk.fault = (request) => {
-        if (request === "close" || asked++ !== refused) return undefined;
-        wasRefused = true;
-        return { code: "io", message: "sick" };
+        if (request === "close" || requestCount++ !== failing) return undefined;
+        didFail = true;
+        return { code: "io", message: "I/O error" };
       };
       const made = sender.create();
-      expect([made.ok, sender.failures.length], `request ${refused}`).toEqual(
-        wasRefused ? [false, 1] : [true, 0],
+      expect([made.ok, sender.failures.length], `request ${failing}`).toEqual(
+        didFail ? [false, 1] : [true, 0],
       );
       expect(sender.create().ok).toBe(true);
     }

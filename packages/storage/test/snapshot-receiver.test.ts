@@ -7,10 +7,10 @@ import { decodeRoot, snapshotFileName } from "../src/snapshot/snapshot-root.ts";
 import type { SnapshotInstaller, SnapshotSender } from "../src/snapshot/types.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
 import { GROUP } from "./checkpoint-fixture.ts";
-import { piecesOf, Receiver, Sender, send } from "./snapshot-fixture.ts";
+import { chunksOf, Receiver, Sender, send } from "./snapshot-fixture.ts";
 
-function digestOf(piece: Uint8Array): string {
-  return createHash("md5").update(piece).digest("hex");
+function digestOf(chunk: Uint8Array): string {
+  return createHash("md5").update(chunk).digest("hex");
 }
 
 describe("a snapshot that supersedes another", () => {
@@ -19,30 +19,30 @@ describe("a snapshot that supersedes another", () => {
     readonly sender: Sender;
     readonly receiver: Receiver;
     readonly older: SnapshotInstaller;
-    readonly pieces: readonly Uint8Array[];
+    readonly chunks: readonly Uint8Array[];
     readonly next: SnapshotSender;
   } {
     const sender = new Sender(1_500_000);
     const first = sender.created();
     const receiver = new Receiver();
     const older = receiver.begun(first.manifest);
-    const pieces = piecesOf(sender, first);
-    send(receiver, older, pieces);
+    const chunks = chunksOf(sender, first);
+    send(receiver, older, chunks);
     sender.state.units.set(1, 3_000, 9);
     sender.state.checkpoint();
-    return { sender, receiver, older, pieces, next: sender.created(first.meta.index + 1) };
+    return { sender, receiver, older, chunks, next: sender.created(first.meta.index + 1) };
   }
 
   test("a newer snapshot needs only the chunks that the older one lacks or cannot read", () => {
     for (const unreadable of [0, 1]) {
-      const { sender, receiver, pieces, next } = superseded();
+      const { sender, receiver, chunks, next } = superseded();
       let failed = 0;
       receiver.disk.fault = (request, path) =>
         request === "read" && path.includes("gen-00000002") && failed++ < unreadable
-          ? { code: "io", message: "sick" }
+          ? { code: "io", message: "I/O error" }
           : undefined;
-      const known = new Set(pieces.map(digestOf));
-      const added = piecesOf(sender, next).filter((piece) => !known.has(digestOf(piece)));
+      const known = new Set(chunks.map(digestOf));
+      const added = chunksOf(sender, next).filter((chunk) => !known.has(digestOf(chunk)));
       expect(added.length).toBeGreaterThan(0);
       expect(receiver.begun(next.manifest).missingCount).toBe(added.length + unreadable);
     }
@@ -53,7 +53,7 @@ describe("a snapshot that supersedes another", () => {
     const installer = receiver.begun(next.manifest);
     expect(receiver.install(older)).toMatchObject({ ok: false, failure: { code: "closed" } });
     older.abort();
-    send(receiver, installer, piecesOf(sender, next));
+    send(receiver, installer, chunksOf(sender, next));
     expect(receiver.install(installer).ok).toBe(true);
     expect(receiver.state()).toEqual(sender.expected());
   });
@@ -63,7 +63,7 @@ describe("a snapshot that supersedes another", () => {
     expect(receiver.install(older).ok).toBe(true);
     const installer = receiver.begun(next.manifest);
     expect(receiver.names()).toEqual(["current", "gen-00000002", "gen-00000003"]);
-    send(receiver, installer, piecesOf(sender, next));
+    send(receiver, installer, chunksOf(sender, next));
     expect(receiver.install(installer).ok).toBe(true);
     expect(receiver.names()).toEqual(["current", "gen-00000003"]);
     expect(receiver.state()).toEqual(sender.expected());
@@ -74,8 +74,8 @@ describe("a snapshot that supersedes another", () => {
     const first = sender.created();
     const receiver = new Receiver();
     const openFiles = openFilesOf(receiver.disk);
-    const [piece = new Uint8Array(0)] = piecesOf(sender, first);
-    receiver.accept(receiver.begun(first.manifest), 0, piece);
+    const [chunk = new Uint8Array(0)] = chunksOf(sender, first);
+    receiver.accept(receiver.begun(first.manifest), 0, chunk);
     sender.state.checkpoint();
     const next = sender.created(first.meta.index + 1);
     receiver.disk.fault = (request) =>
@@ -91,15 +91,15 @@ describe("a snapshot that supersedes another", () => {
 
   test("stop ends the copying of chunks from the older snapshot and closes all files", () => {
     let peak = 0;
-    for (let steps = 0, isOver = false; !isOver; steps += 5) {
+    for (let steps = 0, isFinished = false; !isFinished; steps += 5) {
       const { receiver, next } = superseded();
-      const { disk, installations } = receiver;
+      const { disk, snapshotReceiver } = receiver;
       const openFiles = openFilesOf(disk);
-      installations.begin(next.manifest, () => {
-        isOver = true;
+      snapshotReceiver.begin(next.manifest, () => {
+        isFinished = true;
       });
       for (let step = 0; step < steps; step++) disk.step();
-      installations.stop();
+      snapshotReceiver.stop();
       let after = 0;
       disk.fault = (request) => {
         after += request === "read" || request === "write" ? 1 : 0;
@@ -108,7 +108,7 @@ describe("a snapshot that supersedes another", () => {
       disk.run();
       peak = Math.max(peak, after);
       expect([steps, openFiles()]).toEqual([steps, []]);
-      if (!isOver) expect(receiver.names()).toContain("gen-00000002");
+      if (!isFinished) expect(receiver.names()).toContain("gen-00000002");
     }
     expect(peak).toBeLessThan(3);
   });
@@ -120,7 +120,7 @@ describe("a snapshot that supersedes another", () => {
     const installer = receiver.begun(next.manifest);
     older.abort();
     expect(receiver.names()).toEqual(["gen-00000003"]);
-    send(receiver, installer, piecesOf(sender, next));
+    send(receiver, installer, chunksOf(sender, next));
     expect(receiver.install(installer).ok).toBe(true);
   });
 });
@@ -152,7 +152,7 @@ test.each([
       const installer = receiver.begun(snapshot.manifest);
       removeRest();
       disk.run();
-      send(receiver, installer, piecesOf(sender, snapshot));
+      send(receiver, installer, chunksOf(sender, snapshot));
       expect(receiver.install(installer).ok).toBe(true);
       expect(receiver.state()).toEqual(sender.expected());
     }
@@ -166,13 +166,13 @@ describe("a partially received snapshot", () => {
     for (const isEarlier of [false, true]) {
       const first = new Receiver();
       const begun = first.begun(snapshot.manifest);
-      const [piece = new Uint8Array(0)] = piecesOf(sender, snapshot);
-      first.accept(begun, 0, piece);
+      const [chunk = new Uint8Array(0)] = chunksOf(sender, snapshot);
+      first.accept(begun, 0, chunk);
       const receiver = isEarlier ? first.restarted() : first;
       const { index } = snapshot.meta;
       receiver.covered = index - 1;
       const tick = (): readonly string[] => {
-        receiver.installations.tick();
+        receiver.snapshotReceiver.tick();
         receiver.disk.run();
         return receiver.names();
       };
@@ -188,7 +188,7 @@ describe("a partially received snapshot", () => {
     first.begun(snapshot.manifest);
     const receiver = first.restarted();
     receiver.holdsLast = true;
-    receiver.installations.tick();
+    receiver.snapshotReceiver.tick();
     receiver.disk.run();
     expect(receiver.names()).toEqual([]);
   });
@@ -196,10 +196,10 @@ describe("a partially received snapshot", () => {
   test("a file whose fsync fails for lack of space is received again", () => {
     const sender = new Sender(1_500_000);
     const snapshot = sender.created();
-    const pieces = piecesOf(sender, snapshot);
+    const chunks = chunksOf(sender, snapshot);
     const receiver = new Receiver();
     const installer = receiver.begun(snapshot.manifest);
-    for (const [number, piece] of pieces.entries()) receiver.accept(installer, number, piece);
+    for (const [number, chunk] of chunks.entries()) receiver.accept(installer, number, chunk);
     const { disk } = receiver;
     let full = "";
     disk.fault = (request, path) => {
@@ -211,7 +211,7 @@ describe("a partially received snapshot", () => {
     expect([disk.contents(full).length, installer.missingCount > 0]).toEqual([0, true]);
     const again = receiver.begun(snapshot.manifest);
     for (let at = again.nextMissing(0); at !== undefined; at = again.nextMissing(at))
-      receiver.accept(again, at, must(pieces[at], "a chunk"));
+      receiver.accept(again, at, must(chunks[at], "a chunk"));
     expect(receiver.install(again).ok).toBe(true);
     expect(receiver.state()).toEqual(sender.expected());
   });
@@ -231,8 +231,8 @@ describe("incoming chunks", () => {
       requests.push(`${request} ${path.split("/").at(-1)}`);
       return undefined;
     };
-    for (const [number, piece] of piecesOf(sender, snapshot).entries())
-      receiver.accept(installer, number, piece);
+    for (const [number, chunk] of chunksOf(sender, snapshot).entries())
+      receiver.accept(installer, number, chunk);
     const expected = root.files.flatMap((file) => {
       const name = snapshotFileName(file);
       const writes = Math.ceil(file.length / (1024 * 1024));
@@ -248,11 +248,11 @@ describe("incoming chunks", () => {
   test("at most 64 chunks may be queued for writing", () => {
     const sender = new Sender();
     const snapshot = sender.created();
-    const [piece = new Uint8Array(0)] = piecesOf(sender, snapshot);
+    const [chunk = new Uint8Array(0)] = chunksOf(sender, snapshot);
     const receiver = new Receiver();
     const installer = receiver.begun(snapshot.manifest);
     let taken = 0;
-    const accept = (): void => installer.accept(0, piece, () => taken++);
+    const accept = (): void => installer.accept(0, chunk, () => taken++);
     for (let at = 0; at < 64; at++) accept();
     expect(accept).toThrow("no more than 64 chunks");
     receiver.disk.run();
@@ -264,33 +264,33 @@ describe("incoming chunks", () => {
     const snapshot = sender.created();
     const receiver = new Receiver();
     const installer = receiver.begun(snapshot.manifest);
-    const answers: boolean[] = [];
-    for (const [number, piece] of piecesOf(sender, snapshot).slice(0, 3).entries())
-      installer.accept(number, piece, (taken) => {
-        answers.push(taken.ok);
+    const results: boolean[] = [];
+    for (const [number, chunk] of chunksOf(sender, snapshot).slice(0, 3).entries())
+      installer.accept(number, chunk, (taken) => {
+        results.push(taken.ok);
         installer.abort();
       });
     receiver.disk.run();
-    expect([answers, receiver.names()]).toEqual([[true, false, false], []]);
+    expect([results, receiver.names()]).toEqual([[true, false, false], []]);
   });
 });
 
 describe("SnapshotReceiver", () => {
   const sender = new Sender();
   const snapshot = sender.created();
-  const pieces = piecesOf(sender, snapshot);
+  const chunks = chunksOf(sender, snapshot);
 
   function complete(): { readonly receiver: Receiver; readonly installer: SnapshotInstaller } {
     const receiver = new Receiver();
     const installer = receiver.begun(snapshot.manifest);
-    send(receiver, installer, pieces);
+    send(receiver, installer, chunks);
     return { receiver, installer };
   }
 
   test("beginning the current snapshot again resumes it without I/O", () => {
     const { receiver } = complete();
     const missing: number[] = [];
-    receiver.installations.begin(snapshot.manifest, (begun) => {
+    receiver.snapshotReceiver.begin(snapshot.manifest, (begun) => {
       if (begun.ok) missing.push(begun.value.missingCount);
     });
     expect([missing, receiver.disk.pending]).toEqual([[0], 0]);
@@ -298,12 +298,12 @@ describe("SnapshotReceiver", () => {
 
   test("a transfer restarts if the earlier process's snapshot root is missing or corrupt", () => {
     const path = "groups/00000/gen-00000002/snapshot";
-    for (const spoil of [
+    for (const injectCorruption of [
       ({ disk }: Receiver) => disk.remove(path, () => undefined),
       ({ disk }: Receiver) => disk.contents(path).fill(0, 20, 30),
     ]) {
       const { receiver } = complete();
-      spoil(receiver);
+      injectCorruption(receiver);
       receiver.disk.run();
       const again = receiver.restarted();
       expect(again.begun(snapshot.manifest).missingCount).toBe(snapshot.chunkCount);
@@ -318,7 +318,7 @@ describe("SnapshotReceiver", () => {
     const again = receiver.restarted();
     const installer = again.begun(snapshot.manifest);
     expect(installer.missingCount).toBe(1);
-    send(again, installer, pieces);
+    send(again, installer, chunks);
     expect(again.install(installer).ok).toBe(true);
     expect(again.state()).toEqual(sender.expected());
   });
@@ -329,7 +329,7 @@ describe("SnapshotReceiver", () => {
     expect(receiver.install(installer)).toMatchObject({ ok: false, failure: { code: "closed" } });
     expect([receiver.names(), receiver.failures]).toEqual([[], []]);
     const again = receiver.begun(snapshot.manifest);
-    send(receiver, again, pieces);
+    send(receiver, again, chunks);
     expect(receiver.install(again).ok).toBe(true);
   });
 
@@ -343,36 +343,36 @@ describe("SnapshotReceiver", () => {
 
     const failing = complete();
     failing.receiver.disk.fault = (request) =>
-      request === "sync" ? { code: "io", message: "sick" } : undefined;
+      request === "sync" ? { code: "io", message: "I/O error" } : undefined;
     expect(failing.receiver.install(failing.installer)).toMatchObject({ failure: { code: "io" } });
     expect(failing.receiver.failures).toMatchObject([{ code: "io" }]);
   });
 
   test("an install appends one marker, and completes only after current is written", () => {
     const { receiver, installer } = complete();
-    const { log, disk, installations } = receiver;
+    const { log, disk, snapshotReceiver } = receiver;
     const append = log.wal.append.bind(log.wal);
     let markers = 0;
     log.wal.append = (group, request, done) => {
       markers += 1;
       return markers === 1 ? "full" : append(group, request, done);
     };
-    const answers: boolean[] = [];
+    const results: boolean[] = [];
     let isNamed = false;
     disk.fault = (request, path) => {
       isNamed ||= request === "rename" && path.includes("current");
       return undefined;
     };
-    for (let time = 0; time < 2; time++) installer.install(({ ok }) => answers.push(ok && isNamed));
+    for (let time = 0; time < 2; time++) installer.install(({ ok }) => results.push(ok && isNamed));
     disk.run();
-    expect([answers, markers], "the WAL queue is full").toEqual([[false], 1]);
-    do installations.tick();
+    expect([results, markers], "the WAL queue is full").toEqual([[false], 1]);
+    do snapshotReceiver.tick();
     while (disk.step());
-    expect([answers, markers, receiver.installed.length]).toEqual([[false, true], 2, 1]);
+    expect([results, markers, receiver.installed.length]).toEqual([[false, true], 2, 1]);
   });
 
   test("a failure to append the snapshot marker fails the install and the store", () => {
-    const failure = { code: "io", message: "sick" } as const;
+    const failure = { code: "io", message: "I/O error" } as const;
     for (const isTaken of [false, true]) {
       const { receiver, installer } = complete();
       receiver.log.wal.append = (_group, _request, done) => {
@@ -388,41 +388,41 @@ describe("SnapshotReceiver", () => {
   test("stopping during an install on a full disk leaves no file open", () => {
     for (let steps = 0; steps < 12; steps++) {
       const { receiver, installer } = complete();
-      const { disk, installations } = receiver;
+      const { disk, snapshotReceiver } = receiver;
       const openFiles = openFilesOf(disk);
       disk.fault = (request) =>
         request === "sync" ? { code: "no-space", message: "full" } : undefined;
       installer.install(() => undefined);
       for (let step = 0; step < steps; step++) disk.step();
-      installations.stop();
+      snapshotReceiver.stop();
       disk.run();
       expect([steps, openFiles()]).toEqual([steps, []]);
     }
   });
 
   test("a stopped receiver completes no request and installs nothing", () => {
-    for (let steps = 0, isOver = false; !isOver; steps++) {
+    for (let steps = 0, isFinished = false; !isFinished; steps++) {
       const { receiver, installer } = complete();
-      const { disk, installations } = receiver;
-      const answers: boolean[] = [];
-      installer.install(({ ok }) => answers.push(ok));
+      const { disk, snapshotReceiver } = receiver;
+      const results: boolean[] = [];
+      installer.install(({ ok }) => results.push(ok));
       for (let step = 0; step < steps; step++) disk.step();
-      isOver = answers.length > 0;
+      isFinished = results.length > 0;
       const wasNaming = disk.pending === 0 || receiver.log.wal.compacted(GROUP) !== undefined;
-      installations.stop();
+      snapshotReceiver.stop();
       disk.run();
-      installations.tick();
+      snapshotReceiver.tick();
       disk.run();
-      expect([answers, receiver.installed.length], `after ${steps} requests`).toEqual(
-        isOver ? [[true], 1] : [[], 0],
+      expect([results, receiver.installed.length], `after ${steps} requests`).toEqual(
+        isFinished ? [[true], 1] : [[], 0],
       );
       if (!wasNaming) expect(receiver.names(), `after ${steps}`).toEqual(["gen-00000002"]);
     }
     const beginning = new Receiver();
-    const answers: unknown[] = [];
-    beginning.installations.begin(snapshot.manifest, (begun) => answers.push(begun));
-    beginning.installations.stop();
+    const results: unknown[] = [];
+    beginning.snapshotReceiver.begin(snapshot.manifest, (begun) => results.push(begun));
+    beginning.snapshotReceiver.stop();
     beginning.disk.run();
-    expect(answers).toEqual([]);
+    expect(results).toEqual([]);
   });
 });

@@ -7,14 +7,14 @@ import { rewrite, SegmentFiles } from "../src/wal/segment-files.ts";
 import { segmentPath } from "../src/wal/segments.ts";
 import type { SegmentId } from "../src/wal/types.ts";
 
-const IO = { code: "io", message: "sick" } as const;
+const IO = { code: "io", message: "I/O error" } as const;
 
 /** Five segment files, each filled with its own id. */
 class Fixture {
   readonly disk = new MemoryDisk();
   readonly files: SegmentFiles;
   readonly open: () => readonly string[];
-  readonly answers: (number | string)[] = [];
+  readonly results: (number | string)[] = [];
 
   constructor(openFilesMax: number) {
     this.disk.makeDirectory("wal", () => undefined);
@@ -37,7 +37,7 @@ class Fixture {
   read(...ids: readonly number[]): void {
     for (const id of ids) {
       this.files.read({ segment: id as SegmentId, position: 3, length: 2 }, (read) => {
-        this.answers.push(read.ok ? (read.value[1] ?? "too short") : read.error.message);
+        this.results.push(read.ok ? (read.value[1] ?? "too short") : read.error.message);
       });
     }
   }
@@ -50,7 +50,7 @@ describe("SegmentFiles", () => {
       fixture.read(id);
       fixture.disk.run();
     }
-    expect(fixture.answers).toEqual([1, 2, 3, 1, 4]);
+    expect(fixture.results).toEqual([1, 2, 3, 1, 4]);
     expect(fixture.openIds).toEqual([1, 3, 4]);
   });
 
@@ -67,7 +67,7 @@ describe("SegmentFiles", () => {
     const fixture = new Fixture(2);
     fixture.read(1, 2, 3, 4, 5, 3);
     fixture.disk.run();
-    expect(fixture.answers.toSorted()).toEqual([1, 2, 3, 3, 4, 5]);
+    expect(fixture.results.toSorted()).toEqual([1, 2, 3, 3, 4, 5]);
     expect(fixture.openIds).toHaveLength(2);
   });
 
@@ -80,20 +80,20 @@ describe("SegmentFiles", () => {
     };
     fixture.read(2, 2, 2);
     fixture.disk.run();
-    expect([fixture.answers, opened]).toEqual([[2, 2, 2], ["wal/0000000002.seg"]]);
+    expect([fixture.results, opened]).toEqual([[2, 2, 2], ["wal/0000000002.seg"]]);
   });
 
   test.each(["open", "read"])(
     "a failed %s is reported to every reader, and a later read succeeds",
-    (refused) => {
+    (failing) => {
       const fixture = new Fixture(2);
-      fixture.disk.fault = (request) => (request === refused ? IO : undefined);
+      fixture.disk.fault = (request) => (request === failing ? IO : undefined);
       fixture.read(2, 2);
       fixture.disk.run();
       fixture.disk.fault = undefined;
       fixture.read(2);
       fixture.disk.run();
-      expect(fixture.answers).toEqual(["sick", "sick", 2]);
+      expect(fixture.results).toEqual(["I/O error", "I/O error", 2]);
       fixture.files.forget(2 as SegmentId);
       expect(fixture.openIds).toEqual([]);
     },
@@ -132,10 +132,10 @@ describe("rewrite", () => {
 
   test.each(["open", "write", "sync"])(
     "rewrite reports a failed %s and leaves no file open",
-    (refused) => {
+    (failing) => {
       const { disk, open } = new Fixture(1);
       const errors: unknown[] = [];
-      disk.fault = (request) => (request === refused ? IO : undefined);
+      disk.fault = (request) => (request === failing ? IO : undefined);
       rewrite(disk, { path, position: 4, bytes: Uint8Array.of(7) }, (error) => errors.push(error));
       disk.run();
       expect(errors).toEqual([IO]);

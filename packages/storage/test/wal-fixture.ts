@@ -54,13 +54,13 @@ export class WalFixture {
 
   open(config: Partial<WalConfig> = {}): OpenWalResult {
     let opened: OpenWalResult | undefined;
-    const ports = {
+    const deps = {
       disk: this.disk,
       crc32: (bytes: Uint8Array, seed = 0) => crc32(bytes, seed),
       random: new Prng(7),
       failed: (failure: WalFailure) => this.failures.push(failure),
     };
-    openWal(ports, { ...this.config, ...config }, (result) => {
+    openWal(deps, { ...this.config, ...config }, (result) => {
       assert(opened === undefined, "openWal completes once");
       opened = result;
     });

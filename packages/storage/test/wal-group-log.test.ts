@@ -137,7 +137,7 @@ describe("GroupLog under random appends, truncations and compaction", () => {
 });
 
 describe("Placements", () => {
-  const place = (position: number) => ({
+  const location = (position: number) => ({
     segment: 0xffff_fffe as SegmentId,
     position,
     length: 0x0fff_ffff,
@@ -147,7 +147,7 @@ describe("Placements", () => {
 
   test("placements use 16 bytes per entry and round-trip extreme values", () => {
     const placements = new Placements(1_000);
-    for (let i = 0; i < 1_000; i++) placements.push(place(i));
+    for (let i = 0; i < 1_000; i++) placements.push(location(i));
     expect(placements.bytes).toBe(16_000);
     expect(placements.segment(999)).toBe(0xffff_fffe);
     expect(placements.position(999)).toBe(999);
@@ -159,7 +159,7 @@ describe("Placements", () => {
 
   test("placements can be truncated and sliced independently", () => {
     const placements = new Placements();
-    for (let i = 0; i < 10; i++) placements.push(place(i));
+    for (let i = 0; i < 10; i++) placements.push(location(i));
     const part = placements.slice(3, 7);
     placements.truncate(5);
     expect(placements.count).toBe(5);

@@ -154,17 +154,17 @@ class ModelRun {
     );
     const at = index - run.from;
     expect(run.placements.kind(at)).toBe(entry.kind);
-    let isRight = false;
+    let isValid = false;
     const range = {
       segment: run.placements.segment(at),
       position: run.placements.position(at),
       length: run.placements.length(at),
     };
     this.fixture.wal.read(range, (read) => {
-      isRight = read.ok && equalBytes(read.value, entry.data);
+      isValid = read.ok && equalBytes(read.value, entry.data);
     });
     this.fixture.disk.run();
-    expect(isRight, `data of entry ${index}`).toBe(true);
+    expect(isValid, `data of entry ${index}`).toBe(true);
   }
 }
 

@@ -15,7 +15,7 @@ import {
   WalFixture,
 } from "./wal-fixture.ts";
 
-const IO = { code: "io", message: "sick" } as const;
+const IO = { code: "io", message: "I/O error" } as const;
 const MIB = 1024 * 1024;
 
 /** Records the modifying disk requests from now on. */
@@ -82,20 +82,20 @@ describe("openWal", () => {
     "opening with %s reports an I/O error at any step, and the next open recovers everything",
     (_, make) => {
       const config = { aheadSegments: 1, spareSegments: 0 };
-      for (let refused = 0, wasRefused = true; wasRefused; refused++) {
+      for (let failing = 0, didFail = true; didFail; failing++) {
         const fixture = make();
         fixture.disk.crash();
-        let asked = 0;
-        wasRefused = false;
+        let requestCount = 0;
+        didFail = false;
         fixture.disk.fault = (request) => {
-          if (request === "close" || asked++ !== refused) return undefined;
-          wasRefused = true;
+          if (request === "close" || requestCount++ !== failing) return undefined;
+          didFail = true;
           return IO;
         };
         const opened = fixture.open(config);
         fixture.disk.fault = undefined;
         const isReported = opened.kind === "failed" || fixture.failures.length === 1;
-        expect(isReported, `request ${refused}`).toBe(wasRefused);
+        expect(isReported, `request ${failing}`).toBe(didFail);
         if (opened.kind === "failed")
           expect(opened.failure).toMatchObject({ code: "io", cause: IO });
         expect(fixture.reopened(config).recovered.groups.get(GROUP)?.last.index).toBe(16);
@@ -263,7 +263,7 @@ describe("entries larger than the scan window", () => {
 });
 
 describe("quarantine", () => {
-  const ports = (fixture: WalFixture) => ({
+  const deps = (fixture: WalFixture) => ({
     disk: fixture.disk,
     crc32: (bytes: Uint8Array, seed = 0) => crc32(bytes, seed),
     random: { nextU32: () => 1 },
@@ -276,7 +276,7 @@ describe("quarantine", () => {
       fixture.fill(1, 3);
       fixture.disk.crash();
       let moved = false;
-      quarantineWal(ports(fixture), fixture.config, (result) => {
+      quarantineWal(deps(fixture), fixture.config, (result) => {
         moved = result.ok;
       });
       fixture.disk.run();
@@ -293,16 +293,16 @@ describe("quarantine", () => {
     const fixture = openedFixture({ directory: "node/log" });
     fixture.disk.makeDirectory("node/log.damaged-1", () => undefined);
     fixture.disk.run();
-    quarantineWal(ports(fixture), fixture.config, () => undefined);
+    quarantineWal(deps(fixture), fixture.config, () => undefined);
     fixture.disk.run();
     expect(fixture.disk.contents("node/log.damaged-2/0000000001.seg")).toHaveLength(SEGMENT_BYTES);
   });
 
-  test.each(["list", "rename", "syncDirectory"])("quarantineWal reports a failed %s", (refused) => {
+  test.each(["list", "rename", "syncDirectory"])("quarantineWal reports a failed %s", (failing) => {
     const fixture = openedFixture();
     const results: unknown[] = [];
-    fixture.disk.fault = (request) => (request === refused ? IO : undefined);
-    quarantineWal(ports(fixture), fixture.config, (result) => results.push(result));
+    fixture.disk.fault = (request) => (request === failing ? IO : undefined);
+    quarantineWal(deps(fixture), fixture.config, (result) => results.push(result));
     fixture.disk.run();
     expect(results).toMatchObject([{ ok: false, failure: { code: "io", cause: IO } }]);
   });

@@ -34,15 +34,15 @@ function marker(at: LogPoint, directory: string, repeated: boolean): WalRecord {
 /** Applies each list of records as its own segment. Returns the state and the first inconsistency, if any. */
 function stateOf(...segments: readonly (readonly WalRecord[])[]): {
   readonly state: RecoveredState;
-  readonly wrong: string | undefined;
+  readonly problem: string | undefined;
 } {
   const state = new RecoveredState();
   for (const [at, records] of segments.entries()) {
     const id = (at + 1) as SegmentId;
-    const wrong = state.apply(state.addSegment(id, 65_536), groupOf(id, records));
-    if (wrong !== undefined) return { state, wrong };
+    const problem = state.apply(state.addSegment(id, 65_536), groupOf(id, records));
+    if (problem !== undefined) return { state, problem };
   }
-  return { state, wrong: undefined };
+  return { state, problem: undefined };
 }
 
 function groupOf(
@@ -109,8 +109,8 @@ describe("RecoveredState", () => {
       [[extent(point(4, 1), point(4, 1)), truncate(4)]],
       "Raft group 3 is truncated below the start of its log",
     ],
-  ])("replay reports an inconsistency for %s", (_, segments, wrong) => {
-    expect(stateOf(...segments).wrong).toBe(wrong);
+  ])("replay reports an inconsistency for %s", (_, segments, problem) => {
+    expect(stateOf(...segments).problem).toBe(problem);
   });
 
   test.each<[string, readonly (readonly WalRecord[])[], unknown]>([
@@ -181,8 +181,8 @@ describe("RecoveredState", () => {
       { log: "9:5 9:5", terms: "", placed: "" },
     ],
   ])("replay recovers %s", (_, segments, log) => {
-    const { state, wrong } = stateOf(...segments);
-    expect(wrong).toBeUndefined();
+    const { state, problem } = stateOf(...segments);
+    expect(problem).toBeUndefined();
     expect(logOf(state)).toEqual(log);
     expect(state.findHole()).toBeUndefined();
   });

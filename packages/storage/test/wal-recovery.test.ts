@@ -31,7 +31,7 @@ describe("a new WAL", () => {
 });
 
 /** Corrupts the first data byte of the write group at position `group`. */
-function damageData(bytes: Uint8Array, group = 0): void {
+function corruptData(bytes: Uint8Array, group = 0): void {
   const at =
     group + HEADER_BYTES + new DataView(bytes.buffer, bytes.byteOffset).getUint32(group + 40, true);
   bytes[at] = (bytes[at] ?? 0) ^ 4;
@@ -159,8 +159,8 @@ describe("recovery", () => {
     for (let index = 1; index <= 4; index++) fixture.append({ entries: entries(index, 1) });
     const bytes = segmentOf(fixture, 1);
     const groups = groupsOf(bytes);
-    damageData(bytes, groups.at(-2));
-    damageData(bytes, groups.at(-3));
+    corruptData(bytes, groups.at(-2));
+    corruptData(bytes, groups.at(-3));
     const { recovered } = fixture.reopened();
     expect(recovered.tornTail).toBe(false);
     expect(recovered.groups.get(GROUP)).toMatchObject({
@@ -173,7 +173,7 @@ describe("recovery", () => {
     const fixture = openedFixture();
     for (let index = 1; index <= 4; index++) fixture.append({ entries: entries(index, 1) });
     const bytes = segmentOf(fixture, 1);
-    damageData(bytes, groupsOf(bytes).at(-1));
+    corruptData(bytes, groupsOf(bytes).at(-1));
     const { recovered } = fixture.reopened();
     expect(recovered.tornTail).toBe(true);
     expect(recovered.groups.get(GROUP)).toMatchObject({ last: { index: 3 }, corruptEntries: [] });
@@ -186,7 +186,7 @@ describe("recovery", () => {
     fixture.append({ entries: entries(8, 1) });
     fixture.append({ entries: entries(9, 1) });
     const bytes = segmentOf(fixture, 1);
-    damageData(bytes, groupsOf(bytes).at(-1));
+    corruptData(bytes, groupsOf(bytes).at(-1));
     const group = fixture.reopened().recovered.groups.get(GROUP);
     expect(group).toMatchObject({ last: { index: 9 }, corruptEntries: [8] });
   });

@@ -5,7 +5,7 @@ import type { DiskError } from "../src/io/disk.ts";
 import { type DiskRequest, MemoryDisk } from "../src/testing/memory-disk.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
 import { walConfig } from "../src/wal/config.ts";
-import { type ReadySegment, SegmentSupply } from "../src/wal/segment-allocator.ts";
+import { type ReadySegment, SegmentAllocator } from "../src/wal/segment-allocator.ts";
 import { segmentPath } from "../src/wal/segments.ts";
 import type { SegmentId } from "../src/wal/types.ts";
 
@@ -19,7 +19,7 @@ class Fixture {
   readonly open: () => readonly string[];
   readonly allocated: number[] = [];
   readonly failures: string[] = [];
-  readonly supply: SegmentSupply;
+  readonly allocator: SegmentAllocator;
   noSpace = 0;
   reserveDeficitBytes = 0;
   /** The number of open files each time that the allocator became idle. */
@@ -43,7 +43,7 @@ class Fixture {
     };
     const events = {
       changed: () => {
-        if (!this.supply.working) this.openWhenIdle.push(this.open().length);
+        if (!this.allocator.working) this.openWhenIdle.push(this.open().length);
       },
       failed: ({ message }: DiskError, what: string) => this.failures.push(`${what}: ${message}`),
       noSpace: () => {
@@ -51,7 +51,7 @@ class Fixture {
       },
     };
     const config = walConfig({ segmentBytes: BYTES, aheadSegments: 2, spareSegments: 1 });
-    this.supply = new SegmentSupply(
+    this.allocator = new SegmentAllocator(
       { disk, events, reserveDeficitBytes: () => this.reserveDeficitBytes },
       config,
       {
@@ -62,12 +62,12 @@ class Fixture {
   }
 
   work(): void {
-    this.supply.work();
+    this.allocator.work();
     this.disk.run();
   }
 
   tick(nowMs: number, writtenBytes = 0, isQuiet = false): void {
-    this.supply.tick(nowMs, { writtenBytes, isQuiet });
+    this.allocator.tick(nowMs, { writtenBytes, isQuiet });
     this.disk.run();
   }
 
@@ -82,9 +82,9 @@ class Fixture {
   }
 
   /** Fails this kind of request from now on. */
-  injectFault(refused: DiskRequest, code: DiskError["code"] = "io"): void {
+  injectFault(failing: DiskRequest, code: DiskError["code"] = "io"): void {
     this.disk.fault = (request) =>
-      request === refused ? { code, message: `no ${refused}` } : undefined;
+      request === failing ? { code, message: `no ${failing}` } : undefined;
   }
 }
 
@@ -98,7 +98,7 @@ describe("preallocation", () => {
     fixture.work();
     expect(fixture.allocated).toEqual([...Array.from({ length: 16 }, () => MIB_QUARTER), 4096]);
     expect(fixture.files()).toEqual({ "0000000005.seg": BYTES, draft: 0 });
-    expect(fixture.supply.ready).toBe(1);
+    expect(fixture.allocator.ready).toBe(1);
   });
 
   test("with a segment ready, the next is filled in whole slices at 1.5 times the write rate", () => {
@@ -116,23 +116,23 @@ describe("preallocation", () => {
     }
     fixture.tick(0, 2_798_934);
     expect(fixture.files()).toEqual({ "0000000005.seg": BYTES, "0000000006.seg": BYTES });
-    expect(fixture.supply.bytes).toBe(2 * BYTES);
-    expect(fixture.supply.take()).toEqual(segment(5));
+    expect(fixture.allocator.bytes).toBe(2 * BYTES);
+    expect(fixture.allocator.take()).toEqual(segment(5));
     fixture.disk.run();
     expect(fixture.files(), "nothing has been written to the new active segment").toMatchObject({
       draft: 0,
     });
     fixture.tick(0, 0, true);
-    expect(fixture.supply.ready, "an idle WAL fills the draft at full speed").toBe(2);
-    expect([1, 2, 3].map(() => fixture.supply.take()?.id)).toEqual([6, 7, undefined]);
+    expect(fixture.allocator.ready, "an idle WAL fills the draft at full speed").toBe(2);
+    expect([1, 2, 3].map(() => fixture.allocator.take()?.id)).toEqual([6, 7, undefined]);
   });
 });
 
 describe("recycling", () => {
   test("a reclaimed segment gets the next id, or is deleted if there are enough spares", () => {
     const fixture = new Fixture([segment(3), segment(4)], [segment(1), segment(2)]);
-    fixture.supply.giveBack(segment(1));
-    fixture.supply.giveBack(segment(2));
+    fixture.allocator.recycle(segment(1));
+    fixture.allocator.recycle(segment(2));
     const synced: string[] = [];
     fixture.disk.fault = (request, path) => {
       if (request === "syncDirectory") synced.push(path);
@@ -146,21 +146,21 @@ describe("recycling", () => {
 
   test("a reclaimed segment of a different size is deleted", () => {
     const fixture = new Fixture([segment(3), segment(4)], [short]);
-    fixture.supply.giveBack(short);
+    fixture.allocator.recycle(short);
     fixture.disk.run();
     expect(fixture.files()).toEqual({});
   });
 
   test("recycling takes priority over filling the draft, which keeps its progress", () => {
     const fixture = new Fixture([], [segment(1)]);
-    fixture.supply.work();
+    fixture.allocator.work();
     for (let request = 0; request < 4; request++) fixture.disk.step();
-    fixture.supply.giveBack(segment(1));
+    fixture.allocator.recycle(segment(1));
     fixture.disk.run();
     expect(fixture.files()["0000000005.seg"]).toBe(BYTES);
     const { draft = 0 } = fixture.files();
     expect(draft).toBeGreaterThan(0);
-    expect(fixture.supply.ready).toBe(1);
+    expect(fixture.allocator.ready).toBe(1);
     fixture.tick(0, 0, true);
     expect(fixture.allocated.reduce((sum, bytes) => sum + bytes, 0)).toBeLessThanOrEqual(BYTES);
   });
@@ -169,11 +169,11 @@ describe("recycling", () => {
 describe("allocation on a full disk", () => {
   test("a full disk is reported once, the draft is deleted, and allocation is retried later", () => {
     const fixture = new Fixture();
-    const { disk, supply } = fixture;
+    const { disk, allocator } = fixture;
     disk.spaceBytes = BYTES - 1;
     fixture.work();
     expect(fixture.files()).toEqual({});
-    expect([supply.full, fixture.noSpace, disk.spaceBytes]).toEqual([true, 1, BYTES - 1]);
+    expect([allocator.full, fixture.noSpace, disk.spaceBytes]).toEqual([true, 1, BYTES - 1]);
     const requests: string[] = [];
     disk.fault = (request) => {
       requests.push(request);
@@ -186,34 +186,34 @@ describe("allocation on a full disk", () => {
     disk.fault = undefined;
     disk.spaceBytes = BYTES;
     fixture.tick(1_999);
-    expect(supply.ready).toBe(0);
+    expect(allocator.ready).toBe(0);
     fixture.tick(2_000);
-    expect([supply.ready, supply.full]).toEqual([1, true]);
+    expect([allocator.ready, allocator.full]).toEqual([1, true]);
     disk.spaceBytes = 2 * BYTES - 1;
     fixture.tick(3_000);
-    expect(supply.ready, "space is left for other files").toBe(1);
+    expect(allocator.ready, "space is left for other files").toBe(1);
     disk.spaceBytes = 2 * BYTES;
     fixture.tick(4_000);
-    expect([supply.ready, supply.full, fixture.noSpace]).toEqual([2, false, 1]);
+    expect([allocator.ready, allocator.full, fixture.noSpace]).toEqual([2, false, 1]);
     disk.spaceBytes = 0;
-    supply.take();
+    allocator.take();
     fixture.tick(5_000, 0, true);
-    expect([supply.full, fixture.noSpace]).toEqual([true, 2]);
+    expect([allocator.full, fixture.noSpace]).toEqual([true, 2]);
   });
 
   test("a new segment does not use the space of a released reserve", () => {
     const fixture = new Fixture();
-    const { disk, supply } = fixture;
+    const { disk, allocator } = fixture;
     fixture.reserveDeficitBytes = 1_000;
     disk.spaceBytes = BYTES + 999;
     fixture.work();
-    expect([fixture.files(), supply.full]).toEqual([{}, true]);
+    expect([fixture.files(), allocator.full]).toEqual([{}, true]);
     fixture.allocated.length = 0;
     fixture.tick(1_000);
     expect(fixture.allocated).toEqual([]);
     disk.spaceBytes += 1;
     fixture.tick(2_000);
-    expect([supply.ready, disk.spaceBytes]).toEqual([1, 1_000]);
+    expect([allocator.ready, disk.spaceBytes]).toEqual([1, 1_000]);
   });
 
   test.each(["open", "close", "rename"] as const)(
@@ -222,33 +222,33 @@ describe("allocation on a full disk", () => {
       const fixture = new Fixture();
       fixture.injectFault(request, "no-space");
       fixture.work();
-      expect([fixture.supply.full, fixture.failures]).toEqual([true, []]);
+      expect([fixture.allocator.full, fixture.failures]).toEqual([true, []]);
       expect(fixture.files()).toEqual({});
       fixture.disk.fault = undefined;
       fixture.tick(1_000);
-      expect(fixture.supply.ready).toBe(2);
+      expect(fixture.allocator.ready).toBe(2);
     },
   );
 
   test("a draft that recycling interrupted after a full disk is resumed", () => {
     const fixture = new Fixture([], [segment(1)]);
-    const { disk, supply } = fixture;
+    const { disk, allocator } = fixture;
     disk.spaceBytes = 0;
     fixture.work();
     disk.spaceBytes = 9 * BYTES;
-    supply.tick(1_000, { writtenBytes: 0, isQuiet: false });
+    allocator.tick(1_000, { writtenBytes: 0, isQuiet: false });
     for (let step = 0; step < 6; step++) disk.step();
     expect(fixture.open()).toEqual(["wal/draft"]);
-    supply.giveBack(segment(1));
+    allocator.recycle(segment(1));
     disk.run();
     fixture.tick(2_000);
-    expect([supply.ready, supply.full, fixture.open()]).toEqual([2, false, []]);
+    expect([allocator.ready, allocator.full, fixture.open()]).toEqual([2, false, []]);
     expect(Object.keys(fixture.files()).length).toBe(2);
   });
 
   test("a reclaimed segment is deleted if there is no space to rename it", () => {
     const fixture = new Fixture([segment(3), segment(4)], [segment(1)]);
-    fixture.supply.giveBack(segment(1));
+    fixture.allocator.recycle(segment(1));
     fixture.injectFault("rename", "no-space");
     fixture.disk.run();
     expect([fixture.files(), fixture.failures]).toEqual([{}, []]);
@@ -261,7 +261,7 @@ describe("allocation on a full disk", () => {
     fixture.disk.spaceBytes = BYTES;
     fixture.injectFault("freeBytes");
     fixture.tick(1_000);
-    expect(fixture.supply.ready).toBe(1);
+    expect(fixture.allocator.ready).toBe(1);
   });
 });
 
@@ -278,9 +278,9 @@ describe("I/O errors during allocation", () => {
     fixture.injectFault(request);
     fixture.work();
     expect(fixture.failures).toEqual([`${what}: no ${request}`]);
-    expect(fixture.supply.working).toBe(false);
+    expect(fixture.allocator.working).toBe(false);
     expect(fixture.open()).toEqual([]);
-    fixture.supply.tick(10_000, { writtenBytes: BYTES, isQuiet: true });
+    fixture.allocator.tick(10_000, { writtenBytes: BYTES, isQuiet: true });
     expect(fixture.disk.pending).toBe(0);
   });
 
@@ -290,7 +290,7 @@ describe("I/O errors during allocation", () => {
       const fixture = new Fixture([segment(4)], [segment(1)]);
       fixture.work();
       expect(fixture.open()).toEqual(["wal/draft"]);
-      fixture.supply.giveBack(short);
+      fixture.allocator.recycle(short);
       fixture.injectFault(request);
       fixture.disk.run();
       expect(fixture.failures).toEqual([`wal/0000000001.seg: no ${request}`]);
@@ -314,12 +314,12 @@ describe("stopping the allocator", () => {
   test("stop deletes the draft if another segment is ready", () => {
     for (const steps of [0, 2, 5, 100]) {
       const fixture = new Fixture([segment(4)]);
-      fixture.supply.tick(0, { writtenBytes: 1_000_000, isQuiet: false });
+      fixture.allocator.tick(0, { writtenBytes: 1_000_000, isQuiet: false });
       for (let step = 0; step < steps; step++) fixture.disk.step();
-      fixture.supply.stop();
-      expect(fixture.supply.working, `after ${steps} requests`).toBe(true);
+      fixture.allocator.stop();
+      expect(fixture.allocator.working, `after ${steps} requests`).toBe(true);
       fixture.disk.run();
-      expect(fixture.supply.working).toBe(false);
+      expect(fixture.allocator.working).toBe(false);
       expect(fixture.files(), `after ${steps} requests`).toEqual({});
       expect(fixture.open()).toEqual([]);
     }
@@ -327,20 +327,20 @@ describe("stopping the allocator", () => {
 
   test("stop completes one segment if none is ready, and no more", () => {
     const fixture = new Fixture();
-    fixture.supply.work();
-    fixture.supply.stop();
+    fixture.allocator.work();
+    fixture.allocator.stop();
     fixture.disk.run();
     expect(fixture.files()).toEqual({ "0000000005.seg": BYTES });
-    expect(must(fixture.supply.take(), "a segment").id).toBe(5);
+    expect(must(fixture.allocator.take(), "a segment").id).toBe(5);
     expect(fixture.disk.pending).toBe(0);
   });
 
   test("stop finishes the running task and closes every file", () => {
     const fixture = new Fixture([segment(4)], [segment(1)]);
     fixture.work();
-    fixture.supply.giveBack(segment(1));
+    fixture.allocator.recycle(segment(1));
     fixture.openWhenIdle = [];
-    fixture.supply.stop();
+    fixture.allocator.stop();
     fixture.disk.run();
     expect(fixture.openWhenIdle).toEqual([0]);
     expect(fixture.files()).toEqual({ "0000000005.seg": BYTES });
@@ -351,7 +351,7 @@ describe("stopping the allocator", () => {
       const fixture = new Fixture([segment(4)]);
       fixture.work();
       fixture.injectFault(request);
-      fixture.supply.stop();
+      fixture.allocator.stop();
       fixture.disk.run();
       expect(fixture.failures).toEqual([`wal/draft: no ${request}`]);
     }

@@ -6,7 +6,7 @@ import { openFilesOf } from "../src/testing/open-files.ts";
 import { walConfig } from "../src/wal/config.ts";
 import { Placements } from "../src/wal/placements.ts";
 import type { SegmentId } from "../src/wal/types.ts";
-import { GroupBuilder } from "../src/wal/write-group-builder.ts";
+import { WriteGroupBuilder } from "../src/wal/write-group-builder.ts";
 import {
   entries,
   GROUP,
@@ -17,7 +17,7 @@ import {
   type WalFixture,
 } from "./wal-fixture.ts";
 
-const IO = { code: "io", message: "sick" } as const;
+const IO = { code: "io", message: "I/O error" } as const;
 const HARD_STATE = {
   term: term(4),
   vote: 0,
@@ -91,28 +91,31 @@ describe("WAL limits", () => {
 
 describe("write groups", () => {
   test("a write group takes entries up to its limits, and the first may exceed the soft limit", () => {
-    const builder = new GroupBuilder(crc32);
+    const builder = new WriteGroupBuilder(crc32);
     const [first, second] = entries(1, 2, 100);
     if (first === undefined || second === undefined) throw new Error("two entries");
     builder.begin(324);
-    expect(builder.hasRoomFor(first, 1)).toBe(true);
+    expect(builder.hasSpaceFor(first, 1)).toBe(true);
     builder.entry(GROUP, first, new Placements());
     // A header of 64 bytes, and per entry 30 bytes and its data.
-    expect([323, 324].map((softMax) => builder.hasRoomFor(second, softMax))).toEqual([false, true]);
+    expect([323, 324].map((softMax) => builder.hasSpaceFor(second, softMax))).toEqual([
+      false,
+      true,
+    ]);
     builder.bound(323);
-    expect(builder.hasRoomFor(second, 324)).toBe(false);
+    expect(builder.hasSpaceFor(second, 324)).toBe(false);
   });
 
   test("a write group has no empty buffers and at most 512 entries", () => {
-    const builder = new GroupBuilder(crc32);
+    const builder = new WriteGroupBuilder(crc32);
     const data = [0, 3_972, 1];
     const bufferLengths = (lengths: readonly number[]): number[] => {
       builder.begin(SEGMENT_BYTES);
       for (const length of lengths)
         for (const entry of entries(1, 1, length)) builder.entry(GROUP, entry, new Placements());
-      const place = { segment: 1 as SegmentId, segmentBytes: SEGMENT_BYTES, position: 0 };
+      const location = { segment: 1 as SegmentId, segmentBytes: SEGMENT_BYTES, position: 0 };
       const { chunks, bytes } = builder.finish({
-        ...place,
+        ...location,
         salt: { a: 1, b: 2 },
         head: true,
         number: 1,
@@ -126,9 +129,9 @@ describe("write groups", () => {
     bufferLengths(new Array<number>(511).fill(1));
     const [next] = entries(1, 1, 1);
     if (next === undefined) throw new Error("an entry");
-    expect(builder.hasRoomFor(next, SEGMENT_BYTES)).toBe(true);
+    expect(builder.hasSpaceFor(next, SEGMENT_BYTES)).toBe(true);
     builder.entry(GROUP, next, new Placements());
-    expect(builder.hasRoomFor(next, SEGMENT_BYTES)).toBe(false);
+    expect(builder.hasSpaceFor(next, SEGMENT_BYTES)).toBe(false);
   });
 
   test("an append that does not fit moves to the next write group, and all appends complete", () => {
@@ -207,58 +210,58 @@ describe("reading and repairing segment bytes", () => {
   test("a read past the end of a segment fails", () => {
     const fixture = openedFixture();
     const range = { segment: 1 as SegmentId, position: SEGMENT_BYTES - 10, length: 11 };
-    const answers: unknown[] = [];
-    fixture.wal.read(range, (read) => answers.push(read));
-    fixture.wal.read({ ...range, length: 10 }, (read) => answers.push(read));
+    const results: unknown[] = [];
+    fixture.wal.read(range, (read) => results.push(read));
+    fixture.wal.read({ ...range, length: 10 }, (read) => results.push(read));
     fixture.disk.run();
-    expect(answers).toMatchObject([{ ok: false, failure: { code: "io" } }, { ok: true }]);
+    expect(results).toMatchObject([{ ok: false, failure: { code: "io" } }, { ok: true }]);
   });
 
   /** Creates a WAL whose first entry, in a sealed segment, is corrupt. Returns that entry's location. */
   function withCorruptEntry(): {
     fixture: WalFixture;
-    place: { segment: SegmentId; position: number };
+    location: { segment: SegmentId; position: number };
   } {
     const fixture = openedFixture();
     const { placements } = fixture.append({ entries: entries(1, 1, 8_000) });
     fixture.fill(2, 9);
-    const place = { segment: placements.segment(0), position: placements.position(0) };
-    segmentOf(fixture, 1).fill(0, place.position, place.position + 8_000);
-    return { fixture, place };
+    const location = { segment: placements.segment(0), position: placements.position(0) };
+    segmentOf(fixture, 1).fill(0, location.position, location.position + 8_000);
+    return { fixture, location };
   }
 
   test("repair rewrites the bytes and delays reclaiming the segment until it is done", () => {
-    const { fixture, place } = withCorruptEntry();
+    const { fixture, location } = withCorruptEntry();
     const data = new Uint8Array(8_000).fill(1);
-    let mended: Uint8Array | undefined;
-    fixture.wal.repair(place, data, (result) => {
+    let repaired: Uint8Array | undefined;
+    fixture.wal.repair(location, data, (result) => {
       expect(result.ok).toBe(true);
-      mended = segmentOf(fixture, 1).slice(place.position, place.position + 8_000);
+      repaired = segmentOf(fixture, 1).slice(location.position, location.position + 8_000);
     });
     fixture.cover(7);
-    fixture.wal.reclaim(place.segment);
+    fixture.wal.reclaim(location.segment);
     fixture.disk.run();
-    expect(mended).toEqual(data);
+    expect(repaired).toEqual(data);
     expect(fixture.names(), "the segment is reclaimed afterwards").not.toContain("0000000001.seg");
   });
 
   test("repair does nothing after close, when another process may own the files", () => {
-    const { fixture, place } = withCorruptEntry();
+    const { fixture, location } = withCorruptEntry();
     fixture.wal.close(() => undefined);
     fixture.disk.run();
-    fixture.wal.repair(place, new Uint8Array(8_000).fill(1), () => undefined);
+    fixture.wal.repair(location, new Uint8Array(8_000).fill(1), () => undefined);
     expect(fixture.disk.pending).toBe(0);
   });
 
   test("a failed repair write fails the WAL", () => {
-    const { fixture, place } = withCorruptEntry();
+    const { fixture, location } = withCorruptEntry();
     fixture.disk.fault = (request) => (request === "write" ? IO : undefined);
-    let told: unknown;
-    fixture.wal.repair(place, new Uint8Array(8_000), (result) => {
-      told = result;
+    let completed: unknown;
+    fixture.wal.repair(location, new Uint8Array(8_000), (result) => {
+      completed = result;
     });
     fixture.disk.run();
-    expect(told).toMatchObject({ ok: false, failure: { code: "io", cause: IO } });
+    expect(completed).toMatchObject({ ok: false, failure: { code: "io", cause: IO } });
     expect(fixture.wal.stats().state).toBe("failed");
     expect(fixture.failures).toHaveLength(1);
   });
@@ -300,10 +303,10 @@ describe("failure and shutdown", () => {
       fixture.reopened();
       const open = openFilesOf(fixture.disk);
       const order: string[] = [];
-      const place = { segment: 1 as SegmentId, position: 0 };
+      const location = { segment: 1 as SegmentId, position: 0 };
       const done = (): unknown => order.push(request);
-      if (request === "read") fixture.wal.read({ ...place, length: 9 }, done);
-      else fixture.wal.repair(place, segmentOf(fixture, 1).slice(0, 9), done);
+      if (request === "read") fixture.wal.read({ ...location, length: 9 }, done);
+      else fixture.wal.repair(location, segmentOf(fixture, 1).slice(0, 9), done);
       fixture.wal.close(() => order.push("closed"));
       expect(fixture.wal.stats().state).toBe("open");
       fixture.disk.run();
@@ -314,19 +317,19 @@ describe("failure and shutdown", () => {
 
   test("close reports a failure to close the active segment", () => {
     const fixture = openedFixture();
-    let told: unknown;
+    let completed: unknown;
     fixture.disk.fault = (request) => (request === "close" ? IO : undefined);
     fixture.wal.close((result) => {
-      told = result;
+      completed = result;
     });
     fixture.disk.run();
-    expect(told).toMatchObject({ ok: false, failure: { code: "io" } });
+    expect(completed).toMatchObject({ ok: false, failure: { code: "io" } });
   });
 });
 
 interface Outcome {
   accepted: number;
-  told: number;
+  completed: number;
   durable: number;
   isClosed: boolean | undefined;
 }
@@ -334,10 +337,10 @@ interface Outcome {
 /** Appends across two segments, reclaims one and closes the WAL, continuing through any failure. */
 function runWorkload(fixture: WalFixture): Outcome {
   const { wal, disk } = fixture;
-  const outcome: Outcome = { accepted: 0, told: 0, durable: 0, isClosed: undefined };
+  const outcome: Outcome = { accepted: 0, completed: 0, durable: 0, isClosed: undefined };
   const append = (index: number): void => {
     const admission = wal.append(GROUP, { entries: entries(index, 1, 8_000) }, (result) => {
-      outcome.told += 1;
+      outcome.completed += 1;
       if (result.ok) outcome.durable = index;
     });
     if (admission === "accepted") outcome.accepted += 1;
@@ -360,19 +363,19 @@ function runWorkload(fixture: WalFixture): Outcome {
 
 describe("a WAL with one failing disk request", () => {
   test("an I/O error at any step fails all pending appends and loses no durable entry", () => {
-    for (let refused = 0, wasRefused = true; wasRefused; refused++) {
+    for (let failing = 0, didFail = true; didFail; failing++) {
       const fixture = openedFixture({ syncMode: "fdatasync" });
-      let asked = 0;
-      wasRefused = false;
+      let requestCount = 0;
+      didFail = false;
       fixture.disk.fault = (request) => {
-        if (request === "close" || asked++ !== refused) return undefined;
-        wasRefused = true;
+        if (request === "close" || requestCount++ !== failing) return undefined;
+        didFail = true;
         return IO;
       };
-      const { accepted, told, durable, isClosed } = runWorkload(fixture);
+      const { accepted, completed, durable, isClosed } = runWorkload(fixture);
       fixture.disk.fault = undefined;
-      expect([told, isClosed], `request ${refused}`).toEqual([accepted, !wasRefused]);
-      expect(fixture.failures, `request ${refused}`).toHaveLength(wasRefused ? 1 : 0);
+      expect([completed, isClosed], `request ${failing}`).toEqual([accepted, !didFail]);
+      expect(fixture.failures, `request ${failing}`).toHaveLength(didFail ? 1 : 0);
       const last = fixture.reopened().recovered.groups.get(GROUP)?.last.index ?? 0;
       expect(last).toBeGreaterThanOrEqual(durable);
       expect(last).toBeLessThanOrEqual(accepted);

@@ -12,7 +12,7 @@ import {
   WalFixture,
 } from "./wal-fixture.ts";
 
-const IO = { code: "io", message: "sick" } as const;
+const IO = { code: "io", message: "I/O error" } as const;
 const HARD_STATE = {
   term: term(4),
   vote: nodeId(2),
@@ -80,10 +80,10 @@ describe("Wal.append", () => {
   test("an append is rejected without effect while the queue is full", () => {
     const fixture = openedFixture({ queuedBytesMax: 1_000 });
     const first = fixture.begin({ entries: entries(1, 1, 2_000) });
-    const refused = fixture.wal.append(GROUP, { entries: entries(2, 1) }, () => {
+    const faulty = fixture.wal.append(GROUP, { entries: entries(2, 1) }, () => {
       expect.unreachable();
     });
-    expect(refused).toBe("full");
+    expect(faulty).toBe("full");
     fixture.disk.run();
     expect(first.result?.ok).toBe(true);
     fixture.append({ entries: entries(2, 1) });

@@ -3,7 +3,7 @@ import { crc32 } from "node:zlib";
 import { equalBytes, type LogIndex, logIndex, Prng, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { type BodyRef, LOST_BODY, type StoreResult } from "../store-types.ts";
-import { body, Shelf } from "../testing/body-fixture.ts";
+import { BodyFixture, body } from "../testing/body-fixture.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
 import { BodyReader } from "./body-reader.ts";
 import { EntryCache } from "./entry-cache.ts";
@@ -13,62 +13,62 @@ import { bodySegmentRef } from "./segment-ledger.ts";
 const KIB = 1024;
 const OWN = term(5);
 
-class Scene {
-  readonly shelf = new Shelf(crc32);
+class Harness {
+  readonly fixture = new BodyFixture(crc32);
   readonly cache = new EntryCache(1024 * KIB);
   /** The repairs that were requested, and a hook that simulates their effect. */
-  readonly mended: number[] = [];
+  readonly repaired: number[] = [];
   readonly wanted: BodyRef[] = [];
-  onMend: (entry: LogIndex) => void = () => undefined;
-  readonly kept = new Map<number, Uint8Array>();
+  onRepair: (entry: LogIndex) => void = () => undefined;
+  readonly heldRecord = new Map<number, Uint8Array>();
   readonly reader = new BodyReader({
-    map: this.shelf.map,
+    map: this.fixture.map,
     cache: this.cache,
-    source: this.shelf.source,
+    source: this.fixture.source,
     framing: TOY_FRAMING,
     crc32,
-    mender: {
-      mend: (entry, done, offsets = []) => {
-        this.mended.push(entry);
+    repairer: {
+      repair: (entry, done, offsets = []) => {
+        this.repaired.push(entry);
         for (const offset of offsets) this.wanted.push({ entry, offset });
-        this.shelf.disk.freeBytes(() => {
-          this.onMend(entry);
+        this.fixture.disk.freeBytes(() => {
+          this.onRepair(entry);
           done();
         });
       },
-      kept: ({ entry }) => this.kept.get(entry),
+      heldRecord: ({ entry }) => this.heldRecord.get(entry),
       isStopped: false,
     },
   });
 
   /** Starts a read and returns the array that will receive its results. */
   startRead(refs: readonly BodyRef[]): StoreResult<readonly Uint8Array[]>[] {
-    const answers: StoreResult<readonly Uint8Array[]>[] = [];
-    this.reader.read(refs, (answer) => answers.push(answer));
-    return answers;
+    const results: StoreResult<readonly Uint8Array[]>[] = [];
+    this.reader.read(refs, (result) => results.push(result));
+    return results;
   }
 
   read(refs: readonly BodyRef[]): readonly Uint8Array[] {
-    const answers = this.startRead(refs);
-    this.shelf.disk.run();
-    const [answer] = answers;
-    if (answers.length !== 1 || answer?.ok !== true) throw new Error(JSON.stringify(answers));
-    return answer.value;
+    const results = this.startRead(refs);
+    this.fixture.disk.run();
+    const [result] = results;
+    if (results.length !== 1 || result?.ok !== true) throw new Error(JSON.stringify(results));
+    return result.value;
   }
 
   /** Returns, for each body, whether it is read back intact. */
-  areRight(refs: readonly BodyRef[]): boolean[] {
+  areIntact(refs: readonly BodyRef[]): boolean[] {
     const records = this.read(refs);
-    return refs.map((ref, at) => equalBytes(records[at] ?? LOST_BODY, this.shelf.record(ref)));
+    return refs.map((ref, at) => equalBytes(records[at] ?? LOST_BODY, this.fixture.record(ref)));
   }
 
   expectRead(refs: readonly BodyRef[]): void {
-    expect(this.areRight(refs)).toEqual(refs.map(() => true));
+    expect(this.areIntact(refs)).toEqual(refs.map(() => true));
   }
 
   /** Returns and clears the recorded WAL reads, formatted as `segment: from-to`. */
   takeReads(): string[] {
-    return this.shelf.reads
+    return this.fixture.reads
       .splice(0)
       .map(({ segment, position, length }) => `${segment}: ${position}-${position + length}`);
   }
@@ -77,8 +77,8 @@ class Scene {
   addContiguous(segment: number, count: number, bytes: number, position = 0): BodyRef[] {
     let at = position;
     return Array.from({ length: count }, () => {
-      const refs = this.shelf.add(segment, at, [body(this.shelf.last, bytes)]);
-      at += this.shelf.map.locate(this.shelf.last)?.length ?? 0;
+      const refs = this.fixture.add(segment, at, [body(this.fixture.last, bytes)]);
+      at += this.fixture.map.locate(this.fixture.last)?.length ?? 0;
       return refs;
     }).flat();
   }
@@ -86,37 +86,37 @@ class Scene {
 
 describe("reading bodies from disk", () => {
   test("bodies are returned in request order, and neighbours share one disk read", () => {
-    const scene = new Scene();
-    const near = [0, 5_000, 20_000].flatMap((at) => scene.shelf.add(1, at));
-    const far = scene.shelf.add(1, 100_000, [body(1), body(2), body(3)]);
-    const elsewhere = scene.shelf.add(2, 20_500);
+    const harness = new Harness();
+    const near = [0, 5_000, 20_000].flatMap((at) => harness.fixture.add(1, at));
+    const far = harness.fixture.add(1, 100_000, [body(1), body(2), body(3)]);
+    const elsewhere = harness.fixture.add(2, 20_500);
     const refs = [...elsewhere, ...far, ...near];
-    scene.expectRead(new Prng(1).shuffle(refs));
+    harness.expectRead(new Prng(1).shuffle(refs));
     const end = (entry: number): number => {
-      const place = scene.shelf.map.locate(entry);
-      return (place?.position ?? 0) + (place?.length ?? 0);
+      const location = harness.fixture.map.locate(entry);
+      return (location?.position ?? 0) + (location?.length ?? 0);
     };
-    expect(scene.takeReads()).toEqual([
+    expect(harness.takeReads()).toEqual([
       `1: 0-${end(3)}`,
       `1: 100000-${end(4)}`,
       `2: 20500-${end(5)}`,
     ]);
     // A repeated read is served from the cache.
-    scene.expectRead(refs);
-    expect(scene.takeReads()).toEqual([]);
-    expect(scene.reader.cacheBytes).toBeGreaterThan(20_000);
+    harness.expectRead(refs);
+    expect(harness.takeReads()).toEqual([]);
+    expect(harness.reader.cacheBytes).toBeGreaterThan(20_000);
   });
 
   test("reads are merged up to a gap of 16 KiB and a total of 256 KiB", () => {
-    const scene = new Scene();
+    const harness = new Harness();
     const bytes = 112;
-    const near = scene.shelf.add(1, 0);
-    const next = scene.shelf.add(1, bytes + 16 * KIB);
-    const apart = scene.shelf.add(1, 2 * bytes + 32 * KIB + 1);
-    const whole = scene.addContiguous(2, 2, 128 * KIB - 12);
-    const long = scene.addContiguous(3, 2, 128 * KIB - 11);
-    scene.expectRead([...near, ...next, ...apart, ...whole, ...long]);
-    expect(scene.shelf.reads.map(({ length }) => length)).toEqual([
+    const near = harness.fixture.add(1, 0);
+    const next = harness.fixture.add(1, bytes + 16 * KIB);
+    const apart = harness.fixture.add(1, 2 * bytes + 32 * KIB + 1);
+    const whole = harness.addContiguous(2, 2, 128 * KIB - 12);
+    const long = harness.addContiguous(3, 2, 128 * KIB - 11);
+    harness.expectRead([...near, ...next, ...apart, ...whole, ...long]);
+    expect(harness.fixture.reads.map(({ length }) => length)).toEqual([
       2 * bytes + 16 * KIB,
       bytes,
       256 * KIB,
@@ -126,160 +126,165 @@ describe("reading bodies from disk", () => {
   });
 
   test("reads are limited in size, and an oversized entry is read alone and once", () => {
-    const scene = new Scene();
-    const refs = [...scene.addContiguous(1, 7, 100 * KIB), ...scene.addContiguous(2, 3, 300 * KIB)];
-    refs.push(...scene.shelf.add(3, 0, [body(1, 200 * KIB), body(2, 100 * KIB)]));
-    scene.expectRead(refs);
-    expect(scene.shelf.reads.map(({ segment }) => segment)).toEqual([1, 1, 1, 1, 2, 2, 2, 3]);
-    for (const { segment, length } of scene.shelf.reads)
+    const harness = new Harness();
+    const refs = [
+      ...harness.addContiguous(1, 7, 100 * KIB),
+      ...harness.addContiguous(2, 3, 300 * KIB),
+    ];
+    refs.push(...harness.fixture.add(3, 0, [body(1, 200 * KIB), body(2, 100 * KIB)]));
+    harness.expectRead(refs);
+    expect(harness.fixture.reads.map(({ segment }) => segment)).toEqual([1, 1, 1, 1, 2, 2, 2, 3]);
+    for (const { segment, length } of harness.fixture.reads)
       if (segment === 1) expect(length).toBeLessThanOrEqual(RUN_BYTES_MAX);
   });
 
   test("scattered bodies are read eight at a time, regardless of their number and size", () => {
-    const scene = new Scene();
+    const harness = new Harness();
     const refs = Array.from({ length: 20 }, (_, at) =>
-      scene.shelf.add(1, at * 1_500 * KIB, [body(at, 1_200 * KIB)]),
+      harness.fixture.add(1, at * 1_500 * KIB, [body(at, 1_200 * KIB)]),
     ).flat();
-    const answers = scene.startRead(refs);
-    expect(scene.shelf.disk.pending).toBe(8);
-    scene.shelf.disk.run();
-    expect(answers).toMatchObject([{ ok: true }]);
+    const results = harness.startRead(refs);
+    expect(harness.fixture.disk.pending).toBe(8);
+    harness.fixture.disk.run();
+    expect(results).toMatchObject([{ ok: true }]);
     // The bodies exceed the shared cache, yet none is read twice.
-    expect(scene.shelf.reads.length).toBe(20);
-    expect(scene.reader.cacheBytes).toBeLessThan(10_000 * KIB);
+    expect(harness.fixture.reads.length).toBe(20);
+    expect(harness.reader.cacheBytes).toBeLessThan(10_000 * KIB);
   });
 
   test("read-ahead applies only to sequential reads and stays within the segment", () => {
-    const scene = new Scene();
-    const refs = scene.addContiguous(1, 40, 2 * KIB);
+    const harness = new Harness();
+    const refs = harness.addContiguous(1, 40, 2 * KIB);
     // Read-ahead skips an index that is not in the map.
-    scene.shelf.last += 1;
-    const behind = scene.addContiguous(1, 20, 2 * KIB, 41 * (2 * KIB + 12));
-    const next = scene.addContiguous(2, 20, 2 * KIB);
-    for (const ref of [...refs, ...behind]) scene.expectRead([ref]);
+    harness.fixture.last += 1;
+    const behind = harness.addContiguous(1, 20, 2 * KIB, 41 * (2 * KIB + 12));
+    const next = harness.addContiguous(2, 20, 2 * KIB);
+    for (const ref of [...refs, ...behind]) harness.expectRead([ref]);
     const end = 61 * (2 * KIB + 12);
-    expect(scene.takeReads()).toEqual([`1: 0-${2 * KIB + 12}`, `1: ${2 * KIB + 12}-${end}`]);
-    scene.expectRead(next.slice(10, 11));
-    expect(scene.takeReads()).toEqual([`2: ${10 * (2 * KIB + 12)}-${11 * (2 * KIB + 12)}`]);
+    expect(harness.takeReads()).toEqual([`1: 0-${2 * KIB + 12}`, `1: ${2 * KIB + 12}-${end}`]);
+    harness.expectRead(next.slice(10, 11));
+    expect(harness.takeReads()).toEqual([`2: ${10 * (2 * KIB + 12)}-${11 * (2 * KIB + 12)}`]);
   });
 
   test("read-ahead covers at most 256 KiB", () => {
-    const scene = new Scene();
+    const harness = new Harness();
     const around = 4 + TOY_FRAMING.prefixBytes;
-    for (const ref of scene.addContiguous(1, 250, 4 * KIB - around)) scene.expectRead([ref]);
-    const lengths = scene.shelf.reads.map(({ length }) => length / KIB);
+    for (const ref of harness.addContiguous(1, 250, 4 * KIB - around)) harness.expectRead([ref]);
+    const lengths = harness.fixture.reads.map(({ length }) => length / KIB);
     expect(lengths).toEqual([4, 256, 256, 256, 228]);
   });
 
   test("read-ahead covers at most 256 entries", () => {
-    const scene = new Scene();
-    for (const ref of scene.addContiguous(1, 300, 10)) scene.expectRead([ref]);
-    expect(scene.shelf.reads.map(({ length }) => length / 22)).toEqual([1, 256, 43]);
+    const harness = new Harness();
+    for (const ref of harness.addContiguous(1, 300, 10)) harness.expectRead([ref]);
+    expect(harness.fixture.reads.map(({ length }) => length / 22)).toEqual([1, 256, 43]);
   });
 
   test("an I/O error fails the request exactly once", () => {
-    const scene = new Scene();
-    const refs = [0, 1, 2].flatMap((at) => scene.shelf.add(1, at * 100_000));
-    scene.shelf.disk.fault = () => ({ code: "io", message: "cable out" });
-    const answers = scene.startRead(refs);
-    scene.shelf.disk.run();
-    expect(answers).toEqual([{ ok: false, failure: { code: "io", message: "cable out" } }]);
-    expect(scene.reader.isPast(scene.reader.lastNumber)).toBe(true);
-    scene.shelf.disk.fault = undefined;
-    scene.expectRead(refs);
+    const harness = new Harness();
+    const refs = [0, 1, 2].flatMap((at) => harness.fixture.add(1, at * 100_000));
+    harness.fixture.disk.fault = () => ({ code: "io", message: "I/O error" });
+    const results = harness.startRead(refs);
+    harness.fixture.disk.run();
+    expect(results).toEqual([{ ok: false, failure: { code: "io", message: "I/O error" } }]);
+    expect(harness.reader.isPast(harness.reader.lastNumber)).toBe(true);
+    harness.fixture.disk.fault = undefined;
+    harness.expectRead(refs);
   });
 
   test("isPast becomes true only when all requests up to that number have completed", () => {
-    const scene = new Scene();
-    const [first = [], second = []] = [scene.shelf.add(1, 0), scene.shelf.add(2, 0)];
-    const { reader } = scene;
+    const harness = new Harness();
+    const [first = [], second = []] = [harness.fixture.add(1, 0), harness.fixture.add(2, 0)];
+    const { reader } = harness;
     const before = reader.lastNumber;
-    scene.startRead(first);
+    harness.startRead(first);
     const between = reader.lastNumber;
-    scene.startRead(second);
+    harness.startRead(second);
     expect([before, between, reader.lastNumber].map((at) => reader.isPast(at))).toEqual([
       true,
       false,
       false,
     ]);
-    scene.shelf.disk.step();
+    harness.fixture.disk.step();
     expect([between, reader.lastNumber].map((at) => reader.isPast(at))).toEqual([true, false]);
-    scene.shelf.disk.run();
+    harness.fixture.disk.run();
     expect(reader.isPast(reader.lastNumber)).toBe(true);
   });
 });
 
 describe("reading cached bodies", () => {
   test("cached bodies are returned synchronously and verified unless this leader wrote them", () => {
-    const scene = new Scene();
-    const refs = [1, 2].flatMap((at) => scene.shelf.add(1, at * 1_000, [body(at), body(at + 7)]));
-    for (const [index, data] of scene.shelf.data) {
+    const harness = new Harness();
+    const refs = [1, 2].flatMap((at) =>
+      harness.fixture.add(1, at * 1_000, [body(at), body(at + 7)]),
+    );
+    for (const [index, data] of harness.fixture.data) {
       const entry = { index: logIndex(index), term: term(3 + index), kind: "commands" as const };
-      scene.cache.push({ ...entry, data: data.slice() });
+      harness.cache.push({ ...entry, data: data.slice() });
     }
-    expect(scene.startRead(refs)).toMatchObject([{ ok: true }]);
-    expect(scene.takeReads()).toEqual([]);
+    expect(harness.startRead(refs)).toMatchObject([{ ok: true }]);
+    expect(harness.takeReads()).toEqual([]);
     // An entry from another leader may arrive with bodies that were corrupt on that node's disk.
-    scene.cache.ownTerm = OWN;
-    for (const index of [1, 2]) scene.cache.get(index)?.data.fill(0, 30, 40);
-    expect(scene.areRight(refs)).toEqual([true, true, false, true]);
-    expect(scene.takeReads().length).toBe(1);
+    harness.cache.ownTerm = OWN;
+    for (const index of [1, 2]) harness.cache.get(index)?.data.fill(0, 30, 40);
+    expect(harness.areIntact(refs)).toEqual([true, true, false, true]);
+    expect(harness.takeReads().length).toBe(1);
   });
 });
 
 describe("reading corrupt bodies", () => {
-  function withCorruptBodies(): { scene: Scene; refs: BodyRef[]; hurt: BodyRef[] } {
-    const scene = new Scene();
+  function withCorruptBodies(): { harness: Harness; refs: BodyRef[]; corrupted: BodyRef[] } {
+    const harness = new Harness();
     const refs = [0, 1, 2, 3].flatMap((at) => {
-      return scene.shelf.add(1, at * 1_000, [body(at), body(at + 50)]);
+      return harness.fixture.add(1, at * 1_000, [body(at), body(at + 50)]);
     });
-    const hurt = refs.filter((_, at) => at === 2 || at === 5);
-    for (const ref of hurt) scene.shelf.corrupt(ref);
-    return { scene, refs, hurt };
+    const corrupted = refs.filter((_, at) => at === 2 || at === 5);
+    for (const ref of corrupted) harness.fixture.corrupt(ref);
+    return { harness, refs, corrupted };
   }
 
   test("corrupt bodies are repaired before they are returned, once per entry", () => {
-    const { scene, refs, hurt } = withCorruptBodies();
-    scene.onMend = (entry) => {
-      for (const ref of hurt) if (ref.entry === entry) scene.shelf.corrupt(ref);
-      scene.reader.forget();
+    const { harness, refs, corrupted } = withCorruptBodies();
+    harness.onRepair = (entry) => {
+      for (const ref of corrupted) if (ref.entry === entry) harness.fixture.corrupt(ref);
+      harness.reader.forget();
     };
-    scene.expectRead(refs);
-    expect(scene.mended).toEqual([2, 3]);
-    expect(scene.wanted, "intact neighbours are not repaired").toEqual(hurt);
-    scene.expectRead(refs);
-    expect(scene.mended).toEqual([2, 3]);
+    harness.expectRead(refs);
+    expect(harness.repaired).toEqual([2, 3]);
+    expect(harness.wanted, "intact neighbours are not repaired").toEqual(corrupted);
+    harness.expectRead(refs);
+    expect(harness.repaired).toEqual([2, 3]);
   });
 
   test("a body that is still corrupt after repair comes from memory or is reported as lost", () => {
-    const { scene, refs, hurt } = withCorruptBodies();
-    const [first, second] = hurt;
+    const { harness, refs, corrupted } = withCorruptBodies();
+    const [first, second] = corrupted;
     if (first === undefined || second === undefined) throw new Error("expected two corrupt bodies");
-    scene.kept.set(first.entry, scene.shelf.record(first));
-    const records = scene.read(refs);
-    const expected = refs.map((ref) => (ref === second ? LOST_BODY : scene.shelf.record(ref)));
+    harness.heldRecord.set(first.entry, harness.fixture.record(first));
+    const records = harness.read(refs);
+    const expected = refs.map((ref) => (ref === second ? LOST_BODY : harness.fixture.record(ref)));
     expect(records).toEqual(expected);
     expect(records[5]).toBe(LOST_BODY);
   });
 
   test("a body is reported as lost if its entry is missing or not yet on disk", () => {
-    const scene = new Scene();
-    const [ref] = scene.shelf.add(1, 0);
+    const harness = new Harness();
+    const [ref] = harness.fixture.add(1, 0);
     if (ref === undefined) throw new Error("a body");
-    scene.shelf.map.setLocation(1, { segment: 0, position: 0, length: 9, kind: 1, crc: 0 });
-    expect(scene.read([ref, { entry: logIndex(99), offset: 4 }])).toEqual([LOST_BODY, LOST_BODY]);
-    expect(scene.mended).toEqual([1, 99]);
+    harness.fixture.map.setLocation(1, { segment: 0, position: 0, length: 9, kind: 1, crc: 0 });
+    expect(harness.read([ref, { entry: logIndex(99), offset: 4 }])).toEqual([LOST_BODY, LOST_BODY]);
+    expect(harness.repaired).toEqual([1, 99]);
   });
 
   test("reading from a missing body segment fails the request with corruption", () => {
-    const scene = new Scene();
-    const [ref] = scene.shelf.add(1, 0);
+    const harness = new Harness();
+    const [ref] = harness.fixture.add(1, 0);
     if (ref === undefined) throw new Error("a body");
-    scene.shelf.source.addBodySegment(7, 1_000);
-    const place = { segment: bodySegmentRef(7), position: 16, length: 200, kind: 0, crc: 1 };
-    scene.shelf.map.setLocation(1, place);
-    const answers = scene.startRead([ref]);
-    scene.shelf.disk.run();
-    expect(answers).toMatchObject([{ ok: false, failure: { code: "damaged" } }]);
+    harness.fixture.source.addBodySegment(7, 1_000);
+    const location = { segment: bodySegmentRef(7), position: 16, length: 200, kind: 0, crc: 1 };
+    harness.fixture.map.setLocation(1, location);
+    const results = harness.startRead([ref]);
+    harness.fixture.disk.run();
+    expect(results).toMatchObject([{ ok: false, failure: { code: "damaged" } }]);
   });
 });

@@ -4,7 +4,7 @@
  * before any body is returned. Corrupt entries are repaired first.
  */
 import { assert, type Crc32, type LogIndex, must } from "@kqueuey/base";
-import type { BodyMender } from "../repair/body-repair.ts";
+import type { BodyRepairer } from "../repair/body-repair.ts";
 import {
   type BodyFraming,
   type BodyRef,
@@ -13,8 +13,8 @@ import {
   type StoreFailure,
 } from "../store-types.ts";
 import type { EntryCache } from "./entry-cache.ts";
-import type { EntryMap, EntryPlace } from "./entry-map.ts";
-import { type Found, findRecord, type Missing, type PlaceBytes } from "./record-finder.ts";
+import type { EntryLocation, EntryMap } from "./entry-map.ts";
+import { type Found, findRecord, type Missing, type ReadLookup } from "./record-finder.ts";
 import { RUN_BYTES_MAX, RunCache, SegmentRun } from "./run-cache.ts";
 import { IN_MEMORY } from "./segment-ledger.ts";
 import type { SegmentSource } from "./segment-source.ts";
@@ -31,13 +31,13 @@ const STOPPED: StoreFailure = {
 };
 
 /** Dependencies of `BodyReader`. */
-export interface ReaderPorts {
+export interface BodyReaderDeps {
   readonly map: EntryMap;
   readonly cache: EntryCache;
   readonly source: SegmentSource;
   readonly framing: BodyFraming;
   readonly crc32: Crc32;
-  readonly mender: Pick<BodyMender, "mend" | "kept" | "isStopped">;
+  readonly repairer: Pick<BodyRepairer, "repair" | "heldRecord" | "isStopped">;
 }
 
 interface Request {
@@ -49,19 +49,19 @@ interface Request {
   /** The data read for this request, kept here in case the shared cache evicts it. */
   runs: SegmentRun[];
   /** Entries whose repair has been attempted. Bodies in them that are still corrupt are lost. */
-  readonly mended: Set<LogIndex>;
+  readonly repaired: Set<LogIndex>;
 }
 
 /** Serves body reads for one group and tracks which are in flight. */
 export class BodyReader {
-  readonly #ports: ReaderPorts;
+  readonly #deps: BodyReaderDeps;
   readonly #recent = new RunCache();
   /** In-flight requests by number, oldest first. */
   readonly #active = new Map<number, Request>();
   #lastNumber = 0;
 
-  constructor(ports: ReaderPorts) {
-    this.#ports = ports;
+  constructor(deps: BodyReaderDeps) {
+    this.#deps = deps;
   }
 
   /** The number of the latest request, for use with `isPast`. */
@@ -108,13 +108,13 @@ export class BodyReader {
     }
     this.#lastNumber += 1;
     const number = this.#lastNumber;
-    const request: Request = { refs, records, done, pending, runs: [], mended: new Set() };
+    const request: Request = { refs, records, done, pending, runs: [], repaired: new Set() };
     this.#active.set(number, request);
     this.#advance(number, request);
   }
 
   #fromEntry(ref: BodyRef): Uint8Array | undefined {
-    const { framing, cache, crc32 } = this.#ports;
+    const { framing, cache, crc32 } = this.#deps;
     const entry = cache.get(ref.entry);
     if (entry === undefined) return undefined;
     const { data, term } = entry;
@@ -127,10 +127,10 @@ export class BodyReader {
 
   /** Takes the records that are in memory, reads the missing ones, and then repairs the corrupt ones. */
   #advance(number: number, request: Request): void {
-    const bytesAt: PlaceBytes = (place) => this.#inMemory(request, place);
+    const bytesAt: ReadLookup = (location) => this.#inMemory(request, location);
     const stillPending: number[] = [];
     const missing: Missing[] = [];
-    const damaged = new Map<LogIndex, number[]>();
+    const corrupt = new Map<LogIndex, number[]>();
     for (const at of request.pending) {
       const ref = must(request.refs[at], "ref");
       const found = this.#find(ref, bytesAt);
@@ -145,50 +145,54 @@ export class BodyReader {
       }
       stillPending.push(at);
       if (found.kind === "missing") missing.push(found);
-      else damaged.set(ref.entry, [...(damaged.get(ref.entry) ?? []), ref.offset]);
+      else corrupt.set(ref.entry, [...(corrupt.get(ref.entry) ?? []), ref.offset]);
     }
     request.pending = stillPending;
     if (missing.length > 0) this.#fetch(number, request, mergeMissing(missing));
-    else if (damaged.size > 0) this.#mend(number, request, damaged);
+    else if (corrupt.size > 0) this.#repair(number, request, corrupt);
     else this.#finish(number, request);
   }
 
   /** After a repair attempt, returns the record that repair holds in memory, or `LOST_BODY`. */
   #heldOrLost(request: Request, ref: BodyRef): Uint8Array | undefined {
-    if (!request.mended.has(ref.entry)) return undefined;
-    return this.#ports.mender.kept(ref) ?? LOST_BODY;
+    if (!request.repaired.has(ref.entry)) return undefined;
+    return this.#deps.repairer.heldRecord(ref) ?? LOST_BODY;
   }
 
-  #mend(number: number, request: Request, damaged: ReadonlyMap<LogIndex, readonly number[]>): void {
-    const { mender } = this.#ports;
-    let open = damaged.size;
-    for (const [entry, offsets] of damaged) {
-      const mended = (): void => {
-        request.mended.add(entry);
+  #repair(
+    number: number,
+    request: Request,
+    corrupt: ReadonlyMap<LogIndex, readonly number[]>,
+  ): void {
+    const { repairer } = this.#deps;
+    let open = corrupt.size;
+    for (const [entry, offsets] of corrupt) {
+      const repaired = (): void => {
+        request.repaired.add(entry);
         open -= 1;
         if (open > 0) return;
         // A stopped repairer has not asked any peer, so the bodies must not be reported as lost.
-        if (mender.isStopped) this.#fail(number, request, STOPPED);
+        if (repairer.isStopped) this.#fail(number, request, STOPPED);
         else this.#advance(number, request);
       };
-      mender.mend(entry, mended, offsets);
+      repairer.repair(entry, repaired, offsets);
     }
   }
 
-  #find(ref: BodyRef, bytesAt: PlaceBytes): Found {
-    const place = this.#ports.map.locate(ref.entry);
-    if (place === undefined || place.segment === IN_MEMORY) {
+  #find(ref: BodyRef, bytesAt: ReadLookup): Found {
+    const location = this.#deps.map.locate(ref.entry);
+    if (location === undefined || location.segment === IN_MEMORY) {
       return { kind: "corrupt", what: "the entry is not on disk" };
     }
-    return findRecord(this.#ports, { ref, place }, bytesAt);
+    return findRecord(this.#deps, { ref, location }, bytesAt);
   }
 
-  #inMemory(request: Request, place: EntryPlace): ReturnType<PlaceBytes> {
-    const { segment, position } = place;
-    const end = position + place.length;
+  #inMemory(request: Request, location: EntryLocation): ReturnType<ReadLookup> {
+    const { segment, position } = location;
+    const end = position + location.length;
     const own = request.runs.find((run) => run.covers(segment, position, end));
     const run = own ?? this.#recent.find(segment, position, end);
-    return run === undefined ? "missing" : run.take(place, this.#ports);
+    return run === undefined ? "missing" : run.take(location, this.#deps);
   }
 
   /** Reads the first few ranges and then re-evaluates the request, since read-ahead may cover the rest. */
@@ -199,7 +203,7 @@ export class BodyReader {
     for (const range of now) {
       const { segment, start } = range;
       const length = this.#readAheadEnd(request, range) - start;
-      this.#ports.source.read({ segment, position: start, length }, (result) => {
+      this.#deps.source.read({ segment, position: start, length }, (result) => {
         open -= 1;
         if (failed) return;
         if (!result.ok) {
@@ -223,12 +227,12 @@ export class BodyReader {
     for (const at of request.pending) index = Math.max(index, must(request.refs[at], "ref").entry);
     let ahead = end;
     for (let step = 0; step < AHEAD_ENTRIES_MAX; step++) {
-      const place = this.#ports.map.locate(index + step);
-      if (place === undefined) continue;
-      const placeEnd = place.position + place.length;
-      if (place.segment !== segment || placeEnd - start > RUN_BYTES_MAX) break;
+      const location = this.#deps.map.locate(index + step);
+      if (location === undefined) continue;
+      const entryEnd = location.position + location.length;
+      if (location.segment !== segment || entryEnd - start > RUN_BYTES_MAX) break;
       // An entry has no disk location until it is durable, so read-ahead never covers bytes that may change.
-      ahead = Math.max(ahead, placeEnd);
+      ahead = Math.max(ahead, entryEnd);
     }
     return ahead;
   }

@@ -4,7 +4,7 @@ import { type LogIndex, logIndex, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { FILE_HEADER_BYTES } from "../io/file-header.ts";
 import type { BodyRef, StoreFailure } from "../store-types.ts";
-import { body, Shelf } from "../testing/body-fixture.ts";
+import { BodyFixture, body } from "../testing/body-fixture.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
 import { blockTableBytes } from "./body-block.ts";
 import { Compactor } from "./compactor.ts";
@@ -13,13 +13,13 @@ import { bodySegmentRef, isBodySegment, type SegmentRef } from "./segment-ledger
 const KIB = 1024;
 const SEQUENCE = 4;
 
-class Scene {
-  readonly shelf = new Shelf(crc32);
+class Harness {
+  readonly fixture = new BodyFixture(crc32);
   readonly failures: StoreFailure[] = [];
   readonly ended: (StoreFailure | undefined)[] = [];
-  readonly mended: number[] = [];
-  onMend: (entry: LogIndex) => void = () => undefined;
-  readonly kept = new Map<number, Uint8Array>();
+  readonly repaired: number[] = [];
+  onRepair: (entry: LogIndex) => void = () => undefined;
+  readonly heldRecord = new Map<number, Uint8Array>();
   /** The number of the latest body read, and the number up to which reads have completed. */
   lastRead = 0;
   completedRead = 0;
@@ -32,8 +32,8 @@ class Scene {
   reserveBytes = 0;
   readonly compactor: Compactor;
 
-  constructor(segmentBytesMax = 1024 * KIB, leftBytes = 0) {
-    const { disk, map, source, group, folder, machine } = this.shelf;
+  constructor(segmentBytesMax = 1024 * KIB, minFreeBytes = 0) {
+    const { disk, map, source, group, folder, machine } = this.fixture;
     this.compactor = new Compactor({
       ...{ disk, crc32, group, framing: TOY_FRAMING, map, source, folder, segmentBytesMax },
       // Visits the bodies in reverse and twice, as the contract allows.
@@ -52,20 +52,20 @@ class Scene {
           done(freed > 0);
         },
       },
-      leftBytes,
+      minFreeBytes,
       lastRead: () => this.lastRead,
       readsPast: (number) => this.completedRead >= number,
       nextSequence: () => SEQUENCE,
       failed: (failure) => this.failures.push(failure),
-      mender: {
-        mend: (entry, done) => {
-          this.mended.push(entry);
+      repairer: {
+        repair: (entry, done) => {
+          this.repaired.push(entry);
           disk.freeBytes(() => {
-            this.onMend(entry);
+            this.onRepair(entry);
             done();
           });
         },
-        kept: ({ entry }) => this.kept.get(entry),
+        heldRecord: ({ entry }) => this.heldRecord.get(entry),
       },
     });
     disk.fault = (request, path) => {
@@ -77,7 +77,7 @@ class Scene {
   }
 
   begin(segment: SegmentRef): void {
-    this.shelf.advance(logIndex(this.shelf.last));
+    this.fixture.advance(logIndex(this.fixture.last));
     this.compactor.begin(segment, (failure) => this.ended.push(failure));
   }
 
@@ -86,7 +86,7 @@ class Scene {
     for (let step = 0; step < steps && this.compactor.running; step++) {
       this.spent += this.compactor.pump();
       this.steps += 1;
-      this.shelf.disk.run();
+      this.fixture.disk.run();
     }
   }
 
@@ -98,67 +98,70 @@ class Scene {
   }
 
   segmentOf({ entry }: BodyRef): SegmentRef | undefined {
-    return this.shelf.map.locate(entry)?.segment;
+    return this.fixture.map.locate(entry)?.segment;
   }
 }
 
 /** Adds `count` entries of three bodies each, `apart` bytes apart. */
-function filled(scene: Scene, count: number, apart: number, bytes = 100): BodyRef[] {
+function filled(harness: Harness, count: number, apart: number, bytes = 100): BodyRef[] {
   return Array.from({ length: count }, (_, at) =>
-    scene.shelf.add(1, at * apart, [body(at, bytes), body(at + 1, 60), body(at + 2, 30)]),
+    harness.fixture.add(1, at * apart, [body(at, bytes), body(at + 1, 60), body(at + 2, 30)]),
   ).flat();
 }
 
 /** Kills about a third of the bodies and returns the rest. */
-function killSome(scene: Scene, refs: readonly BodyRef[], random: Prng): BodyRef[] {
+function killSome(harness: Harness, refs: readonly BodyRef[], random: Prng): BodyRef[] {
   return refs.filter((ref) => {
     const dies = random.chance(1, 3);
-    if (dies) scene.shelf.kill(ref);
+    if (dies) harness.fixture.kill(ref);
     return !dies;
   });
 }
 
-function allRight(scene: Scene, refs: readonly BodyRef[]): boolean {
-  return scene.shelf.areRight(refs).every((isRight) => isRight);
+function allIntact(harness: Harness, refs: readonly BodyRef[]): boolean {
+  return harness.fixture.areIntact(refs).every((isValid) => isValid);
 }
 
 describe("compaction", () => {
   test("compaction moves live bodies out of a WAL segment and later out of body segments", () => {
     const random = new Prng(3);
-    const scene = new Scene(2 * KIB);
-    const { shelf, compactor } = scene;
+    const harness = new Harness(2 * KIB);
+    const { fixture, compactor } = harness;
     const refs: BodyRef[] = [];
     const others: BodyRef[] = [];
     // Some chunks of the entry map get a few entries and others none.
-    while (shelf.last < 30_000) {
+    while (fixture.last < 30_000) {
       const bodies = [1, 2, 3].map((at) => body(refs.length + at));
-      refs.push(...shelf.add(1, refs.length * 15_000, bodies));
-      others.push(...shelf.add(2, refs.length * 400));
-      shelf.last += random.pick([0, 0, 0, 1, 900, 5_000]);
+      refs.push(...fixture.add(1, refs.length * 15_000, bodies));
+      others.push(...fixture.add(2, refs.length * 400));
+      fixture.last += random.pick([0, 0, 0, 1, 900, 5_000]);
     }
-    let alive = killSome(scene, refs, random);
-    scene.compact(1);
-    expect(scene.spent).toBe(shelf.reads.reduce((sum, { length }) => sum + length, 0));
-    expect(shelf.map.ledger.bodyEntries(1)).toBe(0);
-    expect([SEQUENCE - 1, SEQUENCE].map((at) => shelf.source.isHeld(1, at))).toEqual([true, false]);
-    expect(allRight(scene, alive)).toBe(true);
-    const moved = shelf.source.bodySegments().map(({ number }) => bodySegmentRef(number));
+    let alive = killSome(harness, refs, random);
+    harness.compact(1);
+    expect(harness.spent).toBe(fixture.reads.reduce((sum, { length }) => sum + length, 0));
+    expect(fixture.map.ledger.bodyEntries(1)).toBe(0);
+    expect([SEQUENCE - 1, SEQUENCE].map((at) => fixture.source.isHeld(1, at))).toEqual([
+      true,
+      false,
+    ]);
+    expect(allIntact(harness, alive)).toBe(true);
+    const moved = fixture.source.bodySegments().map(({ number }) => bodySegmentRef(number));
     expect(moved.length).toBeGreaterThan(1);
     for (const segment of moved) {
       if (segment === compactor.writing) continue;
-      alive = killSome(scene, alive, random);
-      scene.compact(segment);
-      expect(shelf.map.ledger.bodyEntries(segment)).toBe(0);
+      alive = killSome(harness, alive, random);
+      harness.compact(segment);
+      expect(fixture.map.ledger.bodyEntries(segment)).toBe(0);
     }
-    expect(allRight(scene, alive)).toBe(true);
-    expect(new Set(others.map((ref) => scene.segmentOf(ref)))).toEqual(new Set([2]));
+    expect(allIntact(harness, alive)).toBe(true);
+    expect(new Set(others.map((ref) => harness.segmentOf(ref)))).toEqual(new Set([2]));
   });
 
   test("compaction merges neighbouring entries into bounded reads and skips large gaps", () => {
-    const scene = new Scene();
-    const { shelf } = scene;
+    const harness = new Harness();
+    const { fixture } = harness;
     const bytes = 112;
-    const places: readonly (readonly [position: number, bodyBytes: number])[] = [
+    const locations: readonly (readonly [position: number, bodyBytes: number])[] = [
       [0, 100],
       [bytes + 32 * KIB, 100],
       [2 * bytes + 64 * KIB + 1, 100],
@@ -169,11 +172,11 @@ describe("compaction", () => {
       [584 * KIB, 128 * KIB - 11],
       [900 * KIB, 300 * KIB],
     ];
-    const refs = places.flatMap(([position, length], at) => {
-      return shelf.add(1, position, [body(at, length)]);
+    const refs = locations.flatMap(([position, length], at) => {
+      return fixture.add(1, position, [body(at, length)]);
     });
-    scene.compact(1);
-    expect(shelf.reads.map(({ length }) => length)).toEqual([
+    harness.compact(1);
+    expect(fixture.reads.map(({ length }) => length)).toEqual([
       2 * bytes + 32 * KIB,
       bytes,
       256 * KIB,
@@ -181,232 +184,238 @@ describe("compaction", () => {
       128 * KIB + 1,
       300 * KIB + 12,
     ]);
-    expect(allRight(scene, refs)).toBe(true);
+    expect(allIntact(harness, refs)).toBe(true);
   });
 
   test.each([1, 4])(
     "the map points at the copies of %i entries only after fsync and after earlier reads end",
     (count) => {
-      const scene = new Scene();
-      const refs = filled(scene, count, 50 * KIB);
-      const { requests } = scene;
-      scene.lastRead = 7;
-      scene.completedRead = 6;
-      scene.begin(1);
-      scene.run(50);
-      expect([scene.compactor.running, scene.compactor.reading]).toEqual([true, 1]);
+      const harness = new Harness();
+      const refs = filled(harness, count, 50 * KIB);
+      const { requests } = harness;
+      harness.lastRead = 7;
+      harness.completedRead = 6;
+      harness.begin(1);
+      harness.run(50);
+      expect([harness.compactor.running, harness.compactor.reading]).toEqual([true, 1]);
       expect(requests.slice(requests.lastIndexOf("write"))).toEqual([
         "write",
         "sync",
         "syncDirectory",
       ]);
-      expect(new Set(refs.map((ref) => scene.segmentOf(ref)))).toEqual(new Set([1]));
+      expect(new Set(refs.map((ref) => harness.segmentOf(ref)))).toEqual(new Set([1]));
       // Reads that start later do not delay the move.
-      scene.lastRead = 9;
-      scene.completedRead = 7;
-      scene.run();
-      expect(scene.ended).toEqual([undefined]);
-      expect(new Set(refs.map((ref) => scene.segmentOf(ref)))).toEqual(
+      harness.lastRead = 9;
+      harness.completedRead = 7;
+      harness.run();
+      expect(harness.ended).toEqual([undefined]);
+      expect(new Set(refs.map((ref) => harness.segmentOf(ref)))).toEqual(
         new Set([bodySegmentRef(1)]),
       );
     },
   );
 
   test("compaction starts a new body segment only when the current one is full", () => {
-    const full = new Scene(2 * KIB);
+    const full = new Harness(2 * KIB);
     const refs = filled(full, 10, 50 * KIB, 1_000);
     full.compact(1);
-    expect(full.shelf.source.bodyCount).toBe(5);
+    expect(full.fixture.source.bodyCount).toBe(5);
     // A segment that is exactly at the size limit is closed.
-    const exact = new Scene(full.shelf.source.bodySegments()[0]?.bytes);
+    const exact = new Harness(full.fixture.source.bodySegments()[0]?.bytes);
     filled(exact, 10, 50 * KIB, 1_000);
     exact.compact(1);
-    expect(exact.shelf.source.bodyCount).toBe(5);
+    expect(exact.fixture.source.bodyCount).toBe(5);
     expect(full.compactor.writing).toBeUndefined();
-    expect(allRight(full, refs)).toBe(true);
-    const wide = new Scene();
+    expect(allIntact(full, refs)).toBe(true);
+    const wide = new Harness();
     const first = filled(wide, 3, 50 * KIB);
     wide.compact(1);
-    const [second = []] = [wide.shelf.add(2, 0)];
+    const [second = []] = [wide.fixture.add(2, 0)];
     wide.compact(2);
-    expect([wide.shelf.source.bodyCount, wide.compactor.writing]).toEqual([1, bodySegmentRef(1)]);
-    expect(allRight(wide, [...first, ...second])).toBe(true);
+    expect([wide.fixture.source.bodyCount, wide.compactor.writing]).toEqual([1, bodySegmentRef(1)]);
+    expect(allIntact(wide, [...first, ...second])).toBe(true);
   });
 
   test("a large compaction fsyncs every few MiB", () => {
-    const scene = new Scene(100 * 1024 * KIB);
-    for (let at = 0; at < 9; at++) scene.shelf.add(1, at * 1_300 * KIB, [body(at, 1_200 * KIB)]);
-    scene.compact(1);
-    const syncs = scene.requests.filter((request) => request.startsWith("sync"));
+    const harness = new Harness(100 * 1024 * KIB);
+    for (let at = 0; at < 9; at++)
+      harness.fixture.add(1, at * 1_300 * KIB, [body(at, 1_200 * KIB)]);
+    harness.compact(1);
+    const syncs = harness.requests.filter((request) => request.startsWith("sync"));
     expect(syncs).toEqual(["sync", "syncDirectory", "sync", "sync"]);
   });
 
   test("compaction fsyncs at exactly 4 MiB, counting the file header and block tables", () => {
     const around = FILE_HEADER_BYTES + 2 * (blockTableBytes(1) + TOY_FRAMING.prefixBytes);
     const syncs = [0, 1].map((less) => {
-      const scene = new Scene(100 * 1024 * KIB);
-      scene.shelf.add(1, 0, [body(1, 2 * 1024 * KIB)]);
-      scene.shelf.add(1, 3 * 1024 * KIB, [body(2, 2 * 1024 * KIB - around - less)]);
-      scene.shelf.add(1, 6 * 1024 * KIB);
-      scene.compact(1);
-      return scene.requests.filter((request) => request === "sync").length;
+      const harness = new Harness(100 * 1024 * KIB);
+      harness.fixture.add(1, 0, [body(1, 2 * 1024 * KIB)]);
+      harness.fixture.add(1, 3 * 1024 * KIB, [body(2, 2 * 1024 * KIB - around - less)]);
+      harness.fixture.add(1, 6 * 1024 * KIB);
+      harness.compact(1);
+      return harness.requests.filter((request) => request === "sync").length;
     });
     expect(syncs).toEqual([2, 1]);
   });
 
   test("compaction moves every entry even if each needs its own body segment", () => {
-    const scene = new Scene(1);
-    const { shelf } = scene;
+    const harness = new Harness(1);
+    const { fixture } = harness;
     const refs = [0, 0, 0, 1_024, 1_024, 1_024].flatMap((apart, at) => {
-      shelf.last += apart;
-      return shelf.add(1, at * 50 * KIB);
+      fixture.last += apart;
+      return fixture.add(1, at * 50 * KIB);
     });
-    scene.compact(1);
+    harness.compact(1);
     const files = [1, 2, 3, 4, 5, 6];
-    expect(refs.map((ref) => scene.segmentOf(ref))).toEqual(files.map(bodySegmentRef));
-    expect(allRight(scene, refs)).toBe(true);
+    expect(refs.map((ref) => harness.segmentOf(ref))).toEqual(files.map(bodySegmentRef));
+    expect(allIntact(harness, refs)).toBe(true);
     // No pending work carries over to the next compaction.
-    scene.compact(2);
-    expect(scene.compactor.writing).toBeUndefined();
-    expect(new Set(shelf.source.bodySegments().map(({ number }) => number))).toEqual(
+    harness.compact(2);
+    expect(harness.compactor.writing).toBeUndefined();
+    expect(new Set(fixture.source.bodySegments().map(({ number }) => number))).toEqual(
       new Set(files),
     );
   });
 
   test("compaction closes body segments that are full", () => {
-    const scene = new Scene(2 * KIB);
-    filled(scene, 5, 50 * KIB, 1_000);
-    scene.compact(1);
-    expect([scene.compactor.writing, scene.open]).toEqual([bodySegmentRef(3), 1]);
-    scene.compactor.stop();
-    scene.shelf.disk.run();
-    expect([scene.compactor.writing, scene.open]).toEqual([undefined, 0]);
+    const harness = new Harness(2 * KIB);
+    filled(harness, 5, 50 * KIB, 1_000);
+    harness.compact(1);
+    expect([harness.compactor.writing, harness.open]).toEqual([bodySegmentRef(3), 1]);
+    harness.compactor.stop();
+    harness.fixture.disk.run();
+    expect([harness.compactor.writing, harness.open]).toEqual([undefined, 0]);
   });
 
   test("compaction reads entries in position order, regardless of their indexes", () => {
-    const scene = new Scene();
-    const refs = [2_000, 0, 1_000].flatMap((position) => scene.shelf.add(1, position));
-    scene.compact(1);
-    expect(scene.shelf.reads.map(({ position }) => position)).toEqual([0]);
-    expect(allRight(scene, refs)).toBe(true);
+    const harness = new Harness();
+    const refs = [2_000, 0, 1_000].flatMap((position) => harness.fixture.add(1, position));
+    harness.compact(1);
+    expect(harness.fixture.reads.map(({ position }) => position)).toEqual([0]);
+    expect(allIntact(harness, refs)).toBe(true);
   });
 
   test("compaction copies empty bodies", () => {
-    const scene = new Scene();
-    const refs = scene.shelf.add(1, 0, [body(1, 0), body(2, 9), body(3, 0)]);
-    scene.compact(1);
-    expect(allRight(scene, refs)).toBe(true);
+    const harness = new Harness();
+    const refs = harness.fixture.add(1, 0, [body(1, 0), body(2, 9), body(3, 0)]);
+    harness.compact(1);
+    expect(allIntact(harness, refs)).toBe(true);
   });
 
   test("compaction scans eight map chunks per step and ends if the segment has no entries", () => {
-    const scene = new Scene();
+    const harness = new Harness();
     for (let at = 0; at < 80; at++) {
-      scene.shelf.add(2, at * 200);
-      scene.shelf.last += 1_023;
+      harness.fixture.add(2, at * 200);
+      harness.fixture.last += 1_023;
     }
-    scene.compact(1);
+    harness.compact(1);
     // Ten steps of eight chunks, one step to find that none is left, and one to finish.
-    expect([scene.steps, scene.compactor.writing]).toEqual([12, undefined]);
+    expect([harness.steps, harness.compactor.writing]).toEqual([12, undefined]);
   });
 });
 
 describe("compaction of corrupt entries", () => {
-  function withCorruptBodies(): { scene: Scene; refs: BodyRef[]; hurt: BodyRef[] } {
-    const scene = new Scene();
-    const refs = filled(scene, 5, 1_000);
-    const hurt = refs.filter((_, at) => at === 4 || at === 9);
-    for (const ref of hurt) scene.shelf.corrupt(ref);
-    return { scene, refs, hurt };
+  function withCorruptBodies(): { harness: Harness; refs: BodyRef[]; corrupted: BodyRef[] } {
+    const harness = new Harness();
+    const refs = filled(harness, 5, 1_000);
+    const corrupted = refs.filter((_, at) => at === 4 || at === 9);
+    for (const ref of corrupted) harness.fixture.corrupt(ref);
+    return { harness, refs, corrupted };
   }
 
   test("corrupt entries are repaired before they are copied", () => {
-    const { scene, refs, hurt } = withCorruptBodies();
-    scene.onMend = (entry) => {
-      for (const ref of hurt) if (ref.entry === entry) scene.shelf.corrupt(ref);
+    const { harness, refs, corrupted } = withCorruptBodies();
+    harness.onRepair = (entry) => {
+      for (const ref of corrupted) if (ref.entry === entry) harness.fixture.corrupt(ref);
     };
-    scene.compact(1);
-    expect(scene.mended).toEqual([2, 4]);
-    expect(allRight(scene, refs)).toBe(true);
-    expect(isBodySegment(scene.segmentOf({ entry: logIndex(2), offset: 0 }) ?? 0)).toBe(true);
+    harness.compact(1);
+    expect(harness.repaired).toEqual([2, 4]);
+    expect(allIntact(harness, refs)).toBe(true);
+    expect(isBodySegment(harness.segmentOf({ entry: logIndex(2), offset: 0 }) ?? 0)).toBe(true);
   });
 
   test("compaction waits for all repairs of a run before it continues", () => {
-    const { scene, refs } = withCorruptBodies();
-    scene.begin(1);
+    const { harness, refs } = withCorruptBodies();
+    harness.begin(1);
     for (let step = 0; step < 100; step++) {
-      scene.compactor.pump();
-      scene.shelf.disk.step();
+      harness.compactor.pump();
+      harness.fixture.disk.step();
     }
-    expect([scene.mended, scene.ended]).toEqual([[2, 4], [undefined]]);
-    expect(scene.shelf.areRight(refs).filter((isRight) => !isRight)).toHaveLength(2);
+    expect([harness.repaired, harness.ended]).toEqual([[2, 4], [undefined]]);
+    expect(harness.fixture.areIntact(refs).filter((isValid) => !isValid)).toHaveLength(2);
   });
 
   test("compaction continues when repair has moved every entry of the run", () => {
-    const scene = new Scene();
-    const [hurt] = scene.shelf.add(1, 0);
-    scene.shelf.last += 5_000;
-    const rest = scene.shelf.add(1, 1_000);
-    if (hurt === undefined) throw new Error("a body");
-    scene.shelf.corrupt(hurt);
-    scene.onMend = (entry) => {
-      const place = scene.shelf.map.locate(entry);
-      if (place !== undefined) scene.shelf.map.setLocation(entry, { ...place, segment: 9 });
+    const harness = new Harness();
+    const [corrupted] = harness.fixture.add(1, 0);
+    harness.fixture.last += 5_000;
+    const rest = harness.fixture.add(1, 1_000);
+    if (corrupted === undefined) throw new Error("a body");
+    harness.fixture.corrupt(corrupted);
+    harness.onRepair = (entry) => {
+      const location = harness.fixture.map.locate(entry);
+      if (location !== undefined)
+        harness.fixture.map.setLocation(entry, { ...location, segment: 9 });
     };
-    scene.compact(1);
-    expect([hurt, ...rest].map((ref) => scene.segmentOf(ref))).toEqual([9, bodySegmentRef(1)]);
+    harness.compact(1);
+    expect([corrupted, ...rest].map((ref) => harness.segmentOf(ref))).toEqual([
+      9,
+      bodySegmentRef(1),
+    ]);
   });
 
   test("no body is copied from an entry that is corrupt outside its records", () => {
-    const scene = new Scene();
-    const refs = filled(scene, 2, 1_000);
-    scene.shelf.disk.contents("wal/1")[1] = 9;
-    scene.compact(1);
-    expect(scene.shelf.areRight(refs)).toEqual([false, false, false, true, true, true]);
+    const harness = new Harness();
+    const refs = filled(harness, 2, 1_000);
+    harness.fixture.disk.contents("wal/1")[1] = 9;
+    harness.compact(1);
+    expect(harness.fixture.areIntact(refs)).toEqual([false, false, false, true, true, true]);
   });
 
   test("compaction skips entries that repair has moved", () => {
-    const { scene, refs, hurt } = withCorruptBodies();
-    scene.onMend = (entry) => {
-      const place = scene.shelf.map.locate(entry);
-      if (place !== undefined) scene.shelf.map.setLocation(entry, { ...place, segment: 9 });
+    const { harness, refs, corrupted } = withCorruptBodies();
+    harness.onRepair = (entry) => {
+      const location = harness.fixture.map.locate(entry);
+      if (location !== undefined)
+        harness.fixture.map.setLocation(entry, { ...location, segment: 9 });
     };
-    scene.compact(1);
-    expect(hurt.map((ref) => scene.segmentOf(ref))).toEqual([9, 9]);
+    harness.compact(1);
+    expect(corrupted.map((ref) => harness.segmentOf(ref))).toEqual([9, 9]);
     const rest = refs.filter(({ entry }) => entry !== 2 && entry !== 4);
-    expect(allRight(scene, rest)).toBe(true);
+    expect(allIntact(harness, rest)).toBe(true);
   });
 
   test("compaction copies records held by repair and keeps the neighbours of a lost record", () => {
-    const { scene, refs, hurt } = withCorruptBodies();
-    const [first, second] = hurt;
+    const { harness, refs, corrupted } = withCorruptBodies();
+    const [first, second] = corrupted;
     if (first === undefined || second === undefined) throw new Error("expected two corrupt bodies");
-    scene.kept.set(first.entry, scene.shelf.record(first));
-    scene.compact(1);
-    expect(scene.mended).toEqual([2, 4]);
-    expect(scene.shelf.areRight(refs)).toEqual(refs.map((ref) => ref !== second));
-    expect(scene.shelf.map.ledger.bodyEntries(1)).toBe(0);
+    harness.heldRecord.set(first.entry, harness.fixture.record(first));
+    harness.compact(1);
+    expect(harness.repaired).toEqual([2, 4]);
+    expect(harness.fixture.areIntact(refs)).toEqual(refs.map((ref) => ref !== second));
+    expect(harness.fixture.map.ledger.bodyEntries(1)).toBe(0);
   });
 });
 
 describe("compaction with disk failures", () => {
   test("compaction on a full disk changes nothing and can be retried", () => {
-    const scene = new Scene();
-    const { shelf } = scene;
-    const refs = filled(scene, 5, 50 * KIB);
-    shelf.disk.spaceBytes = 700;
-    scene.begin(1);
-    scene.run();
-    expect(scene.ended).toMatchObject([{ code: "no-space" }]);
-    expect(scene.failures).toEqual([]);
-    expect(new Set(refs.map((ref) => scene.segmentOf(ref)))).toEqual(new Set([1]));
-    expect(() => shelf.disk.contents(shelf.source.path(1))).toThrow("no file");
-    expect([scene.compactor.writing, scene.open]).toEqual([undefined, 0]);
+    const harness = new Harness();
+    const { fixture } = harness;
+    const refs = filled(harness, 5, 50 * KIB);
+    fixture.disk.spaceBytes = 700;
+    harness.begin(1);
+    harness.run();
+    expect(harness.ended).toMatchObject([{ code: "no-space" }]);
+    expect(harness.failures).toEqual([]);
+    expect(new Set(refs.map((ref) => harness.segmentOf(ref)))).toEqual(new Set([1]));
+    expect(() => fixture.disk.contents(fixture.source.path(1))).toThrow("no file");
+    expect([harness.compactor.writing, harness.open]).toEqual([undefined, 0]);
     // The retry must not reuse the moves of the failed attempt.
-    for (const ref of refs.splice(0, 2)) shelf.kill(ref);
-    shelf.disk.spaceBytes = 100 * KIB;
-    scene.ended.length = 0;
-    scene.compact(1);
-    expect(allRight(scene, refs)).toBe(true);
+    for (const ref of refs.splice(0, 2)) fixture.kill(ref);
+    fixture.disk.spaceBytes = 100 * KIB;
+    harness.ended.length = 0;
+    harness.compact(1);
+    expect(allIntact(harness, refs)).toBe(true);
   });
 
   test.each([
@@ -415,66 +424,66 @@ describe("compaction with disk failures", () => {
   ])(
     "compaction leaves space for a manifest: with a reserve of %i bytes it ends with %s",
     (bytes, code) => {
-      const scene = new Scene(1024 * KIB, 8 * KIB);
-      const refs = filled(scene, 3, 1_000);
-      scene.shelf.disk.spaceBytes = 8 * KIB;
-      scene.reserveBytes = bytes;
-      scene.begin(1);
-      scene.run();
-      expect(scene.ended.map((failure) => failure?.code)).toEqual([code]);
-      expect(scene.shelf.disk.spaceBytes).toBeGreaterThanOrEqual(8 * KIB);
-      expect(allRight(scene, refs)).toBe(true);
+      const harness = new Harness(1024 * KIB, 8 * KIB);
+      const refs = filled(harness, 3, 1_000);
+      harness.fixture.disk.spaceBytes = 8 * KIB;
+      harness.reserveBytes = bytes;
+      harness.begin(1);
+      harness.run();
+      expect(harness.ended.map((failure) => failure?.code)).toEqual([code]);
+      expect(harness.fixture.disk.spaceBytes).toBeGreaterThanOrEqual(8 * KIB);
+      expect(allIntact(harness, refs)).toBe(true);
     },
   );
 
   test("a full disk does not delete a body segment that the map already references", () => {
-    const scene = new Scene();
-    const { shelf } = scene;
-    const refs = filled(scene, 3, 1_000);
-    scene.compact(1);
-    shelf.add(2, 0);
-    shelf.disk.spaceBytes = 10;
-    scene.begin(2);
-    scene.run();
-    expect(scene.ended).toMatchObject([{ code: "no-space" }]);
-    expect(scene.open).toBe(0);
-    expect(allRight(scene, refs)).toBe(true);
+    const harness = new Harness();
+    const { fixture } = harness;
+    const refs = filled(harness, 3, 1_000);
+    harness.compact(1);
+    fixture.add(2, 0);
+    fixture.disk.spaceBytes = 10;
+    harness.begin(2);
+    harness.run();
+    expect(harness.ended).toMatchObject([{ code: "no-space" }]);
+    expect(harness.open).toBe(0);
+    expect(allIntact(harness, refs)).toBe(true);
   });
 
   test.each(["read", "write", "sync", "syncDirectory"])(
     "an I/O error in %s fails the store once and moves nothing",
     (failing) => {
-      const scene = new Scene();
-      const refs = filled(scene, 3, 50 * KIB);
-      scene.shelf.disk.fault = (request) =>
-        request === failing ? { code: "io", message: "cable out" } : undefined;
-      scene.begin(1);
-      scene.run(30);
-      expect(scene.failures).toMatchObject([{ code: "io" }]);
-      expect(scene.ended).toEqual([]);
-      expect(new Set(refs.map((ref) => scene.segmentOf(ref)))).toEqual(new Set([1]));
+      const harness = new Harness();
+      const refs = filled(harness, 3, 50 * KIB);
+      harness.fixture.disk.fault = (request) =>
+        request === failing ? { code: "io", message: "I/O error" } : undefined;
+      harness.begin(1);
+      harness.run(30);
+      expect(harness.failures).toMatchObject([{ code: "io" }]);
+      expect(harness.ended).toEqual([]);
+      expect(new Set(refs.map((ref) => harness.segmentOf(ref)))).toEqual(new Set([1]));
     },
   );
 });
 
 test("a stopped compactor moves nothing and reports nothing", () => {
   for (let steps = 0; steps < 16; steps++) {
-    const scene = new Scene();
-    const refs = filled(scene, 2, 50 * KIB);
-    scene.begin(1);
+    const harness = new Harness();
+    const refs = filled(harness, 2, 50 * KIB);
+    harness.begin(1);
     for (let step = 0; step < steps; step++) {
-      scene.compactor.pump();
-      scene.shelf.disk.step();
+      harness.compactor.pump();
+      harness.fixture.disk.step();
     }
-    const before = [scene.ended.length, ...refs.map((ref) => scene.segmentOf(ref))];
-    scene.compactor.stop();
-    scene.begin(1);
-    scene.run(20);
-    const after = [scene.ended.length, ...refs.map((ref) => scene.segmentOf(ref))];
+    const before = [harness.ended.length, ...refs.map((ref) => harness.segmentOf(ref))];
+    harness.compactor.stop();
+    harness.begin(1);
+    harness.run(20);
+    const after = [harness.ended.length, ...refs.map((ref) => harness.segmentOf(ref))];
     expect(after, `after ${steps} steps`).toEqual(before);
-    expect(scene.failures).toEqual([]);
-    scene.shelf.source.close();
-    scene.shelf.disk.run();
-    expect(scene.open, `after ${steps} steps`).toBe(0);
+    expect(harness.failures).toEqual([]);
+    harness.fixture.source.close();
+    harness.fixture.disk.run();
+    expect(harness.open, `after ${steps} steps`).toBe(0);
   }
 });

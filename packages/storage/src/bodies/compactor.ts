@@ -19,12 +19,12 @@ import {
   type SpaceReserve,
   type StepDone,
 } from "../io/files.ts";
-import type { BodyMender } from "../repair/body-repair.ts";
+import type { BodyRepairer } from "../repair/body-repair.ts";
 import type { BodyFraming, LiveBodies, StoreFailure } from "../store-types.ts";
 import { blockTableBytes, type DataRange, encodeBlockTable } from "./body-block.ts";
-import type { BodyEntry, EntryMap, EntryPlace } from "./entry-map.ts";
-import type { PlaceRead } from "./record-finder.ts";
-import { checkPlace } from "./run-cache.ts";
+import type { BodyEntry, EntryLocation, EntryMap } from "./entry-map.ts";
+import type { VerifiedRead } from "./record-finder.ts";
+import { verifyRead } from "./run-cache.ts";
 import { bodySegmentRef, isBodySegment, type SegmentRef } from "./segment-ledger.ts";
 import type { SegmentSource } from "./segment-source.ts";
 
@@ -38,14 +38,14 @@ const CHUNKS_PER_STEP = 8;
 const SYNC_BYTES = 4 * 1024 * 1024;
 
 /** Dependencies of `Compactor`. */
-export interface CompactorPorts {
+export interface CompactorDeps {
   readonly disk: Disk;
   readonly crc32: Crc32;
   readonly group: GroupId;
   readonly framing: BodyFraming;
   readonly reserve: SpaceReserve;
   /** Free space that compaction must leave for a manifest. Without that manifest no segment can be reclaimed. */
-  readonly leftBytes: number;
+  readonly minFreeBytes: number;
   readonly map: EntryMap;
   readonly source: SegmentSource;
   readonly live: LiveBodies;
@@ -57,7 +57,7 @@ export interface CompactorPorts {
   readonly readsPast: (number: number) => boolean;
   /** The sequence number of the first manifest that is certain to reflect the current entry map. */
   readonly nextSequence: () => number;
-  readonly mender: Pick<BodyMender, "mend" | "kept">;
+  readonly repairer: Pick<BodyRepairer, "repair" | "heldRecord">;
   readonly failed: (failure: StoreFailure) => void;
 }
 
@@ -71,7 +71,7 @@ interface Move {
   readonly crc: number;
   readonly bodies: number;
   /** The source location, if it is intact and holds dead bodies that were not copied. */
-  readonly former: EntryPlace | undefined;
+  readonly previous: EntryLocation | undefined;
 }
 
 interface Target {
@@ -93,12 +93,12 @@ interface Task {
   /** Reads up to this number may need a record that was already dead when its entry was copied. */
   lastRead: number;
   /** Corrupt entries whose repair has been attempted. Their intact records are copied and the rest are lost. */
-  readonly mended: Set<number>;
+  readonly repaired: Set<number>;
 }
 
 /** Compacts one segment at a time, in small steps that the caller drives with `pump`. */
 export class Compactor {
-  readonly #ports: CompactorPorts;
+  readonly #deps: CompactorDeps;
   #task: Task | undefined;
   #target: Target | undefined;
   #moves: Move[] = [];
@@ -106,8 +106,8 @@ export class Compactor {
   #busy = false;
   #stopped = false;
 
-  constructor(ports: CompactorPorts) {
-    this.#ports = ports;
+  constructor(deps: CompactorDeps) {
+    this.#deps = deps;
   }
 
   get running(): boolean {
@@ -127,9 +127,9 @@ export class Compactor {
   /** Starts compacting `segment`, whose entries must have left the log. No other compaction may be running. */
   begin(segment: SegmentRef, done: (failure: StoreFailure | undefined) => void): void {
     assert(this.#task === undefined, "one compaction at a time");
-    const chunks = this.#ports.map.chunkNumbers().reverse();
+    const chunks = this.#deps.map.chunkNumbers().reverse();
     const phase = "collect";
-    this.#task = { segment, chunks, entries: [], done, phase, lastRead: 0, mended: new Set() };
+    this.#task = { segment, chunks, entries: [], done, phase, lastRead: 0, repaired: new Set() };
   }
 
   /** Performs one step and returns the number of bytes that it processes. */
@@ -163,13 +163,13 @@ export class Compactor {
   /** Closes the target once nothing references it, even if it is not full, because an open target is never removed. */
   #closeUnusedTarget(): void {
     const { writing } = this;
-    if (writing === undefined || this.#ports.map.ledger.bodyEntries(writing) > 0) return;
+    if (writing === undefined || this.#deps.map.ledger.bodyEntries(writing) > 0) return;
     this.#target?.appender.close(() => undefined);
     this.#target = undefined;
   }
 
   #collect(task: Task): void {
-    const { map } = this.#ports;
+    const { map } = this.#deps;
     for (let step = 0; step < CHUNKS_PER_STEP && task.entries.length === 0; step++) {
       const number = task.chunks.pop();
       if (number === undefined) {
@@ -177,11 +177,11 @@ export class Compactor {
         return;
       }
       for (const entry of map.bodyEntries(number)) {
-        if (entry.place.segment === task.segment) task.entries.push(entry);
+        if (entry.location.segment === task.segment) task.entries.push(entry);
       }
     }
     if (task.entries.length === 0) return;
-    task.entries.sort((a, b) => a.place.position - b.place.position);
+    task.entries.sort((a, b) => a.location.position - b.location.position);
     task.phase = "copy";
   }
 
@@ -190,26 +190,26 @@ export class Compactor {
     const run = this.#takeRun(task);
     const first = must(run[0], "a run has an entry");
     const last = must(run.at(-1), "a run has an entry");
-    const position = first.place.position;
-    const length = last.place.position + last.place.length - position;
+    const position = first.location.position;
+    const length = last.location.position + last.location.length - position;
     const offsets = this.#liveOffsets(run);
-    task.lastRead = this.#ports.lastRead();
+    task.lastRead = this.#deps.lastRead();
     this.#busy = true;
-    this.#ports.source.read({ segment: task.segment, position, length }, (read) => {
+    this.#deps.source.read({ segment: task.segment, position, length }, (read) => {
       if (this.#task !== task) return;
       if (!read.ok) {
         this.#fail(task, read.failure);
         return;
       }
-      const reads = run.map(({ place }) => {
-        const from = place.position - position;
-        return checkPlace(this.#ports, place, read.value.subarray(from, from + place.length));
+      const reads = run.map(({ location }) => {
+        const from = location.position - position;
+        return verifyRead(this.#deps, location, read.value.subarray(from, from + location.length));
       });
-      const damaged = run.filter((entry, at) => {
-        return reads[at]?.isWhole !== true && !task.mended.has(entry.index);
+      const corrupt = run.filter((entry, at) => {
+        return reads[at]?.isIntact !== true && !task.repaired.has(entry.index);
       });
-      if (damaged.length > 0) {
-        this.#mend(task, run, damaged);
+      if (corrupt.length > 0) {
+        this.#repair(task, run, corrupt);
         return;
       }
       const chunks: Uint8Array[] = [];
@@ -223,14 +223,14 @@ export class Compactor {
   }
 
   /** Repairs the corrupt entries, which may move them, and then retries the rest of the run. */
-  #mend(task: Task, run: readonly BodyEntry[], damaged: readonly BodyEntry[]): void {
-    let open = damaged.length;
-    for (const { index } of damaged) {
-      this.#ports.mender.mend(logIndex(index), () => {
-        task.mended.add(index);
+  #repair(task: Task, run: readonly BodyEntry[], corrupt: readonly BodyEntry[]): void {
+    let open = corrupt.length;
+    for (const { index } of corrupt) {
+      this.#deps.repairer.repair(logIndex(index), () => {
+        task.repaired.add(index);
         open -= 1;
         if (open > 0 || this.#task !== task) return;
-        const { map } = this.#ports;
+        const { map } = this.#deps;
         const here = run.filter((entry) => map.locate(entry.index)?.segment === task.segment);
         task.entries = [...here, ...task.entries];
         if (task.entries.length === 0) task.phase = "collect";
@@ -244,7 +244,7 @@ export class Compactor {
     let start = 0;
     let end = 0;
     for (const entry of task.entries) {
-      const { position, length } = entry.place;
+      const { position, length } = entry.location;
       if (run.length > 0 && (position - end > READ_GAP || position + length - start > READ_BYTES)) {
         break;
       }
@@ -267,7 +267,7 @@ export class Compactor {
       upTo = Math.max(upTo, index);
     }
     const range = { from: logIndex(from), upTo: logIndex(upTo) };
-    this.#ports.live.visitLiveBodies(range, (entry: LogIndex, offset: number) => {
+    this.#deps.live.visitLiveBodies(range, (entry: LogIndex, offset: number) => {
       wanted.get(entry)?.push(offset);
     });
     return wanted;
@@ -278,7 +278,7 @@ export class Compactor {
     task: Task,
     entry: BodyEntry,
     io: {
-      readonly read: PlaceRead;
+      readonly read: VerifiedRead;
       readonly offsets: ReadonlyMap<number, number[]>;
       readonly chunks: Uint8Array[];
     },
@@ -299,7 +299,7 @@ export class Compactor {
     const target = must(this.#target, "a body segment is open");
     let position = target.appender.length;
     for (const chunk of io.chunks) position += chunk.length;
-    const table = encodeBlockTable(entry.index, ranges, this.#ports.crc32);
+    const table = encodeBlockTable(entry.index, ranges, this.#deps.crc32);
     io.chunks.push(table, ...parts);
     const length = parts.reduce((sum, part) => sum + part.length, table.length);
     assert(
@@ -307,11 +307,11 @@ export class Compactor {
       "the block table has the expected length",
     );
     const { index } = entry;
-    let crc = this.#ports.crc32(table);
-    for (const part of parts) crc = this.#ports.crc32(part, crc);
+    let crc = this.#deps.crc32(table);
+    for (const part of parts) crc = this.#deps.crc32(part, crc);
     const bodies = records.length;
-    const former = io.read.isWhole && bodies < entry.born ? entry.place : undefined;
-    this.#moves.push({ index, from: task.segment, position, length, crc, bodies, former });
+    const previous = io.read.isIntact && bodies < entry.born ? entry.location : undefined;
+    this.#moves.push({ index, from: task.segment, position, length, crc, bodies, previous });
   }
 
   /**
@@ -319,27 +319,27 @@ export class Compactor {
    */
   #extractRecords(
     entry: BodyEntry,
-    read: PlaceRead,
+    read: VerifiedRead,
     offsets: readonly number[],
   ): { readonly offset: number; readonly bytes: Uint8Array }[] {
-    const { mender } = this.#ports;
-    const isBlock = isBodySegment(entry.place.segment);
+    const { repairer } = this.#deps;
+    const isBlock = isBodySegment(entry.location.segment);
     const records: { offset: number; bytes: Uint8Array }[] = [];
     for (const offset of offsets) {
       const at = isBlock ? read.table?.find(offset) : rangeFrom(read.bytes, offset);
-      const sound = at === undefined ? undefined : this.#extractRecord(read, at);
-      const bytes = sound ?? mender.kept({ entry: logIndex(entry.index), offset });
+      const intact = at === undefined ? undefined : this.#extractRecord(read, at);
+      const bytes = intact ?? repairer.heldRecord({ entry: logIndex(entry.index), offset });
       if (bytes !== undefined) records.push({ offset, bytes });
     }
     return records;
   }
 
   #extractRecord(
-    read: PlaceRead,
+    read: VerifiedRead,
     at: { readonly position: number; readonly available: number },
   ): Uint8Array | undefined {
-    const { crc32, framing } = this.#ports;
-    if (read.damaged === undefined || read.damaged.has(at.position)) return undefined;
+    const { crc32, framing } = this.#deps;
+    if (read.corrupt === undefined || read.corrupt.has(at.position)) return undefined;
     const rest = read.bytes.subarray(at.position, at.position + at.available);
     const length = rest.length < framing.prefixBytes ? 0 : framing.recordLength(rest, 0);
     if (length <= 0 || length > rest.length) return undefined;
@@ -349,14 +349,14 @@ export class Compactor {
 
   #ensureTarget(): void {
     if (this.#target !== undefined) return;
-    const { disk, source, reserve } = this.#ports;
+    const { disk, source, reserve } = this.#deps;
     const number = source.takeNumber();
     const appender = new FileAppender(disk, source.path(number), reserve);
     this.#target = { number, appender, named: false };
   }
 
   #write(task: Task, chunks: readonly Uint8Array[]): void {
-    const { crc32, group, segmentBytesMax } = this.#ports;
+    const { crc32, group, segmentBytesMax } = this.#deps;
     const target = must(this.#target, "a body segment is open");
     const { appender, number } = target;
     const before = appender.length;
@@ -385,12 +385,12 @@ export class Compactor {
   }
 
   #ensureFreeSpace(task: Task, chunks: readonly Uint8Array[], done: StepDone): void {
-    const { disk, reserve, leftBytes, folder } = this.#ports;
-    if (leftBytes === 0) {
+    const { disk, reserve, minFreeBytes, folder } = this.#deps;
+    if (minFreeBytes === 0) {
       done(undefined);
       return;
     }
-    const needed = chunks.reduce((sum, { length }) => sum + length, leftBytes);
+    const needed = chunks.reduce((sum, { length }) => sum + length, minFreeBytes);
     disk.freeBytes((free) => {
       if (this.#task !== task) return;
       if (!free.ok || free.value >= needed) done(undefined);
@@ -413,7 +413,7 @@ export class Compactor {
   }
 
   #sync(task: Task): void {
-    const { disk, folder } = this.#ports;
+    const { disk, folder } = this.#deps;
     const target = must(this.#target, "a body segment is open");
     this.#busy = true;
     runSteps(
@@ -433,7 +433,7 @@ export class Compactor {
         }
         target.named = true;
         this.#unsynced = 0;
-        this.#ports.source.addBodySegment(target.number, target.appender.length);
+        this.#deps.source.addBodySegment(target.number, target.appender.length);
         task.phase = "move";
       },
     );
@@ -441,14 +441,14 @@ export class Compactor {
 
   /** Points the entry map at the copies, once no in-flight read may need a record that they omit. */
   #move(task: Task): void {
-    const { map, source, readsPast, nextSequence, segmentBytesMax } = this.#ports;
+    const { map, source, readsPast, nextSequence, segmentBytesMax } = this.#deps;
     if (this.#moves.length > 0) {
       if (!readsPast(task.lastRead)) return;
       const number = must(this.#target, "a body segment is open").number;
       const segment = bodySegmentRef(number);
-      for (const { index, from, position, length, crc, bodies, former } of this.#moves) {
+      for (const { index, from, position, length, crc, bodies, previous } of this.#moves) {
         const isMoved = map.move(index, from, { segment, position, length, kind: 0, crc, bodies });
-        if (isMoved && former !== undefined) map.former.note(index, former);
+        if (isMoved && previous !== undefined) map.previous.note(index, previous);
       }
       source.holdUntil(task.segment, nextSequence());
       this.#moves = [];
@@ -472,7 +472,7 @@ export class Compactor {
     this.#target = undefined;
     if (failure.code !== "no-space") {
       this.#stopped = true;
-      this.#ports.failed(failure);
+      this.#deps.failed(failure);
       return;
     }
     if (target?.named === true) target.appender.close(() => undefined);

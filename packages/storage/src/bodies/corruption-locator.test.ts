@@ -4,11 +4,11 @@ import { logIndex } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { encodeToyEntry, TOY_FRAMING } from "../testing/toy-machine.ts";
 import { encodeBlockTable } from "./body-block.ts";
-import { damagedRecords, soundRecords } from "./corruption-locator.ts";
-import { checkPlace } from "./run-cache.ts";
+import { findCorruptRecords, intactRecords } from "./corruption-locator.ts";
+import { verifyRead } from "./run-cache.ts";
 import { bodySegmentRef } from "./segment-ledger.ts";
 
-const PORTS = { framing: TOY_FRAMING, crc32 };
+const DEPS = { framing: TOY_FRAMING, crc32 };
 const BODIES = [new Uint8Array(40).fill(1), new Uint8Array(200).fill(2), new Uint8Array(1).fill(3)];
 const ENTRY = encodeToyEntry({ kills: [{ entry: logIndex(7), offset: 4 }], bodies: BODIES }, crc32);
 const RECORDS = TOY_FRAMING.records(ENTRY) ?? [];
@@ -23,16 +23,16 @@ function recordWith(at: number, records: readonly number[], bytes: Uint8Array): 
 
 function expectCorruptionLocated(
   whole: Uint8Array,
-  place: { readonly segment: number; readonly crc: number },
+  location: { readonly segment: number; readonly crc: number },
   records: readonly number[],
 ): void {
-  expect(damagedRecords(PORTS, place, whole)).toEqual(new Set());
+  expect(findCorruptRecords(DEPS, location, whole)).toEqual(new Set());
   for (let at = 0; at < whole.length; at++) {
     const bytes = whole.slice();
     bytes[at] = (bytes[at] ?? 0) ^ (1 << (at & 7));
-    const hurt = recordWith(at, records, whole);
-    const expected = hurt === undefined ? undefined : new Set([hurt]);
-    expect(damagedRecords(PORTS, place, bytes), `byte ${at}`).toEqual(expected);
+    const corrupted = recordWith(at, records, whole);
+    const expected = corrupted === undefined ? undefined : new Set([corrupted]);
+    expect(findCorruptRecords(DEPS, location, bytes), `byte ${at}`).toEqual(expected);
   }
 }
 
@@ -73,12 +73,14 @@ describe("locating corruption in an entry", () => {
       });
       const bytes = new Uint8Array(Buffer.concat([...table, ...parts]));
       const segment = ranges === undefined ? 1 : bodySegmentRef(1);
-      const place = { segment, position: 0, length: bytes.length, kind: 1, crc: crc32(bytes) };
+      const location = { segment, position: 0, length: bytes.length, kind: 1, crc: crc32(bytes) };
       const taken = (): number[] =>
-        soundRecords(PORTS, place, checkPlace(PORTS, place, bytes)).map(({ offset, bytes }) => {
-          expect(bytes).toEqual(ENTRY.subarray(offset, offset + bytes.length));
-          return offset;
-        });
+        intactRecords(DEPS, location, verifyRead(DEPS, location, bytes)).map(
+          ({ offset, bytes }) => {
+            expect(bytes).toEqual(ENTRY.subarray(offset, offset + bytes.length));
+            return offset;
+          },
+        );
       const all = ranges === outer ? [first, third] : RECORDS;
       expect(taken()).toEqual(all);
       bytes[bytes.length - 1] = 77;
@@ -95,11 +97,11 @@ describe("locating corruption in an entry", () => {
         crc32,
       );
       const [first = 0, second = 0] = TOY_FRAMING.records(data) ?? [];
-      const place = { segment: 1, crc: crc32(data) };
-      expect(damagedRecords(PORTS, place, data)).toEqual(new Set());
+      const location = { segment: 1, crc: crc32(data) };
+      expect(findCorruptRecords(DEPS, location, data)).toEqual(new Set());
       data[second - 1] = 7;
-      const hurt = length === 0 ? undefined : new Set([first]);
-      expect(damagedRecords(PORTS, place, data)).toEqual(hurt);
+      const corrupted = length === 0 ? undefined : new Set([first]);
+      expect(findCorruptRecords(DEPS, location, data)).toEqual(corrupted);
     }
   });
 
@@ -108,18 +110,18 @@ describe("locating corruption in an entry", () => {
     const [start = 0, second = 0] = TOY_FRAMING.records(data) ?? [];
     const table = encodeBlockTable(9, [{ offset: start, length: data.length - start }], crc32);
     const block = new Uint8Array([...table, ...data.subarray(start)]);
-    const place = { segment: bodySegmentRef(1), crc: crc32(block) };
-    const hurt = table.length + second - start;
-    block[hurt + PREFIX_BYTES] = 77;
-    expect(damagedRecords(PORTS, place, block)).toEqual(new Set([hurt]));
+    const location = { segment: bodySegmentRef(1), crc: crc32(block) };
+    const corrupted = table.length + second - start;
+    block[corrupted + PREFIX_BYTES] = 77;
+    expect(findCorruptRecords(DEPS, location, block)).toEqual(new Set([corrupted]));
   });
 
   test("a block whose record lengths do not fit its table is entirely corrupt", () => {
     const table = encodeBlockTable(9, [{ offset: 4, length: 20 }], crc32);
     for (const claimed of [0, 7, 21]) {
       const block = new Uint8Array([...table, claimed, ...new Uint8Array(19)]);
-      const place = { segment: bodySegmentRef(1), crc: 1 };
-      expect(damagedRecords(PORTS, place, block)).toBeUndefined();
+      const location = { segment: bodySegmentRef(1), crc: 1 };
+      expect(findCorruptRecords(DEPS, location, block)).toBeUndefined();
     }
   });
 
@@ -128,6 +130,6 @@ describe("locating corruption in an entry", () => {
       { kills: [{ entry: logIndex(7), offset: 5 }], bodies: BODIES },
       crc32,
     );
-    expect(damagedRecords(PORTS, { segment: 1, crc: crc32(ENTRY) }, other)).toBeUndefined();
+    expect(findCorruptRecords(DEPS, { segment: 1, crc: crc32(ENTRY) }, other)).toBeUndefined();
   });
 });

@@ -7,15 +7,15 @@
  * entry's effect on the state, which does not depend on body contents.
  */
 import { type Crc32, must } from "@kqueuey/base";
-import type { PlacedRecord } from "../repair/repaired-body-writer.ts";
+import type { OffsetRecord } from "../repair/repaired-body-writer.ts";
 import type { BodyFraming } from "../store-types.ts";
 import { BlockTable, decodeBlockTable } from "./body-block.ts";
-import type { EntryPlace } from "./entry-map.ts";
-import type { PlaceRead } from "./record-finder.ts";
+import type { EntryLocation } from "./entry-map.ts";
+import type { VerifiedRead } from "./record-finder.ts";
 import { isBodySegment } from "./segment-ledger.ts";
 
 /** Dependencies for verifying body records. */
-export interface ProofPorts {
+export interface VerifyDeps {
   readonly framing: BodyFraming;
   readonly crc32: Crc32;
 }
@@ -26,17 +26,17 @@ const ZEROES = new Uint8Array(64 * 1024);
  * Returns the positions in `bytes` of the corrupt records, given the entry's expected checksum in `location`. The set
  * is empty if the data is intact. Returns undefined if anything other than record contents is corrupt.
  */
-export function damagedRecords(
-  ports: ProofPorts,
-  place: Pick<EntryPlace, "segment" | "crc">,
+export function findCorruptRecords(
+  deps: VerifyDeps,
+  location: Pick<EntryLocation, "segment" | "crc">,
   bytes: Uint8Array,
 ): ReadonlySet<number> | undefined {
-  const { framing, crc32 } = ports;
-  const records = isBodySegment(place.segment)
-    ? recordsOfBlock(ports, bytes)
+  const { framing, crc32 } = deps;
+  const records = isBodySegment(location.segment)
+    ? recordsOfBlock(deps, bytes)
     : framing.records(bytes);
   if (records === undefined) return undefined;
-  const damaged = new Set<number>();
+  const corrupt = new Set<number>();
   let crc = 0;
   let at = 0;
   for (const start of records) {
@@ -44,29 +44,29 @@ export function damagedRecords(
     const end = start + framing.recordLength(bytes, start);
     if (start < at || end < contents || end > bytes.length) return undefined;
     const stated = framing.statedCrc(bytes, start);
-    if (crc32(bytes.subarray(contents, end)) !== stated) damaged.add(start);
+    if (crc32(bytes.subarray(contents, end)) !== stated) corrupt.add(start);
     crc = combineCrcs(crc32, crc32(bytes.subarray(at, contents), crc), {
       crc: stated,
       length: end - contents,
     });
     at = end;
   }
-  return crc32(bytes.subarray(at), crc) === place.crc ? damaged : undefined;
+  return crc32(bytes.subarray(at), crc) === location.crc ? corrupt : undefined;
 }
 
 /** Returns all intact records of the data that was read, including dead ones, in ascending order. */
-export function soundRecords(
-  ports: ProofPorts,
-  place: Pick<EntryPlace, "segment">,
-  read: PlaceRead,
-): readonly PlacedRecord[] {
-  const { bytes, damaged, table } = read;
-  if (damaged === undefined) return [];
-  const { framing } = ports;
-  const isBlock = isBodySegment(place.segment);
-  const starts = (isBlock ? recordsOfBlock(ports, bytes) : framing.records(bytes)) ?? [];
+export function intactRecords(
+  deps: VerifyDeps,
+  location: Pick<EntryLocation, "segment">,
+  read: VerifiedRead,
+): readonly OffsetRecord[] {
+  const { bytes, corrupt, table } = read;
+  if (corrupt === undefined) return [];
+  const { framing } = deps;
+  const isBlock = isBodySegment(location.segment);
+  const starts = (isBlock ? recordsOfBlock(deps, bytes) : framing.records(bytes)) ?? [];
   const ranges = table?.ranges ?? [{ offset: 0, length: bytes.length }];
-  const records: PlacedRecord[] = [];
+  const records: OffsetRecord[] = [];
   let range = 0;
   /** Position in `bytes` where the current range starts. */
   let begin = table?.tableBytes ?? 0;
@@ -77,7 +77,7 @@ export function soundRecords(
       range += 1;
       ({ offset, length } = must(ranges[range], "a record lies in a range"));
     }
-    if (damaged.has(start)) continue;
+    if (corrupt.has(start)) continue;
     const end = start + framing.recordLength(bytes, start);
     records.push({ offset: offset + start - begin, bytes: bytes.subarray(start, end) });
   }
@@ -102,8 +102,8 @@ function combineCrcs(
 }
 
 /** Returns the record positions in a block. A range holds either consecutive records or an entry's complete data. */
-function recordsOfBlock(ports: ProofPorts, bytes: Uint8Array): readonly number[] | undefined {
-  const { framing, crc32 } = ports;
+function recordsOfBlock(deps: VerifyDeps, bytes: Uint8Array): readonly number[] | undefined {
+  const { framing, crc32 } = deps;
   const table = decodeBlockTable(bytes, crc32);
   if (!(table instanceof BlockTable) || table.blockBytes !== bytes.length) return undefined;
   const records: number[] = [];

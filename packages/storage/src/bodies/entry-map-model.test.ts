@@ -1,12 +1,12 @@
 /** Model-based test of `EntryMap`, using random operations that include checkpoints, restarts and full disks. */
 import { Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import { EntryMap, type EntryPlace } from "./entry-map.ts";
+import { type EntryLocation, EntryMap } from "./entry-map.ts";
 import { CHUNK_ENTRIES } from "./map-chunk.ts";
 import { bodySegmentRef, IN_MEMORY } from "./segment-ledger.ts";
 
 interface Row {
-  place: EntryPlace;
+  location: EntryLocation;
   born: number;
   live: number;
 }
@@ -37,7 +37,7 @@ class ModelRun {
   step(): void {
     const draw = this.random.between(1, 100);
     if (draw <= 30) this.append(this.random.between(1, 120));
-    else if (draw <= 33) this.cut();
+    else if (draw <= 33) this.truncate();
     else if (draw <= 60) this.apply(this.random.between(1, 130));
     else if (draw <= 85) this.kill(this.random.between(1, 160));
     else if (draw <= 90) this.advance();
@@ -51,12 +51,12 @@ class ModelRun {
     for (let at = 0; at < count; at++) {
       this.last += 1;
       this.#put(this.last, { segment: IN_MEMORY, position: 0, length: 40, kind: 1, crc: 0 });
-      this.#put(this.last, this.#place(1 + Math.floor(this.last / 500)));
+      this.#put(this.last, this.#randomLocation(1 + Math.floor(this.last / 500)));
     }
   }
 
   /** A new leader truncates entries that have not been applied. */
-  cut(): void {
+  truncate(): void {
     const from = this.random.between(this.applied + 1, this.last + 1);
     this.map.truncateFrom(from);
     for (let index = from; index <= this.last; index++) this.rows.delete(index);
@@ -92,14 +92,17 @@ class ModelRun {
   move(): void {
     const gone = [...this.rows].filter(([index, row]) => index <= this.base && row.born > 0);
     for (const [index, row] of this.random.shuffle(gone).slice(0, 50)) {
-      const to = { ...this.#place(bodySegmentRef(this.random.between(1, 3))), bodies: row.live };
-      const { segment } = row.place;
+      const to = {
+        ...this.#randomLocation(bodySegmentRef(this.random.between(1, 3))),
+        bodies: row.live,
+      };
+      const { segment } = row.location;
       expect([this.map.move(index, segment + 1, to), this.map.move(index, segment, to)]).toEqual([
         false,
         true,
       ]);
-      const { bodies, ...place } = to;
-      this.rows.set(index, { place, born: Math.max(1, bodies), live: row.live });
+      const { bodies, ...location } = to;
+      this.rows.set(index, { location, born: Math.max(1, bodies), live: row.live });
     }
   }
 
@@ -116,7 +119,7 @@ class ModelRun {
     }
     this.save(upTo, false);
     this.kill(5);
-    while (!this.map.settle(7));
+    while (!this.map.releaseGone(7));
     for (const index of this.deaths.indexes.splice(0, this.deaths.left)) {
       const row = this.rows.get(index);
       if (row !== undefined) row.born = 0;
@@ -136,7 +139,7 @@ class ModelRun {
     const left = new Set(keepGone ? [] : this.deaths.indexes.slice(0, this.deaths.left));
     const expected = [...this.rows]
       .filter(([index, row]) => row.born > 0 && index <= upTo && !left.has(index))
-      .map(([index, { place, born }]) => ({ index, place, born, live: 0 }));
+      .map(([index, { location, born }]) => ({ index, location, born, live: 0 }));
     expectSame(
       bodiesOf(this.#load()),
       expected.sort((a, b) => a.index - b.index),
@@ -150,16 +153,17 @@ class ModelRun {
     this.map.advanceLog(this.base);
     this.rows = new Map();
     this.deaths = { indexes: [], left: 0 };
-    for (const { index, place, born } of bodiesOf(this.map)) {
+    for (const { index, location, born } of bodiesOf(this.map)) {
       const live = Math.min(born, before.get(index)?.live ?? 0);
-      this.rows.set(index, { place, born, live });
+      this.rows.set(index, { location, born, live });
       if (live > 0) expect(this.map.addLive(index, live)).toBe(true);
       else this.deaths.indexes.push(index);
     }
     expect(this.map.addLive(this.last + CHUNK_ENTRIES, 1)).toBe(false);
-    this.map.buryUnreported();
+    this.map.markUnreportedDead();
     for (let index = this.base + 1; index <= this.last; index++)
-      if (!this.rows.has(index)) this.#put(index, this.#place(1 + Math.floor(index / 500)));
+      if (!this.rows.has(index))
+        this.#put(index, this.#randomLocation(1 + Math.floor(index / 500)));
     this.applied = this.savedUpTo;
   }
 
@@ -172,10 +176,10 @@ class ModelRun {
     for (let index = 1; index <= this.last + 2; index++) {
       const row = this.rows.get(index);
       found.push(index, map.locate(index), map.counts(index));
-      expected.push(index, row?.place, { born: row?.born ?? 0, live: row?.live ?? 0 });
+      expected.push(index, row?.location, { born: row?.born ?? 0, live: row?.live ?? 0 });
       if (row === undefined || row.born === 0) continue;
       live += row.live;
-      const { segment, length } = row.place;
+      const { segment, length } = row.location;
       const use = uses.get(segment) ?? { entries: 0, bytes: 0 };
       use.entries += 1;
       use.bytes += Math.floor((length * row.live) / row.born);
@@ -210,13 +214,13 @@ class ModelRun {
     row.live += count;
   }
 
-  #put(index: number, place: EntryPlace): void {
-    this.map.setLocation(index, place);
+  #put(index: number, location: EntryLocation): void {
+    this.map.setLocation(index, location);
     const row = this.rows.get(index);
-    this.rows.set(index, { born: 0, live: 0, ...row, place });
+    this.rows.set(index, { born: 0, live: 0, ...row, location });
   }
 
-  #place(segment: number): EntryPlace {
+  #randomLocation(segment: number): EntryLocation {
     this.#positions += 64;
     const length = this.random.between(1, 5_000);
     const crc = this.random.nextU32();

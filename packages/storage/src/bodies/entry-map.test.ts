@@ -1,10 +1,10 @@
 /** Tests `EntryMap`: lookup, body accounting, dirty chunks, and when entries are removed. */
 import { Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import { EntryMap, type EntryPlace } from "./entry-map.ts";
+import { type EntryLocation, EntryMap } from "./entry-map.ts";
 import { bodySegmentRef } from "./segment-ledger.ts";
 
-function place(position: number, segment = 1): EntryPlace {
+function location(position: number, segment = 1): EntryLocation {
   return { segment, position, length: 1000, kind: 1, crc: position };
 }
 
@@ -12,15 +12,15 @@ function checkpoint(map: EntryMap): void {
   map.beginCheckpoint();
   while (!map.markGone(1));
   map.takeDirty();
-  while (!map.settle(1));
+  while (!map.releaseGone(1));
 }
 
 describe("EntryMap", () => {
   test("locate finds entries that were added with gaps and out of order", () => {
     const map = new EntryMap(0);
-    for (const index of [5, 6, 7, 3000, 9, 1023, 1024]) map.setLocation(index, place(index));
+    for (const index of [5, 6, 7, 3000, 9, 1023, 1024]) map.setLocation(index, location(index));
     for (const index of [5, 6, 7, 9, 1023, 1024, 3000]) {
-      expect(map.locate(index)).toEqual(place(index));
+      expect(map.locate(index)).toEqual(location(index));
     }
     for (const index of [4, 8, 1022, 1025, 2999]) expect(map.locate(index)).toBeUndefined();
     expect(map.entries).toBe(7);
@@ -29,10 +29,10 @@ describe("EntryMap", () => {
   test("the entry map agrees with a plain Map under random operations", () => {
     const random = new Prng(1);
     const map = new EntryMap(0);
-    const plain = new Map<number, EntryPlace>();
+    const plain = new Map<number, EntryLocation>();
     for (let step = 0; step < 5000; step++) {
       const index = random.between(1, 4000);
-      const at = place(random.between(0, 1e9), random.between(1, 9));
+      const at = location(random.between(0, 1e9), random.between(1, 9));
       map.setLocation(index, at);
       plain.set(index, at);
     }
@@ -46,7 +46,7 @@ describe("EntryMap", () => {
 
   test("an entry stays until a checkpoint that started after its last body died is durable", () => {
     const map = new EntryMap(0);
-    map.setLocation(1, place(10));
+    map.setLocation(1, location(10));
     map.born(1, 2);
     map.advanceLog(1);
     map.died(1, 1);
@@ -54,7 +54,7 @@ describe("EntryMap", () => {
     map.beginCheckpoint();
     while (!map.markGone(1));
     map.died(1, 1);
-    while (!map.settle(1));
+    while (!map.releaseGone(1));
     expect(map.locate(1)).toBeDefined();
     expect(map.ledger.bodyEntries(1)).toBe(1);
     expect(map.ledger.liveBytes(1)).toBe(0);
@@ -67,10 +67,10 @@ describe("EntryMap", () => {
 
   test("the ledger counts a relocated entry only in its current segment", () => {
     const map = new EntryMap(0);
-    map.setLocation(1, place(10, 1));
+    map.setLocation(1, location(10, 1));
     map.born(1, 2);
     map.died(1, 1);
-    map.setLocation(1, place(20, 2));
+    map.setLocation(1, location(20, 2));
     const uses = [1, 2].map((ref) => [map.ledger.bodyEntries(ref), map.ledger.liveBytes(ref)]);
     expect(uses).toEqual([
       [0, 0],
@@ -80,7 +80,7 @@ describe("EntryMap", () => {
 
   test("entries without bodies are removed as soon as they leave the log", () => {
     const map = new EntryMap(0);
-    for (let index = 1; index <= 2000; index++) map.setLocation(index, place(index));
+    for (let index = 1; index <= 2000; index++) map.setLocation(index, location(index));
     map.born(1500, 1);
     map.advanceLog(1999);
     expect(map.entries).toBe(2);
@@ -89,7 +89,7 @@ describe("EntryMap", () => {
   test("an encoded chunk round-trips, omitting gone entries and entries above the index", () => {
     const map = new EntryMap(0);
     for (let index = 1; index <= 600; index++) {
-      map.setLocation(index, place(index, index % 3 === 0 ? 7 : 1));
+      map.setLocation(index, location(index, index % 3 === 0 ? 7 : 1));
       if (index % 2 === 0) map.born(index, index % 5 === 0 ? 2 : 1);
     }
     map.died(10, 2);
@@ -113,7 +113,7 @@ describe("EntryMap", () => {
 
   test("move succeeds only if the entry is still in the segment it was copied from", () => {
     const map = new EntryMap(0);
-    map.setLocation(1, place(10));
+    map.setLocation(1, location(10));
     map.born(1, 4);
     map.died(1, 3);
     map.advanceLog(1);
@@ -125,14 +125,14 @@ describe("EntryMap", () => {
     expect(map.ledger.bodyEntries(1)).toBe(0);
     expect(map.ledger.liveBytes(segment)).toBe(300);
     expect([99, 5_000].map((index) => map.move(index, 1, to))).toEqual([false, false]);
-    map.setLocation(2, place(20));
+    map.setLocation(2, location(20));
     expect(map.move(2, 1, to)).toBe(false);
   });
 
   test("an entry whose last body died uses eight more bytes until the next checkpoint", () => {
     const map = new EntryMap(0);
     for (const index of [1, 2, 3]) {
-      map.setLocation(index, place(index));
+      map.setLocation(index, location(index));
       map.born(index, 2);
     }
     const { bytes } = map;
@@ -145,7 +145,7 @@ describe("EntryMap", () => {
 
   test("advanceLog removes entries correctly at a chunk boundary", () => {
     const map = new EntryMap(0);
-    for (let index = 1; index <= 1_030; index++) map.setLocation(index, place(index));
+    for (let index = 1; index <= 1_030; index++) map.setLocation(index, location(index));
     for (const base of [1_022, 1_023, 1_024]) {
       map.advanceLog(base);
       expect([map.entries, map.locate(base)]).toEqual([1_030 - base, undefined]);
@@ -154,14 +154,14 @@ describe("EntryMap", () => {
 
   test("bodyEntries yields only the entries that have bodies, chunk by chunk", () => {
     const map = new EntryMap(0);
-    for (const index of [3000, 1031, 1030, 7]) map.setLocation(index, place(index));
+    for (const index of [3000, 1031, 1030, 7]) map.setLocation(index, location(index));
     for (const index of [7, 1031, 3000]) map.born(index, 2);
     map.died(3000, 1);
     const found = map.chunkNumbers().map((number) => [...map.bodyEntries(number)]);
     expect(found).toEqual([
-      [{ index: 7, place: place(7), born: 2, live: 2 }],
-      [{ index: 1031, place: place(1031), born: 2, live: 2 }],
-      [{ index: 3000, place: place(3000), born: 2, live: 1 }],
+      [{ index: 7, location: location(7), born: 2, live: 2 }],
+      [{ index: 1031, location: location(1031), born: 2, live: 2 }],
+      [{ index: 3000, location: location(3000), born: 2, live: 1 }],
     ]);
     map.takeDirty();
     map.markAllDirty();
@@ -171,7 +171,7 @@ describe("EntryMap", () => {
   test("bodyEntries yields no duplicates after an entry is removed", () => {
     const map = new EntryMap(0);
     for (const index of [1, 2, 3]) {
-      map.setLocation(index, place(index));
+      map.setLocation(index, location(index));
       map.born(index, 1);
     }
     map.advanceLog(3);
@@ -182,18 +182,18 @@ describe("EntryMap", () => {
 
   test("truncateFrom removes whole chunks above the index", () => {
     const map = new EntryMap(0);
-    for (let index = 1; index <= 3_000; index++) map.setLocation(index, place(index));
+    for (let index = 1; index <= 3_000; index++) map.setLocation(index, location(index));
     map.truncateFrom(1_020);
     expect([map.entries, map.locate(1_019), map.locate(1_024)]).toEqual([
       1_019,
-      place(1_019),
+      location(1_019),
       undefined,
     ]);
   });
 
   test("a dense entry map uses under 24 bytes per entry", () => {
     const map = new EntryMap(0);
-    for (let index = 1024; index < 1024 * 21; index++) map.setLocation(index, place(index));
+    for (let index = 1024; index < 1024 * 21; index++) map.setLocation(index, location(index));
     expect(map.bytes / map.entries).toBeLessThan(24);
     expect(map.bytes / map.entries).toBeGreaterThanOrEqual(23);
   });
@@ -204,7 +204,7 @@ describe("EntryMap after a restart", () => {
   function restarted(): EntryMap {
     const before = new EntryMap(0);
     for (const index of [1, 2]) {
-      before.setLocation(index, place(index));
+      before.setLocation(index, location(index));
       before.born(index, 1);
     }
     const map = new EntryMap(0);
@@ -225,8 +225,8 @@ describe("EntryMap after a restart", () => {
   test("the end of a restore does not kill live entries or entries that will be replayed", () => {
     const map = restarted();
     for (const index of [1, 2]) map.addLive(index, 1);
-    map.setLocation(3, place(3));
-    map.buryUnreported();
+    map.setLocation(3, location(3));
+    map.markUnreportedDead();
     map.born(3, 1);
     checkpoint(map);
     expect([1, 2, 3].map((index) => map.counts(index).live)).toEqual([1, 1, 1]);
@@ -238,7 +238,7 @@ describe("EntryMap after a restart", () => {
     map.addLive(1, 1);
     map.died(1, 1);
     map.died(1, 0);
-    map.buryUnreported();
+    map.markUnreportedDead();
     checkpoint(map);
     expect([map.entries, map.bytes]).toEqual([0, 0]);
   });
@@ -248,7 +248,7 @@ describe("dirty chunks of the entry map", () => {
   function filled(): EntryMap {
     const map = new EntryMap(0);
     for (const index of [1, 2, 1_500]) {
-      map.setLocation(index, place(index));
+      map.setLocation(index, location(index));
       map.born(index, 1);
     }
     map.takeDirty();
@@ -280,7 +280,7 @@ describe("dirty chunks of the entry map", () => {
     expect(map.takeDirty()).toEqual([]);
     map.encodeChunk(0, { upTo: 2, keepGone: true });
     expect(map.takeDirty()).toEqual([0]);
-    expect(map.settle(9)).toBe(true);
+    expect(map.releaseGone(9)).toBe(true);
     map.encodeChunk(0, { upTo: 2, keepGone: true });
     expect(map.takeDirty()).toEqual([]);
   });

@@ -11,8 +11,8 @@
  * that a durable checkpoint references therefore exists.
  */
 import { assert, must } from "@kqueuey/base";
-import { CHUNK_ENTRIES, type ChunkPlace, MapChunk } from "./map-chunk.ts";
-import { FormerPlaces } from "./previous-locations.ts";
+import { CHUNK_ENTRIES, type ChunkLocation, MapChunk } from "./map-chunk.ts";
+import { PreviousLocations } from "./previous-locations.ts";
 import {
   bodySegmentRef,
   isBodySegment,
@@ -22,7 +22,7 @@ import {
 } from "./segment-ledger.ts";
 
 /** The location of an entry's data on disk. */
-export interface EntryPlace {
+export interface EntryLocation {
   readonly segment: SegmentRef;
   readonly position: number;
   /** Length of the entry's data, or of its block in a body segment. */
@@ -35,7 +35,7 @@ export interface EntryPlace {
 /** An entry with bodies, as snapshots and compaction see it. */
 export interface BodyEntry {
   readonly index: number;
-  readonly place: EntryPlace;
+  readonly location: EntryLocation;
   readonly born: number;
   readonly live: number;
 }
@@ -43,7 +43,7 @@ export interface BodyEntry {
 /** Tracks the location and body counts of each entry of one group. */
 export class EntryMap {
   readonly ledger: SegmentLedger = new SegmentLedger();
-  readonly former: FormerPlaces<EntryPlace> = new FormerPlaces();
+  readonly previous: PreviousLocations<EntryLocation> = new PreviousLocations();
   readonly #chunks = new Map<number, MapChunk>();
   /** Chunks whose entries with bodies differ from the latest checkpoint. */
   readonly #dirty = new Set<number>();
@@ -52,7 +52,7 @@ export class EntryMap {
   /** How many of the dead entries the running checkpoint omits, how many are marked, and how many are released. */
   #goneTarget = 0;
   #goneCount = 0;
-  #settled = 0;
+  #releasedCount = 0;
   #logBase: number;
   #entries = 0;
   #liveBodies = 0;
@@ -77,7 +77,7 @@ export class EntryMap {
   }
 
   /** Sets the location of a log entry, adding the entry if it is new. */
-  setLocation(index: number, setLocation: EntryPlace): void {
+  setLocation(index: number, setLocation: EntryLocation): void {
     const chunk = this.#chunkFor(index);
     const before = chunk.count;
     const bytesBefore = chunk.bytes;
@@ -85,15 +85,15 @@ export class EntryMap {
     this.#entries += chunk.count - before;
     this.#bytes += chunk.bytes - bytesBefore;
     this.#account(chunk, row, -1);
-    chunk.setPlace(row, chunkPlace(setLocation));
+    chunk.setLocation(row, toChunkLocation(setLocation));
     this.#account(chunk, row, 1);
   }
 
   /** Returns the entry's location, or undefined if it is not in the map. */
-  locate(index: number): EntryPlace | undefined {
+  locate(index: number): EntryLocation | undefined {
     const chunk = this.#chunks.get(Math.floor(index / CHUNK_ENTRIES));
     const row = chunk === undefined ? -1 : chunk.find(index % CHUNK_ENTRIES);
-    return chunk === undefined || row < 0 ? undefined : placeOf(chunk, row);
+    return chunk === undefined || row < 0 ? undefined : locationOf(chunk, row);
   }
 
   /** Returns the entry's total and live body counts, which are zero if it is not in the map. */
@@ -145,7 +145,7 @@ export class EntryMap {
   }
 
   /** At the end of a restore, marks as dead every entry for which no live body was reported. */
-  buryUnreported(): void {
+  markUnreportedDead(): void {
     const known = new Set(this.#dead);
     for (const chunk of this.#chunks.values()) {
       for (let row = 0; row < chunk.count; row++) {
@@ -160,7 +160,7 @@ export class EntryMap {
    * Points the entry at its new block in a body segment. Returns false if the entry was removed meanwhile or is no
    * longer in segment `from`.
    */
-  move(index: number, from: SegmentRef, to: EntryPlace & { readonly bodies: number }): boolean {
+  move(index: number, from: SegmentRef, to: EntryLocation & { readonly bodies: number }): boolean {
     const chunk = this.#chunks.get(Math.floor(index / CHUNK_ENTRIES));
     const row = chunk === undefined ? -1 : chunk.find(index % CHUNK_ENTRIES);
     if (chunk === undefined || row < 0 || chunk.born(row) === 0) return false;
@@ -169,7 +169,7 @@ export class EntryMap {
     this.#account(chunk, row, -1);
     // The block omits bodies that died before the copy, so the live fraction is reset.
     chunk.setBorn(row, Math.max(1, to.bodies, chunk.live(row)));
-    chunk.setPlace(row, chunkPlace(to));
+    chunk.setLocation(row, toChunkLocation(to));
     this.#account(chunk, row, 1);
     this.#dirty.add(chunk.number);
     return true;
@@ -207,7 +207,7 @@ export class EntryMap {
 
   /** Starts a checkpoint. It will omit the entries whose bodies are all dead at this point. */
   beginCheckpoint(): void {
-    assert(this.#settled === 0, "the previous checkpoint's dead entries were released");
+    assert(this.#releasedCount === 0, "the previous checkpoint's dead entries were released");
     this.#goneTarget = this.#dead.length;
   }
 
@@ -227,9 +227,9 @@ export class EntryMap {
    * Releases up to `limit` of the entries that the checkpoint omitted. Call it once the checkpoint is durable, when
    * nothing references them. Returns true when none is left.
    */
-  settle(limit: number): boolean {
-    const end = Math.min(this.#goneCount, this.#settled + limit);
-    for (let at = this.#settled; at < end; at++) {
+  releaseGone(limit: number): boolean {
+    const end = Math.min(this.#goneCount, this.#releasedCount + limit);
+    for (let at = this.#releasedCount; at < end; at++) {
       const { chunk, row } = this.#find(must(this.#dead[at], "dead entry"));
       const index = chunk.number * CHUNK_ENTRIES + chunk.slot(row);
       this.#account(chunk, row, -1);
@@ -237,10 +237,10 @@ export class EntryMap {
       chunk.setGone(row, false);
       if (index <= this.#logBase) this.#remove(chunk, row);
     }
-    this.#settled = end;
+    this.#releasedCount = end;
     if (end < this.#goneCount) return false;
     this.#dead = this.#dead.slice(end);
-    this.#settled = 0;
+    this.#releasedCount = 0;
     this.#goneCount = 0;
     this.#goneTarget = 0;
     return true;
@@ -303,8 +303,8 @@ export class EntryMap {
     for (let row = 0; row < chunk.count; row++) {
       if (chunk.born(row) === 0) continue;
       const index = number * CHUNK_ENTRIES + chunk.slot(row);
-      const setLocation = placeOf(chunk, row);
-      yield { index, place: setLocation, born: chunk.born(row), live: chunk.live(row) };
+      const setLocation = locationOf(chunk, row);
+      yield { index, location: setLocation, born: chunk.born(row), live: chunk.live(row) };
     }
   }
 
@@ -354,7 +354,7 @@ function segmentOf(chunk: MapChunk, row: number): SegmentRef {
   return chunk.inBodySegment(row) ? bodySegmentRef(segment) : segment;
 }
 
-function placeOf(chunk: MapChunk, row: number): EntryPlace {
+function locationOf(chunk: MapChunk, row: number): EntryLocation {
   return {
     segment: segmentOf(chunk, row),
     position: chunk.position(row),
@@ -364,13 +364,13 @@ function placeOf(chunk: MapChunk, row: number): EntryPlace {
   };
 }
 
-function chunkPlace(place: EntryPlace): ChunkPlace {
+function toChunkLocation(location: EntryLocation): ChunkLocation {
   return {
-    segment: segmentNumber(place.segment),
-    inBodySegment: isBodySegment(place.segment),
-    position: place.position,
-    length: place.length,
-    kind: place.kind,
-    crc: place.crc,
+    segment: segmentNumber(location.segment),
+    inBodySegment: isBodySegment(location.segment),
+    position: location.position,
+    length: location.length,
+    kind: location.kind,
+    crc: location.crc,
   };
 }

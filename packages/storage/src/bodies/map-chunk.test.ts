@@ -2,14 +2,14 @@
 import { expect, test } from "vitest";
 import { CHUNK_ENTRIES, MapChunk } from "./map-chunk.ts";
 
-const PLACE = { segment: 3, inBodySegment: false, position: 4_096, length: 70, kind: 1, crc: 9 };
+const LOCATION = { segment: 3, inBodySegment: false, position: 4_096, length: 70, kind: 1, crc: 9 };
 
 /** Creates a chunk with an entry of one body in each of the slots. */
 function chunkOf(slots: readonly number[]): MapChunk {
   const chunk = new MapChunk(5);
   for (const slot of slots) {
     const row = chunk.insert(slot);
-    chunk.setPlace(row, PLACE);
+    chunk.setLocation(row, LOCATION);
     chunk.setBorn(row, 1);
   }
   return chunk;

@@ -13,7 +13,7 @@ const GONE = 2;
 const LENGTH_MASK = 0x0fff_ffff;
 
 /** The location of an entry's data in the WAL, or of its block in a body segment. */
-export interface ChunkPlace {
+export interface ChunkLocation {
   readonly segment: number;
   readonly inBodySegment: boolean;
   readonly position: number;
@@ -95,14 +95,14 @@ export class MapChunk {
     if (capacity > 64 && this.#count * 4 < capacity) this.#resize(capacity >>> 1);
   }
 
-  setPlace(row: number, place: ChunkPlace): void {
-    assert(place.length <= LENGTH_MASK, "entry length fits in 28 bits");
-    this.#segments[row] = place.segment;
-    this.#positions[row] = place.position;
-    this.#lengths[row] = (place.length | (place.kind << 28)) >>> 0;
-    this.#crcs[row] = place.crc;
+  setLocation(row: number, location: ChunkLocation): void {
+    assert(location.length <= LENGTH_MASK, "entry length fits in 28 bits");
+    this.#segments[row] = location.segment;
+    this.#positions[row] = location.position;
+    this.#lengths[row] = (location.length | (location.kind << 28)) >>> 0;
+    this.#crcs[row] = location.crc;
     const flags = (this.#flags[row] ?? 0) & ~IN_BODY_SEGMENT;
-    this.#flags[row] = flags | (place.inBodySegment ? IN_BODY_SEGMENT : 0);
+    this.#flags[row] = flags | (location.inBodySegment ? IN_BODY_SEGMENT : 0);
   }
 
   slot(row: number): number {
@@ -198,7 +198,7 @@ export class MapChunk {
       const crc = reader.u32();
       const length = packed & LENGTH_MASK;
       const kind = packed >>> 28;
-      chunk.setPlace(row, { segment, inBodySegment, position, length, kind, crc });
+      chunk.setLocation(row, { segment, inBodySegment, position, length, kind, crc });
       chunk.setBorn(row, reader.u16());
     }
     return reader.ok && reader.remaining === 0 ? chunk : undefined;

@@ -5,15 +5,15 @@
  * locations stay readable until the next manifest is durable.
  */
 /** Previous entry locations, tracked separately for the latest and the running checkpoint. */
-export class FormerPlaces<Place> {
+export class PreviousLocations<Location> {
   /** Locations recorded since the latest durable checkpoint started, and since the running one started. */
-  #sinceLatest = new Map<number, Place>();
-  #sinceRunning = new Map<number, Place>();
+  #sinceLatest = new Map<number, Location>();
+  #sinceRunning = new Map<number, Location>();
 
   /** Records that the entry was moved from `location` and left some bodies behind. An earlier record wins. */
-  note(index: number, place: Place): void {
-    for (const places of [this.#sinceLatest, this.#sinceRunning])
-      if (!places.has(index)) places.set(index, place);
+  note(index: number, location: Location): void {
+    for (const locations of [this.#sinceLatest, this.#sinceRunning])
+      if (!locations.has(index)) locations.set(index, location);
   }
 
   has(index: number): boolean {
@@ -38,7 +38,7 @@ export class FormerPlaces<Place> {
   }
 
   /** Returns the locations that the latest checkpoint needs, by entry index. */
-  all(): ReadonlyMap<number, Place> {
+  all(): ReadonlyMap<number, Location> {
     return new Map(this.#sinceLatest);
   }
 }

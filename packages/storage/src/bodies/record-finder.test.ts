@@ -6,10 +6,10 @@ import { body } from "../testing/body-fixture.ts";
 import { encodeToyEntry, TOY_FRAMING } from "../testing/toy-machine.ts";
 import { encodeBlockTable } from "./body-block.ts";
 import { findRecord } from "./record-finder.ts";
-import { checkPlace } from "./run-cache.ts";
+import { verifyRead } from "./run-cache.ts";
 import { bodySegmentRef } from "./segment-ledger.ts";
 
-const PORTS = { framing: TOY_FRAMING, crc32 };
+const DEPS = { framing: TOY_FRAMING, crc32 };
 const DATA = encodeToyEntry(
   { kills: [], bodies: [body(1, 30), body(2, 40), new Uint8Array(0)] },
   crc32,
@@ -24,11 +24,11 @@ const BLOCK = new Uint8Array([
 
 function find(bytes: Uint8Array, segment: number, ref: { entry: number; offset: number }) {
   const { length } = bytes;
-  const place = { segment, position: 500, length, kind: 1, crc: crc32(bytes) };
+  const location = { segment, position: 500, length, kind: 1, crc: crc32(bytes) };
   return findRecord(
-    PORTS,
-    { ref: { entry: logIndex(ref.entry), offset: ref.offset }, place },
-    (at) => checkPlace(PORTS, at, bytes),
+    DEPS,
+    { ref: { entry: logIndex(ref.entry), offset: ref.offset }, location },
+    (at) => verifyRead(DEPS, at, bytes),
   );
 }
 
@@ -60,10 +60,10 @@ test.each([
 });
 
 test("findRecord returns the range to read when the data is not in memory", () => {
-  const place = { segment: 4, position: 500, length: 60, kind: 1, crc: 1 };
+  const location = { segment: 4, position: 500, length: 60, kind: 1, crc: 1 };
   const found = findRecord(
-    PORTS,
-    { ref: { entry: logIndex(9), offset: 4 }, place },
+    DEPS,
+    { ref: { entry: logIndex(9), offset: 4 }, location },
     () => "missing",
   );
   expect(found).toEqual({ kind: "missing", segment: 4, start: 500, end: 560 });
@@ -78,16 +78,16 @@ test("a block's table is decoded once, however many of its records are looked up
   const parts = ranges.map(({ offset, length }) => data.subarray(offset, offset + length));
   const bytes = new Uint8Array(Buffer.concat([encodeBlockTable(9, ranges, crc32), ...parts]));
   const segment = bodySegmentRef(1);
-  const place = { segment, position: 500, length: bytes.length, kind: 0, crc: crc32(bytes) };
+  const location = { segment, position: 500, length: bytes.length, kind: 0, crc: crc32(bytes) };
   let summed = 0;
   const counting = (some: Uint8Array, seed?: number): number => {
     summed += some.length;
     return crc32(some, seed);
   };
-  const ports = { framing: TOY_FRAMING, crc32: counting };
-  const read = checkPlace(ports, place, bytes);
+  const deps = { framing: TOY_FRAMING, crc32: counting };
+  const read = verifyRead(deps, location, bytes);
   const found = kept.map((offset) => {
-    return findRecord(ports, { ref: { entry: logIndex(9), offset }, place }, () => read);
+    return findRecord(deps, { ref: { entry: logIndex(9), offset }, location }, () => read);
   });
   expect(found).toEqual(parts.map((record) => ({ kind: "record", record })));
   expect(summed).toBeLessThan(3 * bytes.length);

@@ -5,7 +5,7 @@
 import type { Crc32 } from "@kqueuey/base";
 import type { BodyFraming, BodyRef } from "../store-types.ts";
 import type { BlockTable } from "./body-block.ts";
-import type { EntryPlace } from "./entry-map.ts";
+import type { EntryLocation } from "./entry-map.ts";
 import { isBodySegment, type SegmentRef } from "./segment-ledger.ts";
 
 /** Bytes of `segment` from `start` to `end` (exclusive). */
@@ -23,21 +23,21 @@ export type Found =
   | Missing;
 
 /** The data read at an entry's location, with the result of verifying it. */
-export interface PlaceRead {
+export interface VerifiedRead {
   readonly bytes: Uint8Array;
   /** True if the data matches the entry's checksum. */
-  readonly isWhole: boolean;
+  readonly isIntact: boolean;
   /** Positions of the corrupt records if everything else is intact. Undefined if none of the data can be trusted. */
-  readonly damaged: ReadonlySet<number> | undefined;
+  readonly corrupt: ReadonlySet<number> | undefined;
   /** For a block in a body segment, its table, decoded once for all records. Undefined if the table is corrupt. */
   readonly table: BlockTable | undefined;
 }
 
 /** Returns the data at a location if it is in memory. */
-export type PlaceBytes = (place: EntryPlace) => PlaceRead | "missing";
+export type ReadLookup = (location: EntryLocation) => VerifiedRead | "missing";
 
 /** Dependencies of `findRecord`. */
-export interface RecordPorts {
+export interface RecordFinderDeps {
   readonly framing: BodyFraming;
   readonly crc32: Crc32;
 }
@@ -47,19 +47,19 @@ export interface RecordPorts {
  * write can leave a valid record of another entry there. The surrounding data must be verified too.
  */
 export function findRecord(
-  ports: RecordPorts,
-  target: { readonly ref: BodyRef; readonly place: EntryPlace },
-  bytesAt: PlaceBytes,
+  deps: RecordFinderDeps,
+  target: { readonly ref: BodyRef; readonly location: EntryLocation },
+  bytesAt: ReadLookup,
 ): Found {
-  const { ref, place } = target;
-  const { segment, position, length } = place;
-  const read = bytesAt(place);
+  const { ref, location } = target;
+  const { segment, position, length } = location;
+  const read = bytesAt(location);
   if (read === "missing") {
     return { kind: "missing", segment, start: position, end: position + length };
   }
-  const { bytes, damaged, table } = read;
-  if (damaged === undefined) return { kind: "corrupt", what: "entry checksum mismatch" };
-  if (!isBodySegment(segment)) return extractRecord(ports, read, ref.offset);
+  const { bytes, corrupt, table } = read;
+  if (corrupt === undefined) return { kind: "corrupt", what: "entry checksum mismatch" };
+  if (!isBodySegment(segment)) return extractRecord(deps, read, ref.offset);
   if (table === undefined || table.blockBytes !== length) {
     return { kind: "corrupt", what: "invalid block table" };
   }
@@ -67,17 +67,17 @@ export function findRecord(
   const found = table.find(ref.offset);
   if (found === undefined) return { kind: "corrupt", what: "block does not contain the record" };
   const end = found.position + found.available;
-  return extractRecord(ports, { bytes: bytes.subarray(0, end), damaged }, found.position);
+  return extractRecord(deps, { bytes: bytes.subarray(0, end), corrupt }, found.position);
 }
 
 /** Extracts and verifies the record that starts at `start`. */
 function extractRecord(
-  ports: RecordPorts,
-  read: Pick<PlaceRead, "bytes" | "damaged">,
+  deps: RecordFinderDeps,
+  read: Pick<VerifiedRead, "bytes" | "corrupt">,
   start: number,
 ): Found {
-  const { framing, crc32 } = ports;
-  if (read.damaged?.has(start) === true)
+  const { framing, crc32 } = deps;
+  if (read.corrupt?.has(start) === true)
     return { kind: "corrupt", what: "corrupt record contents" };
   const rest = read.bytes.subarray(start);
   const length = rest.length < framing.prefixBytes ? 0 : framing.recordLength(rest, 0);

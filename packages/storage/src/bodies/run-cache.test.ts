@@ -74,11 +74,17 @@ test("an entry is checksummed once, however many of its records are read", () =>
     return crc32(bytes, seed);
   };
   const bytes = Uint8Array.from({ length: 50 }, (_, at) => at);
-  const place = { segment: 1, position: 110, length: 20, kind: 1, crc: crc32(bytes.slice(10, 30)) };
-  const stretch = new SegmentRun(1, 100, bytes);
-  const ports = { framing: TOY_FRAMING, crc32: counting };
-  const read = stretch.take(place, ports);
-  expect(read).toMatchObject({ bytes: bytes.subarray(10, 30), isWhole: true, damaged: new Set() });
-  expect(stretch.take(place, ports)).toBe(read);
+  const location = {
+    segment: 1,
+    position: 110,
+    length: 20,
+    kind: 1,
+    crc: crc32(bytes.slice(10, 30)),
+  };
+  const segmentRun = new SegmentRun(1, 100, bytes);
+  const deps = { framing: TOY_FRAMING, crc32: counting };
+  const read = segmentRun.take(location, deps);
+  expect(read).toMatchObject({ bytes: bytes.subarray(10, 30), isIntact: true, corrupt: new Set() });
+  expect(segmentRun.take(location, deps)).toBe(read);
   expect(sums).toBe(1);
 });

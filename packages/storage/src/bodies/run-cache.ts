@@ -4,9 +4,9 @@
  * numbers are never reused, so nothing else can make a run stale.
  */
 import { BlockTable, decodeBlockTable } from "./body-block.ts";
-import { damagedRecords, type ProofPorts } from "./corruption-locator.ts";
-import type { EntryPlace } from "./entry-map.ts";
-import type { PlaceRead } from "./record-finder.ts";
+import { findCorruptRecords, type VerifyDeps } from "./corruption-locator.ts";
+import type { EntryLocation } from "./entry-map.ts";
+import type { VerifiedRead } from "./record-finder.ts";
 import { isBodySegment, type SegmentRef } from "./segment-ledger.ts";
 
 /** A contiguous range of one segment, held in memory. */
@@ -15,7 +15,7 @@ export class SegmentRun {
   readonly start: number;
   readonly bytes: Uint8Array;
   /** Verification results, by entry position. */
-  readonly #checked = new Map<number, PlaceRead>();
+  readonly #checked = new Map<number, VerifiedRead>();
 
   constructor(segment: SegmentRef, start: number, bytes: Uint8Array) {
     this.segment = segment;
@@ -29,12 +29,12 @@ export class SegmentRun {
   }
 
   /** Returns the verified data at a location that the run covers. Each entry is checksummed only once. */
-  take(place: EntryPlace, ports: ProofPorts): PlaceRead {
-    const known = this.#checked.get(place.position);
+  take(location: EntryLocation, deps: VerifyDeps): VerifiedRead {
+    const known = this.#checked.get(location.position);
     if (known !== undefined) return known;
-    const from = place.position - this.start;
-    const read = checkPlace(ports, place, this.bytes.subarray(from, from + place.length));
-    this.#checked.set(place.position, read);
+    const from = location.position - this.start;
+    const read = verifyRead(deps, location, this.bytes.subarray(from, from + location.length));
+    this.#checked.set(location.position, read);
     return read;
   }
 }
@@ -42,11 +42,15 @@ export class SegmentRun {
 const NONE: ReadonlySet<number> = new Set();
 
 /** Verifies the bytes that were read at a location, and locates any corruption in them. */
-export function checkPlace(ports: ProofPorts, place: EntryPlace, bytes: Uint8Array): PlaceRead {
-  const decoded = isBodySegment(place.segment) ? decodeBlockTable(bytes, ports.crc32) : undefined;
+export function verifyRead(
+  deps: VerifyDeps,
+  location: EntryLocation,
+  bytes: Uint8Array,
+): VerifiedRead {
+  const decoded = isBodySegment(location.segment) ? decodeBlockTable(bytes, deps.crc32) : undefined;
   const table = decoded instanceof BlockTable ? decoded : undefined;
-  if (ports.crc32(bytes) === place.crc) return { bytes, isWhole: true, damaged: NONE, table };
-  return { bytes, isWhole: false, damaged: damagedRecords(ports, place, bytes), table };
+  if (deps.crc32(bytes) === location.crc) return { bytes, isIntact: true, corrupt: NONE, table };
+  return { bytes, isIntact: false, corrupt: findCorruptRecords(deps, location, bytes), table };
 }
 
 /** Maximum number of cached runs, and their total size. The newest run is kept even if it is larger. */

@@ -5,9 +5,9 @@
 import { assert, type Crc32, type GroupId, must } from "@kqueuey/base";
 import type { Disk, FileHandle } from "../io/disk.ts";
 import { checkFileHeader, FILE_HEADER_BYTES, numberedName } from "../io/file-header.ts";
-import { GIVEN_UP, readExactly } from "../io/files.ts";
+import { FILE_CLOSED, readExactly } from "../io/files.ts";
 import {
-  damage,
+  corruptionFailure,
   diskFailure,
   type StoreDone,
   type StoreFailure,
@@ -39,7 +39,7 @@ interface BodySegment {
 }
 
 /** Dependencies of `SegmentSource`. */
-export interface SegmentPorts {
+export interface SegmentSourceDeps {
   readonly disk: Disk;
   readonly crc32: Crc32;
   readonly wal: Pick<Wal, "has" | "read" | "pin" | "unpin">;
@@ -50,7 +50,7 @@ export interface SegmentPorts {
 
 /** Reads and pins segments of both kinds, and manages the group's body segment files. */
 export class SegmentSource {
-  readonly #ports: SegmentPorts;
+  readonly #deps: SegmentSourceDeps;
   readonly #bodies = new Map<number, BodySegment>();
   /** For WAL segments that entries were moved out of, the first manifest that no longer needs them. */
   readonly #walHeld = new Map<SegmentRef, number>();
@@ -60,8 +60,8 @@ export class SegmentSource {
   #closed = false;
 
   /** `nextNumber` must be greater than the number of every body segment file in the directory. */
-  constructor(ports: SegmentPorts, nextNumber = 1) {
-    this.#ports = ports;
+  constructor(deps: SegmentSourceDeps, nextNumber = 1) {
+    this.#deps = deps;
     this.#nextNumber = nextNumber;
   }
 
@@ -70,7 +70,7 @@ export class SegmentSource {
   }
 
   path(number: number): string {
-    return `${this.#ports.folder}/${numberedName("bodies", number)}`;
+    return `${this.#deps.folder}/${numberedName("bodies", number)}`;
   }
 
   /** Registers a body segment whose first `bytes` bytes are durable. Call it again as the segment grows. */
@@ -108,25 +108,25 @@ export class SegmentSource {
 
   has(ref: SegmentRef): boolean {
     if (isBodySegment(ref)) return this.#bodies.has(segmentNumber(ref));
-    return this.#ports.wal.has(segmentNumber(ref) as SegmentId);
+    return this.#deps.wal.has(segmentNumber(ref) as SegmentId);
   }
 
   /** Reads exactly the requested bytes. A short read is reported as corruption. */
   read(range: SegmentBytes, done: StoreDone<Uint8Array>): void {
     // A read that started before a snapshot was installed may continue into segments that were reclaimed since.
-    if (this.#closed) done({ ok: false, failure: GIVEN_UP });
+    if (this.#closed) done({ ok: false, failure: FILE_CLOSED });
     else if (isBodySegment(range.segment)) this.#readBodies(range, done);
     else this.#readLog(range, done);
   }
 
   pin(ref: SegmentRef): void {
     if (isBodySegment(ref)) this.#body(ref).pins += 1;
-    else this.#ports.wal.pin(segmentNumber(ref) as SegmentId);
+    else this.#deps.wal.pin(segmentNumber(ref) as SegmentId);
   }
 
   unpin(ref: SegmentRef): void {
     if (!isBodySegment(ref)) {
-      this.#ports.wal.unpin(segmentNumber(ref) as SegmentId);
+      this.#deps.wal.unpin(segmentNumber(ref) as SegmentId);
       return;
     }
     const segment = this.#body(ref);
@@ -162,7 +162,7 @@ export class SegmentSource {
     const segment = this.#body(ref);
     if (segment.pins > 0 || segment.opening !== undefined) return false;
     this.#bodies.delete(segment.number);
-    const { disk } = this.#ports;
+    const { disk } = this.#deps;
     const remove = (): void => disk.remove(this.path(segment.number), () => undefined);
     // Errors are ignored: no manifest references the file, so the next start deletes it.
     if (segment.handle === undefined) remove();
@@ -183,14 +183,17 @@ export class SegmentSource {
   #readLog(range: SegmentBytes, done: StoreDone<Uint8Array>): void {
     const segment = segmentNumber(range.segment) as SegmentId;
     const { position, length } = range;
-    this.#ports.wal.read({ segment, position, length }, (result) => {
+    this.#deps.wal.read({ segment, position, length }, (result) => {
       if (!result.ok) {
         const { code, message } = result.failure;
         done({ ok: false, failure: { code, message } });
       } else if (result.value.length < length) {
         done({
           ok: false,
-          failure: damage(`WAL segment ${segment}`, `ends before offset ${position + length}`),
+          failure: corruptionFailure(
+            `WAL segment ${segment}`,
+            `ends before offset ${position + length}`,
+          ),
         });
       } else {
         done({ ok: true, value: result.value });
@@ -204,7 +207,7 @@ export class SegmentSource {
     if (range.position + range.length > segment.bytes) {
       done({
         ok: false,
-        failure: damage(path, `ends before offset ${range.position + range.length}`),
+        failure: corruptionFailure(path, `ends before offset ${range.position + range.length}`),
       });
       return;
     }
@@ -220,7 +223,7 @@ export class SegmentSource {
         return;
       }
       const { position, length } = range;
-      readExactly(this.#ports.disk, { file: opened.value, path, position, length }, finish);
+      readExactly(this.#deps.disk, { file: opened.value, path, position, length }, finish);
     });
   }
 
@@ -239,16 +242,18 @@ export class SegmentSource {
     segment.opening = [done];
     this.#closeIdle();
     const path = this.path(segment.number);
-    this.#ports.disk.open(path, { mode: "read" }, (opened) => {
+    this.#deps.disk.open(path, { mode: "read" }, (opened) => {
       if (!opened.ok) {
         const missing = opened.error.code === "not-found";
-        const failure = missing ? damage(path, "is missing") : diskFailure(opened.error, path);
+        const failure = missing
+          ? corruptionFailure(path, "is missing")
+          : diskFailure(opened.error, path);
         this.#opened(segment, { ok: false, failure });
         return;
       }
       this.#checkHeader(segment, opened.value, (failure) => {
         if (failure === undefined) segment.handle = opened.value;
-        else this.#ports.disk.close(opened.value, () => undefined);
+        else this.#deps.disk.close(opened.value, () => undefined);
         const result: StoreResult<FileHandle> =
           failure === undefined ? { ok: true, value: opened.value } : { ok: false, failure };
         this.#opened(segment, result);
@@ -267,7 +272,7 @@ export class SegmentSource {
     file: FileHandle,
     done: (failure: StoreFailure | undefined) => void,
   ): void {
-    const { disk, crc32, group } = this.#ports;
+    const { disk, crc32, group } = this.#deps;
     const path = this.path(segment.number);
     readExactly(disk, { file, path, position: 0, length: FILE_HEADER_BYTES }, (read) => {
       if (!read.ok) {
@@ -275,8 +280,8 @@ export class SegmentSource {
         return;
       }
       const identity = { kind: "bodies", group, number: segment.number } as const;
-      const wrong = checkFileHeader(read.value, identity, crc32);
-      done(wrong === undefined ? undefined : damage(path, wrong));
+      const problem = checkFileHeader(read.value, identity, crc32);
+      done(problem === undefined ? undefined : corruptionFailure(path, problem));
     });
   }
 
@@ -294,7 +299,7 @@ export class SegmentSource {
 
   #closeFile(segment: BodySegment): void {
     if (segment.handle === undefined) return;
-    this.#ports.disk.close(segment.handle, () => undefined);
+    this.#deps.disk.close(segment.handle, () => undefined);
     segment.handle = undefined;
   }
 }

@@ -41,7 +41,7 @@ const MERGE_BYTES_MAX = 64 * 1024 * 1024;
 const PAGE_FILES_MAX = 32;
 
 /** Dependencies of `Checkpointer`. */
-export interface CheckpointHost {
+export interface CheckpointerDeps {
   readonly disk: Disk;
   readonly crc32: Crc32;
   readonly reserve: SpaceReserve;
@@ -54,12 +54,12 @@ export interface CheckpointHost {
   published(meta: CheckpointMeta): void;
   /** The number of the latest body read, and whether dead entries may be released after a given read. */
   lastRead(): number;
-  maySettle(number: number): boolean;
+  mayReleaseDead(number: number): boolean;
   /** Called on a fatal failure of the store. */
   failed(failure: StoreFailure): void;
 }
 
-type Phase = "units" | "gone" | "durable" | "map" | "merge" | "finish" | "manifest" | "settle";
+type Phase = "units" | "gone" | "durable" | "map" | "merge" | "finish" | "manifest" | "release";
 
 interface Run {
   readonly source: CheckpointSource | undefined;
@@ -73,7 +73,7 @@ interface Run {
   chunksDone: number;
   done: StoreDone<CheckpointMeta> | undefined;
   phase: Phase;
-  tidy: { readonly stream: UnitStream } | undefined;
+  merge: { readonly stream: UnitStream } | undefined;
   manifest: ManifestRun | undefined;
   /** Reads up to this number may still need an entry that the manifest omitted. */
   lastRead: number;
@@ -87,7 +87,7 @@ interface ManifestRun {
 
 /** Runs one checkpoint at a time, in small steps that the caller drives with `pump`. */
 export class Checkpointer {
-  readonly #deps: CheckpointHost;
+  readonly #deps: CheckpointerDeps;
   #run: Run | undefined;
   #busy = false;
   #stopped = false;
@@ -95,7 +95,7 @@ export class Checkpointer {
   /** The sequence number of the last manifest started. It is never reused, so later moves wait for the next one. */
   #begun = 0;
 
-  constructor(deps: CheckpointHost) {
+  constructor(deps: CheckpointerDeps) {
     this.#deps = deps;
   }
 
@@ -158,8 +158,8 @@ export class Checkpointer {
         if (run.manifest === undefined) this.#beginManifest(run);
         else this.#writeManifest(run);
         break;
-      case "settle":
-        return this.#settle(run);
+      case "release":
+        return this.#releaseDead(run);
     }
     return this.#run !== undefined && !this.#busy;
   }
@@ -169,10 +169,10 @@ export class Checkpointer {
     this.#stopped = true;
     const run = this.#run;
     // A published run has already ended for its source and is only releasing dead entries.
-    if (run !== undefined && run.phase !== "settle") {
+    if (run !== undefined && run.phase !== "release") {
       run.source?.endCheckpoint(false);
       run.writer.stop();
-      run.tidy?.stream.close(() => undefined);
+      run.merge?.stream.close(() => undefined);
       run.manifest?.appender.close(() => undefined);
     }
     this.#run = undefined;
@@ -189,7 +189,7 @@ export class Checkpointer {
     const nextNumber = (): number => generation.takePageNumber();
     const sequence = this.nextSequence;
     this.#begun = sequence;
-    this.#deps.map.former.begin();
+    this.#deps.map.previous.begin();
     this.#run = {
       source,
       meta,
@@ -201,7 +201,7 @@ export class Checkpointer {
       chunksDone: 0,
       done,
       phase: source === undefined ? "map" : "units",
-      tidy: undefined,
+      merge: undefined,
       manifest: undefined,
       lastRead: 0,
     };
@@ -249,13 +249,13 @@ export class Checkpointer {
 
   /** Copies the live units out of sparse page files, so that those files can be deleted. */
   #mergePageFiles(run: Run, bytesMax: number): void {
-    if (run.tidy === undefined) {
+    if (run.merge === undefined) {
       const stream = this.#choosePageFilesToMerge(run);
       if (stream === undefined) run.phase = "finish";
-      else run.tidy = { stream };
+      else run.merge = { stream };
       return;
     }
-    const { stream } = run.tidy;
+    const { stream } = run.merge;
     this.#busy = true;
     stream.next(bytesMax, (read) => {
       this.#busy = false;
@@ -373,8 +373,8 @@ export class Checkpointer {
     const { files } = must(run.manifest, "a manifest was written");
     const { sequence, meta, machine, map } = run;
     generation.publish({ sequence, meta }, files, { machine, map });
-    this.#deps.map.former.published();
-    run.phase = "settle";
+    this.#deps.map.previous.published();
+    run.phase = "release";
     run.lastRead = this.#deps.lastRead();
     run.source?.endCheckpoint(true);
     this.#deps.published(meta);
@@ -385,10 +385,10 @@ export class Checkpointer {
   }
 
   /** Releases the entries that the new manifest omitted, once no read needs them. */
-  #settle(run: Run): boolean {
+  #releaseDead(run: Run): boolean {
     if (run.source !== undefined) {
-      if (!this.#deps.maySettle(run.lastRead)) return false;
-      if (!this.#deps.map.settle(ENTRIES_PER_STEP)) return true;
+      if (!this.#deps.mayReleaseDead(run.lastRead)) return false;
+      if (!this.#deps.map.releaseGone(ENTRIES_PER_STEP)) return true;
     }
     this.#run = undefined;
     return false;
@@ -413,8 +413,8 @@ export class Checkpointer {
     };
     const discardPages = (): void => run.writer.discard(finish);
     const closeMerge = (): void => {
-      if (run.tidy === undefined) discardPages();
-      else run.tidy.stream.close(discardPages);
+      if (run.merge === undefined) discardPages();
+      else run.merge.stream.close(discardPages);
     };
     if (run.manifest === undefined) closeMerge();
     else run.manifest.appender.discard(closeMerge);

@@ -33,10 +33,10 @@ export class Generation {
   #nextPage: number;
 
   /** `nextPage` must be greater than the number of every page file in the directory. */
-  constructor(place: { readonly group: GroupId; readonly number: number }, nextPage = 1) {
-    this.group = place.group;
-    this.number = place.number;
-    this.folder = generationFolder(place.group, place.number);
+  constructor(location: { readonly group: GroupId; readonly number: number }, nextPage = 1) {
+    this.group = location.group;
+    this.number = location.number;
+    this.folder = generationFolder(location.group, location.number);
     this.#nextPage = nextPage;
   }
 
@@ -92,12 +92,12 @@ export class Generation {
     ];
     for (const { table, delta } of pairs) {
       const hide = (key: number): void => {
-        const place = table.get(key);
-        if (place === undefined) return;
-        must(result.get(place.file), "the manifest lists the unit's page file").live -=
-          place.length;
+        const location = table.get(key);
+        if (location === undefined) return;
+        must(result.get(location.file), "the manifest lists the unit's page file").live -=
+          location.length;
       };
-      for (const key of delta.places.keys()) hide(key);
+      for (const key of delta.locations.keys()) hide(key);
       for (const key of delta.removed) hide(key);
     }
     return result;
@@ -117,8 +117,9 @@ export class Generation {
       named.set(file.number, { bytes: file.bytes, live: live.get(file.number)?.live ?? 0 });
     }
     for (const delta of [deltas.machine, deltas.map]) {
-      for (const place of delta.places.values()) {
-        must(named.get(place.file), "the manifest lists the unit's page file").live += place.length;
+      for (const location of delta.locations.values()) {
+        must(named.get(location.file), "the manifest lists the unit's page file").live +=
+          location.length;
       }
     }
     for (const number of this.#pageFiles.keys()) {

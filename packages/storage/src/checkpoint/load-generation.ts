@@ -11,7 +11,7 @@ import { numberedName, numberInName } from "../io/file-header.ts";
 import { readWholeFile } from "../io/files.ts";
 import {
   type CheckpointUnit,
-  damage,
+  corruptionFailure,
   diskFailure,
   type StoreDone,
   type StoreFailure,
@@ -26,7 +26,7 @@ import type { UnitTable } from "./unit-table.ts";
 const READ_BYTES = 1024 * 1024;
 
 /** Dependencies of `loadGeneration`. */
-export interface LoadPorts {
+export interface LoadDeps {
   readonly disk: Disk;
   readonly crc32: Crc32;
   readonly wal: Wal;
@@ -42,14 +42,14 @@ export interface LoadedGeneration {
 
 /** Loads a generation whose directory exists. If there is no manifest, the generation is empty. */
 export function loadGeneration(
-  ports: LoadPorts,
+  deps: LoadDeps,
   which: {
     readonly number: number /** With `receiving`, the snapshot root is kept so that the transfer can resume. */;
     readonly receiving: boolean;
   },
   done: StoreDone<LoadedGeneration>,
 ): void {
-  const { disk, group } = ports;
+  const { disk, group } = deps;
   const { number } = which;
   const { folder } = new Generation({ group, number });
   disk.list(folder, (listed) => {
@@ -59,14 +59,14 @@ export function loadGeneration(
     }
     const files = listed.value.filter((file) => !which.receiving || file.name !== "snapshot");
     const generation = new Generation({ group, number }, highest("pages", files) + 1);
-    const source = new SegmentSource({ ...ports, folder }, highest("bodies", files) + 1);
+    const source = new SegmentSource({ ...deps, folder }, highest("bodies", files) + 1);
     const loaded = { generation, source, map: new EntryMap(0) };
-    readManifest(ports, generation, (read) => {
+    readManifest(deps, generation, (read) => {
       if (!read.ok) done(read);
       else if (read.value === undefined) {
         removeOrphanFiles(disk, { folder, files, manifest: undefined });
         done({ ok: true, value: loaded });
-      } else loadContents(ports, { ...loaded, files, manifest: read.value }, done);
+      } else loadContents(deps, { ...loaded, files, manifest: read.value }, done);
     });
   });
 }
@@ -78,24 +78,25 @@ function highest(kind: "pages" | "bodies", files: readonly DirectoryEntry[]): nu
 }
 
 function readManifest(
-  ports: LoadPorts,
+  deps: LoadDeps,
   generation: Generation,
   done: StoreDone<Manifest | undefined>,
 ): void {
   const path = generation.manifestPath;
-  readWholeFile(ports.disk, path, (read) => {
+  readWholeFile(deps.disk, path, (read) => {
     if (!read.ok || read.value === undefined) {
       done(read.ok ? { ok: true, value: undefined } : read);
       return;
     }
-    const manifest = decodeManifest(read.value, ports.group, ports.crc32);
-    if ("wrong" in manifest) done({ ok: false, failure: damage(path, manifest.wrong) });
+    const manifest = decodeManifest(read.value, deps.group, deps.crc32);
+    if ("problem" in manifest)
+      done({ ok: false, failure: corruptionFailure(path, manifest.problem) });
     else done({ ok: true, value: manifest });
   });
 }
 
 function loadContents(
-  ports: LoadPorts,
+  deps: LoadDeps,
   found: LoadedGeneration & {
     readonly files: readonly DirectoryEntry[];
     readonly manifest: Manifest;
@@ -107,23 +108,23 @@ function loadContents(
   const lengths = new Map(files.map((file) => [file.name, file.bytes]));
   for (const { number, bytes } of manifest.pageFiles) {
     const name = numberedName("pages", number);
-    const wrong = lengthProblem(lengths.get(name), bytes);
-    if (wrong === undefined) continue;
-    done({ ok: false, failure: damage(`${folder}/${name}`, wrong) });
+    const problem = lengthProblem(lengths.get(name), bytes);
+    if (problem === undefined) continue;
+    done({ ok: false, failure: corruptionFailure(`${folder}/${name}`, problem) });
     return;
   }
   for (const { number, bytes } of manifest.bodySegments) {
     // A missing body segment is harmless if it had no live bodies, which is checked below.
-    const wrong = lengthProblem(lengths.get(numberedName("bodies", number)), bytes);
-    if (wrong === undefined) source.addBodySegment(number, bytes);
+    const problem = lengthProblem(lengths.get(numberedName("bodies", number)), bytes);
+    if (problem === undefined) source.addBodySegment(number, bytes);
   }
-  removeOrphanFiles(ports.disk, { folder, files, manifest });
+  removeOrphanFiles(deps.disk, { folder, files, manifest });
   generation.adopt(manifest);
   const take = (unit: CheckpointUnit): string | undefined =>
     map.loadChunk(unit.key, unit.bytes)
       ? undefined
       : `chunk ${unit.key} of the entry map is corrupt`;
-  loadUnits(ports, { generation, kind: "map", table: manifest.mapUnits }, take, (failure) => {
+  loadUnits(deps, { generation, kind: "map", table: manifest.mapUnits }, take, (failure) => {
     const missing = failure ?? missingSegment(map, source, folder);
     if (missing === undefined) done({ ok: true, value: { generation, map, source } });
     else done({ ok: false, failure: missing });
@@ -145,7 +146,7 @@ function missingSegment(
     if (source.has(ref)) continue;
     const number = segmentNumber(ref);
     const name = isBodySegment(ref) ? numberedName("bodies", number) : `WAL segment ${number}`;
-    return damage(folder, `${name} has live bodies but is missing or truncated`);
+    return corruptionFailure(folder, `${name} has live bodies but is missing or truncated`);
   }
   return undefined;
 }
@@ -176,7 +177,7 @@ function removeOrphanFiles(
 
 /** Passes each verified unit of a table to `take`, which may reject the unit by returning a reason. */
 export function loadUnits(
-  ports: { readonly disk: Disk; readonly crc32: Crc32 },
+  deps: { readonly disk: Disk; readonly crc32: Crc32 },
   from: {
     readonly generation: Generation;
     readonly kind: "machine" | "map";
@@ -187,7 +188,7 @@ export function loadUnits(
 ): void {
   const { folder, group } = from.generation;
   const { kind, table } = from;
-  const stream = UnitStream.of({ ...ports, folder, group }, [{ kind, table }]);
+  const stream = UnitStream.of({ ...deps, folder, group }, [{ kind, table }]);
   const next = (): void =>
     stream.next(READ_BYTES, (read) => {
       if (!read.ok || read.value.length === 0) {
@@ -195,9 +196,9 @@ export function loadUnits(
         return;
       }
       for (const unit of read.value) {
-        const wrong = take(unit);
-        if (wrong === undefined) continue;
-        stream.close(() => done(damage(folder, wrong)));
+        const problem = take(unit);
+        if (problem === undefined) continue;
+        stream.close(() => done(corruptionFailure(folder, problem)));
         return;
       }
       next();

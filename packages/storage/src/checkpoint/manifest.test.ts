@@ -5,8 +5,8 @@ import { describe, expect, test } from "vitest";
 import type { SegmentId, SegmentInfo } from "../wal/types.ts";
 import { decodeManifest, encodeManifest, type ManifestHead } from "./manifest.ts";
 import { checkUnitRecord, encodeUnitRecord } from "./page-format.ts";
-import { UnusedLog } from "./sparse-log-detector.ts";
-import { UnitDelta, type UnitPlace, type UnitRows, UnitTable } from "./unit-table.ts";
+import { SparseLogDetector } from "./sparse-log-detector.ts";
+import { UnitDelta, type UnitLocation, type UnitRows, UnitTable } from "./unit-table.ts";
 
 const GROUP = groupId(3);
 const HEAD: ManifestHead = {
@@ -26,7 +26,7 @@ const HEAD: ManifestHead = {
   bodySegments: [{ number: 5, bytes: 77 }],
 };
 
-function place(position: number) {
+function location(position: number) {
   return { file: 2, position, length: 20, crc: position * 3 };
 }
 
@@ -34,13 +34,13 @@ function place(position: number) {
 function encoded(): Uint8Array {
   const table = new UnitTable();
   const delta = new UnitDelta();
-  for (let key = 0; key < 10_000; key++) table.set(key * 2 ** 20, place(16 + key));
-  for (let key = 0; key < 10; key++) delta.set(key * 2 ** 20, place(500_000 + key));
+  for (let key = 0; key < 10_000; key++) table.set(key * 2 ** 20, location(16 + key));
+  for (let key = 0; key < 10; key++) delta.set(key * 2 ** 20, location(500_000 + key));
   for (let key = 10; key < 15; key++) delta.remove(key * 2 ** 20);
-  delta.set(1, place(600_000));
+  delta.set(1, location(600_000));
   delta.remove(3);
   const map = new UnitDelta();
-  for (let key = 0; key < 5_000; key++) map.set(key, place(16 + key));
+  for (let key = 0; key < 5_000; key++) map.set(key, location(16 + key));
   const units = [
     { table, delta },
     { table: new UnitTable(), delta: map },
@@ -53,15 +53,15 @@ function encoded(): Uint8Array {
 
 /** Round-trips a manifest with machine units at these locations, keyed 1, 2, … or all with `key`. */
 function withUnits(
-  places: readonly UnitPlace[],
+  locations: readonly UnitLocation[],
   changes: Partial<ManifestHead> = {},
   key?: number,
 ) {
   const rows: UnitRows = {
-    size: places.length,
+    size: locations.length,
     keyAt: (row) => key ?? row + 1,
-    fileAt: (row) => places[row]?.file ?? 0,
-    placeAt: (row) => places[row] ?? place(0),
+    fileAt: (row) => locations[row]?.file ?? 0,
+    locationAt: (row) => locations[row] ?? location(0),
   };
   const units = [
     { table: rows, delta: new UnitDelta() },
@@ -75,17 +75,20 @@ function withUnits(
 describe("the manifest", () => {
   test("a manifest round-trips with its deltas applied", () => {
     const manifest = decodeManifest(encoded(), GROUP, crc32);
-    if ("wrong" in manifest) throw new Error(String(manifest.wrong));
+    if ("problem" in manifest) throw new Error(String(manifest.problem));
     expect(manifest.meta).toEqual(HEAD.meta);
     expect(manifest.sequence).toBe(9);
     expect(manifest.pageFiles).toEqual(HEAD.pageFiles);
     expect(manifest.bodySegments).toEqual(HEAD.bodySegments);
     expect(manifest.machineUnits.size).toBe(10_000 - 5 + 1);
-    expect(manifest.machineUnits.get(0)).toEqual(place(500_000));
+    expect(manifest.machineUnits.get(0)).toEqual(location(500_000));
     expect(manifest.machineUnits.get(12 * 2 ** 20)).toBeUndefined();
-    expect(manifest.machineUnits.get(20 * 2 ** 20)).toEqual(place(36));
-    expect(manifest.machineUnits.get(1)).toEqual(place(600_000));
-    expect([manifest.mapUnits.size, manifest.mapUnits.get(4_999)]).toEqual([5_000, place(5_015)]);
+    expect(manifest.machineUnits.get(20 * 2 ** 20)).toEqual(location(36));
+    expect(manifest.machineUnits.get(1)).toEqual(location(600_000));
+    expect([manifest.mapUnits.size, manifest.mapUnits.get(4_999)]).toEqual([
+      5_000,
+      location(5_015),
+    ]);
   });
 
   test("the manifest's byte layout is stable", () => {
@@ -129,15 +132,17 @@ describe("the manifest", () => {
 
   test("a manifest is rejected if a unit is outside its listed files or a key is duplicated", () => {
     const last = { file: 2, position: 999_980, length: 20, crc: 1 };
-    expect(withUnits([place(16), last])).not.toHaveProperty("wrong");
-    for (const [outside, wrong] of [
+    expect(withUnits([location(16), last])).not.toHaveProperty("problem");
+    for (const [outside, problem] of [
       [{ ...last, length: 21 }, "has a unit outside the bounds of page file 2"],
-      [place(15), "has a unit outside the bounds of page file 2"],
+      [location(15), "has a unit outside the bounds of page file 2"],
       [{ ...last, file: 3 }, "has a unit in page file 3, which it does not list"],
     ] as const) {
-      expect(withUnits([place(16), outside])).toEqual({ wrong });
+      expect(withUnits([location(16), outside])).toEqual({ problem });
     }
-    expect(withUnits([place(16), last], {}, 7), "duplicate key").toEqual({ wrong: "is malformed" });
+    expect(withUnits([location(16), last], {}, 7), "duplicate key").toEqual({
+      problem: "is malformed",
+    });
   });
 
   test("a manifest is rejected if its length does not match its unit counts", () => {
@@ -145,30 +150,32 @@ describe("the manifest", () => {
     const cut = bytes.subarray(0, bytes.length - 28);
     const trailer = Buffer.alloc(4);
     trailer.writeUInt32LE(crc32(cut));
-    const wrong = "its unit counts do not match its length";
-    expect(decodeManifest(Buffer.concat([cut, trailer]), GROUP, crc32)).toEqual({ wrong });
-    expect(decodeManifest(bytes.subarray(0, 19), GROUP, crc32)).toEqual({ wrong: "is truncated" });
+    const problem = "its unit counts do not match its length";
+    expect(decodeManifest(Buffer.concat([cut, trailer]), GROUP, crc32)).toEqual({ problem });
+    expect(decodeManifest(bytes.subarray(0, 19), GROUP, crc32)).toEqual({
+      problem: "is truncated",
+    });
     expect(decodeManifest(bytes.subarray(0, 20), GROUP, crc32)).toEqual({
-      wrong: "is corrupt (checksum mismatch)",
+      problem: "is corrupt (checksum mismatch)",
     });
   });
 
   test("a manifest is rejected if it is for another group, truncated or altered", () => {
     const bytes = encoded();
-    expect(decodeManifest(bytes, groupId(4), crc32)).toHaveProperty("wrong");
+    expect(decodeManifest(bytes, groupId(4), crc32)).toHaveProperty("problem");
     for (const length of [0, 10, 16, 20, 100, bytes.length - 1]) {
-      expect(decodeManifest(bytes.subarray(0, length), GROUP, crc32)).toHaveProperty("wrong");
+      expect(decodeManifest(bytes.subarray(0, length), GROUP, crc32)).toHaveProperty("problem");
     }
     for (let at = 0; at < bytes.length; at += 997) {
       const changed = bytes.slice();
       changed[at] = (changed[at] ?? 0) ^ 0x10;
-      expect(decodeManifest(changed, GROUP, crc32)).toHaveProperty("wrong");
+      expect(decodeManifest(changed, GROUP, crc32)).toHaveProperty("problem");
     }
   });
 });
 
 describe("UnitTable", () => {
-  const placeOf = (value: number): UnitPlace => ({
+  const locationOf = (value: number): UnitLocation => ({
     file: value,
     position: value * 3,
     length: value * 5,
@@ -176,11 +183,11 @@ describe("UnitTable", () => {
   });
 
   /** Returns the table's rows by key. */
-  function rowsOf(rows: UnitRows): Map<number, UnitPlace> {
-    const found = new Map<number, UnitPlace>();
+  function rowsOf(rows: UnitRows): Map<number, UnitLocation> {
+    const found = new Map<number, UnitLocation>();
     for (let row = 0; row < rows.size; row++) {
-      expect(rows.fileAt(row)).toBe(rows.placeAt(row).file);
-      found.set(rows.keyAt(row), rows.placeAt(row));
+      expect(rows.fileAt(row)).toBe(rows.locationAt(row).file);
+      found.set(rows.keyAt(row), rows.locationAt(row));
     }
     return found;
   }
@@ -188,7 +195,7 @@ describe("UnitTable", () => {
   test("a unit table matches a model after each delta is applied", () => {
     const random = new Prng(1);
     const table = new UnitTable();
-    const model = new Map<number, UnitPlace>();
+    const model = new Map<number, UnitLocation>();
     for (let round = 0; round < 40; round++) {
       const delta = new UnitDelta();
       const before = new Map(model);
@@ -200,8 +207,8 @@ describe("UnitTable", () => {
           delta.remove(key);
           model.delete(key);
         } else {
-          delta.set(key, placeOf(value));
-          model.set(key, placeOf(value));
+          delta.set(key, locationOf(value));
+          model.set(key, locationOf(value));
         }
         expect(delta.hides(key)).toBe(true);
       }
@@ -213,7 +220,7 @@ describe("UnitTable", () => {
     expect(table.size).toBeGreaterThan(128);
     for (const [key, at] of model) expect([table.has(key), table.get(key)]).toEqual([true, at]);
     for (let row = 0; row < table.size; row++)
-      expect(table.lengthAt(row)).toBe(table.placeAt(row).length);
+      expect(table.lengthAt(row)).toBe(table.locationAt(row).length);
   });
 });
 
@@ -265,9 +272,12 @@ describe("SparseLogDetector", () => {
     times: readonly number[],
     { live, isFull, covered } = few,
   ) {
-    const detector = new UnusedLog({ segments: () => [{ ...segment, ...changes }], isFull }, GROUP);
+    const detector = new SparseLogDetector(
+      { segments: () => [{ ...segment, ...changes }], isFull },
+      GROUP,
+    );
     return times.map((nowMs) =>
-      detector.isWorthACheckpoint({ liveBytes: () => live }, { covered, applied: 20, nowMs }),
+      detector.isCheckpointWorthwhile({ liveBytes: () => live }, { covered, applied: 20, nowMs }),
     );
   }
 
@@ -288,9 +298,9 @@ describe("SparseLogDetector", () => {
 
   test("the five-second delay restarts when the segment stops being sparse", () => {
     let live = 0;
-    const detector = new UnusedLog({ segments: () => [segment], isFull: false }, GROUP);
+    const detector = new SparseLogDetector({ segments: () => [segment], isFull: false }, GROUP);
     const check = (nowMs: number): boolean =>
-      detector.isWorthACheckpoint({ liveBytes: () => live }, { ...state, nowMs });
+      detector.isCheckpointWorthwhile({ liveBytes: () => live }, { ...state, nowMs });
     const before = check(0);
     live = 900;
     const between = check(4_000);

@@ -18,7 +18,7 @@ import {
 import type { HardState } from "@kqueuey/raft";
 import { checkFileHeader, encodeFileHeader, FILE_HEADER_BYTES } from "../io/file-header.ts";
 import type { CheckpointMeta, DecodeProblem } from "../store-types.ts";
-import { type UnitDelta, type UnitPlace, type UnitRows, UnitTable } from "./unit-table.ts";
+import { type UnitDelta, type UnitLocation, type UnitRows, UnitTable } from "./unit-table.ts";
 
 const UNIT_BYTES = 24;
 /** Units per slice, about 96 KiB. */
@@ -53,7 +53,7 @@ export interface UnitView {
 
 /** Counts the units that the table will have after the changes. */
 function countUnits(view: UnitView): number {
-  let count = view.delta.places.size;
+  let count = view.delta.locations.size;
   for (let row = 0; row < view.table.size; row++) {
     if (!view.delta.hides(view.table.keyAt(row))) count += 1;
   }
@@ -82,11 +82,11 @@ export function* encodeManifest(
     for (let row = 0; row < table.size; row++) {
       const key = table.keyAt(row);
       if (delta.hides(key)) continue;
-      encodeUnit(writer, key, table.placeAt(row));
+      encodeUnit(writer, key, table.locationAt(row));
       if (++pending % SLICE_UNITS === 0) yield slice();
     }
-    for (const [key, place] of delta.places) {
-      encodeUnit(writer, key, place);
+    for (const [key, location] of delta.locations) {
+      encodeUnit(writer, key, location);
       if (++pending % SLICE_UNITS === 0) yield slice();
     }
   }
@@ -97,12 +97,12 @@ export function* encodeManifest(
   yield trailer.take();
 }
 
-function encodeUnit(writer: ByteWriter, key: number, place: UnitPlace): void {
+function encodeUnit(writer: ByteWriter, key: number, location: UnitLocation): void {
   writer.u53(key);
-  writer.u32(place.file);
-  writer.u32(place.position);
-  writer.u32(place.length);
-  writer.u32(place.crc);
+  writer.u32(location.file);
+  writer.u32(location.position);
+  writer.u32(location.length);
+  writer.u32(location.crc);
 }
 
 function encodeHead(writer: ByteWriter, head: ManifestHead): void {
@@ -157,13 +157,13 @@ export function decodeManifest(
   bytes: Uint8Array,
   group: GroupId,
   crc32: Crc32,
-): Manifest | { readonly wrong: DecodeProblem } {
-  const wrongHeader = checkFileHeader(bytes, { kind: "manifest", group, number: 0 }, crc32);
-  if (wrongHeader !== undefined) return { wrong: wrongHeader };
+): Manifest | { readonly problem: DecodeProblem } {
+  const headerProblem = checkFileHeader(bytes, { kind: "manifest", group, number: 0 }, crc32);
+  if (headerProblem !== undefined) return { problem: headerProblem };
   const end = bytes.length - 4;
-  if (end < FILE_HEADER_BYTES) return { wrong: "is truncated" };
+  if (end < FILE_HEADER_BYTES) return { problem: "is truncated" };
   if (new ByteReader(bytes, end).u32() !== crc32(bytes.subarray(0, end))) {
-    return { wrong: "is corrupt (checksum mismatch)" };
+    return { problem: "is corrupt (checksum mismatch)" };
   }
   const reader = new ByteReader(bytes, FILE_HEADER_BYTES, end);
   const sequence = reader.u53();
@@ -173,14 +173,14 @@ export function decodeManifest(
   const machineCount = reader.u32();
   const mapCount = reader.u32();
   if (reader.remaining !== (machineCount + mapCount) * UNIT_BYTES) {
-    return { wrong: "its unit counts do not match its length" };
+    return { problem: "its unit counts do not match its length" };
   }
   const machineUnits = decodeUnits(reader, machineCount);
   const mapUnits = decodeUnits(reader, mapCount);
-  if (!reader.ok) return { wrong: "is malformed" };
+  if (!reader.ok) return { problem: "is malformed" };
   const manifest = { sequence, meta, pageFiles, bodySegments, machineUnits, mapUnits };
-  const wrong = checkPlaces(manifest);
-  return wrong === undefined ? manifest : { wrong };
+  const problem = checkUnitLocations(manifest);
+  return problem === undefined ? manifest : { problem };
 }
 
 function decodeFiles(reader: ByteReader): ManifestFile[] {
@@ -206,16 +206,16 @@ function decodeUnits(reader: ByteReader, count: number): UnitTable {
 }
 
 /** Checks that every unit lies inside a page file that the manifest lists. */
-function checkPlaces(manifest: Manifest): string | undefined {
+function checkUnitLocations(manifest: Manifest): string | undefined {
   const lengths = new Map(manifest.pageFiles.map((file) => [file.number, file.bytes]));
   for (const table of [manifest.machineUnits, manifest.mapUnits]) {
     for (let row = 0; row < table.size; row++) {
-      const place = table.placeAt(row);
-      const length = lengths.get(place.file);
+      const location = table.locationAt(row);
+      const length = lengths.get(location.file);
       if (length === undefined)
-        return `has a unit in page file ${place.file}, which it does not list`;
-      if (place.position < FILE_HEADER_BYTES || place.position + place.length > length) {
-        return `has a unit outside the bounds of page file ${place.file}`;
+        return `has a unit in page file ${location.file}, which it does not list`;
+      if (location.position < FILE_HEADER_BYTES || location.position + location.length > length) {
+        return `has a unit outside the bounds of page file ${location.file}`;
       }
     }
   }

@@ -16,13 +16,13 @@ import type { CheckpointUnit } from "../store-types.ts";
 import type { ManifestFile } from "./manifest.ts";
 import { encodeUnitRecord, PAGE_FILE_BYTES_MAX, type UnitKind } from "./page-format.ts";
 import type { StreamedUnit } from "./unit-stream.ts";
-import type { UnitPlace } from "./unit-table.ts";
+import type { UnitLocation } from "./unit-table.ts";
 
 /** Bytes written between two fsyncs. */
 const SYNC_BYTES = 4 * 1024 * 1024;
 
 /** Dependencies of `PageWriter`. */
-export interface PageWriterPorts {
+export interface PageWriterDeps {
   readonly disk: Disk;
   readonly crc32: Crc32;
   readonly reserve: SpaceReserve;
@@ -34,7 +34,7 @@ export interface PageWriterPorts {
 
 /** Buffers unit records and appends them to page files. */
 export class PageWriter {
-  readonly #ports: PageWriterPorts;
+  readonly #deps: PageWriterDeps;
   readonly #finished: ManifestFile[] = [];
   #file: { readonly number: number; readonly appender: FileAppender } | undefined;
   #chunks: Uint8Array[] = [];
@@ -42,8 +42,8 @@ export class PageWriter {
   #position = 0;
   #unsynced = 0;
 
-  constructor(ports: PageWriterPorts) {
-    this.#ports = ports;
+  constructor(deps: PageWriterDeps) {
+    this.#deps = deps;
   }
 
   /** Bytes queued since the last `flush`. */
@@ -52,14 +52,14 @@ export class PageWriter {
   }
 
   /** Queues a unit and returns its future location. Its bytes are not copied. */
-  add(kind: UnitKind, unit: CheckpointUnit): UnitPlace {
-    const record = encodeUnitRecord(kind, unit, this.#ports.crc32);
+  add(kind: UnitKind, unit: CheckpointUnit): UnitLocation {
+    const record = encodeUnitRecord(kind, unit, this.#deps.crc32);
     this.#chunks.push(record.header, unit.bytes);
     return this.#allocate(record.length, record.crc);
   }
 
   /** Queues a record that was read from another page file. */
-  copy(unit: StreamedUnit): UnitPlace {
+  copy(unit: StreamedUnit): UnitLocation {
     this.#chunks.push(unit.record);
     return this.#allocate(unit.record.length, unit.crc);
   }
@@ -92,13 +92,13 @@ export class PageWriter {
 
   /** Makes all queued records and the file names durable. `files` is complete afterwards. */
   finish(done: StepDone): void {
-    const folder = this.#ports.folder;
+    const folder = this.#deps.folder;
     runSteps(
       [
         (next) => this.flush(next),
         (next) => this.#finishFile(next),
         (next) =>
-          this.#ports.disk.syncDirectory(folder, (synced) => next(failureOf(synced, folder))),
+          this.#deps.disk.syncDirectory(folder, (synced) => next(failureOf(synced, folder))),
       ],
       done,
     );
@@ -123,13 +123,13 @@ export class PageWriter {
     const removeNext = (): void => {
       const path = paths.pop();
       if (path === undefined) done();
-      else this.#ports.disk.remove(path, removeNext);
+      else this.#deps.disk.remove(path, removeNext);
     };
     if (open === undefined) removeNext();
     else open.appender.discard(removeNext);
   }
 
-  #allocate(length: number, crc: number): UnitPlace {
+  #allocate(length: number, crc: number): UnitLocation {
     const file = this.#openFile();
     const position = this.#position;
     this.#position += length;
@@ -139,8 +139,8 @@ export class PageWriter {
   /** Returns the number of the file for the record just queued, starting a new file if none is open. */
   #openFile(): number {
     if (this.#file !== undefined) return this.#file.number;
-    const { disk, crc32, reserve, group } = this.#ports;
-    const number = this.#ports.nextNumber();
+    const { disk, crc32, reserve, group } = this.#deps;
+    const number = this.#deps.nextNumber();
     const header = encodeFileHeader({ kind: "pages", group, number }, crc32);
     this.#chunks.unshift(header);
     this.#position = header.length;
@@ -176,6 +176,6 @@ export class PageWriter {
   }
 
   #path(number: number): string {
-    return `${this.#ports.folder}/${numberedName("pages", number)}`;
+    return `${this.#deps.folder}/${numberedName("pages", number)}`;
   }
 }

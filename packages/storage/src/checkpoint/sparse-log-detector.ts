@@ -10,7 +10,7 @@ import type { Wal } from "../wal/types.ts";
 const DELAY_MS = 5_000;
 
 /** Watches one group's sealed WAL segments for sparse ones that no checkpoint covers yet. */
-export class UnusedLog {
+export class SparseLogDetector {
   readonly #wal: Pick<Wal, "segments" | "isFull">;
   readonly #group: GroupId;
   #sinceMs: number | undefined;
@@ -24,7 +24,7 @@ export class UnusedLog {
    * Whether a checkpoint at `applied` would free a segment that the last checkpoint, at `covered`, does not. That
    * checkpoint covers all such segments, so the result does not stay true.
    */
-  isWorthACheckpoint(
+  isCheckpointWorthwhile(
     ledger: Pick<SegmentLedger, "liveBytes">,
     state: { readonly covered: number; readonly applied: number; readonly nowMs: number },
   ): boolean {

@@ -2,10 +2,15 @@
 import { type Crc32, type GroupId, must } from "@kqueuey/base";
 import type { Disk, FileHandle } from "../io/disk.ts";
 import { checkFileHeader, FILE_HEADER_BYTES, numberedName } from "../io/file-header.ts";
-import { GIVEN_UP, readExactly } from "../io/files.ts";
-import { damage, diskFailure, type StoreDone, type StoreResult } from "../store-types.ts";
+import { FILE_CLOSED, readExactly } from "../io/files.ts";
+import {
+  corruptionFailure,
+  diskFailure,
+  type StoreDone,
+  type StoreResult,
+} from "../store-types.ts";
 import { checkUnitRecord, type UnitKind } from "./page-format.ts";
-import type { UnitPlace, UnitRows } from "./unit-table.ts";
+import type { UnitLocation, UnitRows } from "./unit-table.ts";
 
 /** A verified unit that was read from a page file. */
 export interface StreamedUnit {
@@ -20,7 +25,7 @@ export interface StreamedUnit {
 interface UnitRef {
   readonly kind: UnitKind;
   readonly key: number;
-  readonly place: UnitPlace;
+  readonly location: UnitLocation;
 }
 
 /** The directory of the page files, and the dependencies for reading and verifying them. */
@@ -43,7 +48,9 @@ export class UnitStream {
 
   private constructor(pages: PageFolder, wanted: UnitRef[]) {
     // Read the newest file first: frequently changing units, such as a queue's, are needed before the static ones.
-    wanted.sort((a, b) => b.place.file - a.place.file || a.place.position - b.place.position);
+    wanted.sort(
+      (a, b) => b.location.file - a.location.file || a.location.position - b.location.position,
+    );
     this.#pages = pages;
     this.#units = wanted;
   }
@@ -58,7 +65,7 @@ export class UnitStream {
     for (const { kind, table } of tables) {
       for (let row = 0; row < table.size; row++) {
         if (!inFile(table.fileAt(row))) continue;
-        wanted.push({ kind, key: table.keyAt(row), place: table.placeAt(row) });
+        wanted.push({ kind, key: table.keyAt(row), location: table.locationAt(row) });
       }
     }
     return new UnitStream(pages, wanted);
@@ -72,10 +79,10 @@ export class UnitStream {
       return;
     }
     this.#reading = true;
-    this.#open(first.place.file, (opened) => {
+    this.#open(first.location.file, (opened) => {
       if (opened.ok && this.#closing === undefined) {
         this.#readRun(opened.value, bytesMax, (read) => this.#end(read, done));
-      } else this.#end(opened.ok ? { ok: false, failure: GIVEN_UP } : opened, done);
+      } else this.#end(opened.ok ? { ok: false, failure: FILE_CLOSED } : opened, done);
     });
   }
 
@@ -84,7 +91,7 @@ export class UnitStream {
     const closing = this.#closing;
     if (closing !== undefined) {
       this.#closeFile(closing);
-      done({ ok: false, failure: GIVEN_UP });
+      done({ ok: false, failure: FILE_CLOSED });
     } else if (read.ok) done(read);
     else this.#closeFile(() => done(read));
   }
@@ -116,7 +123,9 @@ export class UnitStream {
       this.#pages.disk.open(path, { mode: "read" }, (opened) => {
         if (!opened.ok) {
           const missing = opened.error.code === "not-found";
-          const failure = missing ? damage(path, "is missing") : diskFailure(opened.error, path);
+          const failure = missing
+            ? corruptionFailure(path, "is missing")
+            : diskFailure(opened.error, path);
           done({ ok: false, failure });
           return;
         }
@@ -135,8 +144,8 @@ export class UnitStream {
         done(read);
         return;
       }
-      const wrong = checkFileHeader(read.value, { kind: "pages", group, number }, crc32);
-      if (wrong !== undefined) done({ ok: false, failure: damage(path, wrong) });
+      const problem = checkFileHeader(read.value, { kind: "pages", group, number }, crc32);
+      if (problem !== undefined) done({ ok: false, failure: corruptionFailure(path, problem) });
       else done({ ok: true, value: handle });
     });
   }
@@ -144,18 +153,18 @@ export class UnitStream {
   /** Reads the next units of one file with a single read of about `bytesMax` bytes, including dead records between. */
   #readRun(file: FileHandle, bytesMax: number, done: StoreDone<readonly StreamedUnit[]>): void {
     const first = must(this.#units[this.#at], "the next unit to read");
-    const start = first.place.position;
-    let end = start + first.place.length;
+    const start = first.location.position;
+    let end = start + first.location.length;
     let count = 1;
     for (;;) {
       const next = this.#units[this.#at + count];
-      if (next === undefined || next.place.file !== first.place.file) break;
-      const nextEnd = next.place.position + next.place.length;
+      if (next === undefined || next.location.file !== first.location.file) break;
+      const nextEnd = next.location.position + next.location.length;
       if (nextEnd - start > bytesMax) break;
       end = Math.max(end, nextEnd);
       count += 1;
     }
-    const path = this.#path(first.place.file);
+    const path = this.#path(first.location.file);
     const range = { file, path, position: start, length: end - start };
     readExactly(this.#pages.disk, range, (read) => {
       if (!read.ok) {
@@ -170,8 +179,11 @@ export class UnitStream {
           read.value,
         );
         if (unit === undefined) {
-          const at = this.#units[this.#at + i]?.place.position;
-          done({ ok: false, failure: damage(path, `the unit at offset ${at} is corrupt`) });
+          const at = this.#units[this.#at + i]?.location.position;
+          done({
+            ok: false,
+            failure: corruptionFailure(path, `the unit at offset ${at} is corrupt`),
+          });
           return;
         }
         units.push(unit);
@@ -182,10 +194,10 @@ export class UnitStream {
   }
 
   #extract(wanted: UnitRef, start: number, window: Uint8Array): StreamedUnit | undefined {
-    const { kind, key, place } = wanted;
-    const from = place.position - start;
-    const record = window.subarray(from, from + place.length);
-    const bytes = checkUnitRecord(record, { kind, key, crc: place.crc }, this.#pages.crc32);
-    return bytes === undefined ? undefined : { kind, key, bytes, record, crc: place.crc };
+    const { kind, key, location } = wanted;
+    const from = location.position - start;
+    const record = window.subarray(from, from + location.length);
+    const bytes = checkUnitRecord(record, { kind, key, crc: location.crc }, this.#pages.crc32);
+    return bytes === undefined ? undefined : { kind, key, bytes, record, crc: location.crc };
   }
 }

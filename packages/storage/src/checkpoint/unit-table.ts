@@ -5,7 +5,7 @@
 import { assert, must } from "@kqueuey/base";
 
 /** The location of a unit in a page file. */
-export interface UnitPlace {
+export interface UnitLocation {
   /** Number of the page file. */
   readonly file: number;
   /** Offset of the record in the file, and its length including the header. */
@@ -20,7 +20,7 @@ export interface UnitRows {
   readonly size: number;
   keyAt(row: number): number;
   fileAt(row: number): number;
-  placeAt(row: number): UnitPlace;
+  locationAt(row: number): UnitLocation;
 }
 
 /** Maps unit keys to locations, stored in packed columns. */
@@ -41,12 +41,12 @@ export class UnitTable implements UnitRows {
     return this.#rows.has(key);
   }
 
-  get(key: number): UnitPlace | undefined {
+  get(key: number): UnitLocation | undefined {
     const row = this.#rows.get(key);
-    return row === undefined ? undefined : this.placeAt(row);
+    return row === undefined ? undefined : this.locationAt(row);
   }
 
-  set(key: number, place: UnitPlace): void {
+  set(key: number, location: UnitLocation): void {
     let row = this.#rows.get(key);
     if (row === undefined) {
       row = this.#count;
@@ -55,10 +55,10 @@ export class UnitTable implements UnitRows {
       this.#rows.set(key, row);
       this.#keys[row] = key;
     }
-    this.#files[row] = place.file;
-    this.#positions[row] = place.position;
-    this.#lengths[row] = place.length;
-    this.#crcs[row] = place.crc;
+    this.#files[row] = location.file;
+    this.#positions[row] = location.position;
+    this.#lengths[row] = location.length;
+    this.#crcs[row] = location.crc;
   }
 
   /** Removes a unit and moves the last row into the gap. */
@@ -89,7 +89,7 @@ export class UnitTable implements UnitRows {
   lengthAt(row: number): number {
     return this.#lengths[row] ?? 0;
   }
-  placeAt(row: number): UnitPlace {
+  locationAt(row: number): UnitLocation {
     assert(row < this.#count, "unit table row is in range");
     return {
       file: this.#files[row] ?? 0,
@@ -111,7 +111,7 @@ export class UnitTable implements UnitRows {
       size: count,
       keyAt: (row) => keys[row] ?? 0,
       fileAt: (row) => files[row] ?? 0,
-      placeAt: (row) => ({
+      locationAt: (row) => ({
         file: files[row] ?? 0,
         position: positions[row] ?? 0,
         length: lengths[row] ?? 0,
@@ -140,27 +140,27 @@ function grown(from: Uint32Array, capacity: number): Uint32Array<ArrayBuffer> {
 
 /** The changes that a running checkpoint makes to a unit table. */
 export class UnitDelta {
-  readonly places: Map<number, UnitPlace> = new Map();
+  readonly locations: Map<number, UnitLocation> = new Map();
   readonly removed: Set<number> = new Set();
 
-  set(key: number, place: UnitPlace): void {
+  set(key: number, location: UnitLocation): void {
     this.removed.delete(key);
-    this.places.set(key, place);
+    this.locations.set(key, location);
   }
 
   remove(key: number): void {
-    this.places.delete(key);
+    this.locations.delete(key);
     this.removed.add(key);
   }
 
   /** Whether this delta replaces or removes the table's row for `key`. */
   hides(key: number): boolean {
-    return this.places.has(key) || this.removed.has(key);
+    return this.locations.has(key) || this.removed.has(key);
   }
 
   /** Applies the changes to `table`. */
   applyTo(table: UnitTable): void {
     for (const key of this.removed) table.delete(key);
-    for (const [key, place] of this.places) table.set(key, place);
+    for (const [key, location] of this.locations) table.set(key, location);
   }
 }

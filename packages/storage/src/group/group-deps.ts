@@ -47,7 +47,7 @@ export const DEFAULT_LIMITS: GroupStoreLimits = {
 };
 
 /** Dependencies of a group's store. */
-export interface GroupPorts {
+export interface GroupDeps {
   readonly disk: Disk;
   readonly crc32: Crc32;
   readonly digest: Digest;
@@ -59,7 +59,7 @@ export interface GroupPorts {
   /** The rate limiter for background work, shared by all groups. */
   readonly pacer: Pacer;
   /** The group's other replicas, or undefined if there are none to repair from. */
-  readonly copies: RepairPeers | undefined;
+  readonly peers: RepairPeers | undefined;
   readonly failed: (failure: StoreFailure) => void;
 }
 

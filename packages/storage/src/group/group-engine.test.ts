@@ -325,17 +325,17 @@ describe("GroupEngine", () => {
     const read = node.disk.read.bind(node.disk);
     const late: (() => void)[] = [];
     node.disk.read = (...request) => late.push(() => read(...request));
-    const answers: StoreResult<readonly Uint8Array[]>[] = [];
-    node.store.readBodies(refs, (answer) => answers.push(answer));
+    const results: StoreResult<readonly Uint8Array[]>[] = [];
+    node.store.readBodies(refs, (result) => results.push(result));
     node.disk.run();
     node.disk.read = read;
     node.add([], refs);
     beginCheckpoint(node);
     node.run(1_000);
-    expect([late.length, answers]).toEqual([1, []]);
+    expect([late.length, results]).toEqual([1, []]);
     for (const go of late) go();
     node.disk.run();
-    expect(answers.map((answer) => answer.ok && answer.value[0]?.length)).toEqual([4 * KIB + 8]);
+    expect(results.map((result) => result.ok && result.value[0]?.length)).toEqual([4 * KIB + 8]);
   });
 
   test("copies what little is alive out of body segments", () => {

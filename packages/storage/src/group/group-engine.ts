@@ -18,14 +18,14 @@ import { EntryCache } from "../bodies/entry-cache.ts";
 import type { EntryMap } from "../bodies/entry-map.ts";
 import { bodySegmentRef, type SegmentRef } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
-import { Checkpointer, type CheckpointHost } from "../checkpoint/checkpointer.ts";
+import { Checkpointer, type CheckpointerDeps } from "../checkpoint/checkpointer.ts";
 import type { Generation } from "../checkpoint/generation.ts";
 import { type LoadedGeneration, loadUnits } from "../checkpoint/load-generation.ts";
-import { UnusedLog } from "../checkpoint/sparse-log-detector.ts";
-import { BodyMender } from "../repair/body-repair.ts";
-import { makeLender } from "../repair/repair-source.ts";
-import { SnapshotSenders } from "../snapshot/snapshot-provider.ts";
-import { Installations } from "../snapshot/snapshot-receiver.ts";
+import { SparseLogDetector } from "../checkpoint/sparse-log-detector.ts";
+import { BodyRepairer } from "../repair/body-repair.ts";
+import { createRepairSource } from "../repair/repair-source.ts";
+import { SnapshotProvider } from "../snapshot/snapshot-provider.ts";
+import { SnapshotReceiver } from "../snapshot/snapshot-receiver.ts";
 import type { SnapshotInstaller, SnapshotSender } from "../snapshot/types.ts";
 import type {
   Appended,
@@ -40,8 +40,8 @@ import type {
   StoreFailure,
   StoreResult,
 } from "../store-types.ts";
-import type { GroupPorts } from "./group-deps.ts";
-import { markDamaged, type OpenedGroup } from "./group-open.ts";
+import type { GroupDeps } from "./group-deps.ts";
+import { type OpenedGroup, writeCorruptionMarker } from "./group-open.ts";
 import type { GroupStore, GroupStoreStats } from "./group-store.ts";
 import { LogTail } from "./log-tail.ts";
 
@@ -60,17 +60,17 @@ interface Components {
   readonly reader: BodyReader;
   readonly tail: LogTail;
   readonly checkpointer: Checkpointer;
-  readonly mender: BodyMender;
+  readonly repairer: BodyRepairer;
 }
 
 /** One group's store, plus the methods through which the node's storage drives it and reclaims segments. */
 export class GroupEngine implements GroupStore {
   readonly recovered: GroupRecovered;
-  readonly #ports: GroupPorts;
+  readonly #deps: GroupDeps;
   readonly #cache: EntryCache;
-  readonly #snapshotProvider: SnapshotSenders;
-  readonly #snapshotReceiver: Installations;
-  readonly #sparseLog: UnusedLog;
+  readonly #snapshotProvider: SnapshotProvider;
+  readonly #snapshotReceiver: SnapshotReceiver;
+  readonly #sparseLog: SparseLogDetector;
   #components: Components;
   #compactor: Compactor | undefined;
   #live: LiveBodies | undefined;
@@ -86,14 +86,14 @@ export class GroupEngine implements GroupStore {
   #bytesToCover = 0;
   #stopped = false;
 
-  constructor(ports: GroupPorts, opened: OpenedGroup) {
-    this.#ports = ports;
+  constructor(deps: GroupDeps, opened: OpenedGroup) {
+    this.#deps = deps;
     this.recovered = opened.recovered;
-    this.#cache = new EntryCache(followerCacheBytes(ports.limits.cacheBytesMax));
-    this.#sparseLog = new UnusedLog(ports.wal, ports.group);
+    this.#cache = new EntryCache(followerCacheBytes(deps.limits.cacheBytesMax));
+    this.#sparseLog = new SparseLogDetector(deps.wal, deps.group);
     this.#components = this.#build(opened);
-    this.#snapshotProvider = new SnapshotSenders(ports, (failure) => this.#fail(failure));
-    this.#snapshotReceiver = new Installations(ports, {
+    this.#snapshotProvider = new SnapshotProvider(deps, (failure) => this.#fail(failure));
+    this.#snapshotReceiver = new SnapshotReceiver(deps, {
       generationNumber: () => this.#components.generation.number,
       covered: () => this.#components.generation.meta?.index ?? 0,
       hasEntry: (point) => this.#components.tail.termAt(point.index) === point.term,
@@ -103,11 +103,11 @@ export class GroupEngine implements GroupStore {
     });
     const { last, checkpoint } = opened.recovered;
     this.#uncheckpointedBytes = this.#dataBytes(checkpoint?.index ?? 0, last.index);
-    if (checkpoint !== undefined) ports.wal.cover(ports.group, checkpoint.index);
+    if (checkpoint !== undefined) deps.wal.cover(deps.group, checkpoint.index);
   }
 
   get group(): GroupId {
-    return this.#ports.group;
+    return this.#deps.group;
   }
 
   append(request: AppendRequest, done: StoreDone<Appended>): void {
@@ -129,7 +129,7 @@ export class GroupEngine implements GroupStore {
   }
 
   setLeading(isLeading: boolean, term?: Term): void {
-    const { cacheBytesMax } = this.#ports.limits;
+    const { cacheBytesMax } = this.#deps.limits;
     this.#cache.ownTerm = isLeading ? term : undefined;
     this.#cache.bound(isLeading ? cacheBytesMax : followerCacheBytes(cacheBytesMax));
   }
@@ -144,10 +144,10 @@ export class GroupEngine implements GroupStore {
 
   finishRestore(live: LiveBodies): void {
     assert(this.#compactor === undefined, "finishRestore is called once");
-    const { map, source, generation, reader, checkpointer, mender } = this.#components;
-    map.buryUnreported();
+    const { map, source, generation, reader, checkpointer, repairer } = this.#components;
+    map.markUnreportedDead();
     this.#live = live;
-    const { disk, crc32, group, framing, reserve, limits } = this.#ports;
+    const { disk, crc32, group, framing, reserve, limits } = this.#deps;
     this.#compactor = new Compactor({
       disk,
       crc32,
@@ -159,12 +159,12 @@ export class GroupEngine implements GroupStore {
       live,
       folder: generation.folder,
       segmentBytesMax: limits.bodySegmentBytes,
-      leftBytes: limits.reserveBytes / 2,
+      minFreeBytes: limits.reserveBytes / 2,
       lastRead: () => reader.lastNumber,
       readsPast: (number) => reader.isPast(number),
       nextSequence: () => checkpointer.nextSequence,
       failed: (failure) => this.#fail(failure),
-      mender,
+      repairer,
     });
   }
 
@@ -211,11 +211,15 @@ export class GroupEngine implements GroupStore {
     const { map, generation } = this.#components;
     const covered = generation.meta?.index ?? 0;
     if (applied > covered && this.#snapshotProvider.wantsCheckpoint(this.#components)) return true;
-    return this.#sparseLog.isWorthACheckpoint(map.ledger, { covered, applied, nowMs: this.#nowMs });
+    return this.#sparseLog.isCheckpointWorthwhile(map.ledger, {
+      covered,
+      applied,
+      nowMs: this.#nowMs,
+    });
   }
 
   pump(bytesMax: number): boolean {
-    const { pacer } = this.#ports;
+    const { pacer } = this.#deps;
     if (this.#stopped || !pacer.open) return false;
     const { checkpointer } = this.#components;
     if (!checkpointer.running) return false;
@@ -236,7 +240,7 @@ export class GroupEngine implements GroupStore {
       return undefined;
     };
     const from = { generation, kind: "machine", table: generation.machineUnits } as const;
-    loadUnits(this.#ports, from, take, (failure) => {
+    loadUnits(this.#deps, from, take, (failure) => {
       if (failure === undefined) {
         done({ ok: true, value: meta });
         return;
@@ -247,7 +251,7 @@ export class GroupEngine implements GroupStore {
   }
 
   lostBodies(): readonly BodyRef[] {
-    return this.#components.mender.lost();
+    return this.#components.repairer.lost();
   }
 
   setNeededFrom(index: LogIndex, fullFollowerIndex?: LogIndex): void {
@@ -256,7 +260,7 @@ export class GroupEngine implements GroupStore {
   }
 
   logHeadroomBytes(): number {
-    return this.#ports.wal.headroomBytes();
+    return this.#deps.wal.headroomBytes();
   }
 
   firstIndex(): LogIndex {
@@ -264,9 +268,9 @@ export class GroupEngine implements GroupStore {
   }
 
   createSnapshot(done: StoreDone<SnapshotSender>, from: LogIndex = logIndex(0)): void {
-    const { generation, map, source, mender, tail } = this.#components;
+    const { generation, map, source, repairer, tail } = this.#components;
     const least = Math.max(from, tail.base.index);
-    this.#snapshotProvider.create({ generation, map, source, mender }, least, done);
+    this.#snapshotProvider.create({ generation, map, source, repairer }, least, done);
     if (from === 0) this.#snapshotProvider.keepLog();
   }
 
@@ -298,9 +302,9 @@ export class GroupEngine implements GroupStore {
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     if (this.#stopped) return;
-    const { pacer } = this.#ports;
+    const { pacer } = this.#deps;
     this.#components.tail.flush();
-    this.#components.mender.tick(nowMs);
+    this.#components.repairer.tick(nowMs);
     this.#snapshotProvider.tick(nowMs);
     this.#snapshotReceiver.tick();
     this.pump(TICK_BYTES);
@@ -318,7 +322,7 @@ export class GroupEngine implements GroupStore {
     const snapshotNeedsIt = this.#snapshotProvider.neededFrom <= index;
     const isShorter =
       this.#fullFollowerFrom <= index && bytesBehind <= this.#components.map.ledger.allLiveBytes;
-    const { wal, limits } = this.#ports;
+    const { wal, limits } = this.#deps;
     const wanted = snapshotNeedsIt || (isShorter && !wal.isFull) || this.#neededFrom <= index;
     const more = snapshotNeedsIt && !wal.isFull ? this.#snapshotProvider.logBytes : 0;
     return covered && (!wanted || bytesBehind > Math.max(limits.retainedBytesMax, more));
@@ -370,7 +374,7 @@ export class GroupEngine implements GroupStore {
     this.#snapshotReceiver.stop();
     this.#components.checkpointer.stop();
     this.#compactor?.stop();
-    this.#components.mender.stop();
+    this.#components.repairer.stop();
     this.#components.tail.close({ code: "closed", message: "the store was closed" });
     this.#components.source.close();
   }
@@ -398,11 +402,11 @@ export class GroupEngine implements GroupStore {
   #reclaimBodySegments(): void {
     const compactor = this.#compactor;
     if (compactor === undefined || this.#snapshotReceiver.switching) return;
-    const { map, source, generation, mender } = this.#components;
+    const { map, source, generation, repairer } = this.#components;
     for (const { number, bytes } of source.bodySegments()) {
       const ref = bodySegmentRef(number);
       if (ref === compactor.writing || ref === compactor.reading) continue;
-      if (ref === mender.writing) continue;
+      if (ref === repairer.writing) continue;
       if (source.isHeld(ref, generation.sequence)) continue;
       if (map.ledger.bodyEntries(ref) === 0) source.removeBodySegment(ref);
       else if (map.ledger.liveBytes(ref) * 2 < bytes && !compactor.running) this.compact(ref);
@@ -411,14 +415,14 @@ export class GroupEngine implements GroupStore {
 
   #build(opened: Omit<OpenedGroup, "recovered">): Components {
     const { generation, map, source, log } = opened;
-    const { wal, group, crc32, framing, disk, reserve } = this.#ports;
+    const { wal, group, crc32, framing, disk, reserve } = this.#deps;
     const cache = this.#cache;
     const failed = (failure: StoreFailure): void => this.#fail(failure);
     const covered = (): number => generation.meta?.index ?? 0;
-    const ports = { map, cache, source, framing, crc32, covered };
-    const mender = new BodyMender({
-      ...ports,
-      ...this.#ports,
+    const deps = { map, cache, source, framing, crc32, covered };
+    const repairer = new BodyRepairer({
+      ...deps,
+      ...this.#deps,
       folder: generation.folder,
       live: () => this.#live,
       wantedOf: (index) => reader.wantedOf(index),
@@ -426,10 +430,10 @@ export class GroupEngine implements GroupStore {
       changed: () => reader.forget(),
       failed,
     });
-    const reader = new BodyReader({ ...ports, mender });
-    this.#ports.copies?.serveFrom(makeLender(ports));
-    const tail = new LogTail({ ...ports, wal, group, failed, mender: mender.entries }, log);
-    const checkpointerDeps: CheckpointHost = {
+    const reader = new BodyReader({ ...deps, repairer });
+    this.#deps.peers?.serveFrom(createRepairSource(deps));
+    const tail = new LogTail({ ...deps, wal, group, failed, repairer: repairer.entries }, log);
+    const checkpointerDeps: CheckpointerDeps = {
       disk,
       crc32,
       reserve,
@@ -438,22 +442,22 @@ export class GroupEngine implements GroupStore {
       durableIndex: () => tail.durableIndex,
       bodySegments: () => source.bodySegments(),
       published: (meta) => this.#published(meta),
-      maySettle: (number) => reader.isPast(number) && !this.#snapshotProvider.planning,
+      mayReleaseDead: (number) => reader.isPast(number) && !this.#snapshotProvider.planning,
       lastRead: () => reader.lastNumber,
       failed,
     };
     const checkpointer = new Checkpointer(checkpointerDeps);
-    return { generation, map, source, reader, tail, checkpointer, mender };
+    return { generation, map, source, reader, tail, checkpointer, repairer };
   }
 
   #published(meta: CheckpointMeta): void {
     this.#noSpace = false;
-    this.#ports.wal.cover(this.group, meta.index);
+    this.#deps.wal.cover(this.group, meta.index);
     this.#uncheckpointedBytes = Math.max(0, this.#uncheckpointedBytes - this.#bytesToCover);
     this.#bytesToCover = 0;
     // Restart the delay: a snapshot of this checkpoint may be requested, and it needs the old locations of moved
     // entries.
-    if (!this.#ports.wal.isFull) this.#movedAtMs = undefined;
+    if (!this.#deps.wal.isFull) this.#movedAtMs = undefined;
   }
 
   /** Switches to the state of an installed snapshot and cancels all work on the old state. */
@@ -464,7 +468,7 @@ export class GroupEngine implements GroupStore {
     old.checkpointer.stop();
     this.#compactor?.stop();
     this.#compactor = undefined;
-    old.mender.stop();
+    old.repairer.stop();
     this.#live = undefined;
     old.tail.close({ code: "closed", message: "a snapshot replaced the log" });
     old.source.close();
@@ -478,7 +482,7 @@ export class GroupEngine implements GroupStore {
     this.#uncheckpointedBytes = 0;
     this.#bytesToCover = 0;
     this.#movedAtMs = undefined;
-    this.#ports.wal.cover(this.group, index);
+    this.#deps.wal.cover(this.group, index);
   }
 
   #dataBytes(after: number, upTo: number): number {
@@ -494,7 +498,7 @@ export class GroupEngine implements GroupStore {
     this.#pausedUntilMs = this.#nowMs + NO_SPACE_PAUSE_MS;
     if (this.#noSpace) return;
     this.#noSpace = true;
-    this.#ports.failed(failure);
+    this.#deps.failed(failure);
   }
 
   /** Fails the store if a read failed, unless a snapshot has replaced the state that was being read. */
@@ -520,11 +524,13 @@ export class GroupEngine implements GroupStore {
     }
     this.stop();
     if (failure.code !== "damaged") {
-      this.#ports.failed(failure);
+      this.#deps.failed(failure);
       return;
     }
-    const { disk, group, reserve } = this.#ports;
-    markDamaged(disk, { group, why: failure, reserve }, () => this.#ports.failed(failure));
+    const { disk, group, reserve } = this.#deps;
+    writeCorruptionMarker(disk, { group, reason: failure, reserve }, () =>
+      this.#deps.failed(failure),
+    );
   }
 }
 

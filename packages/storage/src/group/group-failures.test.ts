@@ -83,9 +83,9 @@ describe("a failed or closed store", () => {
     node.store.setLive(logIndex(9), 1);
     node.store.setLive(logIndex(8), 1);
     node.disk.run();
-    const why = "the checkpoint references bodies of entry 9, which is missing";
+    const reason = "the checkpoint references bodies of entry 9, which is missing";
     expect(node.failures).toMatchObject([
-      { code: "damaged", message: expect.stringContaining(why) },
+      { code: "damaged", message: expect.stringContaining(reason) },
     ]);
     node.open();
     expect(node.store.recovered.corruption).toEqual(node.failures[0]);
@@ -115,11 +115,11 @@ describe("a failed or closed store", () => {
       ...{ term: node.store.recovered.last.term, vote: nodeId(1) },
       ...{ incarnation: incarnation(1), commit: logIndex(0) },
     };
-    node.store.append({ hardState, entries: [] }, (answer) => appended.push(answer));
+    node.store.append({ hardState, entries: [] }, (result) => appended.push(result));
     const loaded: StoreResult<unknown>[] = [];
     node.store.loadCheckpoint(
       () => undefined,
-      (answer) => loaded.push(answer),
+      (result) => loaded.push(result),
     );
     // Keep the pending append from succeeding.
     node.disk.fault = (request) =>
@@ -138,14 +138,14 @@ describe("a failed or closed store", () => {
     expect(closed).toEqual({ ok: true, value: undefined });
     storage?.tick(monotonic(90_000));
     expect(node.disk.pending).toBe(0);
-    const answers: StoreResult<unknown>[] = [];
+    const results: StoreResult<unknown>[] = [];
     const meta = {
       index: logIndex(1),
       term: store.recovered.last.term,
       membership: new Uint8Array(0),
     };
-    expect(store.checkpoint(node.machine, meta, (answer) => answers.push(answer))).toBe(false);
-    expect([store.pump(1_000), node.failures, answers]).toEqual([false, [], []]);
+    expect(store.checkpoint(node.machine, meta, (result) => results.push(result))).toBe(false);
+    expect([store.pump(1_000), node.failures, results]).toEqual([false, [], []]);
   });
 
   test("reading an unrepairable entry above the checkpoint reports corruption", () => {
@@ -186,7 +186,7 @@ describe("a failed or closed store", () => {
     const node = started({ cacheBytesMax: 0 });
     const refs = node.add([body(1)]);
     node.disk.fault = (request) =>
-      request === "read" ? { code: "io", message: "cable out" } : undefined;
+      request === "read" ? { code: "io", message: "I/O error" } : undefined;
     const read = node.call<readonly Uint8Array[]>((done) => node.store.readBodies(refs, done));
     expect(read).toMatchObject({ ok: false, failure: { code: "io" } });
     expect(node.failures).toMatchObject([{ code: "io" }]);

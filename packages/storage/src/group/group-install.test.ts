@@ -40,18 +40,18 @@ function receive(from: ToyNode, to: ToyNode): SnapshotInstaller {
   );
   assert(begun.ok, "an installation begins");
   for (let number = 0; number < snapshot.chunkCount; number++) {
-    const piece = from.call<Uint8Array>((done) => snapshot.readChunk(number, done));
-    assert(piece.ok, "a chunk is read");
-    to.call((done) => begun.value.accept(number, piece.value, done));
+    const chunk = from.call<Uint8Array>((done) => snapshot.readChunk(number, done));
+    assert(chunk.ok, "a chunk is read");
+    to.call((done) => begun.value.accept(number, chunk.value, done));
   }
   return begun.value;
 }
 
 function install(to: ToyNode, installer: SnapshotInstaller): StoreResult<CheckpointMeta>[] {
-  const answers: StoreResult<CheckpointMeta>[] = [];
-  installer.install((answer) => answers.push(answer));
+  const results: StoreResult<CheckpointMeta>[] = [];
+  installer.install((response) => results.push(response));
   to.disk.run();
-  return answers;
+  return results;
 }
 
 /** Starts the installation while appends keep the log busy. */
@@ -59,13 +59,13 @@ function installWhileWriting(
   to: ToyNode,
   installer: SnapshotInstaller,
 ): readonly StoreResult<CheckpointMeta>[] {
-  const answers: StoreResult<CheckpointMeta>[] = [];
-  installer.install((answer) => answers.push(answer));
+  const results: StoreResult<CheckpointMeta>[] = [];
+  installer.install((response) => results.push(response));
   for (let request = 0; request < 300; request++) {
     to.store.append({ hardState: VOTED, entries: [] }, () => undefined);
     to.disk.step();
   }
-  return answers;
+  return results;
 }
 
 test("a snapshot that fills the disk completely is installed and frees space", () => {
@@ -86,19 +86,19 @@ describe("a snapshot after compaction has moved bodies", () => {
     from.start();
     const bodies = [1, 2, 3, 4].map((byte) => new Uint8Array(2_000).fill(byte));
     const refs = Array.from({ length: 40 }, () => from.add(bodies)).flat();
-    const kill = (which: (place: number) => boolean): void => {
+    const kill = (which: (position: number) => boolean): void => {
       const killed = refs.filter((_, at) => which(at % 4));
       from.add([], killed);
     };
     from.checkpoint();
-    kill((place) => place > 1);
+    kill((position) => position > 1);
     const alive = from.machine.refs();
     const meta = { index: logIndex(41), term: term(1), membership: new Uint8Array(0) };
     assert(
       from.store.checkpoint(from.machine, meta, () => undefined),
       "a checkpoint begins",
     );
-    kill((place) => place === 1);
+    kill((position) => position === 1);
     while (from.store.stats().checkpointRunning) from.run(50);
     from.run(1_000);
     return { from, alive };
@@ -228,7 +228,7 @@ describe("log retention on the sender of a snapshot", () => {
 const LARGE = new Uint8Array(30_000).fill(77);
 
 /** Starts the node, corrupts its first entry and starts reading that entry. */
-function readDamaged(node: ToyNode): readonly StoreResult<unknown>[] {
+function readCorruptEntry(node: ToyNode): readonly StoreResult<unknown>[] {
   node.start();
   for (let entry = 0; entry < 6; entry++) node.append("noop", LARGE);
   const log = node.disk.contents("wal/0000000001.seg");
@@ -254,9 +254,9 @@ describe("installing a snapshot", () => {
     to.add([body(1)]);
     to.call((done) => to.store.append({ hardState: VOTED, entries: [] }, done));
     to.store.setNeededFrom(logIndex(1));
-    const answers = install(to, receive(from, to));
+    const results = install(to, receive(from, to));
     to.run(200);
-    expect(answers).toMatchObject([{ ok: true, value: { index: 12, term: 3 } }]);
+    expect(results).toMatchObject([{ ok: true, value: { index: 12, term: 3 } }]);
     expect(to.store.stats()).toMatchObject({
       ...{ firstIndex: 13, lastIndex: 12, durableIndex: 12, checkpointIndex: 12 },
       ...{ uncheckpointedBytes: 0, cacheBytes: 0, noSpace: false },
@@ -280,11 +280,11 @@ describe("installing a snapshot", () => {
   test("a crash at any step of an install leaves either the old state or the new state", () => {
     const from = started(12, 3);
     const lastIndexes: number[] = [];
-    for (let steps = 0, isOver = false; !isOver; steps++) {
+    for (let steps = 0, isFinished = false; !isFinished; steps++) {
       const to = started(3, 1);
       const own = to.machine.refs();
       receive(from, to).install(() => {
-        isOver = true;
+        isFinished = true;
       });
       for (let step = 0; step < steps; step++) to.disk.step();
       to.start();
@@ -307,8 +307,8 @@ describe("installing a snapshot", () => {
   test("an install is rejected if the log already has the snapshot's last entry", () => {
     const from = started(4, 1);
     const to = started(4, 1);
-    const answers = install(to, receive(from, to));
-    expect(answers).toMatchObject([{ ok: false, failure: { code: "closed" } }]);
+    const results = install(to, receive(from, to));
+    expect(results).toMatchObject([{ ok: false, failure: { code: "closed" } }]);
     to.run(200);
     expect([to.store.firstIndex(), to.failures]).toEqual([1, []]);
   });
@@ -330,9 +330,9 @@ describe("installing a snapshot", () => {
         to.store.append({ hardState: VOTED, entries: [] }, () => undefined);
         to.disk.run();
       }
-      const answers = install(to, installer);
+      const results = install(to, installer);
       to.run(2_000);
-      expect([more, answers]).toMatchObject([more, [{ ok: true }]]);
+      expect([more, results]).toMatchObject([more, [{ ok: true }]]);
     }
   });
 
@@ -340,10 +340,10 @@ describe("installing a snapshot", () => {
     const from = started(12, 3);
     const to = started(3, 1);
     const installer = receive(from, to);
-    const answers = installWhileWriting(to, installer);
-    expect(answers).toEqual([]);
+    const results = installWhileWriting(to, installer);
+    expect(results).toEqual([]);
     to.run(200);
-    expect(answers).toMatchObject([{ ok: true }]);
+    expect(results).toMatchObject([{ ok: true }]);
     to.open();
     expect(to.store.recovered).toMatchObject({ hardState: VOTED, last: { index: 12 } });
   });
@@ -357,12 +357,12 @@ describe("installing a snapshot", () => {
       const begun = to.call<SnapshotInstaller>((done) =>
         to.store.beginInstall(snapshot.manifest, done),
       );
-      const piece = from.call<Uint8Array>((done) => snapshot.readChunk(0, done));
-      assert(begun.ok && piece.ok, "a chunk is available");
-      begun.value.accept(0, piece.value, () => undefined);
+      const chunk = from.call<Uint8Array>((done) => snapshot.readChunk(0, done));
+      assert(begun.ok && chunk.ok, "a chunk is available");
+      begun.value.accept(0, chunk.value, () => undefined);
       if (!isWriting) to.disk.run();
       to.call((done) => to.storage?.close(done));
-      const late = to.call((done) => begun.value.accept(0, piece.value, done));
+      const late = to.call((done) => begun.value.accept(0, chunk.value, done));
       expect(late).toMatchObject({ ok: false, failure: { code: "closed" } });
       expect(open().filter((path) => path.startsWith("groups"))).toEqual([]);
     }
@@ -389,30 +389,30 @@ describe("installing a snapshot", () => {
 
   test("an install never completes after the store has failed", () => {
     const to = started(3, 1, { cacheBytesMax: 0 });
-    const answers = installWhileWriting(to, receive(started(12, 3), to));
+    const results = installWhileWriting(to, receive(started(12, 3), to));
     to.disk.run();
-    to.disk.fault = () => ({ code: "io", message: "cable out" });
+    to.disk.fault = () => ({ code: "io", message: "I/O error" });
     to.store.readBodies(to.machine.refs(), () => undefined);
     // The log is now idle and ready for the snapshot marker, but the read fails first.
     to.storage?.tick(monotonic(to.nowMs));
     to.disk.run();
     expect(to.failures.length).toBeGreaterThan(0);
-    expect(answers).toEqual([]);
+    expect(results).toEqual([]);
   });
 
   test("a repair of an old entry that arrives after an install is harmless", () => {
-    const answers: ((bytes: Uint8Array | undefined) => void)[] = [];
+    const results: ((bytes: Uint8Array | undefined) => void)[] = [];
     const repairPeers = (): RepairPeers => ({
       serveFrom: () => undefined,
-      fetch: (_, done) => answers.push(done),
+      fetch: (_, done) => results.push(done),
     });
     const to = new ToyNode(crc32, { repairPeers, limits: { cacheBytesMax: 0 } });
-    const reads = readDamaged(to);
+    const reads = readCorruptEntry(to);
     to.disk.run();
-    expect(answers.length).toBe(1);
+    expect(results.length).toBe(1);
     installOtherState(to);
     expect(to.names("wal")).not.toContain("0000000001.seg");
-    answers[0]?.(LARGE);
+    results[0]?.(LARGE);
     to.disk.run();
     expect([reads.length, to.failures]).toEqual([1, []]);
   });
@@ -422,7 +422,7 @@ describe("installing a snapshot", () => {
     const { disk } = to;
     const read = disk.read.bind(disk);
     const slow: (() => void)[] = [];
-    const reads = readDamaged(to);
+    const reads = readCorruptEntry(to);
     disk.read = (file, position, length, done) =>
       read(file, position, length, (result) => slow.push(() => done(result)));
     disk.run();
@@ -436,10 +436,10 @@ describe("installing a snapshot", () => {
   });
 
   test("a read that waits for a body repair fails with closed once, when a snapshot is installed", () => {
-    const answers: ((bytes: Uint8Array | undefined) => void)[] = [];
+    const results: ((bytes: Uint8Array | undefined) => void)[] = [];
     const repairPeers = (): RepairPeers => ({
       serveFrom: () => undefined,
-      fetch: (_, done) => answers.push(done),
+      fetch: (_, done) => results.push(done),
     });
     const to = new ToyNode(crc32, { repairPeers, limits: { cacheBytesMax: 0 } });
     to.start();
@@ -449,10 +449,10 @@ describe("installing a snapshot", () => {
     const reads: StoreResult<unknown>[] = [];
     to.store.readBodies(refs, (read) => reads.push(read));
     to.disk.run();
-    expect([answers.length, reads]).toEqual([1, []]);
+    expect([results.length, reads]).toEqual([1, []]);
     install(to, receive(started(12, 3), to));
     expect(reads).toMatchObject([{ ok: false, failure: { code: "closed" } }]);
-    answers[0]?.(undefined);
+    results[0]?.(undefined);
     to.run(200);
     expect([reads.length, to.failures]).toEqual([1, []]);
   });
@@ -461,17 +461,17 @@ describe("installing a snapshot", () => {
     const from = started(12, 3);
     const to = started(3, 1, { cacheBytesMax: 0 });
     const installer = receive(from, to);
-    const answers: StoreResult<CheckpointMeta>[] = [];
-    installer.install((answer) => answers.push(answer));
+    const results: StoreResult<CheckpointMeta>[] = [];
+    installer.install((response) => results.push(response));
     const range = { from: logIndex(1), upTo: logIndex(3), bytesMax: 1_000 };
     const reads: StoreResult<unknown>[] = [];
-    for (let asked = 0; answers.length === 0; to.disk.step()) {
+    for (let asked = 0; results.length === 0; to.disk.step()) {
       for (; asked < reads.length + 3; asked++)
         to.store.readEntries(range, (read) => reads.push(read));
     }
     expect(reads.every(({ ok }) => ok)).toBe(true);
     to.disk.fault = (request) =>
-      request === "read" ? { code: "io", message: "cable out" } : undefined;
+      request === "read" ? { code: "io", message: "I/O error" } : undefined;
     to.disk.run();
     expect(reads.at(-1)).toMatchObject({ ok: false, failure: { code: "closed" } });
     expect(to.failures).toEqual([]);

@@ -12,7 +12,7 @@ import { ToyNode } from "../testing/toy-node.ts";
 
 const FOLDER = "groups/00000";
 const LOG = "wal/0000000001.seg";
-const IO = { code: "io", message: "cable out" } as const;
+const IO = { code: "io", message: "I/O error" } as const;
 const VOTED: HardState = {
   term: term(2),
   vote: nodeId(3),
@@ -70,17 +70,17 @@ function faultAfterWalRecovery(node: ToyNode, fault: FaultPlan): void {
 }
 
 /** Opens with request number `rejected` on the group's files failing, then reopens. False if it was never reached. */
-function openWithOneFault(node: ToyNode, refused: number): boolean {
+function openWithOneFault(node: ToyNode, faulty: number): boolean {
   let asked = 0;
   faultAfterWalRecovery(node, (_, path) =>
-    path.startsWith("groups") && asked++ === refused ? IO : undefined,
+    path.startsWith("groups") && asked++ === faulty ? IO : undefined,
   );
   const opened = node.open();
   if (opened?.ok !== true)
-    expect(opened, `request ${refused}`).toMatchObject({ rejection: { failure: { code: "io" } } });
+    expect(opened, `request ${faulty}`).toMatchObject({ rejection: { failure: { code: "io" } } });
   node.disk.fault = undefined;
   node.open();
-  return asked > refused;
+  return asked > faulty;
 }
 
 describe("opening a group", () => {
@@ -170,7 +170,7 @@ describe("opening a group", () => {
   });
 
   test("no state is lost when an earlier open failed on any disk request", () => {
-    for (let refused = 0, wasRefused = true; wasRefused; refused++) {
+    for (let faulty = 0, didFail = true; didFail; faulty++) {
       // Use a generation other than the first.
       const node = prepared();
       flip(node, `${FOLDER}/gen-00000001/manifest`, 30);
@@ -179,8 +179,8 @@ describe("opening a group", () => {
       node.add([body(1)]);
       vote(node);
       node.checkpoint();
-      wasRefused = openWithOneFault(node, refused);
-      expect(node.store.recovered, `request ${refused}`).toMatchObject({
+      didFail = openWithOneFault(node, faulty);
+      expect(node.store.recovered, `request ${faulty}`).toMatchObject({
         hardState: VOTED,
         checkpoint: { index: 1 },
         last: { index: 1 },
@@ -232,31 +232,34 @@ describe("opening a group with corrupt state", () => {
       otherLog(4, 2),
       "entry 4 has term 2 in the Raft log but term 1 in the checkpoint",
     ],
-  ])("corrupt state is quarantined and the vote is kept in probation: %s", (_, harm, why) => {
-    const node = prepared();
-    harm(node);
-    node.open();
-    const probation = { ...VOTED, incarnation: 0 };
-    expect(node.store.recovered).toMatchObject({
-      hardState: probation,
-      checkpoint: undefined,
-      base: { index: 0 },
-      last: { index: 0 },
-      corruption: { code: "damaged", message: expect.stringContaining(why) },
-    });
-    expect(node.names(FOLDER)).toEqual(["current", "damaged-gen-00000001", "gen-00000002"]);
-    // The group continues from an empty state, and the next start finds no corruption.
-    node.restore();
-    const refs = node.add([body(1)]);
-    node.checkpoint();
-    node.start();
-    expect(node.store.recovered).toMatchObject({ hardState: probation, corruption: undefined });
-    expect(node.machine.refs()).toEqual(refs);
-    // A second corruption replaces the previously quarantined generation.
-    flip(node, `${FOLDER}/gen-00000002/manifest`, 30);
-    node.open();
-    expect(node.names(FOLDER)).toEqual(["current", "damaged-gen-00000002", "gen-00000003"]);
-  });
+  ])(
+    "corrupt state is quarantined and the vote is kept in probation: %s",
+    (_, injectCorruption, reason) => {
+      const node = prepared();
+      injectCorruption(node);
+      node.open();
+      const probation = { ...VOTED, incarnation: 0 };
+      expect(node.store.recovered).toMatchObject({
+        hardState: probation,
+        checkpoint: undefined,
+        base: { index: 0 },
+        last: { index: 0 },
+        corruption: { code: "damaged", message: expect.stringContaining(reason) },
+      });
+      expect(node.names(FOLDER)).toEqual(["current", "damaged-gen-00000001", "gen-00000002"]);
+      // The group continues from an empty state, and the next start finds no corruption.
+      node.restore();
+      const refs = node.add([body(1)]);
+      node.checkpoint();
+      node.start();
+      expect(node.store.recovered).toMatchObject({ hardState: probation, corruption: undefined });
+      expect(node.machine.refs()).toEqual(refs);
+      // A second corruption replaces the previously quarantined generation.
+      flip(node, `${FOLDER}/gen-00000002/manifest`, 30);
+      node.open();
+      expect(node.names(FOLDER)).toEqual(["current", "damaged-gen-00000002", "gen-00000003"]);
+    },
+  );
 
   test("opening reports corruption when the checkpoint of a compacted log is missing", () => {
     const { node } = drained();
@@ -264,8 +267,8 @@ describe("opening a group with corrupt state", () => {
     node.disk.remove(FOLDER, () => undefined);
     node.disk.run();
     node.open();
-    const why = `the Raft log starts after index ${compacted}, but the checkpoint ends at 0`;
-    expect(node.store.recovered.corruption?.message).toContain(why);
+    const reason = `the Raft log starts after index ${compacted}, but the checkpoint ends at 0`;
+    expect(node.store.recovered.corruption?.message).toContain(reason);
   });
 
   test("opening reports corruption when a membership entry changes between two reads", () => {
@@ -282,20 +285,20 @@ describe("opening a group with corrupt state", () => {
   });
 
   test.each([
-    ["fails to write the reset", LOG, "cable out"],
+    ["fails to write the reset", LOG, "I/O error"],
     ["has already failed", "wal/draft", "the WAL rejected the reset of the Raft log"],
   ])(
     "opening fails and the corruption is still reported later if the WAL %s",
-    (_, refused, why) => {
+    (_, faulty, reason) => {
       const node = prepared();
       flip(node, `${FOLDER}/gen-00000001/manifest`, 30);
       // Make the WAL allocate a segment during startup.
       node.disk.remove("wal/0000000002.seg", () => undefined);
       node.disk.run();
       faultAfterWalRecovery(node, (request, path) =>
-        request !== "read" && path === refused ? IO : undefined,
+        request !== "read" && path === faulty ? IO : undefined,
       );
-      const message = expect.stringContaining(why);
+      const message = expect.stringContaining(reason);
       expect(node.open()).toMatchObject({ rejection: { kind: "disk", failure: { message } } });
       node.disk.fault = undefined;
       node.open();
@@ -328,11 +331,11 @@ describe("opening a group with corrupt state", () => {
   });
 
   test("the reset after corruption completes despite a crash at any step", () => {
-    let isOver = false;
-    for (let steps = 0; !isOver; steps += 7) {
+    let isFinished = false;
+    for (let steps = 0; !isFinished; steps += 7) {
       const node = prepared();
       flip(node, `${FOLDER}/gen-00000001/manifest`, 30);
-      isOver = node.open(steps)?.ok === true;
+      isFinished = node.open(steps)?.ok === true;
       node.open();
       const { hardState, last } = node.store.recovered;
       expect([hardState?.incarnation, hardState?.vote, last.index], `${steps} steps`).toEqual([
@@ -342,12 +345,12 @@ describe("opening a group with corrupt state", () => {
   });
 
   test("the reset after corruption completes despite an I/O error in any request", () => {
-    for (let refused = 0, wasRefused = true; wasRefused; refused++) {
+    for (let faulty = 0, didFail = true; didFail; faulty++) {
       const node = prepared();
       flip(node, `${FOLDER}/gen-00000001/manifest`, 30);
-      wasRefused = openWithOneFault(node, refused);
+      didFail = openWithOneFault(node, faulty);
       const { hardState, last } = node.store.recovered;
-      expect([hardState?.incarnation, last.index], `request ${refused}`).toEqual([0, 0]);
+      expect([hardState?.incarnation, last.index], `request ${faulty}`).toEqual([0, 0]);
     }
   });
 
@@ -357,7 +360,7 @@ describe("opening a group with corrupt state", () => {
       flip(node, `${FOLDER}/gen-00000001/manifest`, 30);
       node.disk.fault = (request, path) =>
         request === failing && path.startsWith(FOLDER)
-          ? { code: "io", message: "cable out" }
+          ? { code: "io", message: "I/O error" }
           : undefined;
       expect(node.open()).toMatchObject({ rejection: { kind: "disk", failure: { code: "io" } } });
       node.disk.fault = undefined;
@@ -377,14 +380,14 @@ describe("opening a group with corrupt log entries", () => {
     let peak = 0;
     const repairPeers = (): RepairPeers => ({
       serveFrom: () => undefined,
-      fetch: (ask, done) => {
-        asked.push(ask);
+      fetch: (request, done) => {
+        asked.push(request);
         open += 1;
         peak = Math.max(peak, open);
-        const bytes = data.get(ask.target.entry);
+        const bytes = data.get(request.target.entry);
         node.disk.freeBytes(() => {
           open -= 1;
-          done(isAvailable && bytes !== undefined && ask.isValid(bytes) ? bytes : undefined);
+          done(isAvailable && bytes !== undefined && request.isValid(bytes) ? bytes : undefined);
         });
       },
     });
@@ -401,7 +404,7 @@ describe("opening a group with corrupt log entries", () => {
     node.run(500);
     const segments = node.names("wal").map((name) => `wal/${name}`);
     /** Corrupts byte `inside` of the entry's data. */
-    const harm = (index: number, inside: number): void => {
+    const injectCorruption = (index: number, inside: number): void => {
       for (const path of segments) {
         const at = Buffer.from(node.disk.contents(path)).indexOf(data.get(index) ?? "");
         if (at >= 0) flip(node, path, at + inside);
@@ -410,14 +413,15 @@ describe("opening a group with corrupt log entries", () => {
     const peersAppear = (): void => {
       isAvailable = true;
     };
-    return { node, refs: refs.flat(), harm, asked, most: () => peak, othersCome: peersAppear };
+    return { node, refs: refs.flat(), injectCorruption, asked, most: () => peak, peersAppear };
   }
   const HEAD = 1;
   const BODY = 50;
 
   test("corrupt entries are repaired from peers during startup, eight at a time", () => {
-    const { node, refs, harm, asked, most: peak } = setUp(true);
-    for (let index = 1; index <= 20; index++) harm(index, index % 2 === 0 ? HEAD : BODY);
+    const { node, refs, injectCorruption, asked, most: peak } = setUp(true);
+    for (let index = 1; index <= 20; index++)
+      injectCorruption(index, index % 2 === 0 ? HEAD : BODY);
     node.start();
     expect(node.store.recovered).toMatchObject({ base: { index: 0 }, corruption: undefined });
     expect([asked.length, peak()]).toEqual([20, 8]);
@@ -428,9 +432,9 @@ describe("opening a group with corrupt log entries", () => {
   });
 
   test("unrepairable bodies are listed as lost until a peer with a copy appears", () => {
-    const { node, refs, harm, othersCome: peersAppear } = setUp(false);
-    harm(4, BODY);
-    harm(15, BODY);
+    const { node, refs, injectCorruption, peersAppear } = setUp(false);
+    injectCorruption(4, BODY);
+    injectCorruption(15, BODY);
     node.start();
     expect(node.store.recovered).toMatchObject({ base: { index: 0 }, corruption: undefined });
     const read = node.call<readonly Uint8Array[]>((done) => node.store.readBodies(refs, done));
@@ -444,8 +448,8 @@ describe("opening a group with corrupt log entries", () => {
   });
 
   test("the log starts after unrepairable entries that the checkpoint covers", () => {
-    const { node, harm } = setUp(false);
-    for (const index of [3, 8]) harm(index, HEAD);
+    const { node, injectCorruption } = setUp(false);
+    for (const index of [3, 8]) injectCorruption(index, HEAD);
     node.start();
     expect(node.store.recovered).toMatchObject({
       base: { index: 8, term: 2 },
@@ -456,13 +460,13 @@ describe("opening a group with corrupt log entries", () => {
   });
 
   test("an unrepairable entry above the checkpoint resets the group", () => {
-    const { node, harm, asked } = setUp(false);
-    harm(12, HEAD);
-    harm(14, HEAD);
+    const { node, injectCorruption, asked } = setUp(false);
+    injectCorruption(12, HEAD);
+    injectCorruption(14, HEAD);
     node.open();
     expect(asked.map(({ isRequired }) => isRequired)).toEqual([true, true]);
-    const why = "entry 12 is corrupt, and no other replica has it";
-    expect(node.store.recovered.corruption?.message).toContain(why);
+    const reason = "entry 12 is corrupt, and no other replica has it";
+    expect(node.store.recovered.corruption?.message).toContain(reason);
     expect(node.store.recovered.last.index).toBe(0);
   });
 });

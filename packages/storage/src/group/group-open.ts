@@ -31,9 +31,9 @@ import {
   type StepDone,
   writeWholeFile,
 } from "../io/files.ts";
-import { mendLog } from "../repair/log-repair.ts";
+import { repairLog } from "../repair/log-repair.ts";
 import {
-  damage,
+  corruptionFailure,
   diskFailure,
   type GroupRecovered,
   type StoreDone,
@@ -41,8 +41,8 @@ import {
 } from "../store-types.ts";
 import { LOG_START } from "../wal/group-log.ts";
 import type { LogPoint, RecoveredGroup, TermRun } from "../wal/types.ts";
-import type { GroupPorts } from "./group-deps.ts";
-import { type LogStart, placeFrom } from "./log-tail.ts";
+import type { GroupDeps } from "./group-deps.ts";
+import { type LogStart, locationFrom } from "./log-tail.ts";
 
 /** Everything that a group's store starts with. */
 export interface OpenedGroup extends LoadedGeneration {
@@ -60,31 +60,31 @@ export interface OpenContext {
 
 /** Opens the group. Corruption is reported in the result; only a disk error or a newer format fails the call. */
 export function openGroup(
-  ports: GroupPorts,
+  deps: GroupDeps,
   context: OpenContext,
   done: StoreDone<OpenedGroup>,
 ): void {
-  const folder = groupFolder(ports.group);
-  ports.disk.list(folder, (listed) => {
+  const folder = groupFolder(deps.group);
+  deps.disk.list(folder, (listed) => {
     if (!listed.ok) {
       done({ ok: false, failure: diskFailure(listed.error, folder) });
       return;
     }
     const names = listed.value;
-    readCurrent(ports, names, (current) => {
+    readCurrent(deps, names, (current) => {
       if (!current.ok) {
-        resetAfterCorruption(ports, { context, names, failure: current.failure }, done);
+        resetAfterCorruption(deps, { context, names, failure: current.failure }, done);
         return;
       }
-      const number = Math.max(1, current.value, markerGeneration(ports, context.log));
-      openGeneration(ports, { context, names, number, isCurrent: number === current.value }, done);
+      const number = Math.max(1, current.value, markerGeneration(deps, context.log));
+      openGeneration(deps, { context, names, number, isCurrent: number === current.value }, done);
     });
   });
 }
 
 /** The file that names the current generation. */
-function currentPath(ports: GroupPorts): string {
-  return `${groupFolder(ports.group)}/current`;
+function currentPath(deps: GroupDeps): string {
+  return `${groupFolder(deps.group)}/current`;
 }
 
 /**
@@ -96,18 +96,18 @@ function corruptionMarkerPath(group: GroupId): string {
 }
 
 /** Durably writes the corruption marker, which makes this start or the next one discard the group's state. */
-export function markDamaged(
+export function writeCorruptionMarker(
   disk: Disk,
   mark: {
     readonly group: GroupId;
-    readonly why: StoreFailure;
+    readonly reason: StoreFailure;
     readonly reserve: SpaceReserve;
   },
   done: StepDone,
 ): void {
   const { reserve } = mark;
   const folder = groupFolder(mark.group);
-  const bytes = encodeUtf8(mark.why.message);
+  const bytes = encodeUtf8(mark.reason.message);
   runSteps(
     [
       (next) => makeFolder(disk, folder, next),
@@ -120,57 +120,57 @@ export function markDamaged(
 
 /** Reads the current generation's number, which is 0 if there is none yet. */
 function readCurrent(
-  ports: GroupPorts,
+  deps: GroupDeps,
   names: readonly DirectoryEntry[],
   done: StoreDone<number>,
 ): void {
   if (names.some((entry) => entry.name === "damaged")) {
-    readCorruptionMarker(ports, done);
+    readCorruptionMarker(deps, done);
     return;
   }
-  const path = currentPath(ports);
-  readWholeFile(ports.disk, path, (read) => {
+  const path = currentPath(deps);
+  readWholeFile(deps.disk, path, (read) => {
     if (!read.ok) done(read);
     else if (read.value === undefined) done({ ok: true, value: 0 });
     else {
       const number = new ByteReader(read.value, Math.min(8, read.value.length)).u32();
-      const identity = { kind: "current", group: ports.group, number } as const;
-      const wrong = checkFileHeader(read.value, identity, ports.crc32);
-      if (wrong !== undefined) done({ ok: false, failure: damage(path, wrong) });
+      const identity = { kind: "current", group: deps.group, number } as const;
+      const problem = checkFileHeader(read.value, identity, deps.crc32);
+      if (problem !== undefined) done({ ok: false, failure: corruptionFailure(path, problem) });
       else done({ ok: true, value: number });
     }
   });
 }
 
 /** Reports the corruption that the marker describes. Older versions wrote a marker without a message. */
-function readCorruptionMarker(ports: GroupPorts, done: StoreDone<never>): void {
-  readWholeFile(ports.disk, corruptionMarkerPath(ports.group), (read) => {
+function readCorruptionMarker(deps: GroupDeps, done: StoreDone<never>): void {
+  readWholeFile(deps.disk, corruptionMarkerPath(deps.group), (read) => {
     const bytes = read.ok ? read.value : undefined;
     const text = bytes === undefined || bytes.length < 2 ? undefined : decodeUtf8(bytes);
     const message =
-      text ?? `${groupFolder(ports.group)}: corruption was detected when the node last ran`;
+      text ?? `${groupFolder(deps.group)}: corruption was detected when the node last ran`;
     done({ ok: false, failure: { code: "damaged", message } });
   });
 }
 
 /** Makes `number` the current generation, durably. */
-export function writeCurrent(ports: GroupPorts, number: number, done: StepDone): void {
-  const identity = { kind: "current", group: ports.group, number } as const;
-  const bytes = encodeFileHeader(identity, ports.crc32);
-  const { disk, reserve } = ports;
-  writeWholeFile(disk, { path: currentPath(ports), bytes, reserve }, done);
+export function writeCurrent(deps: GroupDeps, number: number, done: StepDone): void {
+  const identity = { kind: "current", group: deps.group, number } as const;
+  const bytes = encodeFileHeader(identity, deps.crc32);
+  const { disk, reserve } = deps;
+  writeWholeFile(disk, { path: currentPath(deps), bytes, reserve }, done);
 }
 
 /** Returns the generation that the WAL's snapshot marker names, or 0 if there is none. */
-function markerGeneration(ports: GroupPorts, log: RecoveredGroup | undefined): number {
+function markerGeneration(deps: GroupDeps, log: RecoveredGroup | undefined): number {
   const directory = log?.snapshotMarker?.directory;
-  const prefix = `${groupFolder(ports.group)}/`;
+  const prefix = `${groupFolder(deps.group)}/`;
   if (directory === undefined || !directory.startsWith(prefix)) return 0;
   return numberInName("gen", directory.slice(prefix.length)) ?? 0;
 }
 
 function openGeneration(
-  ports: GroupPorts,
+  deps: GroupDeps,
   found: {
     readonly context: OpenContext;
     readonly names: readonly DirectoryEntry[];
@@ -181,7 +181,7 @@ function openGeneration(
 ): void {
   const { context, names, number } = found;
   const fail = (failure: StoreFailure): void => {
-    if (failure.code === "damaged") resetAfterCorruption(ports, { context, names, failure }, done);
+    if (failure.code === "damaged") resetAfterCorruption(deps, { context, names, failure }, done);
     else done({ ok: false, failure });
   };
   if (context.corruption !== undefined) {
@@ -190,25 +190,25 @@ function openGeneration(
   }
   runSteps(
     [
-      (next) => makeFolder(ports.disk, generationFolder(ports.group, number), next),
-      (next) => (found.isCurrent ? next(undefined) : writeCurrent(ports, number, next)),
+      (next) => makeFolder(deps.disk, generationFolder(deps.group, number), next),
+      (next) => (found.isCurrent ? next(undefined) : writeCurrent(deps, number, next)),
     ],
     (failure) => {
       if (failure !== undefined) {
         fail(failure);
         return;
       }
-      loadGeneration(ports, { number, receiving: false }, (loaded) => {
+      loadGeneration(deps, { number, receiving: false }, (loaded) => {
         if (!loaded.ok) {
           fail(loaded.failure);
           return;
         }
-        joinLog(ports, { ...loaded.value, log: context.log }, (joined) => {
+        joinLog(deps, { ...loaded.value, log: context.log }, (joined) => {
           if (!joined.ok) {
             fail(joined.failure);
             return;
           }
-          removeOldGenerations(ports, names, number);
+          removeOldGenerations(deps, names, number);
           done(joined);
         });
       });
@@ -234,29 +234,29 @@ function makeFolder(disk: Disk, folder: string, done: StepDone): void {
 
 /** Checks that the log continues from the checkpoint, adds its entries to the map and repairs corrupt ones. */
 function joinLog(
-  ports: GroupPorts,
+  deps: GroupDeps,
   found: LoadedGeneration & { readonly log: RecoveredGroup | undefined },
   done: StoreDone<OpenedGroup>,
 ): void {
   const { generation, map, source } = found;
   const meta = generation.meta;
-  const log = found.log ?? emptyLog(ports);
+  const log = found.log ?? emptyLog(deps);
   const checkpoint: LogPoint = meta ?? LOG_START;
-  const wrong = gapBetween(checkpoint, log);
-  if (wrong !== undefined) {
-    done({ ok: false, failure: damage(generation.folder, wrong) });
+  const problem = gapBetween(checkpoint, log);
+  if (problem !== undefined) {
+    done({ ok: false, failure: corruptionFailure(generation.folder, problem) });
     return;
   }
   const placed = { map, source, log, stateIndex: checkpoint.index, base: addLogToMap(map, log) };
-  mendLog(ports, placed, (mended) => {
-    if (mended.ok) buildRecoveredState(ports, { ...found, log, baseIndex: mended.value }, done);
-    else done(mended);
+  repairLog(deps, placed, (repaired) => {
+    if (repaired.ok) buildRecoveredState(deps, { ...found, log, baseIndex: repaired.value }, done);
+    else done(repaired);
   });
 }
 
 /** Builds the state that Raft starts from, once the log is readable. */
 function buildRecoveredState(
-  ports: GroupPorts,
+  deps: GroupDeps,
   found: LoadedGeneration & { readonly log: RecoveredGroup; readonly baseIndex: LogIndex },
   done: StoreDone<OpenedGroup>,
 ): void {
@@ -267,13 +267,13 @@ function buildRecoveredState(
   const termRuns = runsAfter(log, baseIndex);
   const start: LogStart = { base, last: log.last, termRuns, hardState: log.hardState };
   const after = meta?.index ?? LOG_START.index;
-  readMembershipEntries({ map, source, log, after }, ports, (read) => {
+  readMembershipEntries({ map, source, log, after }, deps, (read) => {
     if (!read.ok) {
       done(read);
       return;
     }
     const recovered: GroupRecovered = {
-      group: ports.group,
+      group: deps.group,
       hardState: log.hardState,
       checkpoint: meta,
       base,
@@ -298,9 +298,9 @@ function runsAfter(log: RecoveredGroup, base: number): TermRun[] {
   return runs;
 }
 
-function emptyLog(ports: GroupPorts): RecoveredGroup {
+function emptyLog(deps: GroupDeps): RecoveredGroup {
   return {
-    group: ports.group,
+    group: deps.group,
     hardState: undefined,
     snapshotMarker: undefined,
     compacted: LOG_START,
@@ -341,7 +341,7 @@ function addLogToMap(map: EntryMap, log: RecoveredGroup): LogIndex {
       const index = logIndex(run.from + at);
       if (index <= log.compacted.index || index > log.last.index) continue;
       const known = map.locate(index);
-      if (known === undefined) map.setLocation(index, placeFrom(run.placements, at));
+      if (known === undefined) map.setLocation(index, locationFrom(run.placements, at));
       else if (isBodySegment(known.segment) && index > base) base = index;
     }
   }
@@ -356,7 +356,7 @@ function readMembershipEntries(
     readonly log: RecoveredGroup;
     readonly after: LogIndex;
   },
-  ports: GroupPorts,
+  deps: GroupDeps,
   done: StoreDone<readonly Entry[]>,
 ): void {
   const wanted: LogIndex[] = [];
@@ -374,15 +374,15 @@ function readMembershipEntries(
       done({ ok: true, value: entries });
       return;
     }
-    const place = must(parts.map.locate(index), "a log entry has a location");
-    parts.source.read(place, (read) => {
+    const location = must(parts.map.locate(index), "a log entry has a location");
+    parts.source.read(location, (read) => {
       if (!read.ok) {
         done(read);
         return;
       }
-      if (ports.crc32(read.value) !== place.crc) {
+      if (deps.crc32(read.value) !== location.crc) {
         const what = `entry ${index} is corrupt`;
-        done({ ok: false, failure: damage(`WAL segment ${place.segment}`, what) });
+        done({ ok: false, failure: corruptionFailure(`WAL segment ${location.segment}`, what) });
         return;
       }
       const term = must(termIn(parts.log, index), "an entry of the log has a term");
@@ -398,7 +398,7 @@ function readMembershipEntries(
  * crash between any two steps is safe: the next start finds the corruption marker and repeats them.
  */
 function resetAfterCorruption(
-  ports: GroupPorts,
+  deps: GroupDeps,
   found: {
     readonly context: OpenContext;
     readonly names: readonly DirectoryEntry[];
@@ -411,19 +411,19 @@ function resetAfterCorruption(
     done({ ok: false, failure });
     return;
   }
-  const { disk, group, reserve } = ports;
+  const { disk, group, reserve } = deps;
   const numbers = names.map((entry) => numberInName("gen", entry.name) ?? 0);
-  const number = Math.max(0, ...numbers, markerGeneration(ports, context.log)) + 1;
+  const number = Math.max(0, ...numbers, markerGeneration(deps, context.log)) + 1;
   const generation = new Generation({ group, number });
   const hardState = inProbation(context.log?.hardState);
   const start: LogStart = { base: LOG_START, last: LOG_START, termRuns: [], hardState };
   runSteps(
     [
-      (next) => markDamaged(disk, { group, why: failure, reserve }, next),
+      (next) => writeCorruptionMarker(disk, { group, reason: failure, reserve }, next),
       (next) => makeFolder(disk, generation.folder, next),
-      (next) => writeCurrent(ports, number, next),
-      (next) => resetLog(ports, hardState, next),
-      (next) => quarantineGenerations(ports, names, next),
+      (next) => writeCurrent(deps, number, next),
+      (next) => resetLog(deps, hardState, next),
+      (next) => quarantineGenerations(deps, names, next),
       (next) =>
         disk.remove(corruptionMarkerPath(group), (gone) => next(failureOf(gone, "damaged"))),
       (next) => disk.syncDirectory(groupFolder(group), (s) => next(failureOf(s, "groups"))),
@@ -433,7 +433,7 @@ function resetAfterCorruption(
         done({ ok: false, failure: failed });
         return;
       }
-      loadGeneration(ports, { number, receiving: false }, (loaded) => {
+      loadGeneration(deps, { number, receiving: false }, (loaded) => {
         if (!loaded.ok) {
           done(loaded);
           return;
@@ -464,9 +464,9 @@ function inProbation(before: HardState | undefined): HardState {
  * Empties the Raft log and records the probation in the same write. If the WAL has no space for that, startup fails:
  * the WAL would wait for a tick, and nothing calls `tick` before the node is running.
  */
-function resetLog(ports: GroupPorts, hardState: HardState, done: StepDone): void {
+function resetLog(deps: GroupDeps, hardState: HardState, done: StepDone): void {
   const append = { hardState, resetTo: LOG_START, failsWhenFull: true };
-  const admission = ports.wal.append(ports.group, append, (result) =>
+  const admission = deps.wal.append(deps.group, append, (result) =>
     done(result.ok ? undefined : { ...result.failure }),
   );
   if (admission !== "accepted")
@@ -475,11 +475,11 @@ function resetLog(ports: GroupPorts, hardState: HardState, done: StepDone): void
 
 /** Renames the corrupt generations to `damaged-…`, after deleting those from any earlier corruption. */
 function quarantineGenerations(
-  ports: GroupPorts,
+  deps: GroupDeps,
   names: readonly DirectoryEntry[],
   done: StepDone,
 ): void {
-  const { disk, group } = ports;
+  const { disk, group } = deps;
   const folder = groupFolder(group);
   const steps: ((next: StepDone) => void)[] = [];
   for (const { name } of names) {
@@ -500,7 +500,7 @@ function quarantineGenerations(
 
 /** Deletes replaced generations. Of those above the current one, the newest is kept: it may be a partial snapshot. */
 function removeOldGenerations(
-  ports: GroupPorts,
+  deps: GroupDeps,
   names: readonly DirectoryEntry[],
   current: number,
 ): void {
@@ -508,7 +508,7 @@ function removeOldGenerations(
   const newest = Math.max(0, ...numbers);
   for (const number of numbers) {
     if (number === 0 || number === current || (number > current && number === newest)) continue;
-    const path = generationFolder(ports.group, number);
-    ports.disk.remove(path, () => undefined);
+    const path = generationFolder(deps.group, number);
+    deps.disk.remove(path, () => undefined);
   }
 }

@@ -5,7 +5,7 @@ import type { Entry, HardState } from "@kqueuey/raft";
 import { describe, expect, test, vi } from "vitest";
 import { EntryCache } from "../bodies/entry-cache.ts";
 import type { Appended, AppendRequest, StoreFailure, StoreResult } from "../store-types.ts";
-import { Shelf } from "../testing/body-fixture.ts";
+import { BodyFixture } from "../testing/body-fixture.ts";
 import { Placements, type SegmentId } from "../wal/placements.ts";
 import type { WalAdmission, WalAppend, WalAppended, WalDone } from "../wal/types.ts";
 import { type LogStart, LogTail } from "./log-tail.ts";
@@ -16,14 +16,14 @@ const START = { index: logIndex(0), term: term(0) };
 const EMPTY: LogStart = { base: START, last: START, termRuns: [], hardState: undefined };
 const SEGMENT_BYTES = 4_000;
 
-class Scene {
-  readonly shelf = new Shelf(crc32);
+class Harness {
+  readonly fixture = new BodyFixture(crc32);
   readonly cache: EntryCache;
   admission: WalAdmission = "accepted";
   /** Appends that the fake WAL has accepted but not yet written. */
   readonly taken: { readonly request: WalAppend; readonly done: WalDone<WalAppended> }[] = [];
   readonly failures: StoreFailure[] = [];
-  readonly answers: StoreResult<Appended>[] = [];
+  readonly results: StoreResult<Appended>[] = [];
   readonly salvaged: number[] = [];
   saved: Uint8Array | undefined;
   covered = 0;
@@ -33,13 +33,13 @@ class Scene {
   #position = 0;
 
   constructor(cacheBytesMax = 0, start = EMPTY) {
-    const { map, source, group } = this.shelf;
+    const { map, source, group } = this.fixture;
     this.cache = new EntryCache(cacheBytesMax);
     const append = (_: unknown, request: WalAppend, done: WalDone<WalAppended>): WalAdmission => {
       if (this.admission === "accepted") this.taken.push({ request, done });
       return this.admission;
     };
-    const mender = {
+    const repairer = {
       salvage: (index: number, done: (data: Uint8Array | undefined) => void): void => {
         this.salvaged.push(index);
         done(this.saved);
@@ -48,7 +48,7 @@ class Scene {
     const failed = (failure: StoreFailure): number => this.failures.push(failure);
     this.tail = new LogTail(
       {
-        ...{ wal: { append }, group, crc32, map, cache: this.cache, source, mender, failed },
+        ...{ wal: { append }, group, crc32, map, cache: this.cache, source, repairer, failed },
         covered: () => this.covered,
       },
       start,
@@ -57,7 +57,7 @@ class Scene {
 
   append(entries: readonly Entry[], hardState?: HardState): void {
     const request: AppendRequest = { entries, hardState };
-    this.tail.append(request, (answer) => this.answers.push(answer));
+    this.tail.append(request, (result) => this.results.push(result));
   }
 
   /** Completes the oldest accepted append. Each segment holds a few appends. */
@@ -68,7 +68,7 @@ class Scene {
     for (const { data, kind } of next.request.entries ?? []) {
       const segment = (1 + Math.floor(this.#position / SEGMENT_BYTES)) as SegmentId;
       const position = this.#position % SEGMENT_BYTES;
-      this.shelf.write(segment, position, data);
+      this.fixture.write(segment, position, data);
       placements.push({ segment, position, length: data.length, kind, crc: crc32(data) });
       this.#position += data.length + this.gap;
     }
@@ -80,14 +80,14 @@ class Scene {
   }
 
   read(from: number, upTo: number, bytesMax = 1_000_000): Read {
-    const answers: Read[] = [];
-    this.tail.readEntries({ from: logIndex(from), upTo: logIndex(upTo), bytesMax }, (answer) =>
-      answers.push(answer),
+    const results: Read[] = [];
+    this.tail.readEntries({ from: logIndex(from), upTo: logIndex(upTo), bytesMax }, (result) =>
+      results.push(result),
     );
-    this.shelf.disk.run();
-    const [answer] = answers;
-    if (answer === undefined || answers.length > 1) throw new Error("expected exactly one result");
-    return answer;
+    this.fixture.disk.run();
+    const [result] = results;
+    if (result === undefined || results.length > 1) throw new Error("expected exactly one result");
+    return result;
   }
 
   indexes(from: number, upTo: number, bytesMax?: number): number[] {
@@ -122,8 +122,8 @@ function hardState(at: number): HardState {
 describe("LogTail", () => {
   test("the log matches a simple model under random appends, truncations and compaction", () => {
     const random = new Prng(9);
-    const scene = new Scene(5_000);
-    const { tail } = scene;
+    const harness = new Harness(5_000);
+    const { tail } = harness;
     let model = new Map<number, Entry>([[0, entry(0, 0)]]);
     let [base, last, at] = [0, 0, 1];
     for (let step = 0; step < 400; step++) {
@@ -142,8 +142,8 @@ describe("LogTail", () => {
         model = new Map([...model].filter(([index]) => index <= last));
         for (const each of added) model.set(each.index, each);
         last += count;
-        scene.append(added);
-      } else if (draw <= 85) scene.write();
+        harness.append(added);
+      } else if (draw <= 85) harness.write();
       else if (draw <= 90) {
         base = random.between(base, tail.durableIndex);
         tail.advance(logIndex(base));
@@ -155,25 +155,25 @@ describe("LogTail", () => {
       expect(tail.termAt(near)).toBe(known);
       const from = random.between(base + 1, Math.max(base + 1, tail.durableIndex));
       if (from > tail.durableIndex) continue;
-      const read = scene.read(from, last, 700);
+      const read = harness.read(from, last, 700);
       if (!read.ok || read.value === "compacted") throw new Error(JSON.stringify(read));
       expect(read.value.length).toBeGreaterThan(0);
       expect(read.value.map(summary)).toEqual(
         read.value.map((_, i) => summary(model.get(from + i))),
       );
     }
-    scene.writeAll();
+    harness.writeAll();
     expect([tail.durableIndex, tail.waiting]).toEqual([last, 0]);
-    expect(scene.answers.every(({ ok }) => ok)).toBe(true);
+    expect(harness.results.every(({ ok }) => ok)).toBe(true);
   });
 
   test("the entry map is truncated only when an append overwrites entries", () => {
-    const scene = new Scene();
-    const truncated = vi.spyOn(scene.shelf.map, "truncateFrom");
-    scene.append(entries(1, 3));
-    scene.append(entries(4, 5));
+    const harness = new Harness();
+    const truncated = vi.spyOn(harness.fixture.map, "truncateFrom");
+    harness.append(entries(1, 3));
+    harness.append(entries(4, 5));
     expect(truncated).not.toHaveBeenCalled();
-    scene.append(entries(5, 5, 2));
+    harness.append(entries(5, 5, 2));
     expect(truncated.mock.calls).toEqual([[5]]);
   });
 
@@ -186,30 +186,34 @@ describe("LogTail", () => {
         return logIndex(at);
       },
     }));
-    const scene = new Scene(0, { ...EMPTY, last: { index: logIndex(4), term: term(4) }, termRuns });
-    scene.append(entries(5, 9, 5));
-    scene.tail.advance(logIndex(4));
+    const harness = new Harness(0, {
+      ...EMPTY,
+      last: { index: logIndex(4), term: term(4) },
+      termRuns,
+    });
+    harness.append(entries(5, 9, 5));
+    harness.tail.advance(logIndex(4));
     expect(accesses).toBeGreaterThan(0);
     accesses = 0;
-    scene.tail.advance(logIndex(5));
-    expect([scene.tail.termAt(6), accesses]).toEqual([5, 0]);
+    harness.tail.advance(logIndex(5));
+    expect([harness.tail.termAt(6), accesses]).toEqual([5, 0]);
   });
 
   test("the durable index and hard state advance in append order", () => {
-    const scene = new Scene();
-    scene.append(entries(1, 3), hardState(1));
-    scene.append([], hardState(2));
-    scene.append(entries(4, 5, 2));
-    expect([scene.tail.waiting, scene.tail.durableIndex, scene.tail.hardState]).toEqual([
+    const harness = new Harness();
+    harness.append(entries(1, 3), hardState(1));
+    harness.append([], hardState(2));
+    harness.append(entries(4, 5, 2));
+    expect([harness.tail.waiting, harness.tail.durableIndex, harness.tail.hardState]).toEqual([
       3,
       0,
       undefined,
     ]);
-    scene.write();
-    expect([scene.tail.durableIndex, scene.tail.hardState]).toEqual([3, hardState(1)]);
-    scene.writeAll();
-    expect([scene.tail.durableIndex, scene.tail.hardState]).toEqual([5, hardState(2)]);
-    expect(scene.answers.map((answer) => answer.ok && answer.value)).toEqual([
+    harness.write();
+    expect([harness.tail.durableIndex, harness.tail.hardState]).toEqual([3, hardState(1)]);
+    harness.writeAll();
+    expect([harness.tail.durableIndex, harness.tail.hardState]).toEqual([5, hardState(2)]);
+    expect(harness.results.map((result) => result.ok && result.value)).toEqual([
       { index: 3, term: 1 },
       { index: 3, term: 1 },
       { index: 5, term: 2 },
@@ -217,132 +221,132 @@ describe("LogTail", () => {
   });
 
   test("entries truncated while their write is in flight do not count as durable", () => {
-    const scene = new Scene();
-    scene.append(entries(1, 5));
-    scene.append(entries(3, 3, 2));
-    expect(scene.tail.durableIndex).toBe(0);
-    scene.write();
-    expect(scene.tail.durableIndex).toBe(2);
-    expect(scene.shelf.map.locate(3)?.segment).toBe(0);
-    scene.write();
-    expect(scene.tail.durableIndex).toBe(3);
-    scene.append(entries(2, 2, 3));
-    expect([scene.tail.durableIndex, scene.tail.last]).toEqual([1, { index: 2, term: 3 }]);
-    scene.append(entries(1, 1, 4));
-    expect([scene.tail.durableIndex, scene.tail.last]).toEqual([0, { index: 1, term: 4 }]);
+    const harness = new Harness();
+    harness.append(entries(1, 5));
+    harness.append(entries(3, 3, 2));
+    expect(harness.tail.durableIndex).toBe(0);
+    harness.write();
+    expect(harness.tail.durableIndex).toBe(2);
+    expect(harness.fixture.map.locate(3)?.segment).toBe(0);
+    harness.write();
+    expect(harness.tail.durableIndex).toBe(3);
+    harness.append(entries(2, 2, 3));
+    expect([harness.tail.durableIndex, harness.tail.last]).toEqual([1, { index: 2, term: 3 }]);
+    harness.append(entries(1, 1, 4));
+    expect([harness.tail.durableIndex, harness.tail.last]).toEqual([0, { index: 1, term: 4 }]);
   });
 
   test("appends wait while the WAL queue is full and are all written later", () => {
-    const scene = new Scene();
-    scene.append(entries(1, 1));
-    scene.admission = "full";
-    scene.append(entries(2, 2));
-    scene.append(entries(3, 3));
-    expect([scene.taken.length, scene.tail.waiting]).toEqual([1, 3]);
-    scene.tail.flush();
-    scene.admission = "accepted";
+    const harness = new Harness();
+    harness.append(entries(1, 1));
+    harness.admission = "full";
+    harness.append(entries(2, 2));
+    harness.append(entries(3, 3));
+    expect([harness.taken.length, harness.tail.waiting]).toEqual([1, 3]);
+    harness.tail.flush();
+    harness.admission = "accepted";
     // A completed write frees space in the queue.
-    scene.write();
-    expect(scene.taken.length).toBe(2);
-    scene.tail.flush();
-    scene.writeAll();
-    expect([scene.answers.length, scene.tail.durableIndex]).toEqual([3, 3]);
+    harness.write();
+    expect(harness.taken.length).toBe(2);
+    harness.tail.flush();
+    harness.writeAll();
+    expect([harness.results.length, harness.tail.durableIndex]).toEqual([3, 3]);
   });
 
   test("a WAL failure is reported to the store, but a closed WAL is not", () => {
-    const scene = new Scene();
-    scene.admission = "failed";
-    scene.append(entries(1, 1));
-    scene.append(entries(2, 2));
-    expect(scene.failures).toMatchObject([{ code: "io" }, { code: "io" }]);
-    const late = new Scene();
+    const harness = new Harness();
+    harness.admission = "failed";
+    harness.append(entries(1, 1));
+    harness.append(entries(2, 2));
+    expect(harness.failures).toMatchObject([{ code: "io" }, { code: "io" }]);
+    const late = new Harness();
     late.append(entries(1, 1));
     late.append(entries(2, 2));
-    late.taken[0]?.done({ ok: false, failure: { code: "io", message: "cable out" } });
+    late.taken[0]?.done({ ok: false, failure: { code: "io", message: "I/O error" } });
     late.taken[1]?.done({ ok: false, failure: { code: "closed", message: "bye" } });
-    expect(late.answers).toMatchObject([
+    expect(late.results).toMatchObject([
       { failure: { code: "io" } },
       { failure: { code: "closed" } },
     ]);
-    expect(late.failures).toEqual([{ code: "io", message: "cable out" }]);
+    expect(late.failures).toEqual([{ code: "io", message: "I/O error" }]);
     expect(late.tail.waiting).toBe(0);
   });
 
   test("close fails each pending and later append exactly once", () => {
-    const scene = new Scene();
-    scene.append(entries(1, 1));
-    scene.append(entries(2, 2));
-    const [first, second] = scene.taken;
-    scene.tail.close({ code: "closed", message: "bye" });
+    const harness = new Harness();
+    harness.append(entries(1, 1));
+    harness.append(entries(2, 2));
+    const [first, second] = harness.taken;
+    harness.tail.close({ code: "closed", message: "bye" });
     first?.done({ ok: true, value: { placements: new Placements() } });
-    second?.done({ ok: false, failure: { code: "io", message: "cable out" } });
-    expect(scene.answers).toMatchObject([{ ok: false }, { ok: false }]);
-    expect([scene.failures, scene.tail.waiting]).toEqual([[], 0]);
-    scene.append(entries(3, 3));
-    expect(scene.taken.length).toBe(2);
-    expect(scene.answers[2]).toEqual({ ok: false, failure: { code: "closed", message: "bye" } });
+    second?.done({ ok: false, failure: { code: "io", message: "I/O error" } });
+    expect(harness.results).toMatchObject([{ ok: false }, { ok: false }]);
+    expect([harness.failures, harness.tail.waiting]).toEqual([[], 0]);
+    harness.append(entries(3, 3));
+    expect(harness.taken.length).toBe(2);
+    expect(harness.results[2]).toEqual({ ok: false, failure: { code: "closed", message: "bye" } });
     // Committed entries may still be applied until the node stops.
-    expect(scene.tail.last.index).toBe(3);
+    expect(harness.tail.last.index).toBe(3);
   });
 });
 
 describe("LogTail.readEntries", () => {
   /** Creates twenty entries of 100 bytes, of which the last ten are cached. */
-  function filled(): Scene {
-    const scene = new Scene(3_560);
-    for (let index = 1; index <= 20; index++) scene.append([entry(index)]);
-    scene.writeAll();
-    expect(scene.cache.firstIndex).toBe(11);
-    return scene;
+  function filled(): Harness {
+    const harness = new Harness(3_560);
+    for (let index = 1; index <= 20; index++) harness.append([entry(index)]);
+    harness.writeAll();
+    expect(harness.cache.firstIndex).toBe(11);
+    return harness;
   }
 
   test("readEntries returns the requested entries that fit in bytesMax, and at least one", () => {
-    const scene = filled();
-    expect(scene.indexes(12, 14)).toEqual([12, 13, 14]);
-    expect(scene.indexes(18, 99)).toEqual([18, 19, 20]);
-    expect(scene.indexes(12, 20, 300)).toEqual([12, 13, 14]);
-    expect(scene.indexes(12, 20, 0)).toEqual([12]);
-    expect(scene.shelf.reads).toEqual([]);
-    expect(scene.indexes(2, 4)).toEqual([2, 3, 4]);
+    const harness = filled();
+    expect(harness.indexes(12, 14)).toEqual([12, 13, 14]);
+    expect(harness.indexes(18, 99)).toEqual([18, 19, 20]);
+    expect(harness.indexes(12, 20, 300)).toEqual([12, 13, 14]);
+    expect(harness.indexes(12, 20, 0)).toEqual([12]);
+    expect(harness.fixture.reads).toEqual([]);
+    expect(harness.indexes(2, 4)).toEqual([2, 3, 4]);
     // Gaps between entries on disk count towards the limit.
-    expect(scene.indexes(2, 20, 320)).toEqual([2, 3, 4]);
-    expect(scene.indexes(2, 20, 319)).toEqual([2, 3]);
-    expect(scene.indexes(2, 20, 0)).toEqual([2]);
+    expect(harness.indexes(2, 20, 320)).toEqual([2, 3, 4]);
+    expect(harness.indexes(2, 20, 319)).toEqual([2, 3]);
+    expect(harness.indexes(2, 20, 0)).toEqual([2]);
     // A disk read stops at the first cached entry.
-    expect(scene.indexes(8, 20)).toEqual([8, 9, 10]);
-    expect(scene.shelf.reads.length).toBe(5);
-    scene.tail.advance(logIndex(5));
-    expect(scene.read(5, 9)).toEqual({ ok: true, value: "compacted" });
-    expect(scene.indexes(6, 7)).toEqual([6, 7]);
+    expect(harness.indexes(8, 20)).toEqual([8, 9, 10]);
+    expect(harness.fixture.reads.length).toBe(5);
+    harness.tail.advance(logIndex(5));
+    expect(harness.read(5, 9)).toEqual({ ok: true, value: "compacted" });
+    expect(harness.indexes(6, 7)).toEqual([6, 7]);
   });
 
   test("adjacent entries, including an empty one, are read together", () => {
-    const scene = new Scene();
-    scene.gap = 0;
-    scene.append([entry(1), entry(2, 1, 0), entry(3), entry(4)]);
-    scene.writeAll();
-    expect(scene.indexes(1, 4)).toEqual([1, 2, 3, 4]);
+    const harness = new Harness();
+    harness.gap = 0;
+    harness.append([entry(1), entry(2, 1, 0), entry(3), entry(4)]);
+    harness.writeAll();
+    expect(harness.indexes(1, 4)).toEqual([1, 2, 3, 4]);
   });
 
   test("a read stops before a corrupt entry, and the next read repairs that entry", () => {
-    const scene = filled();
-    const { position = 0 } = scene.shelf.map.locate(4) ?? {};
-    scene.shelf.disk.contents("wal/1")[position + 5] = 255;
-    expect(scene.indexes(2, 9)).toEqual([2, 3]);
-    expect(scene.salvaged).toEqual([]);
-    scene.saved = entry(4).data;
-    expect(scene.read(4, 9)).toEqual({ ok: true, value: [entry(4)] });
-    scene.saved = undefined;
-    expect(scene.read(4, 9)).toMatchObject({ ok: false, failure: { code: "damaged" } });
+    const harness = filled();
+    const { position = 0 } = harness.fixture.map.locate(4) ?? {};
+    harness.fixture.disk.contents("wal/1")[position + 5] = 255;
+    expect(harness.indexes(2, 9)).toEqual([2, 3]);
+    expect(harness.salvaged).toEqual([]);
+    harness.saved = entry(4).data;
+    expect(harness.read(4, 9)).toEqual({ ok: true, value: [entry(4)] });
+    harness.saved = undefined;
+    expect(harness.read(4, 9)).toMatchObject({ ok: false, failure: { code: "damaged" } });
     // Once a checkpoint covers the entry, it is reported as compacted.
-    scene.covered = 4;
-    expect(scene.read(4, 9)).toEqual({ ok: true, value: "compacted" });
-    expect(scene.salvaged).toEqual([4, 4, 4]);
+    harness.covered = 4;
+    expect(harness.read(4, 9)).toEqual({ ok: true, value: "compacted" });
+    expect(harness.salvaged).toEqual([4, 4, 4]);
   });
 
   test("readEntries passes an I/O error to the caller", () => {
-    const scene = filled();
-    scene.shelf.disk.fault = () => ({ code: "io", message: "cable out" });
-    expect(scene.read(2, 9)).toMatchObject({ ok: false, failure: { code: "io" } });
+    const harness = filled();
+    harness.fixture.disk.fault = () => ({ code: "io", message: "I/O error" });
+    expect(harness.read(2, 9)).toMatchObject({ ok: false, failure: { code: "io" } });
   });
 });

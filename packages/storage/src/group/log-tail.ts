@@ -13,14 +13,14 @@ import {
 } from "@kqueuey/base";
 import type { Entry, HardState } from "@kqueuey/raft";
 import type { EntryCache } from "../bodies/entry-cache.ts";
-import type { EntryMap, EntryPlace } from "../bodies/entry-map.ts";
+import type { EntryLocation, EntryMap } from "../bodies/entry-map.ts";
 import { IN_MEMORY, isBodySegment } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
-import type { EntryMender } from "../repair/entry-repair.ts";
+import type { EntryRepairer } from "../repair/entry-repair.ts";
 import {
   type Appended,
   type AppendRequest,
-  damage,
+  corruptionFailure,
   type StoreDone,
   type StoreFailure,
 } from "../store-types.ts";
@@ -28,14 +28,14 @@ import { entryKindCode, entryKindOf, type Placements } from "../wal/placements.t
 import type { LogPoint, TermRun, Wal } from "../wal/types.ts";
 
 /** Dependencies of `LogTail`. */
-export interface LogTailPorts {
+export interface LogTailDeps {
   readonly wal: Pick<Wal, "append">;
   readonly group: GroupId;
   readonly crc32: Crc32;
   readonly map: EntryMap;
   readonly cache: EntryCache;
   readonly source: SegmentSource;
-  readonly mender: Pick<EntryMender, "salvage">;
+  readonly repairer: Pick<EntryRepairer, "salvage">;
   /** The index of the latest checkpoint. */
   covered(): number;
   readonly failed: (failure: StoreFailure) => void;
@@ -61,7 +61,7 @@ interface PendingAppend {
 
 /** Appends, truncates and reads the entries of one group's Raft log. */
 export class LogTail {
-  readonly #ports: LogTailPorts;
+  readonly #deps: LogTailDeps;
   #base: LogPoint;
   #last: LogPoint;
   #durable: LogIndex;
@@ -72,8 +72,8 @@ export class LogTail {
   /** Set by `close`: the failure that all later appends receive. */
   #closed: StoreFailure | undefined;
 
-  constructor(ports: LogTailPorts, start: LogStart) {
-    this.#ports = ports;
+  constructor(deps: LogTailDeps, start: LogStart) {
+    this.#deps = deps;
     this.#base = start.base;
     this.#last = start.last;
     this.#durable = start.last.index;
@@ -148,8 +148,8 @@ export class LogTail {
     for (const waiting of this.#waiting) {
       if (waiting.handedOver) continue;
       const { hardState, entries } = waiting.request;
-      const admission = this.#ports.wal.append(
-        this.#ports.group,
+      const admission = this.#deps.wal.append(
+        this.#deps.group,
         { hardState, entries },
         (result) => {
           if (result.ok) this.#appended(waiting, result.value.placements);
@@ -159,7 +159,7 @@ export class LogTail {
       if (admission === "full") return;
       waiting.handedOver = true;
       if (admission === "accepted") continue;
-      this.#ports.failed({ code: "io", message: "cannot append: the WAL has failed or is closed" });
+      this.#deps.failed({ code: "io", message: "cannot append: the WAL has failed or is closed" });
       return;
     }
   }
@@ -168,7 +168,7 @@ export class LogTail {
   advance(index: LogIndex): void {
     const term = must(this.termAt(index), "the new base of the log has a term");
     this.#base = { index, term };
-    this.#ports.map.advanceLog(index);
+    this.#deps.map.advanceLog(index);
     let covered = 0;
     while ((this.#termRuns[covered + 1]?.from ?? Number.MAX_SAFE_INTEGER) <= index + 1)
       covered += 1;
@@ -186,7 +186,7 @@ export class LogTail {
     }
     assert(range.from <= this.#last.index, "entries are read inside the log");
     const upTo = Math.min(range.upTo, this.#last.index);
-    if (this.#ports.cache.get(range.from) !== undefined) {
+    if (this.#deps.cache.get(range.from) !== undefined) {
       done({ ok: true, value: this.#fromMemory(range.from, upTo, range.bytesMax) });
       return;
     }
@@ -202,7 +202,7 @@ export class LogTail {
   }
 
   #truncateFrom(index: LogIndex): void {
-    const { map, cache } = this.#ports;
+    const { map, cache } = this.#deps;
     const before = logIndex(index - 1);
     const term = must(this.termAt(before), "an append continues the log");
     cache.truncateFrom(index);
@@ -221,11 +221,11 @@ export class LogTail {
     if (this.#termRuns.at(-1)?.term !== entry.term) {
       this.#termRuns.push({ from: entry.index, term: entry.term });
     }
-    this.#ports.cache.push(entry);
+    this.#deps.cache.push(entry);
     // A leader may apply an entry that a quorum has before its own write completes, so the map must know it now.
     const kind = entryKindCode(entry.kind);
     const length = entry.data.length;
-    this.#ports.map.setLocation(entry.index, {
+    this.#deps.map.setLocation(entry.index, {
       segment: IN_MEMORY,
       position: 0,
       length,
@@ -244,11 +244,11 @@ export class LogTail {
     for (let at = 0; at < entries.length; at++) {
       const { index } = must(entries[at], "entry");
       if (index > waiting.validUpTo) break;
-      this.#ports.map.setLocation(index, placeFrom(placements, at));
+      this.#deps.map.setLocation(index, locationFrom(placements, at));
       this.#durable = index;
     }
     if (hardState !== undefined) this.#hardState = hardState;
-    this.#ports.cache.evict(this.#durable);
+    this.#deps.cache.evict(this.#durable);
     this.flush();
     waiting.done({ ok: true, value: waiting.appended });
   }
@@ -257,14 +257,14 @@ export class LogTail {
     if (this.#closed !== undefined) return;
     this.#waiting = this.#waiting.filter((other) => other !== waiting);
     waiting.done({ ok: false, failure });
-    if (failure.code !== "closed") this.#ports.failed(failure);
+    if (failure.code !== "closed") this.#deps.failed(failure);
   }
 
   #fromMemory(from: number, upTo: number, bytesMax: number): Entry[] {
     const entries: Entry[] = [];
     let bytes = 0;
     for (let index = from; index <= upTo; index++) {
-      const entry = must(this.#ports.cache.get(index), "the cache has no gaps");
+      const entry = must(this.#deps.cache.get(index), "the cache has no gaps");
       bytes += entry.data.length;
       if (entries.length > 0 && bytes > bytesMax) break;
       entries.push(entry);
@@ -278,18 +278,18 @@ export class LogTail {
     done: StoreDone<readonly Entry[] | "compacted">,
   ): void {
     const { from, upTo, bytesMax } = range;
-    const { map, cache, source, crc32 } = this.#ports;
+    const { map, cache, source, crc32 } = this.#deps;
     const first = must(map.locate(from), "a log entry has a location");
     assert(!isBodySegment(first.segment), "a log entry is in a WAL segment");
-    const found: { index: number; term: Term; place: EntryPlace }[] = [];
+    const found: { index: number; term: Term; location: EntryLocation }[] = [];
     let end = first.position;
     for (let index = from; index <= upTo && cache.get(index) === undefined; index++) {
-      const place = must(map.locate(index), "a log entry has a location");
-      if (place.segment !== first.segment || place.position < end) break;
-      const span = place.position + place.length - first.position;
+      const location = must(map.locate(index), "a log entry has a location");
+      if (location.segment !== first.segment || location.position < end) break;
+      const span = location.position + location.length - first.position;
       if (found.length > 0 && span > bytesMax) break;
-      found.push({ index, term: must(this.termAt(index), "an entry has a term"), place });
-      end = place.position + place.length;
+      found.push({ index, term: must(this.termAt(index), "an entry has a term"), location });
+      end = location.position + location.length;
     }
     const position = first.position;
     source.read({ segment: first.segment, position, length: end - position }, (read) => {
@@ -298,21 +298,21 @@ export class LogTail {
         return;
       }
       const entries: Entry[] = [];
-      for (const { index, term, place } of found) {
-        const at = place.position - position;
-        const data = read.value.subarray(at, at + place.length);
-        const kind = entryKindOf(place.kind);
-        if (kind === undefined || crc32(data) !== place.crc) break;
+      for (const { index, term, location } of found) {
+        const at = location.position - position;
+        const data = read.value.subarray(at, at + location.length);
+        const kind = entryKindOf(location.kind);
+        if (kind === undefined || crc32(data) !== location.crc) break;
         entries.push({ term, index: logIndex(index), kind, data });
       }
-      const damaged = found[0];
-      if (entries.length > 0 || damaged === undefined) done({ ok: true, value: entries });
-      else this.#salvage(damaged, done);
+      const corrupt = found[0];
+      if (entries.length > 0 || corrupt === undefined) done({ ok: true, value: entries });
+      else this.#salvage(corrupt, done);
     });
   }
 
   #salvage(
-    entry: { readonly index: number; readonly term: Term; readonly place: EntryPlace },
+    entry: { readonly index: number; readonly term: Term; readonly location: EntryLocation },
     done: StoreDone<readonly Entry[] | "compacted">,
   ): void {
     if (this.#closed !== undefined) {
@@ -320,27 +320,27 @@ export class LogTail {
       done({ ok: false, failure: this.#closed });
       return;
     }
-    const { term, place } = entry;
+    const { term, location } = entry;
     const index = logIndex(entry.index);
-    const kind = entryKindOf(place.kind);
-    this.#ports.mender.salvage(index, (data) => {
+    const kind = entryKindOf(location.kind);
+    this.#deps.repairer.salvage(index, (data) => {
       if (kind !== undefined && data !== undefined) {
         done({ ok: true, value: [{ term, index, kind, data }] });
         return;
       }
       // A follower that needs the entry is sent a snapshot instead.
-      if (index <= this.#ports.covered()) {
+      if (index <= this.#deps.covered()) {
         done({ ok: true, value: "compacted" });
         return;
       }
-      const what = `entry ${index} at offset ${place.position} is corrupt, and no other replica has it`;
-      done({ ok: false, failure: damage(`WAL segment ${place.segment}`, what) });
+      const what = `entry ${index} at offset ${location.position} is corrupt, and no other replica has it`;
+      done({ ok: false, failure: corruptionFailure(`WAL segment ${location.segment}`, what) });
     });
   }
 }
 
 /** Converts placement number `at` into an entry location. */
-export function placeFrom(placements: Placements, at: number): EntryPlace {
+export function locationFrom(placements: Placements, at: number): EntryLocation {
   return {
     segment: placements.segment(at),
     position: placements.position(at),

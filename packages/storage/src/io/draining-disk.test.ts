@@ -3,14 +3,14 @@ import { must } from "@kqueuey/base";
 import { expect, test, vi } from "vitest";
 import { MemoryDisk } from "../testing/memory-disk.ts";
 import type { Disk, DiskDone, FileHandle } from "./disk.ts";
-import { SettlingDisk } from "./draining-disk.ts";
+import { DrainingDisk } from "./draining-disk.ts";
 
 type Request = (disk: Disk, file: FileHandle, done: DiskDone<unknown>) => void;
 
 /** Creates an idle disk with one open file. */
-function setUp(): { inner: MemoryDisk; disk: SettlingDisk; file: FileHandle } {
+function setUp(): { inner: MemoryDisk; disk: DrainingDisk; file: FileHandle } {
   const inner = new MemoryDisk();
-  const disk = new SettlingDisk(inner);
+  const disk = new DrainingDisk(inner);
   let file: FileHandle | undefined;
   disk.open("a", { mode: "create" }, (opened) => {
     if (opened.ok) file = opened.value;
@@ -26,11 +26,11 @@ function drainStates(request: Request): readonly boolean[] {
   request(disk, file, ({ ok }) => {
     isDone = ok;
   });
-  const settled = vi.fn();
-  disk.settled(settled);
-  const before = settled.mock.calls.length;
+  const drained = vi.fn();
+  disk.drained(drained);
+  const before = drained.mock.calls.length;
   inner.run();
-  return [before === 1, settled.mock.calls.length === 1, isDone];
+  return [before === 1, drained.mock.calls.length === 1, isDone];
 }
 
 test.each<[string, Request]>([
@@ -63,7 +63,7 @@ test("draining waits for requests that completions start, and calls back once", 
   const { inner, disk } = setUp();
   const happened: string[] = [];
   disk.rename("a", "b", () => disk.remove("b", () => happened.push("removed")));
-  disk.settled(() => happened.push("drained"));
+  disk.drained(() => happened.push("drained"));
   inner.run();
   disk.makeDirectory("c", () => happened.push("made"));
   inner.run();

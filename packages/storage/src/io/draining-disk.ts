@@ -5,7 +5,7 @@
 import type { ByteRange, DirectoryEntry, Disk, DiskDone, FileHandle, OpenOptions } from "./disk.ts";
 
 /** Forwards every request to another disk and reports when all modifications have drained. */
-export class SettlingDisk implements Disk {
+export class DrainingDisk implements Disk {
   readonly #disk: Disk;
   /** Modifying requests that are in flight or whose callback is still running. */
   #changes = 0;
@@ -16,7 +16,7 @@ export class SettlingDisk implements Disk {
   }
 
   /** Calls back once no modification is in flight, including those that other completions start. */
-  settled(done: () => void): void {
+  drained(done: () => void): void {
     if (this.#changes === 0) done();
     else this.#waiting.push(done);
   }

@@ -15,16 +15,16 @@ import {
 } from "./file-header.ts";
 import { FileAppender, folderOf, readFileRange, readWholeFile, writeWholeFile } from "./files.ts";
 
-const IO_ERROR = { code: "io", message: "cable out" } as const;
+const IO_ERROR = { code: "io", message: "I/O error" } as const;
 
 /** Runs a request to completion and returns its only result. */
-function resultOf<T>(disk: MemoryDisk, request: (done: (answer: T) => void) => void): T {
-  const answers: T[] = [];
-  request((answer) => answers.push(answer));
+function resultOf<T>(disk: MemoryDisk, request: (done: (response: T) => void) => void): T {
+  const results: T[] = [];
+  request((response) => results.push(response));
   disk.run();
-  const [answer] = answers;
-  expect(answers.length).toBe(1);
-  return answer as T;
+  const [response] = results;
+  expect(results.length).toBe(1);
+  return response as T;
 }
 
 function write(disk: MemoryDisk, path: string, bytes: Uint8Array): StoreFailure | undefined {
@@ -155,7 +155,7 @@ describe("FileAppender", () => {
     const { disk } = recordingDisk();
     let releases = 0;
     const reserve = {
-      giveUp: (done: (freed: boolean) => void): void => {
+      release: (done: (freed: boolean) => void): void => {
         releases += 1;
         disk.spaceBytes += releases === 1 ? 100 : 0;
         disk.freeBytes(() => done(releases === 1));

@@ -1,6 +1,11 @@
 /** File operations built on the `Disk` port: atomic whole-file writes, append-only files and exact-length reads. */
 import { assert, must } from "@kqueuey/base";
-import { damage, diskFailure, type StoreDone, type StoreFailure } from "../store-types.ts";
+import {
+  corruptionFailure,
+  diskFailure,
+  type StoreDone,
+  type StoreFailure,
+} from "../store-types.ts";
 import type { Disk, DiskDone, DiskResult, FileHandle } from "./disk.ts";
 
 /** Completion callback that receives the failure, or undefined on success. */
@@ -128,7 +133,10 @@ export function readExactly(
       done({ ok: false, failure: diskFailure(result.error, range.path) });
     } else if (result.value.length < range.length) {
       const end = range.position + result.value.length;
-      done({ ok: false, failure: damage(range.path, `is truncated: it ends at offset ${end}`) });
+      done({
+        ok: false,
+        failure: corruptionFailure(range.path, `is truncated: it ends at offset ${end}`),
+      });
     } else {
       done({ ok: true, value: result.value });
     }
@@ -145,7 +153,7 @@ export function readFileRange(
     if (!opened.ok) {
       const missing = opened.error.code === "not-found";
       const failure = missing
-        ? damage(range.path, "is missing")
+        ? corruptionFailure(range.path, "is missing")
         : diskFailure(opened.error, range.path);
       done({ ok: false, failure });
       return;
@@ -157,7 +165,7 @@ export function readFileRange(
 }
 
 /** The failure of a request whose file was closed while the request was in flight. */
-export const GIVEN_UP: StoreFailure = { code: "closed", message: "the file was closed" };
+export const FILE_CLOSED: StoreFailure = { code: "closed", message: "the file was closed" };
 
 /** A new append-only file that takes one request at a time. Closing it fails the request in flight with `closed`. */
 export class FileAppender {
@@ -259,6 +267,6 @@ export class FileAppender {
     }
     this.#closing = undefined;
     this.close(closing);
-    done(GIVEN_UP);
+    done(FILE_CLOSED);
   }
 }

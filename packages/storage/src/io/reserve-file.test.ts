@@ -15,12 +15,12 @@ function reserveSize(disk: MemoryDisk): number | undefined {
   return bytes;
 }
 
-function giveUp(disk: MemoryDisk, reserve: ReserveFile): boolean {
-  const answers: boolean[] = [];
-  reserve.release((freed) => answers.push(freed));
+function release(disk: MemoryDisk, reserve: ReserveFile): boolean {
+  const results: boolean[] = [];
+  reserve.release((freed) => results.push(freed));
   disk.run();
-  expect(answers.length).toBe(1);
-  return answers[0] === true;
+  expect(results.length).toBe(1);
+  return results[0] === true;
 }
 
 test("the reserve is created on the first tick, released once, and recreated later", () => {
@@ -32,19 +32,19 @@ test("the reserve is created on the first tick, released once, and recreated lat
   expect([reserveSize(disk), disk.spaceBytes]).toEqual([BYTES, 50]);
   reserve.tick(20_000);
   expect(disk.pending).toBe(0);
-  expect([giveUp(disk, reserve), reserveSize(disk), disk.spaceBytes]).toEqual([
+  expect([release(disk, reserve), reserveSize(disk), disk.spaceBytes]).toEqual([
     true,
     undefined,
     150,
   ]);
-  expect(giveUp(disk, reserve)).toBe(false);
+  expect(release(disk, reserve)).toBe(false);
   reserve.tick(29_999);
   expect(disk.pending).toBe(0);
   // There is not enough space yet, and the failed attempt leaves no file behind.
   disk.spaceBytes = 50;
   reserve.tick(30_000);
   disk.run();
-  expect([reserveSize(disk), disk.spaceBytes, giveUp(disk, reserve)]).toEqual([
+  expect([reserveSize(disk), disk.spaceBytes, release(disk, reserve)]).toEqual([
     undefined,
     50,
     false,
@@ -60,10 +60,10 @@ test("concurrent releases of the reserve all succeed", () => {
   const reserve = new ReserveFile(disk, BYTES);
   reserve.tick(0);
   disk.run();
-  const answers: boolean[] = [];
-  for (let at = 0; at < 2; at++) reserve.release((freed) => answers.push(freed));
+  const results: boolean[] = [];
+  for (let at = 0; at < 2; at++) reserve.release((freed) => results.push(freed));
   disk.run();
-  expect(answers).toEqual([true, true]);
+  expect(results).toEqual([true, true]);
 });
 
 test("a release during creation completes when the creation succeeds or fails", () => {
@@ -73,7 +73,7 @@ test("a release during creation completes when the creation succeeds or fails", 
     const reserve = new ReserveFile(disk, BYTES);
     reserve.tick(0);
     disk.step();
-    expect(giveUp(disk, reserve)).toBe(true);
+    expect(release(disk, reserve)).toBe(true);
     expect([reserveSize(disk), disk.spaceBytes]).toEqual([undefined, space]);
   }
 });
@@ -96,14 +96,14 @@ test("a complete reserve file from the previous process is reused on a full disk
     disk.run();
     expect(isMade).toBe(left !== BYTES);
     expect(reserveSize(disk)).toBe(left === BYTES ? BYTES : undefined);
-    expect(giveUp(disk, reserve)).toBe(left === BYTES);
+    expect(release(disk, reserve)).toBe(left === BYTES);
   }
   // The file can be released before the first tick has checked it.
   const disk = new MemoryDisk();
   new ReserveFile(disk, BYTES).tick(0);
   disk.run();
   const early = new ReserveFile(disk, BYTES);
-  expect(giveUp(disk, early)).toBe(true);
+  expect(release(disk, early)).toBe(true);
   expect(reserveSize(disk)).toBeUndefined();
   early.tick(9_999);
   expect(disk.pending).toBe(0);
@@ -130,14 +130,14 @@ test("releasing a reserve that could not be created frees nothing", () => {
   const reserve = new ReserveFile(disk, BYTES);
   reserve.tick(0);
   disk.run();
-  expect(giveUp(disk, reserve)).toBe(false);
+  expect(release(disk, reserve)).toBe(false);
 });
 
 test("a size of 0 disables the reserve", () => {
   const disk = new MemoryDisk();
   const reserve = new ReserveFile(disk, 0);
   reserve.tick(0);
-  expect([disk.pending, giveUp(disk, reserve)]).toEqual([0, false]);
+  expect([disk.pending, release(disk, reserve)]).toEqual([0, false]);
 });
 
 test("the default limits of a group's store match their documentation", () => {

@@ -28,7 +28,7 @@ export class ReserveFile implements SpaceReserve {
   }
 
   /** The bytes needed to recreate the file while it is absent, and otherwise 0. */
-  get owedBytes(): number {
+  get reserveDeficitBytes(): number {
     return this.#state === "absent" ? this.#bytes : 0;
   }
 

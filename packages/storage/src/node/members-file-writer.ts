@@ -13,7 +13,7 @@ import {
 } from "./members-file.ts";
 
 /** Holds the known membership and persists it when it changes. */
-export class MembersKeeper {
+export class MembersFileWriter {
   readonly #ports: MemberPorts;
   readonly #failed: (failure: StoreFailure) => void;
   #known: KnownMembers | undefined;

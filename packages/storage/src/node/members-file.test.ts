@@ -14,7 +14,7 @@ import {
   sameIds,
   writeMembers,
 } from "./members-file.ts";
-import { MembersKeeper } from "./members-file-writer.ts";
+import { MembersFileWriter } from "./members-file-writer.ts";
 import { type ExpectedIdentity, type IdentityResult, openIdentity } from "./node-meta.ts";
 
 const CLUSTER = new Uint8Array(16).fill(1);
@@ -133,14 +133,14 @@ function open(
   expected: Partial<ExpectedIdentity> = {},
   seed = 1,
 ): IdentityResult {
-  const answers: IdentityResult[] = [];
+  const results: IdentityResult[] = [];
   const ports = { disk, crc32, random: new Prng(seed) };
   const wanted = { clusterId: CLUSTER, nodeId: nodeId(2), members: THREE, ...expected };
-  openIdentity(ports, wanted, (result) => answers.push(result));
+  openIdentity(ports, wanted, (result) => results.push(result));
   disk.run();
-  const [answer] = answers;
-  if (answer === undefined || answers.length > 1) throw new Error("expected exactly one result");
-  return answer;
+  const [response] = results;
+  if (response === undefined || results.length > 1) throw new Error("expected exactly one result");
+  return response;
 }
 
 function failing(
@@ -190,12 +190,12 @@ describe("openIdentity", () => {
     ];
     for (const fault of faults) {
       disk.fault = fault;
-      expect(open(disk)).toMatchObject({ ok: false, refusal: { kind: "disk" } });
+      expect(open(disk)).toMatchObject({ ok: false, rejection: { kind: "disk" } });
     }
     const empty = new MemoryDisk();
     for (const fault of [failing("list", ""), failing("write", "members.tmp")]) {
       empty.fault = fault;
-      expect(open(empty)).toMatchObject({ ok: false, refusal: { kind: "disk" } });
+      expect(open(empty)).toMatchObject({ ok: false, rejection: { kind: "disk" } });
     }
   });
 
@@ -212,7 +212,9 @@ describe("openIdentity", () => {
       true,
     );
     const before = disk.contents("node.meta").slice();
-    expect(open(disk)).toMatchObject({ refusal: { kind: "newer-format", found: 2, supported: 1 } });
+    expect(open(disk)).toMatchObject({
+      rejection: { kind: "newer-format", found: 2, supported: 1 },
+    });
     expect(disk.contents("node.meta")).toEqual(before);
   });
 
@@ -226,7 +228,7 @@ describe("openIdentity", () => {
       for (const path of ["node.meta", "members"]) disk.remove(path, () => undefined);
       disk.makeDirectory(folder, () => undefined);
       disk.run();
-      expect(open(disk)).toMatchObject({ refusal: { kind: "damaged-identity" } });
+      expect(open(disk)).toMatchObject({ rejection: { kind: "damaged-identity" } });
     },
   );
 });
@@ -241,13 +243,13 @@ describe("MembersFileWriter", () => {
       return undefined;
     };
     const ports = { disk, crc32 };
-    const membersFile = new MembersKeeper(ports, { members, isWritten: true }, (failure) =>
+    const membersFile = new MembersFileWriter(ports, { members, isWritten: true }, (failure) =>
       failures.push(failure),
     );
     const onDisk = (): unknown => {
       let read: unknown;
-      readMembers(ports, (answer) => {
-        read = answer.ok && answer.value;
+      readMembers(ports, (response) => {
+        read = response.ok && response.value;
       });
       disk.run();
       return read;
@@ -296,10 +298,10 @@ describe("MembersFileWriter", () => {
   test("readMembers distinguishes a read error from a missing file", () => {
     const disk = new MemoryDisk();
     const read = (): unknown => {
-      const answers: unknown[] = [];
-      readMembers({ disk, crc32 }, (answer) => answers.push(answer));
+      const results: unknown[] = [];
+      readMembers({ disk, crc32 }, (response) => results.push(response));
       disk.run();
-      return answers;
+      return results;
     };
     expect(read()).toEqual([{ ok: true, value: undefined }]);
     writeMembers({ disk, crc32 }, CHANGED, () => undefined);

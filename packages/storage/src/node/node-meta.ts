@@ -137,7 +137,7 @@ export interface ExpectedIdentity {
 /** The result of `openIdentity`. */
 export type IdentityResult =
   | { readonly ok: true; readonly value: Identity }
-  | { readonly ok: false; readonly refusal: OpenRejection };
+  | { readonly ok: false; readonly rejection: OpenRejection };
 
 /** Validates the directory's identity and durably advances its boot number. An empty directory is initialised. */
 export function openIdentity(
@@ -147,25 +147,25 @@ export function openIdentity(
 ): void {
   const { disk, crc32 } = ports;
   const { clusterId, nodeId: id } = expected;
-  const refuse = (refusal: OpenRejection): void => done({ ok: false, refusal });
+  const reject = (rejection: OpenRejection): void => done({ ok: false, rejection });
   readWholeFile(disk, META_PATH, (read) => {
     if (!read.ok) {
-      refuse({ kind: "disk", failure: read.failure });
+      reject({ kind: "disk", failure: read.failure });
       return;
     }
     if (read.value === undefined) {
-      checkEmpty(disk, (refusal) => {
-        if (refusal !== undefined) refuse(refusal);
+      checkEmpty(disk, (rejection) => {
+        if (rejection !== undefined) reject(rejection);
         else reconcileMembers(ports, { expected, meta: emptyMeta(clusterId, id) }, done);
       });
       return;
     }
     const found = decodeNodeMeta(read.value, crc32);
-    if ("kind" in found) refuse(found);
+    if ("kind" in found) reject(found);
     else if (!equalBytes(found.clusterId, expected.clusterId)) {
-      refuse({ kind: "other-cluster", found: found.clusterId, expected: expected.clusterId });
+      reject({ kind: "other-cluster", found: found.clusterId, expected: expected.clusterId });
     } else if (found.nodeId !== expected.nodeId) {
-      refuse({ kind: "other-node", found: found.nodeId, expected: expected.nodeId });
+      reject({ kind: "other-node", found: found.nodeId, expected: expected.nodeId });
     } else reconcileMembers(ports, { expected, meta: found }, done);
   });
 }
@@ -181,7 +181,7 @@ function reconcileMembers(
   done: (result: IdentityResult) => void,
 ): void {
   const { expected, meta } = opening;
-  const refuse = (refusal: OpenRejection): void => done({ ok: false, refusal });
+  const reject = (rejection: OpenRejection): void => done({ ok: false, rejection });
   const { members: configured } = expected;
   if (configured === undefined) {
     recordBoot(ports, { meta, members: undefined, isWritten: false }, done);
@@ -189,12 +189,12 @@ function reconcileMembers(
   }
   readMembers(ports, (read) => {
     if (!read.ok) {
-      refuse({ kind: "disk", failure: read.failure });
+      reject({ kind: "disk", failure: read.failure });
       return;
     }
     const known = read.value;
     if (known !== undefined && "supported" in known) {
-      refuse({ kind: "newer-format", ...known });
+      reject({ kind: "newer-format", ...known });
       return;
     }
     const isBootstrapMembership = known === undefined ? expected.joins !== true : known.index === 0;
@@ -204,7 +204,7 @@ function reconcileMembers(
       meta.used &&
       !sameIds(known.members, configured)
     ) {
-      refuse({ kind: "other-members", found: known.members, expected: configured });
+      reject({ kind: "other-members", found: known.members, expected: configured });
       return;
     }
     const members: KnownMembers = {
@@ -223,7 +223,7 @@ function reconcileMembers(
     writeMembers(ports, members, (failure) => {
       // A full disk must not prevent a start. The write is retried while the node runs.
       const isFull = failure?.code === "no-space";
-      if (failure !== undefined && !isFull) refuse({ kind: "disk", failure });
+      if (failure !== undefined && !isFull) reject({ kind: "disk", failure });
       else recordBoot(ports, { meta, members, isWritten: !isFull }, done);
     });
   });
@@ -253,7 +253,7 @@ function changedMembership(
 }
 
 /** Rejects a directory that contains data but no identity. */
-function checkEmpty(disk: Disk, done: (refusal: OpenRejection | undefined) => void): void {
+function checkEmpty(disk: Disk, done: (rejection: OpenRejection | undefined) => void): void {
   disk.list("", (listed) => {
     if (!listed.ok) {
       done({ kind: "disk", failure: diskFailure(listed.error, "the data directory") });
@@ -286,7 +286,7 @@ function recordBoot(
   const counted = { ...meta, boot };
   writeIdentity(ports, counted, (failure) => {
     if (failure === undefined) done({ ok: true, value: { ...identity, meta: counted } });
-    else done({ ok: false, refusal: { kind: "disk", failure } });
+    else done({ ok: false, rejection: { kind: "disk", failure } });
   });
 }
 

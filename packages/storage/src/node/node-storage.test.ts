@@ -103,14 +103,14 @@ describe("opening a data directory", () => {
     disk.run();
     disk.crash();
     const storage = opened(disk, { groups });
-    const damage = {
+    const corruption = {
       code: "damaged",
       message: "wal: the write-ahead log is missing, but node.meta records that it held data",
     };
-    expect([storage.fresh, storage.corruption]).toEqual([false, damage]);
+    expect([storage.fresh, storage.corruption]).toEqual([false, corruption]);
     for (const id of groups) {
       const { corruption: found, hardState } = storage.group(id).recovered;
-      expect([found, hardState?.incarnation]).toEqual([damage, 0]);
+      expect([found, hardState?.incarnation]).toEqual([corruption, 0]);
     }
     disk.crash();
     expect(opened(disk, { groups }).corruption).toBeUndefined();
@@ -201,10 +201,10 @@ describe("opening a data directory", () => {
     const disk = new MemoryDisk();
     for (const part of ["", "wal", "groups"]) {
       disk.fault = (_, path) =>
-        path.startsWith(part) ? { code: "io", message: "cable out" } : undefined;
+        path.startsWith(part) ? { code: "io", message: "I/O error" } : undefined;
       const result = open(disk);
       expect(result).toMatchObject({ rejection: { kind: "disk" } });
-      expect(JSON.stringify(result)).toContain("cable out");
+      expect(JSON.stringify(result)).toContain("I/O error");
       disk.crash();
     }
   });
@@ -302,7 +302,7 @@ describe("the membership of a directory", () => {
       const node = new ToyNode(crc32, { members: alone });
       node.start();
       node.disk.fault = (_, path) =>
-        path.startsWith("members") ? { code: "io", message: "cable out" } : undefined;
+        path.startsWith("members") ? { code: "io", message: "I/O error" } : undefined;
       node.storage?.updateMembers(three, 9);
       if (isClosed) node.storage?.close(() => undefined);
       node.disk.run();
@@ -350,7 +350,7 @@ describe("an open NodeStorage", () => {
     // There is nothing more to write.
     node.storage?.tick(monotonic(node.nowMs + 1));
     expect(node.disk.pending).toBe(0);
-    node.disk.fault = () => ({ code: "io", message: "cable out" });
+    node.disk.fault = () => ({ code: "io", message: "I/O error" });
     node.storage?.requireFormat(3);
     node.run(100);
     expect(node.failures[0]).toMatchObject({ code: "io" });
@@ -368,7 +368,7 @@ describe("an open NodeStorage", () => {
   });
 
   /** Creates two groups whose shared WAL is corrupt at offset `at`. */
-  function damagedLog(): { node: ToyNode; groups: readonly GroupId[]; at: number } {
+  function corruptLog(): { node: ToyNode; groups: readonly GroupId[]; at: number } {
     const groups = [GROUP, groupId(5)];
     const node = new ToyNode(crc32, { groups });
     node.start();
@@ -382,7 +382,7 @@ describe("an open NodeStorage", () => {
   }
 
   test("a corrupt WAL is quarantined and every group is reset into probation", () => {
-    const { node, groups, at } = damagedLog();
+    const { node, groups, at } = corruptLog();
     node.open();
     const storage = must(node.storage, "the node runs");
     expect(storage.corruption).toMatchObject({ code: "damaged" });
@@ -416,13 +416,13 @@ describe("an open NodeStorage", () => {
   }
 
   test.each([
-    ["corrupt", damagedLog],
+    ["corrupt", corruptLog],
     ["missing", missingLog],
   ])("after a %s WAL, every group ends in probation despite a crash at any step", (_, make) => {
-    let isOver = false;
-    for (let steps = 0; !isOver; steps += 9) {
+    let isFinished = false;
+    for (let steps = 0; !isFinished; steps += 9) {
       const { node, groups } = make();
-      isOver = node.open(steps)?.ok === true;
+      isFinished = node.open(steps)?.ok === true;
       node.open();
       for (const id of groups)
         expect(node.storage?.group(id).recovered, `group ${id}, ${steps} steps`).toMatchObject({
@@ -435,10 +435,10 @@ describe("an open NodeStorage", () => {
   test.each([
     ["write the corruption markers", "write", "groups/00005/damaged.tmp"],
     ["quarantine the WAL", "rename", "wal"],
-  ])("opening a corrupt WAL fails if the disk cannot %s", (_, refused, where) => {
-    const { node } = damagedLog();
+  ])("opening a corrupt WAL fails if the disk cannot %s", (_, failing, where) => {
+    const { node } = corruptLog();
     node.disk.fault = (request, path) =>
-      request === refused && path === where ? { code: "io", message: "cable out" } : undefined;
+      request === failing && path === where ? { code: "io", message: "I/O error" } : undefined;
     expect(node.open()).toMatchObject({ rejection: { kind: "disk", failure: { code: "io" } } });
     node.disk.fault = undefined;
     node.open();
@@ -446,7 +446,7 @@ describe("an open NodeStorage", () => {
   });
 
   test("opening fails if the WAL is still corrupt after the quarantine", () => {
-    const { node } = damagedLog();
+    const { node } = corruptLog();
     const rename = node.disk.rename.bind(node.disk);
     node.disk.rename = (from, to, done) => {
       if (from === "wal") node.disk.syncDirectory("", done);
@@ -508,7 +508,7 @@ describe("an open NodeStorage", () => {
     node.start();
     node.store.append({ hardState: VOTED, entries: [] }, () => undefined);
     node.disk.fault = (request) =>
-      request === "write" ? { code: "io", message: "cable out" } : undefined;
+      request === "write" ? { code: "io", message: "I/O error" } : undefined;
     const closed = node.call((done) => must(node.storage, "the node runs").close(done));
     expect(closed).toMatchObject({ ok: false, failure: { code: "io" } });
   });
@@ -545,14 +545,14 @@ describe("an open NodeStorage", () => {
   test("an append during close fails with closed and is not reported as a store failure", () => {
     const node = new ToyNode(crc32);
     node.start();
-    const answers: unknown[] = [];
+    const results: unknown[] = [];
     const { store } = node;
     store.append({ hardState: VOTED, entries: [] }, () => undefined);
-    node.storage?.close((closed) => answers.push(closed));
-    store.append({ hardState: VOTED, entries: [] }, (appended) => answers.push(appended));
+    node.storage?.close((closed) => results.push(closed));
+    store.append({ hardState: VOTED, entries: [] }, (appended) => results.push(appended));
     node.disk.run();
     const closed = { ok: false, failure: { code: "closed" } };
-    expect(answers).toMatchObject([closed, { ok: true }]);
+    expect(results).toMatchObject([closed, { ok: true }]);
     expect(node.failures).toEqual([]);
     expect(node.open()?.ok).toBe(true);
     expect(node.store.recovered.hardState).toEqual(VOTED);
@@ -567,7 +567,7 @@ describe("an open NodeStorage", () => {
       // The idle WAL writes a confirming empty group shortly afterwards.
       node.disk.fault = (request, path) =>
         request === "write" && path.startsWith("wal")
-          ? { code: "io", message: "cable out" }
+          ? { code: "io", message: "I/O error" }
           : undefined;
       node.run(500);
       expect(node.failures.length).toBe(isClosed ? 0 : 1);

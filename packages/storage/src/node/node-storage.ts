@@ -5,20 +5,20 @@
 import { type GroupId, type MonotonicMs, must, type NodeId } from "@kqueuey/base";
 import {
   DEFAULT_LIMITS,
-  type GroupPorts,
+  type GroupDeps,
   type GroupStoreLimits,
   Pacer,
 } from "../group/group-deps.ts";
 import { GroupEngine } from "../group/group-engine.ts";
-import { markDamaged, openGroup } from "../group/group-open.ts";
+import { openGroup, writeCorruptionMarker } from "../group/group-open.ts";
 import type { GroupStore } from "../group/group-store.ts";
-import { SettlingDisk } from "../io/draining-disk.ts";
+import { DrainingDisk } from "../io/draining-disk.ts";
 import { runSteps, type StepDone } from "../io/files.ts";
 import { ReserveFile } from "../io/reserve-file.ts";
 import type { RepairPeers } from "../repair/repair-peers.ts";
 import {
   type BodyFraming,
-  damage,
+  corruptionFailure,
   newerFailure,
   type StoragePorts,
   type StoreDone,
@@ -28,7 +28,7 @@ import { LOG_START } from "../wal/group-log.ts";
 import { openWal, quarantineWal } from "../wal/open.ts";
 import type { RecoveredGroup, Wal, WalConfig, WalFailure, WalStats } from "../wal/types.ts";
 import type { KnownMembers, MemberAddress } from "./members-file.ts";
-import { MembersKeeper } from "./members-file-writer.ts";
+import { MembersFileWriter } from "./members-file-writer.ts";
 import {
   type Identity,
   type NodeMeta,
@@ -107,7 +107,7 @@ export interface NodeStorage {
 /** State that is passed between the steps of opening. */
 interface Opening {
   readonly config: NodeStorageConfig;
-  readonly ports: StoragePorts & { readonly disk: SettlingDisk };
+  readonly ports: StoragePorts & { readonly disk: DrainingDisk };
   readonly limits: GroupStoreLimits;
   readonly reserve: ReserveFile;
   readonly identity: Identity;
@@ -138,7 +138,7 @@ export function openNodeStorage(
   hostPorts: StoragePorts,
   done: (result: OpenNodeResult) => void,
 ): void {
-  const ports = { ...hostPorts, disk: new SettlingDisk(hostPorts.disk) };
+  const ports = { ...hostPorts, disk: new DrainingDisk(hostPorts.disk) };
   const limits = { ...DEFAULT_LIMITS, ...config.limits };
   const reserve = new ReserveFile(ports.disk, limits.reserveBytes);
   openIdentity({ ...ports, reserve }, config, (identity) => {
@@ -152,7 +152,7 @@ export function openNodeStorage(
   });
 }
 
-function refuse(opening: Opening, failure: StoreFailure): void {
+function reject(opening: Opening, failure: StoreFailure): void {
   const { newer } = failure;
   const rejection: OpenRejection =
     newer === undefined ? { kind: "disk", failure } : { kind: "newer-format", ...newer };
@@ -162,7 +162,7 @@ function refuse(opening: Opening, failure: StoreFailure): void {
 /** Opens the WAL. A corrupt WAL is quarantined, at most once, and a new one is created. */
 function openLog(
   opening: Opening,
-  before: Pick<OpenedLog, "damage" | "groups"> | undefined,
+  before: Pick<OpenedLog, "corruption" | "groups"> | undefined,
   done: (log: OpenedLog) => void,
 ): void {
   const { config } = opening;
@@ -171,7 +171,7 @@ function openLog(
   const listener: WalFailureListener = { onFailure: undefined };
   const ports = {
     ...opening.ports,
-    owedBytes: () => opening.reserve.owedBytes,
+    reserveDeficitBytes: () => opening.reserve.reserveDeficitBytes,
     failed: (failure: WalFailure): void => listener.onFailure?.({ ...failure }),
   };
   openWal(ports, walConfig, (result) => {
@@ -179,31 +179,34 @@ function openLog(
       const { wal, recovered } = result;
       const missing = recovered.fresh && meta.used && before === undefined;
       const lost = missing
-        ? damage("wal", "the write-ahead log is missing, but node.meta records that it held data")
+        ? corruptionFailure(
+            "wal",
+            "the write-ahead log is missing, but node.meta records that it held data",
+          )
         : before?.corruption;
       const groups = before === undefined ? recovered.groups : hardStatesOf(before.groups);
-      const log = { wal, watch: listener, fresh: recovered.fresh, groups, damage: lost };
+      const log = { wal, listener, fresh: recovered.fresh, groups, corruption: lost };
       if (lost === undefined || !missing) done(log);
       else
-        markAllGroupsCorrupt(opening, { why: lost, groups: idsOf(config, groups) }, () =>
+        markAllGroupsCorrupt(opening, { reason: lost, groups: idsOf(config, groups) }, () =>
           done(log),
         );
     } else if (result.kind === "newer-format") {
-      refuse(opening, newerFailure(result.newer));
+      reject(opening, newerFailure(result.newer));
     } else if (result.kind === "failed") {
-      refuse(opening, { ...result.failure });
+      reject(opening, { ...result.failure });
     } else if (before !== undefined) {
-      refuse(opening, {
+      reject(opening, {
         code: "io",
         message: "the new WAL that replaced a corrupt one is also corrupt",
       });
     } else {
       const { segment, position, message } = result.corruption;
-      const failure = damage(`WAL segment ${segment} at offset ${position}`, message);
+      const failure = corruptionFailure(`WAL segment ${segment} at offset ${position}`, message);
       const { groups } = result.recovered;
-      markAllGroupsCorrupt(opening, { why: failure, groups: idsOf(config, groups) }, () =>
+      markAllGroupsCorrupt(opening, { reason: failure, groups: idsOf(config, groups) }, () =>
         quarantineWal(opening.ports, walConfig, (moved) => {
-          if (!moved.ok) refuse(opening, { ...moved.failure });
+          if (!moved.ok) reject(opening, { ...moved.failure });
           else openLog(opening, { corruption: failure, groups }, done);
         }),
       );
@@ -216,18 +219,22 @@ function openLog(
  */
 function markAllGroupsCorrupt(
   opening: Opening,
-  mark: { readonly why: StoreFailure; readonly groups: readonly GroupId[] },
+  mark: { readonly reason: StoreFailure; readonly groups: readonly GroupId[] },
   done: () => void,
 ): void {
-  const { why, groups } = mark;
+  const { reason, groups } = mark;
   const steps = groups.map(
     (group) =>
       (next: StepDone): void =>
-        markDamaged(opening.ports.disk, { group, why, reserve: opening.reserve }, next),
+        writeCorruptionMarker(
+          opening.ports.disk,
+          { group, reason, reserve: opening.reserve },
+          next,
+        ),
   );
   runSteps(steps, (failure) => {
     if (failure === undefined) done();
-    else refuse(opening, failure);
+    else reject(opening, failure);
   });
 }
 
@@ -274,7 +281,7 @@ function openGroups(opening: Opening, log: OpenedLog): void {
       opening.done({ ok: true, storage });
       return;
     }
-    const groupPorts: GroupPorts = {
+    const groupDeps: GroupDeps = {
       disk,
       crc32,
       digest,
@@ -287,13 +294,13 @@ function openGroups(opening: Opening, log: OpenedLog): void {
       copies: config.repairPeers?.(group),
       failed,
     };
-    const context = { log: log.groups.get(group), damage: log.corruption };
-    openGroup(groupPorts, context, (opened) => {
+    const context = { log: log.groups.get(group), corruption: log.corruption };
+    openGroup(groupDeps, context, (opened) => {
       if (!opened.ok) {
-        refuse(opening, opened.failure);
+        reject(opening, opened.failure);
         return;
       }
-      engines.set(group, new GroupEngine(groupPorts, opened.value));
+      engines.set(group, new GroupEngine(groupDeps, opened.value));
       next(at + 1);
     });
   };
@@ -311,7 +318,7 @@ class OpenStorage implements NodeStorage {
   readonly #pacer: Pacer;
   readonly #reclaimer: Reclaimer;
   readonly #failed: (failure: StoreFailure) => void;
-  readonly #members: MembersKeeper;
+  readonly #members: MembersFileWriter;
   readonly #lifecycle: Lifecycle;
   #meta: NodeMeta;
   #format: number;
@@ -329,7 +336,7 @@ class OpenStorage implements NodeStorage {
   ) {
     const { meta } = opening.identity;
     const { log, engines, failed } = parts;
-    this.#members = new MembersKeeper(opening.ports, opening.identity, failed);
+    this.#members = new MembersFileWriter(opening.ports, opening.identity, failed);
     this.fresh = !meta.used && log.fresh && log.corruption === undefined;
     this.boot = meta.boot;
     this.corruption = log.corruption;
@@ -396,7 +403,7 @@ class OpenStorage implements NodeStorage {
     this.#lifecycle.isClosed = true;
     this.#wal.close((result) => {
       for (const engine of this.#engines.values()) engine.stop();
-      this.#ports.disk.settled(() => {
+      this.#ports.disk.drained(() => {
         if (result.ok) done({ ok: true, value: undefined });
         else done({ ok: false, failure: { ...result.failure } });
       });

@@ -27,7 +27,7 @@ interface Observation {
   readonly liveBytes: number;
   readonly atMs: number;
   /** True if the live bytes barely shrank since the previous observation. */
-  readonly lasts: boolean;
+  readonly isStable: boolean;
 }
 
 /** Periodically frees or compacts the WAL segments that checkpoints cover. */
@@ -36,7 +36,7 @@ export class Reclaimer {
   readonly #groups: ReadonlyMap<GroupId, SegmentUser>;
   readonly #observationMs: number;
   readonly #sparse = new Map<SegmentId, Observation>();
-  #nextLookMs = 0;
+  #nextCheckMs = 0;
 
   /** `observationMs` is how long a sparse segment is observed before it is compacted. */
   constructor(wal: Segments, groups: ReadonlyMap<GroupId, SegmentUser>, observationMs: number) {
@@ -46,8 +46,8 @@ export class Reclaimer {
   }
 
   tick(nowMs: number): void {
-    if (nowMs < this.#nextLookMs) return;
-    this.#nextLookMs = nowMs + CHECK_INTERVAL_MS;
+    if (nowMs < this.#nextCheckMs) return;
+    this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
     const covered = new Set(this.#wal.coveredSegments());
     if (covered.size === 0) return;
     const segments = this.#wal.segments().filter((segment) => covered.has(segment.id));
@@ -94,12 +94,12 @@ export class Reclaimer {
   #isStable(segment: SegmentInfo, liveBytes: number, nowMs: number): boolean {
     if (this.#observationMs === 0 || this.#wal.isFull) return true;
     const seen = this.#sparse.get(segment.id);
-    if (seen !== undefined && (seen.lasts || nowMs - seen.atMs < this.#observationMs))
-      return seen.lasts;
+    if (seen !== undefined && (seen.isStable || nowMs - seen.atMs < this.#observationMs))
+      return seen.isStable;
     const lost = (seen?.liveBytes ?? Number.POSITIVE_INFINITY) - liveBytes;
-    const lasts = lost <= segment.dataBytes * STABLE_FRACTION;
-    this.#sparse.set(segment.id, { liveBytes, atMs: nowMs, lasts });
-    return lasts;
+    const isStable = lost <= segment.dataBytes * STABLE_FRACTION;
+    this.#sparse.set(segment.id, { liveBytes, atMs: nowMs, isStable });
+    return isStable;
   }
 
   #reclaim(segment: SegmentId): void {

@@ -5,9 +5,9 @@
  * that is down may have them.
  */
 import { type LogIndex, logIndex } from "@kqueuey/base";
-import { soundRecords } from "../bodies/corruption-locator.ts";
-import type { EntryPlace } from "../bodies/entry-map.ts";
-import { findRecord, type PlaceRead } from "../bodies/record-finder.ts";
+import { intactRecords } from "../bodies/corruption-locator.ts";
+import type { EntryLocation } from "../bodies/entry-map.ts";
+import { findRecord, type VerifiedRead } from "../bodies/record-finder.ts";
 import {
   IN_MEMORY,
   isBodySegment,
@@ -15,9 +15,13 @@ import {
   segmentNumber,
 } from "../bodies/segment-ledger.ts";
 import type { BodyRef, LiveBodies, StoreFailure } from "../store-types.ts";
-import { EntryMender, type EntryMenderPorts } from "./entry-repair.ts";
-import { readPlace } from "./repair-source.ts";
-import { BodyWriter, type BodyWriterPorts, type PlacedRecord } from "./repaired-body-writer.ts";
+import { EntryRepairer, type EntryRepairerDeps } from "./entry-repair.ts";
+import { readVerified } from "./repair-source.ts";
+import {
+  type OffsetRecord,
+  RepairedBodyWriter,
+  type RepairedBodyWriterDeps,
+} from "./repaired-body-writer.ts";
 
 /** Backoff between attempts to fetch a lost body. It starts at this delay and doubles up to a minute. */
 const RETRY_MS = 5_000;
@@ -29,7 +33,7 @@ const WRITE_INTERVAL_MS = 5_000;
 const CONCURRENT_RETRIES_MAX = 4;
 
 /** Dependencies of `BodyRepairer`. */
-export interface BodyMenderPorts extends EntryMenderPorts, BodyWriterPorts {
+export interface BodyRepairerDeps extends EntryRepairerDeps, RepairedBodyWriterDeps {
   /** The live bodies, or undefined until the state machine has been restored. */
   live(): LiveBodies | undefined;
   /** Offsets of the entry's bodies that in-flight reads are still waiting for. */
@@ -45,37 +49,37 @@ export interface BodyMenderPorts extends EntryMenderPorts, BodyWriterPorts {
 /** The records of one entry that no peer had, and when to retry. */
 interface LostRecords {
   readonly offsets: ReadonlySet<number>;
-  readonly againAtMs: number;
-  readonly restMs: number;
+  readonly retryAtMs: number;
+  readonly backoffMs: number;
 }
 
 /** The available data of an entry: the bytes read from disk, the records held in memory, and the records to write. */
 interface CollectedRecords {
-  readonly place: EntryPlace;
-  readonly read: PlaceRead | undefined;
-  readonly held: readonly PlacedRecord[];
-  readonly records: readonly PlacedRecord[];
+  readonly location: EntryLocation;
+  readonly read: VerifiedRead | undefined;
+  readonly held: readonly OffsetRecord[];
+  readonly records: readonly OffsetRecord[];
 }
 
 /** Repairs the corrupt bodies of one group from its peers, and tracks those that are lost. */
-export class BodyMender {
-  readonly entries: EntryMender;
-  readonly #ports: BodyMenderPorts;
-  readonly #writer: BodyWriter;
+export class BodyRepairer {
+  readonly entries: EntryRepairer;
+  readonly #deps: BodyRepairerDeps;
+  readonly #writer: RepairedBodyWriter;
   /** Completion callbacks, for each entry that is being repaired. */
   readonly #waiting = new Map<LogIndex, (() => void)[]>();
   readonly #lost = new Map<LogIndex, LostRecords>();
   /** Repaired records held in memory, because their entry is still in the log or the disk was full. */
-  readonly #held = new Map<LogIndex, readonly PlacedRecord[]>();
+  readonly #held = new Map<LogIndex, readonly OffsetRecord[]>();
   #nowMs = 0;
-  #nextLookMs = 0;
+  #nextCheckMs = 0;
   #nextWriteMs = 0;
   #stopped = false;
 
-  constructor(ports: BodyMenderPorts) {
-    this.#ports = ports;
-    this.entries = new EntryMender(ports);
-    this.#writer = new BodyWriter(ports);
+  constructor(deps: BodyRepairerDeps) {
+    this.#deps = deps;
+    this.entries = new EntryRepairer(deps);
+    this.#writer = new RepairedBodyWriter(deps);
   }
 
   /** The body segment that is being written, which must not be removed. */
@@ -85,16 +89,16 @@ export class BodyMender {
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    if (nowMs < this.#nextLookMs) return;
-    this.#nextLookMs = nowMs + CHECK_INTERVAL_MS;
+    if (nowMs < this.#nextCheckMs) return;
+    this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
     this.#forgetRemovedEntries();
     const { writing } = this;
-    const isUsed = writing !== undefined && this.#ports.map.ledger.bodyEntries(writing) > 0;
-    if (!isUsed) this.#writer.leave();
+    const isUsed = writing !== undefined && this.#deps.map.ledger.bodyEntries(writing) > 0;
+    if (!isUsed) this.#writer.closeIfIdle();
     this.#flushHeld();
-    for (const [index, { againAtMs }] of this.#lost) {
+    for (const [index, { retryAtMs }] of this.#lost) {
       if (this.#waiting.size >= CONCURRENT_RETRIES_MAX) return;
-      if (nowMs >= againAtMs && !this.#waiting.has(index)) this.#begin(index, []);
+      if (nowMs >= retryAtMs && !this.#waiting.has(index)) this.#begin(index, []);
     }
   }
 
@@ -116,7 +120,7 @@ export class BodyMender {
    * Repairs as many of the entry's live bodies as possible. Completes immediately if all bodies at `offsets` are
    * already known to be lost or, without offsets, if any body of the entry is.
    */
-  mend(index: LogIndex, done: () => void, offsets: readonly number[] = []): void {
+  repair(index: LogIndex, done: () => void, offsets: readonly number[] = []): void {
     const waiting = this.#waiting.get(index);
     const lost = this.#lost.get(index)?.offsets;
     // Callers do not wait again for bodies known to be lost, which are retried in the background. Newly found
@@ -134,14 +138,14 @@ export class BodyMender {
   }
 
   /** Whether the entry's corruption is confined to record contents, so that its other records can be served. */
-  isPartlyDamaged(index: LogIndex, done: (isPartial: boolean) => void): void {
-    const place = this.#ports.map.locate(index);
-    if (place === undefined || place.segment === IN_MEMORY) done(false);
-    else readPlace(this.#ports, place, (read) => done(read?.damaged !== undefined));
+  isPartlyCorrupt(index: LogIndex, done: (isPartial: boolean) => void): void {
+    const location = this.#deps.map.locate(index);
+    if (location === undefined || location.segment === IN_MEMORY) done(false);
+    else readVerified(this.#deps, location, (read) => done(read?.corrupt !== undefined));
   }
 
   /** Returns a repaired record that is held in memory because it could not be written to its final location yet. */
-  kept(ref: BodyRef): Uint8Array | undefined {
+  heldRecord(ref: BodyRef): Uint8Array | undefined {
     return this.#held.get(ref.entry)?.find(({ offset }) => offset === ref.offset)?.bytes;
   }
 
@@ -155,7 +159,7 @@ export class BodyMender {
       else offsets.add(offset);
     };
     for (const range of rangesOf(this.#lost.keys())) {
-      this.#ports.live()?.visitLiveBodies(range, visit);
+      this.#deps.live()?.visitLiveBodies(range, visit);
     }
     const refs: BodyRef[] = [];
     for (const entry of this.#lost.keys()) {
@@ -172,7 +176,7 @@ export class BodyMender {
     this.#nextWriteMs = this.#nowMs + WRITE_INTERVAL_MS;
     for (const index of this.#held.keys()) {
       if (this.#waiting.size >= CONCURRENT_RETRIES_MAX) return;
-      const isDue = index <= this.#ports.map.logBase && !this.#waiting.has(index);
+      const isDue = index <= this.#deps.map.logBase && !this.#waiting.has(index);
       if (isDue) this.#begin(index, []);
     }
   }
@@ -181,35 +185,35 @@ export class BodyMender {
   #forgetRemovedEntries(): void {
     for (const entries of [this.#lost, this.#held]) {
       for (const index of entries.keys()) {
-        if (this.#ports.map.locate(index) === undefined) entries.delete(index);
+        if (this.#deps.map.locate(index) === undefined) entries.delete(index);
       }
     }
   }
 
   #begin(index: LogIndex, waiting: (() => void)[]): void {
     this.#waiting.set(index, waiting);
-    const place = this.#ports.map.locate(index);
-    if (place === undefined || place.segment === IN_MEMORY) {
+    const location = this.#deps.map.locate(index);
+    if (location === undefined || location.segment === IN_MEMORY) {
       this.#finish(index);
       return;
     }
-    readPlace(this.#ports, place, (read) => {
+    readVerified(this.#deps, location, (read) => {
       if (this.#stopped) return;
-      if (read?.isWhole === true || isBodySegment(place.segment)) {
-        this.#collect(index, place, read);
+      if (read?.isIntact === true || isBodySegment(location.segment)) {
+        this.#collect(index, location, read);
         return;
       }
-      this.entries.fetch({ index, place, isVital: false }, (data) => {
+      this.entries.fetch({ index, location, isRequired: false }, (data) => {
         if (this.#stopped) return;
-        if (data === undefined) this.#collect(index, place, read);
-        else if (this.#ports.map.locate(index)?.segment !== place.segment) {
+        if (data === undefined) this.#collect(index, location, read);
+        else if (this.#deps.map.locate(index)?.segment !== location.segment) {
           // Compaction moved the entry meanwhile, without its corrupt records, so the fetched data was not stored.
           this.#begin(index, this.#waiting.get(index) ?? []);
         } else {
           this.#lost.delete(index);
           this.#held.delete(index);
           // A previously reassembled copy may lack some of the records.
-          this.#ports.map.former.forget(index);
+          this.#deps.map.previous.forget(index);
           this.#finish(index);
         }
       });
@@ -220,22 +224,22 @@ export class BodyMender {
    * Reassembles the entry's records from the intact local ones and those that peers can supply. Dead bodies are not
    * fetched, unless a read is waiting for them: that read will continue at the entry's new location.
    */
-  #collect(index: LogIndex, place: EntryPlace, read: PlaceRead | undefined): void {
-    const records: PlacedRecord[] = [];
+  #collect(index: LogIndex, location: EntryLocation, read: VerifiedRead | undefined): void {
+    const records: OffsetRecord[] = [];
     const missing: number[] = [];
-    const wanted = new Set([...this.#liveOffsets(index), ...this.#ports.wantedOf(index)]);
+    const wanted = new Set([...this.#liveOffsets(index), ...this.#deps.wantedOf(index)]);
     for (const offset of wanted) {
       const ref = { entry: index, offset };
       const local =
-        read === undefined ? undefined : findRecord(this.#ports, { ref, place }, () => read);
-      const bytes = local?.kind === "record" ? local.record : this.kept(ref);
+        read === undefined ? undefined : findRecord(this.#deps, { ref, location }, () => read);
+      const bytes = local?.kind === "record" ? local.record : this.heldRecord(ref);
       if (bytes === undefined) missing.push(offset);
       else records.push({ offset, bytes });
     }
     const localCount = records.length;
     const held = this.#held.get(index) ?? [];
     const isInMemory = records.some(({ offset, bytes }) => {
-      return bytes === this.kept({ entry: index, offset });
+      return bytes === this.heldRecord({ entry: index, offset });
     });
     // Nothing depends on the held records any more: compaction copied them along with the entry.
     if (missing.length === 0 && !isInMemory) this.#held.delete(index);
@@ -244,7 +248,7 @@ export class BodyMender {
       const offset = missing[at];
       if (this.#stopped) return;
       if (offset !== undefined) {
-        this.#fetchRecord(index, { place, offset }, (bytes) => {
+        this.#fetchRecord(index, { location, offset }, (bytes) => {
           if (bytes === undefined) lost.add(offset);
           else records.push({ offset, bytes });
           next(at + 1);
@@ -256,11 +260,11 @@ export class BodyMender {
       records.sort((a, b) => a.offset - b.offset);
       // Live records are moved away from corrupt neighbours, even dead ones, because a snapshot needs intact blocks.
       const mustRelocate =
-        read?.isWhole !== true && records.length > 0 && index <= this.#ports.map.logBase;
-      const collected = { place, read, held, records };
+        read?.isIntact !== true && records.length > 0 && index <= this.#deps.map.logBase;
+      const collected = { location, read, held, records };
       const isWanted = isInMemory && (this.#waiting.get(index) ?? []).length > 0;
       if (records.length > localCount || mustRelocate) this.#store(index, collected);
-      else if (isWanted && !this.#ports.map.former.has(index))
+      else if (isWanted && !this.#deps.map.previous.has(index))
         this.#writeTemporaryCopy(index, collected);
       else this.#finish(index);
     };
@@ -268,27 +272,27 @@ export class BodyMender {
   }
 
   #markLost(index: LogIndex, offsets: ReadonlySet<number>): void {
-    const before = this.#lost.get(index)?.restMs ?? 0;
-    const restMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS, 2 * before));
-    this.#lost.set(index, { offsets, restMs, againAtMs: this.#nowMs + restMs });
+    const before = this.#lost.get(index)?.backoffMs ?? 0;
+    const backoffMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS, 2 * before));
+    this.#lost.set(index, { offsets, backoffMs, retryAtMs: this.#nowMs + backoffMs });
   }
 
   #fetchRecord(
     index: LogIndex,
-    from: { readonly place: EntryPlace; readonly offset: number },
+    from: { readonly location: EntryLocation; readonly offset: number },
     done: (bytes: Uint8Array | undefined) => void,
   ): void {
-    const { copies, framing, crc32 } = this.#ports;
-    if (copies === undefined) {
+    const { peers, framing, crc32 } = this.#deps;
+    if (peers === undefined) {
       done(undefined);
       return;
     }
-    const { segment, position } = from.place;
+    const { segment, position } = from.location;
     const kind = isBodySegment(segment) ? "body segment" : "WAL segment";
     const where = `${kind} ${segmentNumber(segment)} at offset ${position}`;
     const target = { kind: "body", entry: index, offset: from.offset } as const;
     const isValid = (bytes: Uint8Array): boolean => framing.verify(bytes, crc32);
-    copies.fetch({ target, where, isRequired: false, isValid }, done);
+    peers.fetch({ target, where, isRequired: false, isValid }, done);
   }
 
   /**
@@ -296,7 +300,7 @@ export class BodyMender {
    * only from disk. The copy is registered as a previous location and stays readable until the next manifest.
    */
   #writeTemporaryCopy(index: LogIndex, collected: CollectedRecords): void {
-    const { map, source, nextSequence, covered } = this.#ports;
+    const { map, source, nextSequence, covered } = this.#deps;
     if (index > covered()) {
       this.#finish(index);
       return;
@@ -305,8 +309,8 @@ export class BodyMender {
     this.#write({ index, records }, (written) => {
       if (written !== undefined) {
         source.holdUntil(written.segment, nextSequence());
-        map.former.forget(index);
-        map.former.note(index, written);
+        map.previous.forget(index);
+        map.previous.note(index, written);
       }
       this.#finish(index);
     });
@@ -314,8 +318,8 @@ export class BodyMender {
 
   /** Stores repaired records: on disk if the entry has left the log, and in memory until then. */
   #store(index: LogIndex, collected: CollectedRecords): void {
-    const { map, source, nextSequence } = this.#ports;
-    const { place, records } = collected;
+    const { map, source, nextSequence } = this.#deps;
+    const { location, records } = collected;
     if (index > map.logBase) {
       this.#held.set(index, records);
       this.#writeTemporaryCopy(index, collected);
@@ -325,8 +329,8 @@ export class BodyMender {
     this.#write({ index, records: all }, (written) => {
       // The disk is full. Hold the records in memory and retry the write later.
       if (written === undefined) this.#held.set(index, records);
-      else if (map.move(index, place.segment, { ...written, bodies: all.length })) {
-        source.holdUntil(place.segment, nextSequence());
+      else if (map.move(index, location.segment, { ...written, bodies: all.length })) {
+        source.holdUntil(location.segment, nextSequence());
         this.#held.delete(index);
       } else {
         // Compaction moved the entry meanwhile, without the repaired records.
@@ -339,8 +343,8 @@ export class BodyMender {
 
   /** Writes the records as a block and returns its location, or undefined if the disk is full. */
   #write(
-    block: { readonly index: LogIndex; readonly records: readonly PlacedRecord[] },
-    done: (place: EntryPlace | undefined) => void,
+    block: { readonly index: LogIndex; readonly records: readonly OffsetRecord[] },
+    done: (location: EntryLocation | undefined) => void,
   ): void {
     this.#writer.write({
       ...block,
@@ -348,7 +352,7 @@ export class BodyMender {
         if (this.#stopped) return;
         if (written.ok) done(written.value);
         else if (written.failure.code === "no-space") done(undefined);
-        else this.#ports.failed(written.failure);
+        else this.#deps.failed(written.failure);
       },
     });
   }
@@ -356,24 +360,24 @@ export class BodyMender {
   /**
    * Adds the intact dead records. Bodies that died after the latest checkpoint are live in it, so snapshots need them.
    */
-  #withDead(index: LogIndex, collected: CollectedRecords): readonly PlacedRecord[] {
-    const { place, read, held, records } = collected;
-    if (index > this.#ports.covered()) return records;
-    const all = new Map<number, PlacedRecord>();
-    const sound = read === undefined ? [] : soundRecords(this.#ports, place, read);
-    for (const record of [...sound, ...held, ...records]) all.set(record.offset, record);
+  #withDead(index: LogIndex, collected: CollectedRecords): readonly OffsetRecord[] {
+    const { location, read, held, records } = collected;
+    if (index > this.#deps.covered()) return records;
+    const all = new Map<number, OffsetRecord>();
+    const intact = read === undefined ? [] : intactRecords(this.#deps, location, read);
+    for (const record of [...intact, ...held, ...records]) all.set(record.offset, record);
     return [...all.values()].sort((a, b) => a.offset - b.offset);
   }
 
   #liveOffsets(index: LogIndex): number[] {
     const offsets = new Set<number>();
     const range = { from: index, upTo: logIndex(index) };
-    this.#ports.live()?.visitLiveBodies(range, (_, offset) => offsets.add(offset));
+    this.#deps.live()?.visitLiveBodies(range, (_, offset) => offsets.add(offset));
     return [...offsets].sort((a, b) => a - b);
   }
 
   #finish(index: LogIndex): void {
-    this.#ports.changed();
+    this.#deps.changed();
     const waiting = this.#waiting.get(index) ?? [];
     this.#waiting.delete(index);
     for (const done of waiting) done();

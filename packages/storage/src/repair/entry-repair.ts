@@ -3,27 +3,27 @@
  * length and checksum are known, so only the original data can be accepted and written.
  */
 import type { LogIndex } from "@kqueuey/base";
-import type { EntryPlace } from "../bodies/entry-map.ts";
-import type { PlaceRead } from "../bodies/record-finder.ts";
+import type { EntryLocation } from "../bodies/entry-map.ts";
+import type { VerifiedRead } from "../bodies/record-finder.ts";
 import { IN_MEMORY, isBodySegment, segmentNumber } from "../bodies/segment-ledger.ts";
 import { entryKindOf } from "../wal/placements.ts";
 import type { SegmentId, Wal } from "../wal/types.ts";
 import type { RepairPeers } from "./repair-peers.ts";
-import { type LenderPorts, readPlace } from "./repair-source.ts";
+import { type RepairSourceDeps, readVerified } from "./repair-source.ts";
 
 /** Dependencies of `EntryRepairer`. */
-export interface EntryMenderPorts extends LenderPorts {
-  readonly wal: Pick<Wal, "mend">;
+export interface EntryRepairerDeps extends RepairSourceDeps {
+  readonly wal: Pick<Wal, "repair">;
   /** Undefined if there are no peers to repair from. */
-  readonly copies: RepairPeers | undefined;
+  readonly peers: RepairPeers | undefined;
 }
 
 /** Repairs whole entries in the WAL. */
-export class EntryMender {
-  readonly #ports: EntryMenderPorts;
+export class EntryRepairer {
+  readonly #deps: EntryRepairerDeps;
 
-  constructor(ports: EntryMenderPorts) {
-    this.#ports = ports;
+  constructor(deps: EntryRepairerDeps) {
+    this.#deps = deps;
   }
 
   /**
@@ -32,51 +32,62 @@ export class EntryMender {
    * undefined.
    */
   salvage(index: LogIndex, done: (data: Uint8Array | undefined) => void): void {
-    const place = this.#ports.map.locate(index);
-    if (place === undefined || place.segment === IN_MEMORY || isBodySegment(place.segment)) {
+    const location = this.#deps.map.locate(index);
+    if (
+      location === undefined ||
+      location.segment === IN_MEMORY ||
+      isBodySegment(location.segment)
+    ) {
       done(undefined);
       return;
     }
-    readPlace(this.#ports, place, (read) => {
-      if (read?.isWhole === true) {
+    readVerified(this.#deps, location, (read) => {
+      if (read?.isIntact === true) {
         done(read.bytes);
         return;
       }
-      const asIs = salvageable(place, read);
+      const asIs = salvageable(location, read);
       // An entry that the checkpoint covers is not required, because the log can start after it.
-      const isVital = asIs === undefined && index > this.#ports.covered();
-      const wanted = { index, place, isVital };
+      const isRequired = asIs === undefined && index > this.#deps.covered();
+      const wanted = { index, location, isRequired };
       this.fetch(wanted, (data) => done(data ?? asIs));
     });
   }
 
   /** Fetches the data of a corrupt entry and rewrites it in the WAL, unless the entry has moved meanwhile. */
   fetch(
-    wanted: { readonly index: LogIndex; readonly place: EntryPlace; readonly isVital: boolean },
+    wanted: {
+      readonly index: LogIndex;
+      readonly location: EntryLocation;
+      readonly isRequired: boolean;
+    },
     done: (data: Uint8Array | undefined) => void,
   ): void {
-    const { index, place, isVital: isRequired } = wanted;
-    const { copies, crc32, wal } = this.#ports;
-    const { length, crc, position } = place;
-    if (copies === undefined) {
+    const { index, location, isRequired } = wanted;
+    const { peers, crc32, wal } = this.#deps;
+    const { length, crc, position } = location;
+    if (peers === undefined) {
       done(undefined);
       return;
     }
-    const segment = segmentNumber(place.segment) as SegmentId;
+    const segment = segmentNumber(location.segment) as SegmentId;
     const where = `WAL segment ${segment} at offset ${position}`;
     const isValid = (data: Uint8Array): boolean => data.length === length && crc32(data) === crc;
     const entry = { kind: "entry", entry: index, length, crc } as const;
-    copies.fetch({ target: entry, where, isRequired, isValid }, (data) => {
-      const now = this.#ports.map.locate(index);
-      const isThere = now?.segment === place.segment && now.position === position;
-      if (data === undefined || !isThere) done(data);
+    peers.fetch({ target: entry, where, isRequired, isValid }, (data) => {
+      const now = this.#deps.map.locate(index);
+      const isPresent = now?.segment === location.segment && now.position === position;
+      if (data === undefined || !isPresent) done(data);
       // The result is ignored: a failed write fails the WAL, which reports the error itself.
       else wal.repair({ segment, position }, data, () => done(data));
     });
   }
 }
 
-function salvageable(place: EntryPlace, read: PlaceRead | undefined): Uint8Array | undefined {
-  if (read?.damaged === undefined || entryKindOf(place.kind) !== "commands") return undefined;
+function salvageable(
+  location: EntryLocation,
+  read: VerifiedRead | undefined,
+): Uint8Array | undefined {
+  if (read?.corrupt === undefined || entryKindOf(location.kind) !== "commands") return undefined;
   return read.bytes;
 }

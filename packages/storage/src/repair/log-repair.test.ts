@@ -3,65 +3,70 @@ import { crc32 } from "node:zlib";
 import { type LogIndex, logIndex } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { bodySegmentRef } from "../bodies/segment-ledger.ts";
-import { DEFAULT_LIMITS, type GroupPorts, Pacer } from "../group/group-deps.ts";
+import { DEFAULT_LIMITS, type GroupDeps, Pacer } from "../group/group-deps.ts";
 import type { StoreResult } from "../store-types.ts";
-import { body, Shelf } from "../testing/body-fixture.ts";
+import { BodyFixture, body } from "../testing/body-fixture.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
 import { LOG_START } from "../wal/group-log.ts";
 import type { Wal } from "../wal/types.ts";
-import { mendLog } from "./log-repair.ts";
+import { repairLog } from "./log-repair.ts";
 import type { RepairPeers, RepairResponse, RepairSource, RepairTarget } from "./repair-peers.ts";
 
 /** The checkpoint covers the first three of the six entries. */
 const STATE_INDEX = logIndex(3);
 
-class Scene {
-  readonly shelf = new Shelf(crc32);
+class Harness {
+  readonly fixture = new BodyFixture(crc32);
   /** Decides which data the peers have. */
-  others: (wanted: RepairTarget) => boolean = () => false;
-  hasOthers = true;
-  lender: RepairSource | undefined;
+  peersHave: (target: RepairTarget) => boolean = () => false;
+  hasPeers = true;
+  repairSource: RepairSource | undefined;
   /** Number of repairs that started concurrently. */
   concurrency = 0;
 
   constructor() {
-    for (let at = 0; at < 6; at++) this.shelf.add(1, at * 1_000, [body(at), body(at + 1)]);
+    for (let at = 0; at < 6; at++) this.fixture.add(1, at * 1_000, [body(at), body(at + 1)]);
   }
 
   /** Corrupts each entry outside its body records. */
-  harm(...indexes: readonly number[]): this {
+  injectCorruption(...indexes: readonly number[]): this {
     for (const index of indexes) {
-      const { position = 0 } = this.shelf.map.locate(index) ?? {};
-      this.shelf.disk.contents("wal/1")[position + 1] = 9;
+      const { position = 0 } = this.fixture.map.locate(index) ?? {};
+      this.fixture.disk.contents("wal/1")[position + 1] = 9;
     }
     return this;
   }
 
   /** Repairs the given entries above `base` and returns every result that is reported. */
-  mend(lacking: readonly number[], base = 0): StoreResult<LogIndex>[] {
-    const { map, source, group } = this.shelf;
-    const answers: StoreResult<LogIndex>[] = [];
+  repair(corruptEntries: readonly number[], base = 0): StoreResult<LogIndex>[] {
+    const { map, source, group } = this.fixture;
+    const results: StoreResult<LogIndex>[] = [];
     const log = {
       ...{ group, hardState: undefined, snapshotMarker: undefined, compacted: LOG_START },
-      ...{ last: LOG_START, termRuns: [], placements: [], lacking: lacking.map(logIndex) },
+      ...{
+        last: LOG_START,
+        termRuns: [],
+        placements: [],
+        corruptEntries: corruptEntries.map(logIndex),
+      },
     };
     const found = { map, source, log, stateIndex: STATE_INDEX, base: logIndex(base) };
-    mendLog(this.#ports(), found, (result) => answers.push(result));
-    this.concurrency = this.shelf.disk.pending;
-    this.shelf.disk.run();
-    return answers;
+    repairLog(this.#deps(), found, (result) => results.push(result));
+    this.concurrency = this.fixture.disk.pending;
+    this.fixture.disk.run();
+    return results;
   }
 
-  asked(): number[] {
-    return this.shelf.repairRequests.map(({ target }) => target.entry);
+  requestedEntries(): number[] {
+    return this.fixture.repairRequests.map(({ target }) => target.entry);
   }
 
-  #ports(): GroupPorts {
-    const { disk, group, log } = this.shelf;
-    const copies: RepairPeers = {
-      ...this.shelf.peers((wanted) => this.others(wanted)),
-      serveFrom: (lender) => {
-        this.lender = lender;
+  #deps(): GroupDeps {
+    const { disk, group, log } = this.fixture;
+    const peers: RepairPeers = {
+      ...this.fixture.peers((target) => this.peersHave(target)),
+      serveFrom: (repairSource) => {
+        this.repairSource = repairSource;
       },
     };
     return {
@@ -70,7 +75,7 @@ class Scene {
       wal: { ...UNUSED, ...log },
       reserve: { release: (done) => done(false) },
       pacer: new Pacer(1),
-      copies: this.hasOthers ? copies : undefined,
+      peers: this.hasPeers ? peers : undefined,
       failed: () => undefined,
     };
   }
@@ -88,79 +93,81 @@ const UNUSED: Wal = {
 
 describe("repairLog", () => {
   test("corrupt entries are rewritten in place with the data from peers", () => {
-    const scene = new Scene().harm(1, 3, 5, 6);
-    scene.others = ({ kind }) => kind === "entry";
-    expect(scene.mend([1, 3, 5, 6])).toEqual([{ ok: true, value: 0 }]);
-    expect(scene.asked()).toEqual([1, 3, 5, 6]);
+    const harness = new Harness().injectCorruption(1, 3, 5, 6);
+    harness.peersHave = ({ kind }) => kind === "entry";
+    expect(harness.repair([1, 3, 5, 6])).toEqual([{ ok: true, value: 0 }]);
+    expect(harness.requestedEntries()).toEqual([1, 3, 5, 6]);
     for (const index of [1, 3, 5, 6]) {
-      const { position = 0, length = 0 } = scene.shelf.map.locate(index) ?? {};
-      const there = scene.shelf.disk.contents("wal/1").slice(position, position + length);
-      expect(there).toEqual(scene.shelf.data.get(index));
+      const { position = 0, length = 0 } = harness.fixture.map.locate(index) ?? {};
+      const there = harness.fixture.disk.contents("wal/1").slice(position, position + length);
+      expect(there).toEqual(harness.fixture.data.get(index));
     }
   });
 
   test("all corrupt entries are repaired, eight at a time", () => {
-    const scene = new Scene();
-    for (let at = 6; at < 20; at++) scene.shelf.add(1, at * 1_000);
+    const harness = new Harness();
+    for (let at = 6; at < 20; at++) harness.fixture.add(1, at * 1_000);
     const all = Array.from({ length: 20 }, (_, at) => at + 1);
-    scene.others = () => true;
-    expect(scene.harm(...all).mend(all)).toEqual([{ ok: true, value: 0 }]);
-    expect([scene.concurrency, scene.asked()]).toEqual([8, all]);
+    harness.peersHave = () => true;
+    expect(harness.injectCorruption(...all).repair(all)).toEqual([{ ok: true, value: 0 }]);
+    expect([harness.concurrency, harness.requestedEntries()]).toEqual([8, all]);
   });
 
   test("the log starts after the last unrepairable entry that the checkpoint covers", () => {
-    const scene = new Scene().harm(1, 2, 3);
-    expect(scene.mend([1, 2])).toEqual([{ ok: true, value: 2 }]);
-    expect(scene.mend([3, 2, 1])).toEqual([{ ok: true, value: 3 }]);
+    const harness = new Harness().injectCorruption(1, 2, 3);
+    expect(harness.repair([1, 2])).toEqual([{ ok: true, value: 2 }]);
+    expect(harness.repair([3, 2, 1])).toEqual([{ ok: true, value: 3 }]);
   });
 
   test("repair fails and names the first unrepairable entry above the checkpoint", () => {
-    const scene = new Scene().harm(2, 4, 5);
+    const harness = new Harness().injectCorruption(2, 4, 5);
     const message = "WAL segment 1 at offset 3000: entry 4 is corrupt, and no other replica has it";
-    expect(scene.mend([2, 4, 5])).toEqual([{ ok: false, failure: { code: "damaged", message } }]);
+    expect(harness.repair([2, 4, 5])).toEqual([
+      { ok: false, failure: { code: "damaged", message } },
+    ]);
   });
 
   test("entries before the start of the log or in body segments are not repaired", () => {
-    const scene = new Scene().harm(1, 2, 4);
-    const { map } = scene.shelf;
-    const place = map.locate(4);
-    if (place === undefined) throw new Error("expected a location");
-    map.setLocation(4, { ...place, segment: bodySegmentRef(1) });
-    expect(scene.mend([1, 2, 4, 99], 2)).toEqual([{ ok: true, value: 2 }]);
-    expect(scene.asked()).toEqual([]);
-    scene.mend([1, 2, 4, 99], 1);
-    expect(scene.asked()).toEqual([2]);
+    const harness = new Harness().injectCorruption(1, 2, 4);
+    const { map } = harness.fixture;
+    const location = map.locate(4);
+    if (location === undefined) throw new Error("expected a location");
+    map.setLocation(4, { ...location, segment: bodySegmentRef(1) });
+    expect(harness.repair([1, 2, 4, 99], 2)).toEqual([{ ok: true, value: 2 }]);
+    expect(harness.requestedEntries()).toEqual([]);
+    harness.repair([1, 2, 4, 99], 1);
+    expect(harness.requestedEntries()).toEqual([2]);
   });
 
   test("without peers, repair succeeds only if the checkpoint covers the corrupt entries", () => {
-    const scene = new Scene().harm(2);
-    scene.hasOthers = false;
-    expect(scene.mend([2])).toEqual([{ ok: true, value: 2 }]);
-    expect(scene.harm(4).mend([4])).toMatchObject([{ ok: false }]);
+    const harness = new Harness().injectCorruption(2);
+    harness.hasPeers = false;
+    expect(harness.repair([2])).toEqual([{ ok: true, value: 2 }]);
+    expect(harness.injectCorruption(4).repair([4])).toMatchObject([{ ok: false }]);
   });
 
   test("repair completes exactly once even if all reads complete synchronously", () => {
-    const scene = new Scene();
-    scene.shelf.log.read = ({ position, length }, done) => {
-      const value = scene.shelf.disk.contents("wal/1").slice(position, position + length);
+    const harness = new Harness();
+    harness.fixture.log.read = ({ position, length }, done) => {
+      const value = harness.fixture.disk.contents("wal/1").slice(position, position + length);
       done({ ok: true, value });
     };
-    expect(scene.mend([1, 2, 3])).toEqual([{ ok: true, value: 0 }]);
-    expect(scene.mend([])).toEqual([{ ok: true, value: 0 }]);
+    expect(harness.repair([1, 2, 3])).toEqual([{ ok: true, value: 0 }]);
+    expect(harness.repair([])).toEqual([{ ok: true, value: 0 }]);
   });
 
   test("during startup, intact entries are served to peers and uncovered corrupt ones are lost", () => {
-    const scene = new Scene().harm(2, 5);
-    scene.mend([]);
-    const lent = [1, 2, 5].map((index) => {
-      const data = scene.shelf.data.get(index) ?? new Uint8Array();
+    const harness = new Harness().injectCorruption(2, 5);
+    harness.repair([]);
+    const response = [1, 2, 5].map((index) => {
+      const data = harness.fixture.data.get(index) ?? new Uint8Array();
       const { length } = data;
-      const wanted = { kind: "entry", entry: logIndex(index), length, crc: crc32(data) } as const;
-      const answers: RepairResponse[] = [];
-      scene.lender?.(wanted, (answer) => answers.push(answer));
-      scene.shelf.disk.run();
-      return answers;
+      const target = { kind: "entry", entry: logIndex(index), length, crc: crc32(data) } as const;
+      const results: RepairResponse[] = [];
+      harness.repairSource?.(target, (response) => results.push(response));
+      harness.fixture.disk.run();
+      return results;
     });
-    expect(lent).toEqual([[scene.shelf.data.get(1)], [undefined], ["lost"]]);
+    expect(response).toEqual([[harness.fixture.data.get(1)], [undefined], ["lost"]]);
   });
 });

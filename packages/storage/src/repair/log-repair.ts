@@ -13,11 +13,11 @@ import { type LogIndex, logIndex } from "@kqueuey/base";
 import type { EntryMap } from "../bodies/entry-map.ts";
 import { isBodySegment, segmentNumber } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
-import type { GroupPorts } from "../group/group-deps.ts";
-import { damage, type StoreDone } from "../store-types.ts";
+import type { GroupDeps } from "../group/group-deps.ts";
+import { corruptionFailure, type StoreDone } from "../store-types.ts";
 import type { RecoveredGroup } from "../wal/types.ts";
-import { EntryMender } from "./entry-repair.ts";
-import { makeLender } from "./repair-source.ts";
+import { EntryRepairer } from "./entry-repair.ts";
+import { createRepairSource } from "./repair-source.ts";
 
 /** Maximum number of concurrent entry repairs. Each entry is at most 8 MiB. */
 const CONCURRENT_REPAIRS_MAX = 8;
@@ -34,42 +34,47 @@ export interface RecoveredLog {
 }
 
 /** Repairs the log and returns the index after which it is readable. Peers' repair requests are served meanwhile. */
-export function mendLog(ports: GroupPorts, found: RecoveredLog, done: StoreDone<LogIndex>): void {
+export function repairLog(deps: GroupDeps, found: RecoveredLog, done: StoreDone<LogIndex>): void {
   const { map, source, log, stateIndex } = found;
-  const { framing, crc32, wal, copies } = ports;
+  const { framing, crc32, wal, peers } = deps;
   const sourceDeps = { framing, crc32, map, source, cache: undefined, covered: () => stateIndex };
-  copies?.serveFrom(makeLender(sourceDeps));
-  const mender = new EntryMender({ ...sourceDeps, wal, copies });
+  peers?.serveFrom(createRepairSource(sourceDeps));
+  const repairer = new EntryRepairer({ ...sourceDeps, wal, peers });
   const wanted = log.corruptEntries.filter((index) => {
-    const place = map.locate(index);
-    return index > found.base && place !== undefined && !isBodySegment(place.segment);
+    const location = map.locate(index);
+    return index > found.base && location !== undefined && !isBodySegment(location.segment);
   });
   let base: number = found.base;
-  let damaged: LogIndex | undefined;
+  let corrupt: LogIndex | undefined;
   let open = 0;
   const next = (): void => {
     while (open < CONCURRENT_REPAIRS_MAX) {
       const index = wanted.shift();
       if (index === undefined) break;
       open += 1;
-      mender.salvage(index, (data) => {
+      repairer.salvage(index, (data) => {
         open -= 1;
         if (data === undefined && index <= stateIndex) base = Math.max(base, index);
-        else if (data === undefined) damaged ??= index;
+        else if (data === undefined) corrupt ??= index;
         next();
       });
     }
     if (open > 0) return;
     open = Number.POSITIVE_INFINITY;
-    if (damaged === undefined) done({ ok: true, value: logIndex(base) });
-    else done({ ok: false, failure: lostEntry(map, damaged) });
+    if (corrupt === undefined) done({ ok: true, value: logIndex(base) });
+    else done({ ok: false, failure: lostEntry(map, corrupt) });
   };
   next();
 }
 
-function lostEntry(map: EntryMap, index: LogIndex): ReturnType<typeof damage> {
-  const place = map.locate(index);
+function lostEntry(map: EntryMap, index: LogIndex): ReturnType<typeof corruptionFailure> {
+  const location = map.locate(index);
   const where =
-    place === undefined ? "" : ` ${segmentNumber(place.segment)} at offset ${place.position}`;
-  return damage(`WAL segment${where}`, `entry ${index} is corrupt, and no other replica has it`);
+    location === undefined
+      ? ""
+      : ` ${segmentNumber(location.segment)} at offset ${location.position}`;
+  return corruptionFailure(
+    `WAL segment${where}`,
+    `entry ${index} is corrupt, and no other replica has it`,
+  );
 }

@@ -36,7 +36,7 @@ export type RepairTarget = EntryRepairTarget | BodyRepairTarget;
 export type RepairResponse = Uint8Array | "lost" | undefined;
 
 /** Serves a repair request from verified local data. Calls `done` once, possibly synchronously. */
-export type RepairSource = (wanted: RepairTarget, done: (lent: RepairResponse) => void) => void;
+export type RepairSource = (wanted: RepairTarget, done: (response: RepairResponse) => void) => void;
 
 /** A request to the other replicas for an intact copy of corrupt data. */
 export interface RepairRequest {
@@ -61,5 +61,5 @@ export interface RepairPeers {
    */
   fetch(fetch: RepairRequest, done: (bytes: Uint8Array | undefined) => void): void;
   /** Sets the function that serves the peers' repair requests from now on. */
-  serveFrom(lender: RepairSource): void;
+  serveFrom(repairSource: RepairSource): void;
 }

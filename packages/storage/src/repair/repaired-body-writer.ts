@@ -1,7 +1,7 @@
 /** Writes bodies that were repaired from peers into a dedicated body segment, one block per entry. */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import { type DataRange, encodeBlockTable } from "../bodies/body-block.ts";
-import type { EntryPlace } from "../bodies/entry-map.ts";
+import type { EntryLocation } from "../bodies/entry-map.ts";
 import { bodySegmentRef, type SegmentRef } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
 import type { GroupStoreLimits } from "../group/group-deps.ts";
@@ -11,7 +11,7 @@ import { FileAppender, failureOf, runSteps, type SpaceReserve } from "../io/file
 import type { StoreDone } from "../store-types.ts";
 
 /** Dependencies of `RepairedBodyWriter`. */
-export interface BodyWriterPorts {
+export interface RepairedBodyWriterDeps {
   readonly disk: Disk;
   readonly crc32: Crc32;
   readonly group: GroupId;
@@ -24,7 +24,7 @@ export interface BodyWriterPorts {
 }
 
 /** A body record and its offset in its entry's data. */
-export interface PlacedRecord {
+export interface OffsetRecord {
   readonly offset: number;
   readonly bytes: Uint8Array;
 }
@@ -32,20 +32,20 @@ export interface PlacedRecord {
 interface Job {
   readonly index: number;
   /** Ascending by offset. */
-  readonly records: readonly PlacedRecord[];
-  readonly done: StoreDone<EntryPlace>;
+  readonly records: readonly OffsetRecord[];
+  readonly done: StoreDone<EntryLocation>;
 }
 
 /** Appends blocks of repaired records to a body segment, one write at a time. */
-export class BodyWriter {
-  readonly #ports: BodyWriterPorts;
+export class RepairedBodyWriter {
+  readonly #deps: RepairedBodyWriterDeps;
   readonly #jobs: Job[] = [];
   #target: { readonly number: number; readonly appender: FileAppender } | undefined;
   #busy = false;
   #stopped = false;
 
-  constructor(ports: BodyWriterPorts) {
-    this.#ports = ports;
+  constructor(deps: RepairedBodyWriterDeps) {
+    this.#deps = deps;
   }
 
   /** The body segment that is being written: it may be neither removed nor compacted. */
@@ -60,7 +60,7 @@ export class BodyWriter {
   }
 
   /** Closes the current file so that it can be removed, unless a write is in flight. */
-  leave(): void {
+  closeIfIdle(): void {
     if (this.#busy) return;
     this.#target?.appender.close(() => undefined);
     this.#target = undefined;
@@ -76,7 +76,7 @@ export class BodyWriter {
     const job = this.#busy || this.#stopped ? undefined : this.#jobs.shift();
     if (job === undefined) return;
     this.#busy = true;
-    const { disk, source, reserve, folder, crc32, group, limits } = this.#ports;
+    const { disk, source, reserve, folder, crc32, group, limits } = this.#deps;
     const isNew = this.#target === undefined;
     if (this.#target === undefined) {
       const number = source.takeNumber();
@@ -106,7 +106,7 @@ export class BodyWriter {
             this.#target = undefined;
             appender.close(() => undefined);
           }
-          job.done({ ok: true, value: placeOf(number, position, { chunks, crc32 }) });
+          job.done({ ok: true, value: locationOf(number, position, { chunks, crc32 }) });
         } else {
           // The next block goes to a new file.
           this.#target = undefined;
@@ -131,11 +131,11 @@ function blockOf({ index, records }: Job, crc32: Crc32): readonly Uint8Array[] {
   return [encodeBlockTable(index, ranges, crc32), ...records.map(({ bytes }) => bytes)];
 }
 
-function placeOf(
+function locationOf(
   number: number,
   position: number,
   block: { readonly chunks: readonly Uint8Array[]; readonly crc32: Crc32 },
-): EntryPlace {
+): EntryLocation {
   let length = 0;
   let crc = 0;
   for (const chunk of block.chunks) {

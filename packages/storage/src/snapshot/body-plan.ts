@@ -5,7 +5,7 @@
  */
 import { assert, type Crc32, must } from "@kqueuey/base";
 import { blockTableBytes, encodeBlockTable } from "../bodies/body-block.ts";
-import type { EntryPlace } from "../bodies/entry-map.ts";
+import type { EntryLocation } from "../bodies/entry-map.ts";
 import { isBodySegment, type SegmentRef } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
 import { FILE_HEADER_BYTES } from "../io/file-header.ts";
@@ -25,7 +25,7 @@ export interface PlannedFile {
 }
 
 /** Entries that could not be repaired. The receiver fetches their corrupt live bodies from other replicas. */
-export interface DamagedEntries {
+export interface UnrepairableEntries {
   /** Entries that are sent unchanged: only record contents are corrupt, and each record's checksum shows which. */
   readonly partial: ReadonlySet<number>;
   /** Entries that are sent as zeroes, because none of their data can be trusted. */
@@ -36,8 +36,8 @@ export interface DamagedEntries {
 export class BodyPlan {
   readonly files: PlannedFile[] = [];
   /** Entries that `check` found corrupt. */
-  readonly damaged: number[] = [];
-  readonly #known: DamagedEntries;
+  readonly corrupt: number[] = [];
+  readonly #known: UnrepairableEntries;
   #count = 0;
   #indexes = new Float64Array(256);
   #segments = new Float64Array(256);
@@ -49,7 +49,7 @@ export class BodyPlan {
   #starts = new Uint32Array(256);
   #blockCrcs = new Uint32Array(256);
 
-  constructor(known: DamagedEntries) {
+  constructor(known: UnrepairableEntries) {
     this.#known = known;
   }
 
@@ -58,14 +58,14 @@ export class BodyPlan {
   }
 
   /** Adds the next entry. Indexes must ascend. */
-  add(index: number, place: EntryPlace, born: number): void {
+  add(index: number, location: EntryLocation, born: number): void {
     if (this.#count === this.#indexes.length) this.#grow();
     const row = this.#count;
     this.#indexes[row] = index;
-    this.#segments[row] = place.segment;
-    this.#positions[row] = place.position;
-    this.#lengths[row] = place.length;
-    this.#crcs[row] = place.crc;
+    this.#segments[row] = location.segment;
+    this.#positions[row] = location.position;
+    this.#lengths[row] = location.length;
+    this.#crcs[row] = location.crc;
     this.#born[row] = born;
     let file = this.files.at(-1);
     if (file === undefined || file.length >= FILE_BYTES) {
@@ -80,7 +80,7 @@ export class BodyPlan {
   }
 
   /** Returns the entry's location on the sender, or undefined if it is not in the plan. */
-  placeOf(index: number): EntryPlace | undefined {
+  locationOf(index: number): EntryLocation | undefined {
     let low = 0;
     let high = this.#count;
     while (low < high) {
@@ -127,8 +127,8 @@ export class BodyPlan {
     done: StoreDone<Uint8Array>,
   ): void {
     const { file, from, upTo } = range;
-    const piece = new Uint8Array(upTo - from);
-    const put = (bytes: Uint8Array, at: number): void => putInto(piece, bytes, at - from);
+    const chunk = new Uint8Array(upTo - from);
+    const put = (bytes: Uint8Array, at: number): void => putInto(chunk, bytes, at - from);
     put(io.header, 0);
     const wanted: SourceRange[] = [];
     for (let row = this.#rowAt(file, from); row < file.uptoRow && this.start(row) < upTo; row++) {
@@ -145,7 +145,7 @@ export class BodyPlan {
       wanted.push({ segment, position, length: cutEnd - cutStart, at: cutStart });
     }
     readRanges(io.source, wanted, put, (failure) => {
-      done(failure === undefined ? { ok: true, value: piece } : { ok: false, failure });
+      done(failure === undefined ? { ok: true, value: chunk } : { ok: false, failure });
     });
   }
 
@@ -155,19 +155,19 @@ export class BodyPlan {
    */
   check(
     crc32: Crc32,
-    range: { readonly file: PlannedFile; readonly from: number; readonly piece: Uint8Array },
+    range: { readonly file: PlannedFile; readonly from: number; readonly chunk: Uint8Array },
     state: { crc: number; blockCrc: number },
   ): void {
-    const { file, from, piece } = range;
-    const upTo = from + piece.length;
+    const { file, from, chunk } = range;
+    const upTo = from + chunk.length;
     for (let row = this.#rowAt(file, from); row < file.uptoRow && this.start(row) < upTo; row++) {
       const start = this.start(row);
       const dataStart = start + this.#tableLength(row);
       const end = start + this.blockLength(row);
-      const block = piece.subarray(Math.max(0, start - from), Math.min(piece.length, end - from));
-      const data = piece.subarray(
-        Math.max(0, Math.min(dataStart - from, piece.length)),
-        Math.min(piece.length, end - from),
+      const block = chunk.subarray(Math.max(0, start - from), Math.min(chunk.length, end - from));
+      const data = chunk.subarray(
+        Math.max(0, Math.min(dataStart - from, chunk.length)),
+        Math.min(chunk.length, end - from),
       );
       const begins = start >= from;
       state.blockCrc = crc32(block, begins ? 0 : state.blockCrc);
@@ -177,7 +177,7 @@ export class BodyPlan {
       const index = this.index(row);
       if (state.crc === (this.#crcs[row] ?? 0)) continue;
       const { blank, partial } = this.#known;
-      if (!blank.has(index) && !partial.has(index)) this.damaged.push(index);
+      if (!blank.has(index) && !partial.has(index)) this.corrupt.push(index);
     }
   }
 
@@ -229,10 +229,10 @@ interface SourceRange {
 }
 
 /** Copies the part of `bytes` that overlaps the chunk. `at` is relative to the chunk and may be negative. */
-function putInto(piece: Uint8Array, bytes: Uint8Array, at: number): void {
+function putInto(chunk: Uint8Array, bytes: Uint8Array, at: number): void {
   const from = Math.max(0, -at);
-  const upTo = Math.min(bytes.length, piece.length - at);
-  if (from < upTo) piece.set(bytes.subarray(from, upTo), at + from);
+  const upTo = Math.min(bytes.length, chunk.length - at);
+  if (from < upTo) chunk.set(bytes.subarray(from, upTo), at + from);
 }
 
 /** Reads the ranges in order, merging those that are close together in one segment. */

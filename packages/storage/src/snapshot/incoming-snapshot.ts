@@ -5,7 +5,7 @@
  */
 import { assert, equalBytes } from "@kqueuey/base";
 import { generationFolder, groupFolder } from "../checkpoint/generation.ts";
-import type { GroupPorts } from "../group/group-deps.ts";
+import type { GroupDeps } from "../group/group-deps.ts";
 import type { DiskDone, FileHandle } from "../io/disk.ts";
 import { failureOf, readFileRange, runSteps, type StepDone, writeWholeFile } from "../io/files.ts";
 import { diskFailure, type StoreDone, type StoreFailure } from "../store-types.ts";
@@ -35,11 +35,11 @@ interface OpenFile {
 export class IncomingSnapshot {
   readonly root: SnapshotRoot;
   readonly id: Uint8Array;
-  readonly pieces: SnapshotChunkList;
+  readonly chunks: SnapshotChunkList;
   /** The number of the generation that the snapshot will become. */
   readonly generation: number;
   readonly folder: string;
-  readonly #ports: GroupPorts;
+  readonly #deps: GroupDeps;
   readonly #rootBytes: Uint8Array;
   readonly #received: Uint8Array;
   #missing: number;
@@ -52,19 +52,19 @@ export class IncomingSnapshot {
   #stopped = false;
 
   constructor(
-    ports: GroupPorts,
+    deps: GroupDeps,
     snapshot: { readonly root: SnapshotRoot; readonly rootBytes: Uint8Array },
     generation: number,
   ) {
     this.root = snapshot.root;
-    this.id = snapshotId(ports, snapshot.rootBytes);
-    this.pieces = new SnapshotChunkList(snapshot.root);
+    this.id = snapshotId(deps, snapshot.rootBytes);
+    this.chunks = new SnapshotChunkList(snapshot.root);
     this.generation = generation;
-    this.folder = generationFolder(ports.group, generation);
-    this.#ports = ports;
+    this.folder = generationFolder(deps.group, generation);
+    this.#deps = deps;
     this.#rootBytes = snapshot.rootBytes;
-    this.#received = new Uint8Array(this.pieces.count);
-    this.#missing = this.pieces.count;
+    this.#received = new Uint8Array(this.chunks.count);
+    this.#missing = this.chunks.count;
   }
 
   get missing(): number {
@@ -88,7 +88,7 @@ export class IncomingSnapshot {
   /** Creates the directory, its empty files and the root file. */
   create(done: StepDone): void {
     this.#isCounted = true;
-    const { disk, group } = this.#ports;
+    const { disk, group } = this.#deps;
     const folder = this.folder;
     const make = (file: SnapshotFile) => (next: StepDone) => {
       const path = this.#path(file);
@@ -114,14 +114,14 @@ export class IncomingSnapshot {
   /** After a restart, finds the chunks that are already on disk with the right digest. */
   verify(done: () => void): void {
     const next = (number: number): void => {
-      if (number === this.pieces.count || this.#aborted || this.#stopped) {
+      if (number === this.chunks.count || this.#aborted || this.#stopped) {
         this.#isCounted = true;
         done();
         return;
       }
-      const { file, position, length } = this.pieces.locate(number);
+      const { file, position, length } = this.chunks.locate(number);
       const range = { path: this.#path(file), position, length };
-      readFileRange(this.#ports.disk, range, (read) => {
+      readFileRange(this.#deps.disk, range, (read) => {
         if (read.ok && this.#matches(number, read.value)) this.#markReceived(number);
         next(number + 1);
       });
@@ -132,24 +132,24 @@ export class IncomingSnapshot {
   /** Copies the chunks that an older partial snapshot has already received. */
   adoptFrom(older: IncomingSnapshot, done: () => void): void {
     const known = new Map<string, number>();
-    for (let number = 0; number < older.pieces.count; number++) {
-      known.set(keyOf(older.pieces.digest(number)), number);
+    for (let number = 0; number < older.chunks.count; number++) {
+      known.set(keyOf(older.chunks.digest(number)), number);
     }
     const adopt = (from: number): void => {
       // Skip unmatched chunks in a loop, since recursion would be as deep as the snapshot is long.
       let number = from;
       let match: number | undefined;
-      for (; number < this.pieces.count; number++) {
-        match = known.get(keyOf(this.pieces.digest(number)));
+      for (; number < this.chunks.count; number++) {
+        match = known.get(keyOf(this.chunks.digest(number)));
         if (match !== undefined) break;
       }
       if (match === undefined || this.#aborted || this.#stopped) {
         done();
         return;
       }
-      const { file, position, length } = older.pieces.locate(match);
+      const { file, position, length } = older.chunks.locate(match);
       const path = `${older.folder}/${snapshotFileName(file)}`;
-      readFileRange(this.#ports.disk, { path, position, length }, (read) => {
+      readFileRange(this.#deps.disk, { path, position, length }, (read) => {
         if (!read.ok) adopt(number + 1);
         else this.accept(number, read.value, () => adopt(number + 1));
       });
@@ -158,7 +158,7 @@ export class IncomingSnapshot {
   }
 
   accept(number: number, bytes: Uint8Array, done: StoreDone<{ readonly accepted: boolean }>): void {
-    assert(number >= 0 && number < this.pieces.count, "chunk number is in range");
+    assert(number >= 0 && number < this.chunks.count, "chunk number is in range");
     assert(this.#writes.length < WAITING_MAX, "no more than 64 chunks wait to be written");
     if (this.#aborted || this.#stopped) {
       done({ ok: false, failure: ABORTED });
@@ -175,7 +175,7 @@ export class IncomingSnapshot {
   /** Fsyncs the complete snapshot. If that fails for lack of space, some chunks may be missing again. */
   finish(done: StepDone): void {
     assert(this.#missing === 0, "every chunk has been received");
-    const { disk } = this.#ports;
+    const { disk } = this.#deps;
     const sync = (file: SnapshotFile) => (next: StepDone) => {
       this.#open(file, (opened) => {
         if (!opened.ok) next(opened.failure);
@@ -208,14 +208,14 @@ export class IncomingSnapshot {
   }
 
   #remove(): void {
-    this.#close(() => this.#ports.disk.remove(this.folder, () => undefined));
+    this.#close(() => this.#deps.disk.remove(this.folder, () => undefined));
   }
 
   #matches(number: number, bytes: Uint8Array): boolean {
-    const { length } = this.pieces.locate(number);
+    const { length } = this.chunks.locate(number);
     if (bytes.length !== length) return false;
-    const digest = this.#ports.digest(bytes).subarray(0, DIGEST_BYTES);
-    return equalBytes(digest, this.pieces.digest(number));
+    const digest = this.#deps.digest(bytes).subarray(0, DIGEST_BYTES);
+    return equalBytes(digest, this.chunks.digest(number));
   }
 
   #markReceived(number: number): void {
@@ -232,7 +232,7 @@ export class IncomingSnapshot {
     const write = this.#writes[0];
     if (this.#writing || write === undefined) return;
     this.#writing = true;
-    const { file, position } = this.pieces.locate(write.number);
+    const { file, position } = this.chunks.locate(write.number);
     const finish = (failure: StoreFailure | undefined): void => {
       this.#writing = false;
       if (this.#stopped) {
@@ -251,7 +251,7 @@ export class IncomingSnapshot {
         finish(opened.failure);
         return;
       }
-      this.#ports.disk.write(opened.value, position, [write.bytes], (written) =>
+      this.#deps.disk.write(opened.value, position, [write.bytes], (written) =>
         finish(failureOf(written, this.#path(file))),
       );
     });
@@ -264,7 +264,7 @@ export class IncomingSnapshot {
       done({ ok: true, value: open.handle });
       return;
     }
-    const { disk } = this.#ports;
+    const { disk } = this.#deps;
     const path = this.#path(file);
     const take: DiskDone<FileHandle> = (opened) => {
       if (!opened.ok) {
@@ -297,7 +297,7 @@ export class IncomingSnapshot {
    * again.
    */
   #sync({ file, handle }: OpenFile, done: StepDone): void {
-    const { disk } = this.#ports;
+    const { disk } = this.#deps;
     const path = this.#path(file);
     this.#syncing = true;
     const end: StepDone = (failure) => {
@@ -311,7 +311,7 @@ export class IncomingSnapshot {
         end(failure);
         return;
       }
-      const { from, upTo } = this.pieces.ofFile(file);
+      const { from, upTo } = this.chunks.ofFile(file);
       for (let number = from; number < upTo; number++) this.#missing += this.#received[number] ?? 0;
       this.#received.fill(0, from, upTo);
       disk.truncate(handle, 0, (truncated) => end(failureOf(truncated, path) ?? failure));
@@ -322,15 +322,15 @@ export class IncomingSnapshot {
     const open = this.#file;
     this.#file = undefined;
     if (open === undefined) done();
-    else this.#ports.disk.close(open.handle, () => done());
+    else this.#deps.disk.close(open.handle, () => done());
   }
 }
 
 const ABORTED: StoreFailure = { code: "closed", message: "the snapshot transfer was aborted" };
 
 /** Computes a snapshot's id, which is the digest of its root. */
-export function snapshotId(ports: GroupPorts, rootBytes: Uint8Array): Uint8Array {
-  return new Uint8Array(ports.digest(rootBytes).subarray(0, DIGEST_BYTES));
+export function snapshotId(deps: GroupDeps, rootBytes: Uint8Array): Uint8Array {
+  return new Uint8Array(deps.digest(rootBytes).subarray(0, DIGEST_BYTES));
 }
 
 function keyOf(digest: Uint8Array): string {

@@ -93,7 +93,7 @@ export class MapPlan {
     for (let row = fromRow; row < uptoRow; row++) {
       while (must(files[file], "a planned body segment").uptoRow <= row) file += 1;
       const at = rows.insert(this.#bodies.index(row) % CHUNK_ENTRIES);
-      rows.setPlace(at, {
+      rows.setLocation(at, {
         segment: must(files[file], "a planned body segment").number,
         inBodySegment: true,
         position: this.#bodies.start(row),

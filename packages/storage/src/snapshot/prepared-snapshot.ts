@@ -8,18 +8,23 @@
  * the caller, which repairs them and prepares the snapshot again.
  */
 import { assert, equalBytes, must } from "@kqueuey/base";
-import type { EntryMap, EntryPlace } from "../bodies/entry-map.ts";
+import type { EntryLocation, EntryMap } from "../bodies/entry-map.ts";
 import type { SegmentRef } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
 import type { Generation } from "../checkpoint/generation.ts";
 import { encodeManifest, type ManifestFile } from "../checkpoint/manifest.ts";
 import { UnitStream } from "../checkpoint/unit-stream.ts";
 import { UnitDelta, type UnitRows } from "../checkpoint/unit-table.ts";
-import type { GroupPorts } from "../group/group-deps.ts";
+import type { GroupDeps } from "../group/group-deps.ts";
 import { encodeFileHeader } from "../io/file-header.ts";
 import { readFileRange } from "../io/files.ts";
-import { type CheckpointMeta, damage, type StoreDone, type StoreFailure } from "../store-types.ts";
-import { BodyPlan, type DamagedEntries, plannedFile } from "./body-plan.ts";
+import {
+  type CheckpointMeta,
+  corruptionFailure,
+  type StoreDone,
+  type StoreFailure,
+} from "../store-types.ts";
+import { BodyPlan, plannedFile, type UnrepairableEntries } from "./body-plan.ts";
 import { MapPlan } from "./map-plan.ts";
 import {
   chunkCountOf,
@@ -41,7 +46,7 @@ export interface SnapshotState {
 }
 
 /** The result of a preparation: ready, a list of corrupt entries to repair, or a failure. */
-export type Prepared = "ready" | { readonly damaged: readonly number[] } | StoreFailure;
+export type Prepared = "ready" | { readonly corrupt: readonly number[] } | StoreFailure;
 
 type Phase = "plan" | "bodies" | "map" | "manifest" | "files" | "verify" | "ready" | "released";
 
@@ -53,12 +58,15 @@ interface Reading {
 }
 
 /** The failure of a request to a snapshot that has been released. */
-export const LET_GO: StoreFailure = { code: "closed", message: "the snapshot was released" };
+export const SNAPSHOT_RELEASED: StoreFailure = {
+  code: "closed",
+  message: "the snapshot was released",
+};
 
 /** A snapshot on the sender, which pins the files that it is made of until `release`. */
 export class PreparedSnapshot {
   readonly meta: CheckpointMeta;
-  readonly #ports: GroupPorts;
+  readonly #deps: GroupDeps;
   readonly #state: SnapshotState;
   readonly #rows: UnitRows;
   readonly #pageFiles: readonly ManifestFile[];
@@ -68,9 +76,9 @@ export class PreparedSnapshot {
   readonly #units: UnitStream;
   readonly #pinned = new Set<SegmentRef>();
   /** Previous locations of entries, which still hold the bodies that died after the checkpoint started. */
-  readonly #former: ReadonlyMap<number, EntryPlace>;
+  readonly #previous: ReadonlyMap<number, EntryLocation>;
   /** The locations at which the previous attempt found entries intact. Used until planning has finished. */
-  #earlier: ((index: number) => EntryPlace | undefined) | undefined;
+  #earlier: ((index: number) => EntryLocation | undefined) | undefined;
   readonly #done: (prepared: Prepared) => void;
   #bytes = 0;
   #mapChunks: number[];
@@ -92,14 +100,14 @@ export class PreparedSnapshot {
    * since without their dead bodies.
    */
   constructor(
-    ports: GroupPorts,
-    state: SnapshotState & DamagedEntries & { readonly earlier: PreparedSnapshot | undefined },
+    deps: GroupDeps,
+    state: SnapshotState & UnrepairableEntries & { readonly earlier: PreparedSnapshot | undefined },
     done: (prepared: Prepared) => void,
   ) {
     const { generation, map } = state;
     const meta = must(generation.meta, "a snapshot requires a checkpoint");
     this.meta = { ...meta, hardState: undefined };
-    this.#ports = ports;
+    this.#deps = deps;
     this.#state = state;
     this.#done = done;
     this.#rows = generation.machineUnits.freeze();
@@ -109,12 +117,12 @@ export class PreparedSnapshot {
     for (const file of this.#pageFiles) generation.pin(file.number);
     this.#mapFile = 1 + Math.max(0, ...used);
     this.#bodies = new BodyPlan(state);
-    this.#map = new MapPlan(this.#bodies, this.#mapFile, ports.crc32);
+    this.#map = new MapPlan(this.#bodies, this.#mapFile, deps.crc32);
     this.#mapChunks = map.chunkNumbers().reverse();
-    this.#former = map.former.all();
+    this.#previous = map.previous.all();
     this.#takeOver(state.earlier);
-    for (const { segment } of this.#former.values()) this.#pin(segment);
-    const { disk, crc32, group } = ports;
+    for (const { segment } of this.#previous.values()) this.#pin(segment);
+    const { disk, crc32, group } = deps;
     const pages = { disk, crc32, group, folder: generation.folder };
     this.#units = UnitStream.of(pages, [{ kind: "machine", table: this.#rows }]);
   }
@@ -145,7 +153,7 @@ export class PreparedSnapshot {
   pump(): void {
     if (this.#pumping) return;
     this.#pumping = true;
-    const { pacer } = this.#ports;
+    const { pacer } = this.#deps;
     while (!this.#busy && pacer.open && this.#phase !== "ready" && this.#phase !== "released") {
       const phase = this.#phase;
       this.#step();
@@ -156,7 +164,7 @@ export class PreparedSnapshot {
   }
 
   /** Reads a chunk and verifies its digest. If bodies changed since preparation, the read fails with `closed`. */
-  readPiece(number: number, done: StoreDone<Uint8Array>): void {
+  readChunk(number: number, done: StoreDone<Uint8Array>): void {
     assert(this.ready, "chunks are read only when the snapshot is ready");
     const { list } = this.root;
     const { file, position, length } = list.locate(number);
@@ -168,7 +176,7 @@ export class PreparedSnapshot {
       const message = `chunk ${number} changed on disk after the snapshot was prepared`;
       if (equalBytes(this.#digest(read.value), list.digest(number))) done(read);
       else if (file.kind === "bodies") done({ ok: false, failure: { code: "closed", message } });
-      else done({ ok: false, failure: damage("snapshot", message) });
+      else done({ ok: false, failure: corruptionFailure("snapshot", message) });
     });
   }
 
@@ -179,7 +187,7 @@ export class PreparedSnapshot {
     this.#units.close(() => undefined);
     for (const file of this.#pageFiles) this.#state.generation.unpin(file.number);
     for (const ref of this.#pinned) this.#state.source.unpin(ref);
-    this.#state.generation.collect(this.#ports.disk);
+    this.#state.generation.collect(this.#deps.disk);
   }
 
   #step(): void {
@@ -215,7 +223,7 @@ export class PreparedSnapshot {
         this.#fail(read.failure);
         return;
       }
-      for (const unit of read.value) this.#ports.pacer.spend(unit.record.length);
+      for (const unit of read.value) this.#deps.pacer.spend(unit.record.length);
       if (read.value.length === 0) this.#finish();
       this.pump();
     });
@@ -233,11 +241,11 @@ export class PreparedSnapshot {
         this.#earlier = undefined;
         return;
       }
-      for (const { index, place: now, born } of map.bodyEntries(number)) {
+      for (const { index, location: now, born } of map.bodyEntries(number)) {
         if (index > this.meta.index) break;
-        const place = this.#earlier?.(index) ?? this.#former.get(index) ?? now;
-        this.#pin(place.segment);
-        this.#bodies.add(index, place, born);
+        const location = this.#earlier?.(index) ?? this.#previous.get(index) ?? now;
+        this.#pin(location.segment);
+        this.#bodies.add(index, location, born);
       }
     }
   }
@@ -248,8 +256,8 @@ export class PreparedSnapshot {
     earlier.#pinned.clear();
     earlier.release();
     const bodies = earlier.#bodies;
-    const damaged = new Set(bodies.damaged);
-    this.#earlier = (index) => (damaged.has(index) ? undefined : bodies.placeOf(index));
+    const corrupt = new Set(bodies.corrupt);
+    this.#earlier = (index) => (corrupt.has(index) ? undefined : bodies.locationOf(index));
   }
 
   #pin(segment: SegmentRef): void {
@@ -262,11 +270,11 @@ export class PreparedSnapshot {
   #readNext(): void {
     const reading = this.#nextReading();
     if (reading === undefined) {
-      const { damaged } = this.#bodies;
-      if (damaged.length > 0) {
+      const { corrupt } = this.#bodies;
+      if (corrupt.length > 0) {
         // Keep the pins, which the next attempt takes over.
         this.#busy = true;
-        this.#done({ damaged });
+        this.#done({ corrupt });
       } else this.#phase = this.#phase === "bodies" ? "map" : "verify";
       return;
     }
@@ -280,11 +288,11 @@ export class PreparedSnapshot {
         this.#fail(read.failure);
         return;
       }
-      this.#ports.pacer.spend(read.value.length);
+      this.#deps.pacer.spend(read.value.length);
       if (file.kind === "bodies") {
         const planned = plannedFile(this.#bodies, file.number);
-        const range = { file: planned, from: position, piece: read.value };
-        this.#bodies.check(this.#ports.crc32, range, this.#crcs);
+        const range = { file: planned, from: position, chunk: read.value };
+        this.#bodies.check(this.#deps.crc32, range, this.#crcs);
       }
       digests.set(this.#digest(read.value), (position / SNAPSHOT_CHUNK_BYTES_MAX) * DIGEST_BYTES);
       reading.position = upTo;
@@ -312,7 +320,7 @@ export class PreparedSnapshot {
 
   /** Builds the receiver's manifest: the same units, and an entry map with the receiver's locations. */
   #makeManifest(): void {
-    const { group, crc32 } = this.#ports;
+    const { group, crc32 } = this.#deps;
     const map = { number: this.#mapFile, bytes: this.#map.length };
     const bodySegments = this.#bodies.files.map(({ number, length }) => ({
       number,
@@ -345,7 +353,7 @@ export class PreparedSnapshot {
   }
 
   #finish(): void {
-    const { group, crc32, digest } = this.#ports;
+    const { group, crc32, digest } = this.#deps;
     // Chunks are numbered in this order: the manifest and page files first, then the bodies.
     const kinds = ["manifest", "pages", "bodies"];
     const files = [...this.#digests.keys()].sort(
@@ -374,7 +382,7 @@ export class PreparedSnapshot {
     done: StoreDone<Uint8Array>,
   ): void {
     const { from, upTo } = range;
-    const { crc32, group, disk } = this.#ports;
+    const { crc32, group, disk } = this.#deps;
     const header = (kind: "pages" | "bodies"): Uint8Array =>
       encodeFileHeader({ kind, group, number: file.number }, crc32);
     if (file.kind === "manifest") {
@@ -393,12 +401,12 @@ export class PreparedSnapshot {
 
   /** Stops a multi-part read once the snapshot is released, because its segments may have been reclaimed. */
   readonly #readSegment: SegmentSource["read"] = (range, done) => {
-    if (this.#phase === "released") done({ ok: false, failure: LET_GO });
+    if (this.#phase === "released") done({ ok: false, failure: SNAPSHOT_RELEASED });
     else this.#state.source.read(range, done);
   };
 
   #digest(bytes: Uint8Array): Uint8Array {
-    return this.#ports.digest(bytes).subarray(0, DIGEST_BYTES);
+    return this.#deps.digest(bytes).subarray(0, DIGEST_BYTES);
   }
 
   #fail(failure: StoreFailure): void {

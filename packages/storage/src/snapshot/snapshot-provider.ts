@@ -4,10 +4,10 @@
  * the same chunks. If preparation finds corrupt bodies, they are repaired and the snapshot is prepared again.
  */
 import { type LogIndex, logIndex, must } from "@kqueuey/base";
-import type { GroupPorts } from "../group/group-deps.ts";
-import type { BodyMender } from "../repair/body-repair.ts";
+import type { GroupDeps } from "../group/group-deps.ts";
+import type { BodyRepairer } from "../repair/body-repair.ts";
 import type { StoreDone, StoreFailure } from "../store-types.ts";
-import { LET_GO, PreparedSnapshot, type SnapshotState } from "./prepared-snapshot.ts";
+import { PreparedSnapshot, SNAPSHOT_RELEASED, type SnapshotState } from "./prepared-snapshot.ts";
 import type { SnapshotSender } from "./types.ts";
 
 /** Maximum number of requests that may wait for one preparation. */
@@ -21,24 +21,28 @@ const CONCURRENT_REPAIRS_MAX = 8;
 const RETAINED_LOG_FRACTION: number = 1 / 2;
 
 /** The state that snapshots are taken from, with the component that repairs it. */
-export interface SoundState extends SnapshotState {
-  readonly mender: Pick<BodyMender, "mend" | "isPartlyDamaged">;
+export interface RepairableState extends SnapshotState {
+  readonly repairer: Pick<BodyRepairer, "repair" | "isPartlyCorrupt">;
 }
 
 /** The corrupt entries found by the attempts to prepare a snapshot. */
 interface KnownCorruption {
   /** Entries whose repair has been attempted. */
-  readonly mended: ReadonlySet<number>;
+  readonly repaired: ReadonlySet<number>;
   /** Entries that are still corrupt: only in record contents (`partial`), or entirely (`blank`). */
   readonly partial: ReadonlySet<number>;
   readonly blank: ReadonlySet<number>;
 }
 
-const NO_CORRUPTION: KnownCorruption = { mended: new Set(), partial: new Set(), blank: new Set() };
+const NO_CORRUPTION: KnownCorruption = {
+  repaired: new Set(),
+  partial: new Set(),
+  blank: new Set(),
+};
 
 /** Prepares, shares and expires the one snapshot that a group offers. */
-export class SnapshotSenders {
-  readonly #ports: GroupPorts;
+export class SnapshotProvider {
+  readonly #deps: GroupDeps;
   readonly #failed: (failure: StoreFailure) => void;
   #prepared: PreparedSnapshot | undefined;
   /** The attempt that found corruption. It keeps its pins until the next attempt takes them over. */
@@ -53,8 +57,8 @@ export class SnapshotSenders {
   #usedAtMs = 0;
   #nowMs = 0;
 
-  constructor(ports: GroupPorts, failed: (failure: StoreFailure) => void) {
-    this.#ports = ports;
+  constructor(deps: GroupDeps, failed: (failure: StoreFailure) => void) {
+    this.#deps = deps;
     this.#failed = failed;
   }
 
@@ -79,7 +83,7 @@ export class SnapshotSenders {
   }
 
   /** Provides a snapshot that ends at or after `least`, which is the start of the log or the caller's minimum. */
-  create(state: SoundState, least: number, done: StoreDone<SnapshotSender>): void {
+  create(state: RepairableState, least: number, done: StoreDone<SnapshotSender>): void {
     const meta = state.generation.meta;
     if (meta === undefined || this.#waiting.length === WAITING_MAX) {
       const message =
@@ -106,7 +110,7 @@ export class SnapshotSenders {
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     // A full disk reclaims the log after the snapshot, and retaining later entries would only fill the disk again.
-    if (this.#ports.wal.isFull) this.#isForFollower = false;
+    if (this.#deps.wal.isFull) this.#isForFollower = false;
     const prepared = this.#prepared;
     if (prepared === undefined) return;
     if (!prepared.ready) {
@@ -114,9 +118,9 @@ export class SnapshotSenders {
       prepared.pump();
       return;
     }
-    const isIdle = nowMs - this.#usedAtMs > this.#ports.limits.snapshotIdleMs;
+    const isIdle = nowMs - this.#usedAtMs > this.#deps.limits.snapshotIdleMs;
     // Its pinned segments may be the only space that a full disk can reclaim.
-    const blocksReclaim = this.#ports.wal.isFull && this.#holders === 0;
+    const blocksReclaim = this.#deps.wal.isFull && this.#holders === 0;
     if ((isIdle || blocksReclaim) && this.#readers === 0) this.#drop();
   }
 
@@ -137,16 +141,16 @@ export class SnapshotSenders {
     return map.ledger.allLiveBytes * 2 < this.#prepared.root.list.bodyBytes;
   }
 
-  #prepare(state: SoundState, known: KnownCorruption): void {
+  #prepare(state: RepairableState, known: KnownCorruption): void {
     const { partial, blank } = known;
     const parts = { ...state, partial, blank, earlier: this.#earlier };
     this.#earlier = undefined;
-    const prepared = new PreparedSnapshot(this.#ports, parts, (result) => {
+    const prepared = new PreparedSnapshot(this.#deps, parts, (result) => {
       if (this.#prepared !== prepared) return;
-      if (typeof result === "object" && "damaged" in result) {
+      if (typeof result === "object" && "corrupt" in result) {
         this.#prepared = undefined;
         this.#earlier = prepared;
-        this.#mend(state, known, result.damaged);
+        this.#repair(state, known, result.corrupt);
       } else this.#finished(prepared, result);
     });
     this.#prepared = prepared;
@@ -154,40 +158,40 @@ export class SnapshotSenders {
     prepared.pump();
   }
 
-  #mend(state: SoundState, known: KnownCorruption, damaged: readonly number[]): void {
+  #repair(state: RepairableState, known: KnownCorruption, corrupt: readonly number[]): void {
     const round = {};
     this.#repairRound = round;
-    const mended = new Set([...known.mended, ...damaged]);
+    const repaired = new Set([...known.repaired, ...corrupt]);
     const partial = new Set(known.partial);
     const blank = new Set(known.blank);
     let at = 0;
     let open = 0;
     let isStarting = false;
-    for (const index of damaged) state.map.former.forget(index);
+    for (const index of corrupt) state.map.previous.forget(index);
     const startMore = (): void => {
       // Synchronous completions return to the loop below, so that the stack does not grow with the number of entries.
       if (isStarting || this.#repairRound !== round) return;
       isStarting = true;
-      for (; open < CONCURRENT_REPAIRS_MAX && at < damaged.length; at++) {
+      for (; open < CONCURRENT_REPAIRS_MAX && at < corrupt.length; at++) {
         open += 1;
-        begin(logIndex(must(damaged[at], "a corrupt entry")));
+        begin(logIndex(must(corrupt[at], "a corrupt entry")));
       }
       isStarting = false;
       if (open > 0) return;
       this.#repairRound = undefined;
-      if (this.#waiting.length > 0) this.#prepare(state, { mended, partial, blank });
+      if (this.#waiting.length > 0) this.#prepare(state, { repaired, partial, blank });
     };
     const done = (): void => {
       open -= 1;
       startMore();
     };
     const begin = (index: LogIndex): void => {
-      if (known.mended.has(index)) {
-        state.mender.isPartlyDamaged(index, (isPartial) => {
+      if (known.repaired.has(index)) {
+        state.repairer.isPartlyCorrupt(index, (isPartial) => {
           (isPartial ? partial : blank).add(index);
           done();
         });
-      } else state.mender.mend(index, done);
+      } else state.repairer.repair(index, done);
     };
     startMore();
   }
@@ -214,7 +218,7 @@ export class SnapshotSenders {
     this.#prepared = undefined;
     this.#repairRound = undefined;
     this.#isForFollower = false;
-    for (const done of waiting) done({ ok: false, failure: LET_GO });
+    for (const done of waiting) done({ ok: false, failure: SNAPSHOT_RELEASED });
   }
 
   #sender(prepared: PreparedSnapshot): SnapshotSender {
@@ -229,10 +233,10 @@ export class SnapshotSenders {
       bytes: list.bytes,
       readChunk: (number, done) => {
         if (released || this.#prepared !== prepared) {
-          done({ ok: false, failure: LET_GO });
+          done({ ok: false, failure: SNAPSHOT_RELEASED });
           return;
         }
-        this.#readPiece(prepared, number, done);
+        this.#readChunk(prepared, number, done);
       },
       release: () => {
         if (released) return;
@@ -243,10 +247,10 @@ export class SnapshotSenders {
     };
   }
 
-  #readPiece(prepared: PreparedSnapshot, number: number, done: StoreDone<Uint8Array>): void {
+  #readChunk(prepared: PreparedSnapshot, number: number, done: StoreDone<Uint8Array>): void {
     this.#usedAtMs = this.#nowMs;
     this.#readers += 1;
-    prepared.readPiece(number, (read) => {
+    prepared.readChunk(number, (read) => {
       this.#readers -= 1;
       if (!read.ok && this.#prepared === prepared) {
         if (read.failure.code === "closed") this.#drop();

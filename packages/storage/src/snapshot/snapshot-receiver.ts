@@ -9,17 +9,22 @@
 import { assert, equalBytes, type LogIndex, type Term } from "@kqueuey/base";
 import { generationFolder, groupFolder } from "../checkpoint/generation.ts";
 import { type LoadedGeneration, loadGeneration } from "../checkpoint/load-generation.ts";
-import type { GroupPorts } from "../group/group-deps.ts";
+import type { GroupDeps } from "../group/group-deps.ts";
 import { writeCurrent } from "../group/group-open.ts";
 import { numberInName } from "../io/file-header.ts";
 import { readWholeFile, type StepDone } from "../io/files.ts";
-import { type CheckpointMeta, damage, type StoreDone, type StoreFailure } from "../store-types.ts";
+import {
+  type CheckpointMeta,
+  corruptionFailure,
+  type StoreDone,
+  type StoreFailure,
+} from "../store-types.ts";
 import { IncomingSnapshot, snapshotId } from "./incoming-snapshot.ts";
 import { decodeRoot, type SnapshotRoot } from "./snapshot-root.ts";
 import type { SnapshotInstaller } from "./types.ts";
 
 /** The group's store, as the snapshot receiver needs it. */
-export interface InstallHost {
+export interface SnapshotReceiverDeps {
   /** The number of the current generation. */
   generationNumber(): number;
   /** The index of the latest checkpoint. */
@@ -42,9 +47,9 @@ interface Activation {
 }
 
 /** Manages the partial snapshot on disk and the steps of installing it. */
-export class Installations {
-  readonly #ports: GroupPorts;
-  readonly #store: InstallHost;
+export class SnapshotReceiver {
+  readonly #deps: GroupDeps;
+  readonly #store: SnapshotReceiverDeps;
   /** The partial snapshot that this process or an earlier one has received. */
   #incoming: IncomingSnapshot | undefined;
   /**
@@ -62,8 +67,8 @@ export class Installations {
   #newest = 0;
   #stopped = false;
 
-  constructor(ports: GroupPorts, store: InstallHost) {
-    this.#ports = ports;
+  constructor(deps: GroupDeps, store: SnapshotReceiverDeps) {
+    this.#deps = deps;
     this.#store = store;
   }
 
@@ -73,29 +78,29 @@ export class Installations {
    */
   get switching(): boolean {
     const stage = this.#activation?.stage;
-    const { wal } = this.#ports;
+    const { wal } = this.#deps;
     if (stage === undefined || !wal.isFull) return stage !== undefined;
     if (stage === "sent") return wal.stats().writingSinceMs !== undefined;
     return stage !== "unsent";
   }
 
   begin(manifest: Uint8Array, done: StoreDone<SnapshotInstaller>): void {
-    const refuse = (failure: StoreFailure): void => done({ ok: false, failure });
+    const reject = (failure: StoreFailure): void => done({ ok: false, failure });
     if (this.#beginning || this.#installing !== undefined || this.#stopped) {
-      refuse({ code: "closed", message: "another snapshot is being received or installed" });
+      reject({ code: "closed", message: "another snapshot is being received or installed" });
       return;
     }
     const rootBytes = new Uint8Array(manifest);
-    const root = decodeRoot(rootBytes, this.#ports.group, this.#ports.crc32);
-    if ("wrong" in root) {
+    const root = decodeRoot(rootBytes, this.#deps.group, this.#deps.crc32);
+    if ("problem" in root) {
       // The sender's manifest is invalid. That is not corruption on this node.
-      const { message } = damage("the snapshot's manifest", root.problem);
-      refuse({ code: "closed", message });
+      const { message } = corruptionFailure("the snapshot's manifest", root.problem);
+      reject({ code: "closed", message });
       return;
     }
     const current = this.#incoming;
     const isSame =
-      current?.isCounted === true && equalBytes(current.id, snapshotId(this.#ports, rootBytes));
+      current?.isCounted === true && equalBytes(current.id, snapshotId(this.#deps, rootBytes));
     if (isSame) {
       done({ ok: true, value: this.#installer(current) });
       return;
@@ -110,7 +115,7 @@ export class Installations {
         if (!result.ok || this.#stopped) {
           // Keep tracking the older partial snapshot: it may have an open file that only its owner can close.
           if (older?.aborted === false) this.#incoming = older;
-          if (!result.ok) refuse(result.failure);
+          if (!result.ok) reject(result.failure);
           return;
         }
         this.#incoming = result.value;
@@ -139,7 +144,7 @@ export class Installations {
     const { index, term } = activation.incoming.root.meta;
     const directory = activation.incoming.folder;
     const marker = { index, term, directory };
-    const { wal, group } = this.#ports;
+    const { wal, group } = this.#deps;
     const admission = wal.append(group, { snapshotMarker: marker }, (result) => {
       if (result.ok) this.#onMarkerDurable(activation);
       else this.#fail(activation, { ...result.failure });
@@ -187,7 +192,7 @@ export class Installations {
     }
     this.#searchWaiters.push(done);
     if (this.#searchWaiters.length > 1) return;
-    const { disk, group, crc32 } = this.#ports;
+    const { disk, group, crc32 } = this.#deps;
     const end = (found: IncomingSnapshot | undefined): void => {
       const waiting = this.#searchWaiters ?? [];
       this.#searchWaiters = undefined;
@@ -207,11 +212,11 @@ export class Installations {
         const rootBytes = read.ok ? read.value : undefined;
         const root = rootBytes === undefined ? undefined : decodeRoot(rootBytes, group, crc32);
         if (this.#stopped) end(undefined);
-        else if (rootBytes === undefined || root === undefined || "wrong" in root) {
+        else if (rootBytes === undefined || root === undefined || "problem" in root) {
           // Without a valid root, the directory's contents are unknown.
           disk.remove(folder, () => undefined);
           end(undefined);
-        } else end(new IncomingSnapshot(this.#ports, { root, rootBytes }, number));
+        } else end(new IncomingSnapshot(this.#deps, { root, rootBytes }, number));
       });
     });
   }
@@ -222,20 +227,20 @@ export class Installations {
     older: IncomingSnapshot | undefined,
     done: StoreDone<IncomingSnapshot>,
   ): void {
-    const id = snapshotId(this.#ports, snapshot.rootBytes);
+    const id = snapshotId(this.#deps, snapshot.rootBytes);
     if (older !== undefined && equalBytes(older.id, id)) {
       older.verify(() => done({ ok: true, value: older }));
       return;
     }
     this.#newest = Math.max(this.#newest, this.#store.generationNumber()) + 1;
-    const incoming = new IncomingSnapshot(this.#ports, snapshot, this.#newest);
+    const incoming = new IncomingSnapshot(this.#deps, snapshot, this.#newest);
     this.#preparing.push(incoming);
     incoming.create((failure) => {
       if (failure !== undefined) {
         incoming.abort();
         // Free space for the next attempt. The older snapshot may be filling the disk, and it is no longer offered.
         if (failure.code === "no-space" && !this.#stopped) {
-          if (older === undefined) this.#ports.reserve.release(() => undefined);
+          if (older === undefined) this.#deps.reserve.release(() => undefined);
           else older.abort();
         }
         done({ ok: false, failure });
@@ -254,7 +259,7 @@ export class Installations {
     return {
       meta: incoming.root.meta,
       id: incoming.id,
-      chunkCount: incoming.pieces.count,
+      chunkCount: incoming.chunks.count,
       get missingCount(): number {
         return incoming.missing;
       },
@@ -263,7 +268,7 @@ export class Installations {
         incoming.accept(number, bytes, (result) => {
           // Free space for the next attempt: a lagging node with a full disk can recover only through a snapshot.
           const isFull = !result.ok && result.failure.code === "no-space";
-          if (isFull && !this.#stopped) this.#ports.reserve.release(() => undefined);
+          if (isFull && !this.#stopped) this.#deps.reserve.release(() => undefined);
           done(result);
         }),
       install: (done) => this.#install(incoming, done),
@@ -280,7 +285,7 @@ export class Installations {
       incoming.missing === 0,
       "a snapshot is installed only after every chunk has been received",
     );
-    const refuse = (failure: StoreFailure): void => {
+    const reject = (failure: StoreFailure): void => {
       if (this.#incoming === incoming) this.#incoming = undefined;
       this.#installing = undefined;
       incoming.abort();
@@ -295,23 +300,23 @@ export class Installations {
     }
     if (this.#store.hasEntry(incoming.root.meta)) {
       // Replacing the log would discard entries that this node has acknowledged.
-      refuse({ code: "closed", message: "the Raft log already has the snapshot's last entry" });
+      reject({ code: "closed", message: "the Raft log already has the snapshot's last entry" });
       return;
     }
     this.#installing = incoming;
     incoming.finish((failure) => {
       if (failure !== undefined) {
-        this.#handleFailure(failure, refuse, done);
+        this.#handleFailure(failure, reject, done);
         return;
       }
       const which = { number: incoming.generation, receiving: true };
-      loadGeneration(this.#ports, which, (loaded) => {
+      loadGeneration(this.#deps, which, (loaded) => {
         const { root } = incoming;
-        const wrong = loaded.ok ? contentProblem(root, loaded.value) : loaded.failure.message;
+        const problem = loaded.ok ? contentProblem(root, loaded.value) : loaded.failure.message;
         if (!loaded.ok && loaded.failure.code !== "damaged") {
-          this.#handleFailure(loaded.failure, refuse, done);
-        } else if (!loaded.ok || wrong !== undefined) {
-          refuse({ code: "closed", message: `the snapshot cannot be used: ${wrong}` });
+          this.#handleFailure(loaded.failure, reject, done);
+        } else if (!loaded.ok || problem !== undefined) {
+          reject({ code: "closed", message: `the snapshot cannot be used: ${problem}` });
         } else if (!this.#stopped) {
           this.#activation = { incoming, loaded: loaded.value, done, stage: "unsent" };
           this.tick();
@@ -322,7 +327,7 @@ export class Installations {
 
   #handleFailure(
     failure: StoreFailure,
-    refuse: (failure: StoreFailure) => void,
+    reject: (failure: StoreFailure) => void,
     done: StoreDone<CheckpointMeta>,
   ): void {
     if (failure.code === "no-space") {
@@ -331,7 +336,7 @@ export class Installations {
       done({ ok: false, failure });
       return;
     }
-    refuse(failure);
+    reject(failure);
     this.#store.failed(failure);
   }
 
@@ -342,7 +347,7 @@ export class Installations {
       if (failure?.code !== "no-space") this.#onCurrentWritten(activation, failure);
       else {
         // The snapshot filled the disk. Once `current` is written, deleting the old state frees space again.
-        this.#ports.reserve.release((freed) => {
+        this.#deps.reserve.release((freed) => {
           if (freed)
             this.#writeCurrent(activation, (again) => this.#onCurrentWritten(activation, again));
           else this.#onCurrentWritten(activation, failure);
@@ -352,7 +357,7 @@ export class Installations {
   }
 
   #writeCurrent(activation: Activation, done: StepDone): void {
-    if (!this.#stopped) writeCurrent(this.#ports, activation.incoming.generation, done);
+    if (!this.#stopped) writeCurrent(this.#deps, activation.incoming.generation, done);
   }
 
   #onCurrentWritten(activation: Activation, failure: StoreFailure | undefined): void {
@@ -376,7 +381,7 @@ export class Installations {
     this.#installing = undefined;
     this.#incoming = undefined;
     this.#store.installed(loaded);
-    const { disk, group } = this.#ports;
+    const { disk, group } = this.#deps;
     disk.remove(generationFolder(group, old), () => undefined);
     done({ ok: true, value: incoming.root.meta });
   }
@@ -393,7 +398,7 @@ function contentProblem(root: SnapshotRoot, loaded: LoadedGeneration): string | 
   const meta = loaded.generation.meta;
   if (meta === undefined) return "it has no checkpoint";
   const same = meta.index === root.meta.index && meta.term === root.meta.term;
-  const problem = damage(
+  const problem = corruptionFailure(
     loaded.generation.folder,
     "its checkpoint does not match the snapshot's manifest",
   );

@@ -141,7 +141,7 @@ export function decodeRoot(
   const files: SnapshotFile[] = [];
   const names = new Set<string>();
   const count = reader.u32();
-  let pieces = 0;
+  let chunks = 0;
   for (let at = 0; at < count && reader.ok; at++) {
     const kind = KINDS[reader.u8()];
     const number = reader.u32();
@@ -151,9 +151,9 @@ export function decodeRoot(
     const file = { kind, number, length };
     names.add(snapshotFileName(file));
     files.push(file);
-    pieces += chunkCountOf(length);
+    chunks += chunkCountOf(length);
   }
-  if (!reader.ok || reader.remaining !== pieces * DIGEST_BYTES) return { problem: "is malformed" };
+  if (!reader.ok || reader.remaining !== chunks * DIGEST_BYTES) return { problem: "is malformed" };
   if (names.size !== files.length || !names.has("manifest"))
     return { problem: "lists a file twice or lacks a manifest" };
   return { meta, files, digests: new Uint8Array(reader.raw(reader.remaining)) };

@@ -2,11 +2,11 @@
 import { type Crc32, groupId } from "@kqueuey/base";
 import { decodeManifest } from "../checkpoint/manifest.ts";
 import { checkUnitRecord } from "../checkpoint/page-format.ts";
-import type { UnitPlace } from "../checkpoint/unit-table.ts";
+import type { UnitLocation } from "../checkpoint/unit-table.ts";
 import type { CheckpointUnit } from "../store-types.ts";
 import type { SnapshotChunkLocation } from "./snapshot-root.ts";
 
-interface PartialUnit extends UnitPlace {
+interface PartialUnit extends UnitLocation {
   readonly key: number;
   readonly record: Uint8Array;
 }
@@ -56,15 +56,15 @@ export class UnitExtractor {
   #readManifest(): void {
     const manifest = decodeManifest(this.#manifest, groupId(0), this.#crc32);
     this.#manifest = new Uint8Array(0);
-    if ("wrong" in manifest) return;
+    if ("problem" in manifest) return;
     const table = manifest.machineUnits;
     for (let row = 0; row < table.size; row++) {
       const key = table.keyAt(row);
       if (!this.#isWanted(key)) continue;
-      const place = table.placeAt(row);
-      const wanted = { ...place, key, record: new Uint8Array(place.length) };
-      const others = this.#wanted.get(place.file);
-      if (others === undefined) this.#wanted.set(place.file, [wanted]);
+      const location = table.locationAt(row);
+      const wanted = { ...location, key, record: new Uint8Array(location.length) };
+      const others = this.#wanted.get(location.file);
+      if (others === undefined) this.#wanted.set(location.file, [wanted]);
       else others.push(wanted);
     }
   }

@@ -13,22 +13,22 @@ import {
 } from "@kqueuey/base";
 import { EntryMap } from "../bodies/entry-map.ts";
 import { findRecord } from "../bodies/record-finder.ts";
-import { checkPlace } from "../bodies/run-cache.ts";
+import { verifyRead } from "../bodies/run-cache.ts";
 import { SegmentSource } from "../bodies/segment-source.ts";
 import type { DiskError, FileHandle } from "../io/disk.ts";
 import type { RepairPeers, RepairRequest, RepairTarget } from "../repair/repair-peers.ts";
 import type { BodyRef } from "../store-types.ts";
-import type { SegmentPlace, SegmentRange, Wal, WalResult } from "../wal/types.ts";
+import type { SegmentPosition, SegmentRange, Wal, WalResult } from "../wal/types.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { encodeToyEntry, TOY_FRAMING, ToyMachine } from "./toy-machine.ts";
 
 /** The part of the WAL that the body components use. */
-type FakeWal = Pick<Wal, "has" | "read" | "pin" | "unpin" | "mend">;
+type FakeWal = Pick<Wal, "has" | "read" | "pin" | "unpin" | "repair">;
 
 const COMMANDS = 1;
 
 /** An entry map, a segment source and a toy state machine over a fake WAL. */
-export class Shelf {
+export class BodyFixture {
   readonly group: GroupId = groupId(3);
   /** The directory of the body segments. */
   readonly folder = "bodies";
@@ -60,8 +60,8 @@ export class Shelf {
         const { position, length } = range;
         this.disk.read(this.#file(range), position, length, (read) => done(toWalResult(read)));
       },
-      repair: (place, bytes, done) =>
-        this.disk.write(this.#file(place), place.position, [bytes], (written) =>
+      repair: (location, bytes, done) =>
+        this.disk.write(this.#file(location), location.position, [bytes], (written) =>
           done(toWalResult(written)),
         ),
     };
@@ -123,31 +123,33 @@ export class Shelf {
   }
 
   /** Returns, for each body, whether it can be read intact from the location in the map. */
-  areRight(refs: readonly BodyRef[]): boolean[] {
-    const ports = { framing: TOY_FRAMING, crc32: this.crc32 };
+  areIntact(refs: readonly BodyRef[]): boolean[] {
+    const deps = { framing: TOY_FRAMING, crc32: this.crc32 };
     return refs.map((ref) => {
-      const place = must(this.map.locate(ref.entry), "its entry");
-      let isRight = false;
-      this.source.read(place, (read) => {
+      const location = must(this.map.locate(ref.entry), "its entry");
+      let isValid = false;
+      this.source.read(location, (read) => {
         if (!read.ok) return;
-        const found = findRecord(ports, { ref, place }, () => checkPlace(ports, place, read.value));
-        isRight = found.kind === "record" && equalBytes(found.record, this.record(ref));
+        const found = findRecord(deps, { ref, location }, () =>
+          verifyRead(deps, location, read.value),
+        );
+        isValid = found.kind === "record" && equalBytes(found.record, this.record(ref));
       });
       this.disk.run();
-      return isRight;
+      return isValid;
     });
   }
 
   /** Returns fake peers that have the data that `has` accepts. They respond asynchronously. */
-  peers(has: (wanted: RepairTarget) => boolean): RepairPeers {
+  peers(has: (target: RepairTarget) => boolean): RepairPeers {
     return {
       serveFrom: () => undefined,
-      fetch: (ask, done) => {
-        this.repairRequests.push(ask);
-        const { target } = ask;
+      fetch: (request, done) => {
+        this.repairRequests.push(request);
+        const { target } = request;
         const data = must(this.data.get(target.entry), "an entry that was added");
         const bytes = target.kind === "entry" ? data : this.record(target);
-        this.disk.freeBytes(() => done(has(target) && ask.isValid(bytes) ? bytes : undefined));
+        this.disk.freeBytes(() => done(has(target) && request.isValid(bytes) ? bytes : undefined));
       },
     };
   }
@@ -167,7 +169,7 @@ export class Shelf {
     return must(this.#files.get(segment), "an open segment");
   }
 
-  #file({ segment }: SegmentPlace): FileHandle {
+  #file({ segment }: SegmentPosition): FileHandle {
     return must(this.#files.get(segment), "a WAL segment");
   }
 }

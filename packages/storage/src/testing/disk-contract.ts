@@ -37,16 +37,16 @@ class PromiseDisk {
 
   /** Issues a request and waits for its result. Checks that it completes asynchronously and exactly once. */
   async result<T>(request: (done: DiskDone<T>) => void): Promise<DiskResult<T>> {
-    const answers: DiskResult<T>[] = [];
-    request((result) => answers.push(result));
-    assert(answers.at(0) === undefined, "a request completed synchronously");
-    for (let steps = 0; answers.at(0) === undefined; steps++) {
+    const results: DiskResult<T>[] = [];
+    request((result) => results.push(result));
+    assert(results.at(0) === undefined, "a request completed synchronously");
+    for (let steps = 0; results.at(0) === undefined; steps++) {
       assert(steps < STEPS_MAX, "a request never completed");
       await this.#fixture.advance();
     }
     await this.#fixture.advance();
-    assert(answers.at(1) === undefined, "a request completed twice");
-    return must(answers.at(0), "a result");
+    assert(results.at(1) === undefined, "a request completed twice");
+    return must(results.at(0), "a result");
   }
 
   async value<T>(request: (done: DiskDone<T>) => void): Promise<T> {

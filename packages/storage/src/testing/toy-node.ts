@@ -161,11 +161,11 @@ export class ToyNode {
   }
 
   call<T>(request: (done: (result: StoreResult<T>) => void) => void): StoreResult<T> {
-    const answers: StoreResult<T>[] = [];
-    request((answer) => answers.push(answer));
+    const responses: StoreResult<T>[] = [];
+    request((response) => responses.push(response));
     this.disk.run();
-    assert(answers.length === 1, "the request completes exactly once");
-    return must(answers[0], "a result");
+    assert(responses.length === 1, "the request completes exactly once");
+    return must(responses[0], "a result");
   }
 
   /** Lists the names in a directory. */

@@ -22,9 +22,9 @@ const COPY_BYTES = 1024 * 1024;
 const ZERO_BLOCK = new Uint8Array(BLOCK_BYTES);
 
 /** Opens the WAL in its directory, creating it if necessary. */
-export function openWal(ports: WalDeps, config: Partial<WalConfig>, done: OpenDone): void {
+export function openWal(deps: WalDeps, config: Partial<WalConfig>, done: OpenDone): void {
   const full = walConfig(config);
-  const { disk } = ports;
+  const { disk } = deps;
   const { directory } = full;
   let listing: readonly DirectoryEntry[] = [];
   const steps: Step[] = [
@@ -41,16 +41,16 @@ export function openWal(ports: WalDeps, config: Partial<WalConfig>, done: OpenDo
       done({ kind: "failed", failure: failureOf(error, directory) });
       return;
     }
-    recoverLog(ports, { config: full, listing }, (result) => {
-      finishOpening(ports, { config: full, result }, done);
+    recoverLog(deps, { config: full, listing }, (result) => {
+      finishOpening(deps, { config: full, result }, done);
     });
   });
 }
 
 /** Renames a corrupt WAL's directory to `<directory>.damaged-N`, so that a new WAL can be created. */
-export const quarantineWal: QuarantineWal = (ports, config, done) => {
+export const quarantineWal: QuarantineWal = (deps, config, done) => {
   const { directory } = walConfig(config);
-  const { disk } = ports;
+  const { disk } = deps;
   const parent = parentOf(directory);
   disk.list(parent, (listed) => {
     if (!listed.ok) {
@@ -73,7 +73,7 @@ export const quarantineWal: QuarantineWal = (ports, config, done) => {
 };
 
 function finishOpening(
-  ports: WalDeps,
+  deps: WalDeps,
   input: { readonly config: WalConfig; readonly result: RecoveryResult },
   done: OpenDone,
 ): void {
@@ -92,19 +92,19 @@ function finishOpening(
       return;
     }
     case "intact":
-      makeDurable(ports, { config, intact: result }, done);
+      makeDurable(deps, { config, intact: result }, done);
       return;
   }
 }
 
 /** Rewrites the last write group, cuts off a torn tail, deletes excess files and then starts the writer. */
 function makeDurable(
-  ports: WalDeps,
+  deps: WalDeps,
   input: { readonly config: WalConfig; readonly intact: IntactLog },
   done: OpenDone,
 ): void {
   const { config, intact } = input;
-  const { disk } = ports;
+  const { disk } = deps;
   const { directory } = config;
   const { end, tornHead } = intact;
   const { ready, excess } = usableReady(intact, config);
@@ -131,12 +131,12 @@ function makeDurable(
   steps.push((next) => disk.syncDirectory(directory, next));
   runSteps(steps, (error) => {
     if (error !== undefined) done({ kind: "failed", failure: failureOf(error, directory) });
-    else startWriter(ports, { config, intact, file, ready }, done);
+    else startWriter(deps, { config, intact, file, ready }, done);
   });
 }
 
 function startWriter(
-  ports: WalDeps,
+  deps: WalDeps,
   input: {
     readonly config: WalConfig;
     readonly intact: IntactLog;
@@ -154,12 +154,12 @@ function startWriter(
     active = { segment, file, salt: end.lastGroup.header.salt, position: end.position };
   }
   const groups = state.recovered();
-  const writer = new WalWriter(ports, config, {
+  const writer = new WalWriter(deps, config, {
     logs: state.logs(),
     segments: state.segments,
     active,
     ready,
-    returned: intact.leftOver,
+    reclaimed: intact.leftOver,
     lastId: ready.at(-1)?.id ?? end?.segment.id ?? 0,
     nextGroup: (end?.lastGroup.header.number ?? 0) + 1,
   });

@@ -22,7 +22,7 @@ const NONE: readonly Entry[] = [];
 const PREFACE_BYTES = 160;
 
 /** One append, from its admission until it is durable. */
-export class Pending {
+export class PendingAppend {
   readonly group: GroupId;
   readonly done: WalDone<WalAppended>;
   readonly placements: Placements;

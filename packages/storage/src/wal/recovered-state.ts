@@ -17,9 +17,9 @@ class EntryPlacements {
   /** Entries whose data is corrupt. They ascend, so a truncation only has to look at the end of the list. */
   #corruptEntries: number[] = [];
 
-  add(index: number, placement: Placement, isWhole: boolean): void {
+  add(index: number, placement: Placement, isIntact: boolean): void {
     this.truncate(index);
-    if (!isWhole) this.#corruptEntries.push(index);
+    if (!isIntact) this.#corruptEntries.push(index);
     const run = this.#runs.at(-1);
     if (run !== undefined && run.from + run.placements.count === index) {
       run.placements.push(placement);
@@ -46,7 +46,7 @@ class EntryPlacements {
     this.#corruptEntries = [];
   }
 
-  lacking(): readonly LogIndex[] {
+  corruptEntries(): readonly LogIndex[] {
     return this.#corruptEntries.map(logIndex);
   }
 
@@ -84,14 +84,14 @@ export class RecoveredState {
     let ordinal = 0;
     for (const record of group.records) {
       if (record.kind === "entry") {
-        const isWhole = !group.corruptEntries.has(ordinal);
-        const wrong = this.#applyEntry(segment, record, { position, isWhole });
-        if (wrong !== undefined) return wrong;
+        const isIntact = !group.corruptEntries.has(ordinal);
+        const problem = this.#applyEntry(segment, record, { position, isIntact });
+        if (problem !== undefined) return problem;
         position += record.dataBytes;
         ordinal += 1;
       } else {
-        const wrong = this.#applyOther(record);
-        if (wrong !== undefined) return wrong;
+        const problem = this.#applyOther(record);
+        if (problem !== undefined) return problem;
       }
     }
     segment.lastGroup = group.header.number;
@@ -125,7 +125,7 @@ export class RecoveredState {
         last: log.last,
         termRuns: [...log.termRuns],
         placements: placements.runs(),
-        corruptEntries: placements.lacking(),
+        corruptEntries: placements.corruptEntries(),
       });
     }
     return groups;
@@ -134,7 +134,7 @@ export class RecoveredState {
   #applyEntry(
     segment: Segment,
     record: EntryRecord,
-    data: { readonly position: number; readonly isWhole: boolean },
+    data: { readonly position: number; readonly isIntact: boolean },
   ): string | undefined {
     const { group, index } = record;
     const { log, placements } = this.#group(group);
@@ -151,7 +151,7 @@ export class RecoveredState {
       kind: record.entryKind,
       crc: record.dataCrc,
     };
-    placements.add(index, placement, data.isWhole);
+    placements.add(index, placement, data.isIntact);
     return undefined;
   }
 

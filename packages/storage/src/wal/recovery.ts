@@ -68,11 +68,11 @@ export type RecoveryResult =
 
 /** Reads and verifies the WAL, given the listing of its directory. */
 export function recoverLog(
-  ports: WalDeps,
+  deps: WalDeps,
   input: { readonly config: WalConfig; readonly listing: readonly DirectoryEntry[] },
   done: (result: RecoveryResult) => void,
 ): void {
-  new Recovery(ports, input, done).start();
+  new Recovery(deps, input, done).start();
 }
 
 /** What the first pass learns from the last segment, before any record is applied. */
@@ -85,7 +85,7 @@ interface LastSegment {
 }
 
 class Recovery {
-  readonly #ports: WalDeps;
+  readonly #deps: WalDeps;
   readonly #config: WalConfig;
   readonly #done: (result: RecoveryResult) => void;
   /** Ascending by id. */
@@ -99,11 +99,11 @@ class Recovery {
   #appliedGroup = 0;
 
   constructor(
-    ports: WalDeps,
+    deps: WalDeps,
     input: { readonly config: WalConfig; readonly listing: readonly DirectoryEntry[] },
     done: (result: RecoveryResult) => void,
   ) {
-    this.#ports = ports;
+    this.#deps = deps;
     this.#config = input.config;
     this.#done = done;
     const listed: ListedSegment[] = [];
@@ -131,13 +131,13 @@ class Recovery {
       return;
     }
     this.#withFile(listed, (file, close) => {
-      this.#ports.disk.read(file, 0, HEADER_BYTES, (read) => {
+      this.#deps.disk.read(file, 0, HEADER_BYTES, (read) => {
         close();
         if (!read.ok) {
           this.#fail(read.error, listed);
           return;
         }
-        const header = decodeHeader(read.value, this.#ports.crc32);
+        const header = decodeHeader(read.value, this.#deps.crc32);
         if (header.kind === "newer") this.#newer(newerLog(header.version));
         else if (header.kind === "valid" && header.header.segment === listed.id) {
           this.#readLast(at, listed);
@@ -168,7 +168,7 @@ class Recovery {
           if (record.kind === "segmentReclaimed") last.sealed.delete(record.segment);
         }
       };
-      scanSegment(this.#ports, { segment, visit }, (result) => {
+      scanSegment(this.#deps, { segment, visit }, (result) => {
         if (result.kind !== "end") {
           close();
           this.#scanFailed(result, listed);
@@ -176,7 +176,7 @@ class Recovery {
         }
         if (result.shortened) {
           close();
-          this.#finishCorrupt(listed.id, result.position, result.why);
+          this.#finishCorrupt(listed.id, result.position, result.reason);
           return;
         }
         last.end = result;
@@ -194,11 +194,11 @@ class Recovery {
     const number = last.lastGroup?.header.number ?? 0;
     const from = Math.min(segment.bytes, end.position + BLOCK_BYTES);
     const target = { segment, from, above: number + 1, salt: end.salt };
-    findLaterGroup(this.#ports, target, (later) => {
+    findLaterGroup(this.#deps, target, (later) => {
       close();
       if ("error" in later) this.#fail(later.error, segment);
       else if (later.position !== undefined) {
-        const what = `${end.why}, but a later write group exists at offset ${later.position}`;
+        const what = `${end.reason}, but a later write group exists at offset ${later.position}`;
         this.#finishCorrupt(segment.id, end.position, what);
       } else if (last.lastGroup === undefined) {
         // The head was torn by the crash, so the WAL ends in the previous segment.
@@ -232,7 +232,7 @@ class Recovery {
       const above = (last?.lastGroup?.header.number ?? 0) + 1;
       const salt = next.id === this.#tornHead?.id ? this.#tornSalt : undefined;
       const target = { segment: { ...next, file }, from: 0, above, salt };
-      findLaterGroup(this.#ports, target, (later) => {
+      findLaterGroup(this.#deps, target, (later) => {
         close();
         if ("error" in later) this.#fail(later.error, next);
         else if (later.position === undefined) this.#applySealed(last, following);
@@ -270,7 +270,7 @@ class Recovery {
           this.#finishCorrupt(
             id,
             applied.position,
-            `${applied.why}, before the segment's last write group ${lastGroup}`,
+            `${applied.reason}, before the segment's last write group ${lastGroup}`,
           );
       });
     };
@@ -308,24 +308,24 @@ class Recovery {
     done: (applied: {
       readonly segment: Segment;
       readonly position: number;
-      readonly why: string;
+      readonly reason: string;
     }) => void,
   ): void {
     const segment = this.#state.addSegment(listed.id, listed.bytes);
-    let wrong: { readonly position: number; readonly why: string } | undefined;
+    let problem: { readonly position: number; readonly reason: string } | undefined;
     const visit = (group: ScannedGroup): void => {
-      if (wrong !== undefined) return;
-      const why = this.#applyGroup(segment, group);
-      if (why !== undefined) wrong = { position: group.position, why };
+      if (problem !== undefined) return;
+      const reason = this.#applyGroup(segment, group);
+      if (reason !== undefined) problem = { position: group.position, reason };
     };
     this.#withFile(listed, (file, close) => {
-      scanSegment(this.#ports, { segment: { ...listed, file }, visit }, (result) => {
+      scanSegment(this.#deps, { segment: { ...listed, file }, visit }, (result) => {
         close();
         const unproven = result.kind === "end" ? result.unproven : undefined;
         if (unproven !== undefined && unproven.header.number <= durable) visit(unproven);
-        if (wrong !== undefined) this.#finishCorrupt(listed.id, wrong.position, wrong.why);
+        if (problem !== undefined) this.#finishCorrupt(listed.id, problem.position, problem.reason);
         else if (result.kind === "end") {
-          done({ segment, position: result.position, why: result.why });
+          done({ segment, position: result.position, reason: result.reason });
         } else this.#scanFailed(result, listed);
       });
     });
@@ -344,7 +344,7 @@ class Recovery {
   }
 
   #withFile(listed: ListedSegment, use: (file: FileHandle, close: () => void) => void): void {
-    const { disk } = this.#ports;
+    const { disk } = this.#deps;
     const path = segmentPath(this.#config.directory, listed.id);
     disk.open(path, { mode: "read" }, (opened) => {
       if (!opened.ok) this.#fail(opened.error, listed);

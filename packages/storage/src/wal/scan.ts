@@ -55,7 +55,7 @@ export type ScanResult =
       readonly position: number;
       readonly torn: boolean;
       readonly shortened: boolean;
-      readonly why: string;
+      readonly reason: string;
       readonly unproven: ScannedGroup | undefined;
       readonly salt: SegmentSalt | undefined;
     }
@@ -201,17 +201,17 @@ class GroupScan {
     this.#needBytes = bytes;
   }
 
-  #end(why: string, shortened = false): ScanResult {
+  #end(reason: string, shortened = false): ScanResult {
     const unproven = this.#unproven;
     const salt = this.#salt;
     if (unproven !== undefined && !shortened) {
       const { position } = unproven;
       const bad = "entry data checksum mismatch";
-      return { kind: "end", position, torn: true, shortened, why: bad, unproven, salt };
+      return { kind: "end", position, torn: true, shortened, reason: bad, unproven, salt };
     }
     const torn = this.#phase.kind !== "header";
     const position = this.#position;
-    return { kind: "end", position, torn, shortened, why, unproven: undefined, salt };
+    return { kind: "end", position, torn, shortened, reason, unproven: undefined, salt };
   }
 
   #step(bytes: Uint8Array): ScanResult | undefined {
@@ -248,8 +248,8 @@ class GroupScan {
     this.#proveLast(header.number);
     this.#phase = { kind: "directory", header };
     if (header.segmentBytes !== this.#segment.bytes) {
-      const why = `the file has ${this.#segment.bytes} bytes instead of ${header.segmentBytes}`;
-      return this.#end(why, true);
+      const reason = `the file has ${this.#segment.bytes} bytes instead of ${header.segmentBytes}`;
+      return this.#end(reason, true);
     }
     this.#need(this.#position + HEADER_BYTES, header.directoryBytes);
     return undefined;

@@ -41,7 +41,7 @@ export interface ReadySegment {
 }
 
 /** Callbacks from the allocator to the WAL writer. */
-export interface SupplyEvents {
+export interface AllocatorEvents {
   /** A task has finished, so another segment may be ready. */
   readonly changed: () => void;
   /** A disk request failed for a reason other than lack of space. */
@@ -51,10 +51,10 @@ export interface SupplyEvents {
 }
 
 /** Keeps `aheadSegments` segments ready for the writer. */
-export class SegmentSupply {
+export class SegmentAllocator {
   readonly #disk: Disk;
   readonly #config: WalConfig;
-  readonly #events: SupplyEvents;
+  readonly #events: AllocatorEvents;
   readonly #reserveDeficitBytes: (() => number) | undefined;
   readonly #ready: ReadySegment[];
   readonly #reclaimed: ReadySegment[] = [];
@@ -72,13 +72,13 @@ export class SegmentSupply {
 
   /** `ready` ascends up to `lastId`, which is the highest id of any file, or 0 if there is none. */
   constructor(
-    ports: Pick<WalDeps, "disk" | "owedBytes"> & { readonly events: SupplyEvents },
+    deps: Pick<WalDeps, "disk" | "reserveDeficitBytes"> & { readonly events: AllocatorEvents },
     config: WalConfig,
     found: { readonly ready: readonly ReadySegment[]; readonly lastId: number },
   ) {
-    this.#disk = ports.disk;
-    this.#events = ports.events;
-    this.#reserveDeficitBytes = ports.reserveDeficitBytes;
+    this.#disk = deps.disk;
+    this.#events = deps.events;
+    this.#reserveDeficitBytes = deps.reserveDeficitBytes;
     this.#config = config;
     this.#ready = [...found.ready];
     this.#lastId = found.lastId;
@@ -112,7 +112,7 @@ export class SegmentSupply {
   }
 
   /** Accepts a reclaimed segment, which no reader and no record may still need. */
-  giveBack(segment: ReadySegment): void {
+  recycle(segment: ReadySegment): void {
     this.#reclaimed.push(segment);
     this.work();
   }
@@ -132,9 +132,9 @@ export class SegmentSupply {
   }
 
   /** After `stop` and while idle, provides one more segment for accepted appends. Returns false on a full disk. */
-  makeAnother(): boolean {
-    const returned = this.#reclaimed.shift();
-    if (returned !== undefined) this.#begin(() => this.#recycle(returned));
+  allocateAnother(): boolean {
+    const reclaimed = this.#reclaimed.shift();
+    if (reclaimed !== undefined) this.#begin(() => this.#recycle(reclaimed));
     else if (this.#full) return false;
     else this.#begin(() => this.#createDraft());
     return true;
@@ -148,9 +148,9 @@ export class SegmentSupply {
       if (draft !== undefined) this.#begin(() => this.#endDraft(draft));
       return;
     }
-    const returned = this.#reclaimed.shift();
-    if (returned !== undefined) {
-      this.#begin(() => this.#recycle(returned));
+    const reclaimed = this.#reclaimed.shift();
+    if (reclaimed !== undefined) {
+      this.#begin(() => this.#recycle(reclaimed));
     } else if (this.#ready.length >= this.#config.aheadSegments) {
       this.#full = false;
     } else if (!this.#full || this.#draft !== undefined) {

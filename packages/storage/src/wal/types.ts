@@ -170,13 +170,13 @@ export interface WalStats {
 }
 
 /** A byte position within a segment. */
-export interface SegmentPlace {
+export interface SegmentPosition {
   readonly segment: SegmentId;
   readonly position: number;
 }
 
 /** A range of one segment's bytes. */
-export interface SegmentRange extends SegmentPlace {
+export interface SegmentRange extends SegmentPosition {
   readonly length: number;
 }
 
@@ -193,7 +193,7 @@ export interface Wal {
    * Overwrites corrupt bytes in place. `bytes` must be exactly what was originally written there. Does nothing if the
    * segment has been reclaimed or the WAL is closed.
    */
-  repair(place: SegmentPlace, bytes: Uint8Array, done: WalDone<undefined>): void;
+  repair(location: SegmentPosition, bytes: Uint8Array, done: WalDone<undefined>): void;
   /** Keeps a segment's file until `unpin`. The segment must not have been reclaimed. */
   pin(segment: SegmentId): void;
   unpin(segment: SegmentId): void;
@@ -292,7 +292,7 @@ export type OpenWalResult =
 
 /** Renames a corrupt WAL's directory to `<directory>.damaged-N`, so that a new WAL can be created. */
 export type QuarantineWal = (
-  ports: WalDeps,
+  deps: WalDeps,
   config: Partial<WalConfig>,
   done: WalDone<undefined>,
 ) => void;

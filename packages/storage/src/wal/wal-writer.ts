@@ -23,7 +23,7 @@ import type { DiskError, DiskResult } from "../io/disk.ts";
 import { entryBytesMax } from "./config.ts";
 import { BLOCK_BYTES } from "./format.ts";
 import { GroupLog, LOG_START } from "./group-log.ts";
-import { Pending } from "./pending-append.ts";
+import { PendingAppend } from "./pending-append.ts";
 import {
   EXTENT_RECORD_BYTES,
   encodeExtent,
@@ -33,14 +33,14 @@ import {
   encodeSealed,
   RECLAIMED_RECORD_BYTES,
 } from "./records.ts";
-import { SegmentSupply } from "./segment-allocator.ts";
+import { SegmentAllocator } from "./segment-allocator.ts";
 import { rewrite, SegmentFiles } from "./segment-files.ts";
 import { Segment, type SegmentTable, segmentPath } from "./segments.ts";
 import type {
   LogPoint,
   SegmentId,
   SegmentInfo,
-  SegmentPlace,
+  SegmentPosition,
   SegmentRange,
   Wal,
   WalAdmission,
@@ -53,7 +53,7 @@ import type {
   WalResult,
   WalStats,
 } from "./types.ts";
-import { GroupBuilder } from "./write-group-builder.ts";
+import { WriteGroupBuilder } from "./write-group-builder.ts";
 import type { ActiveSegment, WalStart } from "./writer-state.ts";
 
 type State =
@@ -64,7 +64,7 @@ type State =
 
 /** The write group that is being written. */
 interface InFlight {
-  readonly completed: readonly Pending[];
+  readonly completed: readonly PendingAppend[];
   readonly reclaimed: readonly Segment[];
   readonly bytes: number;
   readonly dataBytes: number;
@@ -78,14 +78,14 @@ const RESERVED_BYTES = 256 * BLOCK_BYTES;
 
 /** The implementation of `Wal`. */
 export class WalWriter implements Wal {
-  readonly #ports: WalDeps;
+  readonly #deps: WalDeps;
   readonly #config: WalConfig;
   readonly #logs: Map<GroupId, GroupLog>;
   readonly #segments: SegmentTable;
-  readonly #supply: SegmentSupply;
+  readonly #allocator: SegmentAllocator;
   readonly #files: SegmentFiles;
-  readonly #builder: GroupBuilder;
-  readonly #queue = new Ring<Pending>(QUEUE_MAX);
+  readonly #builder: WriteGroupBuilder;
+  readonly #queue = new Ring<PendingAppend>(QUEUE_MAX);
   /** Each Raft group's last index once all accepted appends are written. */
   readonly #acceptedLast = new Map<GroupId, number>();
   readonly #covered = new Map<GroupId, LogIndex>();
@@ -112,24 +112,24 @@ export class WalWriter implements Wal {
   #bytesWritten = 0;
   #syncs = 0;
 
-  constructor(ports: WalDeps, config: WalConfig, start: WalStart) {
-    this.#ports = ports;
+  constructor(deps: WalDeps, config: WalConfig, start: WalStart) {
+    this.#deps = deps;
     this.#config = config;
     this.#logs = start.logs;
     this.#segments = start.segments;
     this.#active = start.active;
     this.#nextGroup = start.nextGroup;
     for (const [group, log] of start.logs) this.#acceptedLast.set(group, log.last.index);
-    this.#files = new SegmentFiles(ports.disk, config);
-    this.#builder = new GroupBuilder(ports.crc32);
+    this.#files = new SegmentFiles(deps.disk, config);
+    this.#builder = new WriteGroupBuilder(deps.crc32);
     const events = {
       changed: () => this.#pump(),
       failed: (error: DiskError, what: string) => this.#fail(error, what),
       noSpace: () => this.#noSpace(),
     };
-    this.#supply = new SegmentSupply({ ...ports, events }, config, start);
-    for (const segment of start.returned) this.#supply.giveBack(segment);
-    this.#supply.work();
+    this.#allocator = new SegmentAllocator({ ...deps, events }, config, start);
+    for (const segment of start.reclaimed) this.#allocator.recycle(segment);
+    this.#allocator.work();
   }
 
   /**
@@ -145,7 +145,7 @@ export class WalWriter implements Wal {
   append(group: GroupId, request: WalAppend, done: WalDone<WalAppended>): WalAdmission {
     if (this.#state.kind !== "open") return "failed";
     if (this.#queuedBytes >= this.#config.queuedBytesMax || this.#queue.full) return "full";
-    const pending = new Pending(group, request, done);
+    const pending = new PendingAppend(group, request, done);
     const last = this.#acceptedLast.get(group) ?? 0;
     this.#acceptedLast.set(group, pending.check(last, entryBytesMax(this.#config)));
     this.#queuedBytes += pending.bytes;
@@ -159,7 +159,7 @@ export class WalWriter implements Wal {
     if (this.#state.kind === "failed" || this.#state.kind === "closed") return;
     const idle = this.#phase === "idle" && this.#queue.size === 0;
     const isQuiet = idle && nowMs - this.#durableAtMs >= this.#config.idleMs;
-    this.#supply.tick(nowMs, { writtenBytes: this.#active?.position ?? 0, isQuiet });
+    this.#allocator.tick(nowMs, { writtenBytes: this.#active?.position ?? 0, isQuiet });
     if (!isQuiet || !this.#unconfirmed) return;
     this.#confirmDue = () => undefined;
     this.#pump();
@@ -180,18 +180,18 @@ export class WalWriter implements Wal {
     });
   }
 
-  repair(place: SegmentPlace, bytes: Uint8Array, done: WalDone<undefined>): void {
+  repair(location: SegmentPosition, bytes: Uint8Array, done: WalDone<undefined>): void {
     // Fetching the bytes may have taken long enough for either to happen.
-    if (this.#state.kind === "closed" || !this.has(place.segment)) {
+    if (this.#state.kind === "closed" || !this.has(location.segment)) {
       done({ ok: true, value: undefined });
       return;
     }
-    const path = segmentPath(this.#config.directory, place.segment);
-    this.pin(place.segment);
+    const path = segmentPath(this.#config.directory, location.segment);
+    this.pin(location.segment);
     this.#reads += 1;
-    rewrite(this.#ports.disk, { path, position: place.position, bytes }, (error) => {
+    rewrite(this.#deps.disk, { path, position: location.position, bytes }, (error) => {
       this.#reads -= 1;
-      this.unpin(place.segment);
+      this.unpin(location.segment);
       if (error === undefined) done({ ok: true, value: undefined });
       else {
         this.#fail(error, path);
@@ -248,7 +248,7 @@ export class WalWriter implements Wal {
   }
 
   get isFull(): boolean {
-    return this.#supply.full;
+    return this.#allocator.full;
   }
 
   headroomBytes(): number {
@@ -256,7 +256,7 @@ export class WalWriter implements Wal {
     const active = this.#active;
     const left = active === undefined ? 0 : active.segment.bytes - active.position;
     // A record that does not fit wastes the rest of a segment, so count only one segment.
-    const hasNext = this.#supply.ready > 0 || this.#phase === "switching";
+    const hasNext = this.#allocator.ready > 0 || this.#phase === "switching";
     const reserved = Math.min(RESERVED_BYTES, segmentBytes / 4);
     // Each queued append may become its own write group, padded to a whole block.
     const waiting = this.#queuedBytes + (this.#queue.size + 1) * BLOCK_BYTES;
@@ -274,8 +274,8 @@ export class WalWriter implements Wal {
       bytesWritten: this.#bytesWritten,
       syncs: this.#syncs,
       segments: this.#segments.count,
-      aheadSegments: this.#supply.ready,
-      diskBytes: this.#segments.bytes + this.#supply.bytes,
+      aheadSegments: this.#allocator.ready,
+      diskBytes: this.#segments.bytes + this.#allocator.bytes,
       writingSinceMs: this.#writingSinceMs,
     };
   }
@@ -287,7 +287,7 @@ export class WalWriter implements Wal {
       return;
     }
     this.#state = { kind: "closing", done };
-    this.#supply.stop();
+    this.#allocator.stop();
     this.#pump();
   }
 
@@ -325,11 +325,11 @@ export class WalWriter implements Wal {
     if (active.position === 0) this.#buildHead();
     const reclaimed = this.#buildReclaims();
     // With no segment ready, keep the last block for a reclaim record, or no segment could ever be freed.
-    if (this.#supply.ready === 0) this.#builder.bound(left - BLOCK_BYTES);
+    if (this.#allocator.ready === 0) this.#builder.bound(left - BLOCK_BYTES);
     const filled = this.#buildAppends(active);
     const progress = reclaimed.length > 0 || filled.progress;
     // A confirmation must not use that block either.
-    const waits = this.#queue.size + this.#reclaims.length > 0 || !this.#builder.hasRoom(0);
+    const waits = this.#queue.size + this.#reclaims.length > 0 || !this.#builder.hasSpace(0);
     if (!progress && waits) {
       assert(active.position > 0, "a record fits an empty segment");
       this.#switchSegment();
@@ -339,18 +339,18 @@ export class WalWriter implements Wal {
   }
 
   #switchSegment(): void {
-    const next = this.#supply.take();
+    const next = this.#allocator.take();
     if (next === undefined) {
-      if (this.#supply.working) return;
+      if (this.#allocator.working) return;
       if (this.#state.kind !== "closing") {
         if (this.#queue.peek()?.failsWhenFull === true) this.#dropQueue(NO_SPACE);
-      } else if (this.#queue.size === 0 || !this.#supply.makeAnother()) this.#abandonQueue();
+      } else if (this.#queue.size === 0 || !this.#allocator.allocateAnother()) this.#abandonQueue();
       return;
     }
     this.#phase = "switching";
     const path = segmentPath(this.#config.directory, next.id);
     const dsync = this.#config.syncMode === "dsync";
-    this.#ports.disk.open(path, { mode: "write", dsync, urgent: true }, (opened) => {
+    this.#deps.disk.open(path, { mode: "write", dsync, urgent: true }, (opened) => {
       if (this.#state.kind === "failed") return;
       if (!opened.ok) {
         this.#fail(opened.error, path);
@@ -359,7 +359,7 @@ export class WalWriter implements Wal {
       this.#sealActive();
       const segment = new Segment(next.id, next.bytes);
       this.#segments.add(segment);
-      const salt = { a: this.#ports.random.nextU32(), b: this.#ports.random.nextU32() };
+      const salt = { a: this.#deps.random.nextU32(), b: this.#deps.random.nextU32() };
       this.#active = { segment, file: opened.value, salt, position: 0 };
       this.#phase = "idle";
       this.#pump();
@@ -372,7 +372,7 @@ export class WalWriter implements Wal {
     assert(sealed.segment.lastGroup > 0, "a segment is sealed only after it has a write group");
     sealed.segment.state = "sealed";
     // The segment is durable, so a failed close loses nothing.
-    this.#ports.disk.close(sealed.file, () => undefined);
+    this.#deps.disk.close(sealed.file, () => undefined);
   }
 
   /** Adds the records of a segment head, which make the older segments' metadata redundant. */
@@ -390,14 +390,14 @@ export class WalWriter implements Wal {
       }
       record((into) => encodeExtent(into, { group, compacted, last }));
     }
-    assert(this.#builder.hasRoom(0), "the state of all groups fits a segment");
+    assert(this.#builder.hasSpace(0), "the state of all groups fits a segment");
   }
 
   #buildReclaims(): readonly Segment[] {
     const built: Segment[] = [];
     for (const segment of this.#reclaims) {
       const bytes = RECLAIMED_RECORD_BYTES + segment.lastIndexes.size * EXTENT_RECORD_BYTES;
-      if (!this.#builder.hasRoom(bytes)) break;
+      if (!this.#builder.hasSpace(bytes)) break;
       for (const [group, index] of segment.lastIndexes) {
         const log = must(this.#logs.get(group), "a group with entries is known");
         if (index <= log.compacted.index) continue;
@@ -414,17 +414,17 @@ export class WalWriter implements Wal {
 
   /** Moves as many queued appends as fit into the write group. */
   #buildAppends(active: ActiveSegment): {
-    readonly completed: readonly Pending[];
+    readonly completed: readonly PendingAppend[];
     readonly progress: boolean;
   } {
-    const completed: Pending[] = [];
+    const completed: PendingAppend[] = [];
     let progress = false;
     for (;;) {
       const pending = this.#queue.peek();
       if (pending === undefined) break;
       const log = this.#log(pending.group);
       if (!pending.prefaced) {
-        if (!this.#builder.hasRoom(pending.prefaceBytes)) break;
+        if (!this.#builder.hasSpace(pending.prefaceBytes)) break;
         pending.preface({ log, segments: this.#segments }, this.#record);
         progress = true;
       }
@@ -437,14 +437,14 @@ export class WalWriter implements Wal {
   }
 
   #buildEntries(
-    pending: Pending,
+    pending: PendingAppend,
     into: { readonly log: GroupLog; readonly segment: Segment },
   ): boolean {
     let progress = false;
     for (;;) {
       const entry = pending.nextEntry;
       if (entry === undefined) break;
-      if (!this.#builder.hasRoomFor(entry, this.#config.groupBytesMax)) break;
+      if (!this.#builder.hasSpaceFor(entry, this.#config.groupBytesMax)) break;
       into.log.append(entry);
       into.segment.lastIndexes.set(pending.group, entry.index);
       into.segment.dataBytes += entry.data.length;
@@ -476,11 +476,11 @@ export class WalWriter implements Wal {
       if (result.ok) this.#durable(active, inFlight);
       else this.#fail(result.error, path);
     };
-    this.#ports.disk.write(active.file, position, chunks, (written) => {
+    this.#deps.disk.write(active.file, position, chunks, (written) => {
       if (this.#state.kind === "failed") return;
       const synced = !written.ok || this.#config.syncMode === "dsync";
       if (synced) durable(written);
-      else this.#ports.disk.sync(active.file, durable);
+      else this.#deps.disk.sync(active.file, durable);
     });
   }
 
@@ -514,7 +514,7 @@ export class WalWriter implements Wal {
   #free(segment: Segment): void {
     this.#files.forget(segment.id);
     this.#segments.remove(segment.id);
-    this.#supply.giveBack({ id: segment.id, bytes: segment.bytes });
+    this.#allocator.recycle({ id: segment.id, bytes: segment.bytes });
   }
 
   #release(segment: Segment): void {
@@ -539,13 +539,13 @@ export class WalWriter implements Wal {
     const failure = ioFailure(error, what);
     const closing = this.#state.kind === "closing" ? this.#state.done : undefined;
     this.#state = { kind: "failed", failure };
-    this.#supply.stop();
+    this.#allocator.stop();
     const completed = this.#inFlight?.completed ?? [];
     this.#inFlight = undefined;
     for (const pending of completed) pending.done({ ok: false, failure });
     this.#dropQueue(failure);
     this.#finishBeginning({ ok: false, failure });
-    this.#ports.failed?.(failure);
+    this.#deps.failed?.(failure);
     closing?.({ ok: false, failure });
   }
 
@@ -569,12 +569,12 @@ export class WalWriter implements Wal {
   }
 
   #maybeFinishClosing(): void {
-    if (this.#state.kind !== "closing" || this.#supply.working || this.#reads > 0) return;
+    if (this.#state.kind !== "closing" || this.#allocator.working || this.#reads > 0) return;
     const { done } = this.#state;
     this.#state = { kind: "closed" };
     this.#files.close();
     const { file } = must(this.#active, "an open WAL has an active segment");
-    this.#ports.disk.close(file, (closed) => {
+    this.#deps.disk.close(file, (closed) => {
       if (closed.ok) done({ ok: true, value: undefined });
       else done({ ok: false, failure: ioFailure(closed.error, "close") });
     });

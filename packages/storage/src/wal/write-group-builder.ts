@@ -14,7 +14,7 @@ const CHUNKS_MAX = 512;
 const PADDING = new Uint8Array(BLOCK_BYTES);
 
 /** The position of a write group and the other fields of its header. */
-export interface GroupPlace {
+export interface WriteGroupLocation {
   readonly segment: SegmentId;
   readonly segmentBytes: number;
   readonly position: number;
@@ -23,17 +23,17 @@ export interface GroupPlace {
   readonly number: number;
 }
 
-interface PlacedEntry {
+interface AddedEntry {
   readonly entry: Entry;
   readonly crc: number;
   readonly placements: Placements;
 }
 
 /** A reusable builder of write groups. */
-export class GroupBuilder {
+export class WriteGroupBuilder {
   readonly #crc32: Crc32;
   readonly #buffer = new ByteWriter(64 * 1024);
-  readonly #entries: PlacedEntry[] = [];
+  readonly #entries: AddedEntry[] = [];
   #records = 0;
   #dataBytes = 0;
   #bytesMax = 0;
@@ -66,14 +66,14 @@ export class GroupBuilder {
   }
 
   /** Whether records of `recordBytes` in all still fit. */
-  hasRoom(recordBytes: number): boolean {
+  hasSpace(recordBytes: number): boolean {
     return this.#buffer.length + recordBytes + this.#dataBytes <= this.#bytesMax;
   }
 
   /** Whether the entry fits. The first entry of a write group may exceed `softMax`. */
-  hasRoomFor(entry: Entry, softMax: number): boolean {
+  hasSpaceFor(entry: Entry, softMax: number): boolean {
     const more = ENTRY_RECORD_BYTES + entry.data.length;
-    if (!this.hasRoom(more)) return false;
+    if (!this.hasSpace(more)) return false;
     if (this.#entries.length === 0) return true;
     if (this.#entries.length >= CHUNKS_MAX) return false;
     return this.#buffer.length + this.#dataBytes + more <= softMax;
@@ -102,17 +102,20 @@ export class GroupBuilder {
   }
 
   /** Finalises the header and returns the buffers to write, which are valid until the next `begin`. */
-  finish(place: GroupPlace): { readonly chunks: readonly Uint8Array[]; readonly bytes: number } {
+  finish(location: WriteGroupLocation): {
+    readonly chunks: readonly Uint8Array[];
+    readonly bytes: number;
+  } {
     const front = this.#buffer.view();
     const directory = front.subarray(HEADER_BYTES);
     encodeHeader(
       {
-        segment: place.segment,
-        segmentBytes: place.segmentBytes,
-        head: place.head,
-        number: place.number,
-        durableUpTo: place.number - 1,
-        salt: place.salt,
+        segment: location.segment,
+        segmentBytes: location.segmentBytes,
+        head: location.head,
+        number: location.number,
+        durableUpTo: location.number - 1,
+        salt: location.salt,
         directoryBytes: directory.length,
         records: this.#records,
         dataBytes: this.#dataBytes,
@@ -122,17 +125,17 @@ export class GroupBuilder {
       this.#crc32,
     );
     const chunks: Uint8Array[] = [front];
-    let at = place.position + front.length;
+    let at = location.position + front.length;
     for (const { entry, crc, placements } of this.#entries) {
       const length = entry.data.length;
-      placements.push({ segment: place.segment, position: at, length, kind: entry.kind, crc });
+      placements.push({ segment: location.segment, position: at, length, kind: entry.kind, crc });
       if (length > 0) chunks.push(entry.data);
       at += length;
     }
     const bytes = groupBytes(directory.length, this.#dataBytes);
-    const padding = place.position + bytes - at;
+    const padding = location.position + bytes - at;
     if (padding > 0) chunks.push(PADDING.subarray(0, padding));
-    assert(place.position + bytes <= place.segmentBytes, "a group ends inside its segment");
+    assert(location.position + bytes <= location.segmentBytes, "a group ends inside its segment");
     return { chunks, bytes };
   }
 }

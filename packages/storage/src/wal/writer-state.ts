@@ -22,7 +22,7 @@ export interface WalStart {
   readonly active: ActiveSegment | undefined;
   readonly ready: readonly ReadySegment[];
   /** Segment files that the WAL no longer references. */
-  readonly returned: readonly ReadySegment[];
+  readonly reclaimed: readonly ReadySegment[];
   /** The highest id of any segment file, or 0 if there is none. */
   readonly lastId: number;
   readonly nextGroup: number;
