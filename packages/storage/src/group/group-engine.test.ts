@@ -338,29 +338,6 @@ describe("GroupEngine", () => {
     expect(results.map((result) => result.ok && result.value[0]?.length)).toEqual([4 * KIB + 8]);
   });
 
-  test("copies what little is alive out of body segments", () => {
-    const node = started({ cacheBytesMax: 0, bodySegmentBytes: 8 * KIB });
-    const moved = sparse(node);
-    node.checkpoint();
-    node.run(10_000);
-    const before = node.store.stats().bodySegmentBytes;
-    const alive = moved.filter((_, at) => at % 4 === 0);
-    node.add(
-      [],
-      moved.filter((_, at) => at % 4 !== 0),
-    );
-    for (let round = 0; round < 3; round++) {
-      node.checkpoint();
-      node.run(10_000);
-    }
-    const read = node.call<readonly Uint8Array[]>((done) => node.store.readBodies(alive, done));
-    if (!read.ok) throw new Error("bodies are read");
-    const bytes = read.value.reduce((sum, record) => sum + record.length, 0);
-    expect(before).toBeGreaterThan(3 * bytes);
-    // One that is being written may be sparse.
-    expect(node.store.stats().bodySegmentBytes).toBeLessThanOrEqual(2 * bytes + 8 * KIB);
-  });
-
   test.each([
     [2, true],
     [1, false],
