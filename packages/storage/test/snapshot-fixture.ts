@@ -4,7 +4,8 @@ import { crc32 } from "node:zlib";
 import { assert, must, Prng } from "@kqueuey/base";
 import { decodeBlockTable } from "../src/bodies/body-block.ts";
 import type { LoadedGeneration } from "../src/checkpoint/load-generation.ts";
-import { DEFAULT_LIMITS, type GroupDeps, Pacer } from "../src/group/group-deps.ts";
+import { DEFAULT_LIMITS, type GroupDeps } from "../src/group/group-deps.ts";
+import { Pacer } from "../src/group/pacer.ts";
 import { SnapshotProvider } from "../src/snapshot/snapshot-provider.ts";
 import { SnapshotReceiver } from "../src/snapshot/snapshot-receiver.ts";
 import type { SnapshotInstaller, SnapshotSender } from "../src/snapshot/types.ts";
@@ -250,6 +251,17 @@ export function send(
   }
   assert(installer.missingCount === 0, "missingCount is 0");
   assert(installer.nextMissing(0) === undefined, "nextMissing finds no chunk");
+}
+
+/** Creates a receiver that has every chunk of the snapshot but has not installed it. */
+export function receiveAll(
+  snapshot: SnapshotSender,
+  chunks: readonly Uint8Array[],
+): { readonly receiver: Receiver; readonly installer: SnapshotInstaller } {
+  const receiver = new Receiver();
+  const installer = receiver.begun(snapshot.manifest);
+  send(receiver, installer, chunks);
+  return { receiver, installer };
 }
 
 export function sumOf(bytes: Uint8Array): string {

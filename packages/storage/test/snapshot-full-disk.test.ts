@@ -2,10 +2,9 @@
 import { must } from "@kqueuey/base";
 import { describe, expect, test, vi } from "vitest";
 import type { DiskError } from "../src/io/disk.ts";
-import type { SnapshotInstaller } from "../src/snapshot/types.ts";
 import type { DiskRequest } from "../src/testing/memory-disk.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
-import { chunksOf, Receiver, Sender, send } from "./snapshot-fixture.ts";
+import { chunksOf, Receiver, receiveAll, Sender } from "./snapshot-fixture.ts";
 
 const FULL: DiskError = { code: "no-space", message: "full" };
 const IO_ERROR: DiskError = { code: "io", message: "I/O error" };
@@ -19,13 +18,6 @@ const later = sender.created(snapshot.meta.index + 1);
 
 function injectFault({ disk }: Receiver, failing: DiskRequest, error: DiskError, name = ""): void {
   disk.fault = (request, path) => (request === failing && path.includes(name) ? error : undefined);
-}
-
-function complete(): { readonly receiver: Receiver; readonly installer: SnapshotInstaller } {
-  const receiver = new Receiver();
-  const installer = receiver.begun(snapshot.manifest);
-  send(receiver, installer, chunks);
-  return { receiver, installer };
 }
 
 describe("the reserve during a snapshot transfer", () => {
@@ -66,7 +58,7 @@ describe("the reserve during a snapshot transfer", () => {
   ])(
     "after %o in writing current, the install succeeds only if space is freed (freed: %s)",
     (error, frees, times, failures) => {
-      const { receiver, installer } = complete();
+      const { receiver, installer } = receiveAll(snapshot, chunks);
       injectFault(receiver, "rename", error, "current");
       receiver.onReserveRelease = (): boolean => {
         receiver.disk.fault = undefined;
@@ -81,7 +73,7 @@ describe("the reserve during a snapshot transfer", () => {
 describe("reclaiming during an install", () => {
   /** Returns `switching` at each stage: before the install, marker unsent, queued, being written, durable, and done. */
   function switchingStates(isFull: boolean): readonly boolean[] {
-    const { receiver, installer } = complete();
+    const { receiver, installer } = receiveAll(snapshot, chunks);
     const { log, snapshotReceiver, disk } = receiver;
     vi.spyOn(log.wal, "isFull", "get").mockReturnValue(isFull);
     const stats = log.wal.stats();
@@ -129,7 +121,7 @@ describe("a received snapshot", () => {
   });
 
   test("a snapshot deleted to make space for a later one must be received again", () => {
-    const { receiver } = complete();
+    const { receiver } = receiveAll(snapshot, chunks);
     injectFault(receiver, "write", FULL);
     expect(receiver.begin(later.manifest).ok).toBe(false);
     receiver.disk.fault = undefined;
@@ -148,13 +140,13 @@ describe("a received snapshot", () => {
   });
 
   test("a snapshot received by an earlier process is resumed in its directory", () => {
-    const receiver = complete().receiver.restarted();
+    const receiver = receiveAll(snapshot, chunks).receiver.restarted();
     expect(receiver.begun(snapshot.manifest).missingCount).toBe(0);
     expect(receiver.names()).toEqual(["gen-00000002"]);
   });
 
   test("the disk is searched for a partial snapshot only once", () => {
-    const receiver = complete().receiver.restarted();
+    const receiver = receiveAll(snapshot, chunks).receiver.restarted();
     const lists = vi.spyOn(receiver.disk, "list");
     receiver.snapshotReceiver.tick();
     expect(receiver.begun(snapshot.manifest).missingCount).toBe(0);
@@ -162,7 +154,7 @@ describe("a received snapshot", () => {
   });
 
   test("an installed snapshot is not mistaken for a partial one after a restart", () => {
-    const { receiver, installer } = complete();
+    const { receiver, installer } = receiveAll(snapshot, chunks);
     expect(receiver.install(installer).ok).toBe(true);
     const again = receiver.restarted();
     again.generation = receiver.generation;
@@ -174,7 +166,7 @@ describe("a received snapshot", () => {
   });
 
   test("an active transfer is kept even if the log has the snapshot's last entry", () => {
-    const { receiver } = complete();
+    const { receiver } = receiveAll(snapshot, chunks);
     receiver.holdsLast = true;
     receiver.snapshotReceiver.tick();
     receiver.disk.run();
@@ -182,7 +174,7 @@ describe("a received snapshot", () => {
   });
 
   test("a snapshot being installed is kept even if a checkpoint covers it meanwhile", () => {
-    const { receiver, installer } = complete();
+    const { receiver, installer } = receiveAll(snapshot, chunks);
     const results: boolean[] = [];
     installer.install(({ ok }) => results.push(ok));
     receiver.covered = snapshot.meta.index;
@@ -198,7 +190,7 @@ test.each([
 ] as const)(
   "a marker append that fails with %s (stopped: %s) does not fail the store",
   (code, isStopped, count) => {
-    const { receiver, installer } = complete();
+    const { receiver, installer } = receiveAll(snapshot, chunks);
     const appends = vi.spyOn(receiver.log.wal, "append").mockReturnValue("accepted");
     const results: boolean[] = [];
     installer.install(({ ok }) => results.push(ok));

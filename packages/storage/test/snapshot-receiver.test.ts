@@ -7,7 +7,7 @@ import { decodeRoot, snapshotFileName } from "../src/snapshot/snapshot-root.ts";
 import type { SnapshotInstaller, SnapshotSender } from "../src/snapshot/types.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
 import { GROUP } from "./checkpoint-fixture.ts";
-import { chunksOf, Receiver, Sender, send } from "./snapshot-fixture.ts";
+import { chunksOf, Receiver, receiveAll, Sender, send } from "./snapshot-fixture.ts";
 
 function digestOf(chunk: Uint8Array): string {
   return createHash("md5").update(chunk).digest("hex");
@@ -280,15 +280,8 @@ describe("SnapshotReceiver", () => {
   const snapshot = sender.created();
   const chunks = chunksOf(sender, snapshot);
 
-  function complete(): { readonly receiver: Receiver; readonly installer: SnapshotInstaller } {
-    const receiver = new Receiver();
-    const installer = receiver.begun(snapshot.manifest);
-    send(receiver, installer, chunks);
-    return { receiver, installer };
-  }
-
   test("beginning the current snapshot again resumes it without I/O", () => {
-    const { receiver } = complete();
+    const { receiver } = receiveAll(snapshot, chunks);
     const missing: number[] = [];
     receiver.snapshotReceiver.begin(snapshot.manifest, (begun) => {
       if (begun.ok) missing.push(begun.value.missingCount);
@@ -302,7 +295,7 @@ describe("SnapshotReceiver", () => {
       ({ disk }: Receiver) => disk.remove(path, () => undefined),
       ({ disk }: Receiver) => disk.contents(path).fill(0, 20, 30),
     ]) {
-      const { receiver } = complete();
+      const { receiver } = receiveAll(snapshot, chunks);
       injectCorruption(receiver);
       receiver.disk.run();
       const again = receiver.restarted();
@@ -312,7 +305,7 @@ describe("SnapshotReceiver", () => {
   });
 
   test("files that an earlier process had already deleted are received again", () => {
-    const { receiver } = complete();
+    const { receiver } = receiveAll(snapshot, chunks);
     receiver.disk.remove("groups/00000/gen-00000002/manifest", () => undefined);
     receiver.disk.run();
     const again = receiver.restarted();
@@ -324,7 +317,7 @@ describe("SnapshotReceiver", () => {
   });
 
   test("a snapshot corrupted on disk is not installed and can be received again", () => {
-    const { receiver, installer } = complete();
+    const { receiver, installer } = receiveAll(snapshot, chunks);
     receiver.disk.contents("groups/00000/gen-00000002/manifest").fill(0, 20, 30);
     expect(receiver.install(installer)).toMatchObject({ ok: false, failure: { code: "closed" } });
     expect([receiver.names(), receiver.failures]).toEqual([[], []]);
@@ -341,7 +334,7 @@ describe("SnapshotReceiver", () => {
     receiver.disk.fault = undefined;
     expect([receiver.names(), receiver.failures]).toEqual([[], []]);
 
-    const failing = complete();
+    const failing = receiveAll(snapshot, chunks);
     failing.receiver.disk.fault = (request) =>
       request === "sync" ? { code: "io", message: "I/O error" } : undefined;
     expect(failing.receiver.install(failing.installer)).toMatchObject({ failure: { code: "io" } });
@@ -349,7 +342,7 @@ describe("SnapshotReceiver", () => {
   });
 
   test("an install appends one marker, and completes only after current is written", () => {
-    const { receiver, installer } = complete();
+    const { receiver, installer } = receiveAll(snapshot, chunks);
     const { log, disk, snapshotReceiver } = receiver;
     const append = log.wal.append.bind(log.wal);
     let markers = 0;
@@ -374,7 +367,7 @@ describe("SnapshotReceiver", () => {
   test("a failure to append the snapshot marker fails the install and the store", () => {
     const failure = { code: "io", message: "I/O error" } as const;
     for (const isTaken of [false, true]) {
-      const { receiver, installer } = complete();
+      const { receiver, installer } = receiveAll(snapshot, chunks);
       receiver.log.wal.append = (_group, _request, done) => {
         if (isTaken) done({ ok: false, failure });
         return isTaken ? "accepted" : "failed";
@@ -387,7 +380,7 @@ describe("SnapshotReceiver", () => {
 
   test("stopping during an install on a full disk leaves no file open", () => {
     for (let steps = 0; steps < 12; steps++) {
-      const { receiver, installer } = complete();
+      const { receiver, installer } = receiveAll(snapshot, chunks);
       const { disk, snapshotReceiver } = receiver;
       const openFiles = openFilesOf(disk);
       disk.fault = (request) =>
@@ -402,7 +395,7 @@ describe("SnapshotReceiver", () => {
 
   test("a stopped receiver completes no request and installs nothing", () => {
     for (let steps = 0, isFinished = false; !isFinished; steps++) {
-      const { receiver, installer } = complete();
+      const { receiver, installer } = receiveAll(snapshot, chunks);
       const { disk, snapshotReceiver } = receiver;
       const results: boolean[] = [];
       installer.install(({ ok }) => results.push(ok));

@@ -5,6 +5,7 @@ import type { SpaceReserve } from "../io/files.ts";
 import type { RepairPeers } from "../repair/repair-peers.ts";
 import type { BodyFraming, Digest, StoreFailure } from "../store-types.ts";
 import type { Wal } from "../wal/types.ts";
+import type { Pacer } from "./pacer.ts";
 
 /** Limits of a group's store. `DEFAULT_LIMITS` has a default for each. */
 export interface GroupStoreLimits {
@@ -61,37 +62,4 @@ export interface GroupDeps {
   /** The group's other replicas, or undefined if there are none to repair from. */
   readonly peers: RepairPeers | undefined;
   readonly failed: (failure: StoreFailure) => void;
-}
-
-/** A token bucket that limits background I/O in bytes per second. An overdraft lengthens the next wait. */
-export class Pacer {
-  readonly #bytesPerSecond: number;
-  #available: number;
-  #atMs: number | undefined;
-
-  constructor(bytesPerSecond: number) {
-    this.#bytesPerSecond = bytesPerSecond;
-    this.#available = this.#burst;
-  }
-
-  /** The bucket holds a tenth of a second's worth of bytes. */
-  get #burst(): number {
-    return this.#bytesPerSecond / 10;
-  }
-
-  tick(nowMs: number): void {
-    const passed = this.#atMs === undefined ? 0 : Math.max(0, nowMs - this.#atMs);
-    this.#atMs = nowMs;
-    const earned = (this.#bytesPerSecond * passed) / 1000;
-    this.#available = Math.min(this.#burst, this.#available + earned);
-  }
-
-  /** Whether work may be done now. */
-  get open(): boolean {
-    return this.#available > 0;
-  }
-
-  spend(bytes: number): void {
-    this.#available -= bytes;
-  }
 }

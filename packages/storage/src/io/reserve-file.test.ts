@@ -1,6 +1,5 @@
 /** Tests creation, release and recreation of the reserve file. */
 import { expect, test } from "vitest";
-import { DEFAULT_LIMITS, Pacer } from "../group/group-deps.ts";
 import { MemoryDisk } from "../testing/memory-disk.ts";
 import { ReserveFile } from "./reserve-file.ts";
 
@@ -138,43 +137,4 @@ test("a size of 0 disables the reserve", () => {
   const reserve = new ReserveFile(disk, 0);
   reserve.tick(0);
   expect([disk.pending, release(disk, reserve)]).toEqual([0, false]);
-});
-
-test("the default limits of a group's store match their documentation", () => {
-  expect(DEFAULT_LIMITS).toEqual({
-    cacheBytesMax: 67_108_864,
-    retainedBytesMax: 268_435_456,
-    backgroundBytesPerSecond: 67_108_864,
-    snapshotIdleMs: 60_000,
-    bodySegmentBytes: 67_108_864,
-    reserveBytes: 16_777_216,
-    sparseObservationMs: 2_000,
-  });
-});
-
-test("the pacer allows its rate, with a burst of a tenth of a second", () => {
-  const pacer = new Pacer(1_000);
-  const opens = (nowMs: number, spend = 0): boolean => {
-    pacer.tick(nowMs);
-    const { open } = pacer;
-    pacer.spend(spend);
-    return open;
-  };
-  expect(opens(5_000, 100)).toBe(true);
-  expect(opens(5_000)).toBe(false);
-  // An overdraft must be paid off first.
-  expect(opens(5_010, 60)).toBe(true);
-  expect(opens(5_060)).toBe(false);
-  expect(opens(5_061)).toBe(true);
-  // A clock that goes backwards earns nothing, and a long pause earns only the burst.
-  expect(opens(5_000, 1)).toBe(true);
-  expect(opens(5_000)).toBe(false);
-  expect(opens(99_000, 99)).toBe(true);
-  expect(opens(99_000, 1)).toBe(true);
-  expect(opens(99_000)).toBe(false);
-  // The time before the first tick earns nothing.
-  const early = new Pacer(1_000);
-  early.spend(100);
-  early.tick(5_000);
-  expect(early.open).toBe(false);
 });

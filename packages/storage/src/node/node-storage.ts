@@ -3,15 +3,11 @@
  * validates that this node may use the data directory, and runs recovery.
  */
 import { type GroupId, type MonotonicMs, must, type NodeId } from "@kqueuey/base";
-import {
-  DEFAULT_LIMITS,
-  type GroupDeps,
-  type GroupStoreLimits,
-  Pacer,
-} from "../group/group-deps.ts";
+import { DEFAULT_LIMITS, type GroupDeps, type GroupStoreLimits } from "../group/group-deps.ts";
 import { GroupEngine } from "../group/group-engine.ts";
 import { openGroup, writeCorruptionMarker } from "../group/group-open.ts";
 import type { GroupStore } from "../group/group-store.ts";
+import { Pacer } from "../group/pacer.ts";
 import { DrainingDisk } from "../io/draining-disk.ts";
 import { runSteps, type StepDone } from "../io/files.ts";
 import { ReserveFile } from "../io/reserve-file.ts";

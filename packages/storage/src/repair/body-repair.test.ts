@@ -1,129 +1,13 @@
 /** Tests `BodyRepairer`: fetching corrupt bodies from peers, storing them, and retrying lost ones. */
-import { crc32 } from "node:zlib";
 import { logIndex, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
+import { BodyRepairHarness, SEQUENCE } from "../../test/body-repair-fixture.ts";
 import { bodySegmentRef, IN_MEMORY, isBodySegment } from "../bodies/segment-ledger.ts";
-import type { BodyRef } from "../store-types.ts";
-import { BodyFixture, body } from "../testing/body-fixture.ts";
-import { TOY_FRAMING } from "../testing/toy-machine.ts";
-import { BodyRepairer, type BodyRepairerDeps } from "./body-repair.ts";
-import type { RepairPeers, RepairResponse, RepairTarget } from "./repair-peers.ts";
-import { createRepairSource } from "./repair-source.ts";
-
-const SEQUENCE = 8;
-
-class Harness {
-  readonly fixture = new BodyFixture(crc32);
-  /** Decides which data the peers have. */
-  peersHave: (target: RepairTarget) => boolean = () => false;
-  /** Whether the peers respond at all. */
-  isReachable = true;
-  /** Disk requests on body segments, in order, and the number of their open files. */
-  readonly requests: string[] = [];
-  open = 0;
-  changes = 0;
-  reserveReleases = 0;
-  /** Number of scans of the live bodies. */
-  scans = 0;
-  readonly repairer: BodyRepairer;
-  readonly #deps: BodyRepairerDeps;
-
-  constructor(hasPeers = true, bodySegmentBytes = 1024 * 1024) {
-    const { fixture } = this;
-    const { disk, map, source, group, folder, log: wal, machine } = fixture;
-    const shared = fixture.peers((target) => this.peersHave(target));
-    const peers: RepairPeers = {
-      ...shared,
-      fetch: (request, done) =>
-        shared.fetch(request, (bytes) => (this.isReachable ? done(bytes) : undefined)),
-    };
-    this.#deps = {
-      ...{ disk, map, source, group, folder, wal, crc32, framing: TOY_FRAMING },
-      limits: { bodySegmentBytes },
-      peers: hasPeers ? peers : undefined,
-      cache: undefined,
-      covered: () => 0,
-      // Visits the bodies in reverse and twice, as the contract allows.
-      live: () => ({
-        visitLiveBodies: (range, visit) => {
-          this.scans += 1;
-          const refs: BodyRef[] = [];
-          machine.visitLiveBodies(range, (entry, offset) => refs.unshift({ entry, offset }));
-          for (const { entry, offset } of [...refs, ...refs]) visit(entry, offset);
-        },
-      }),
-      wantedOf: () => [],
-      nextSequence: () => SEQUENCE,
-      changed: () => {
-        this.changes += 1;
-      },
-      failed: () => undefined,
-      reserve: {
-        release: (done: (freed: boolean) => void) => {
-          this.reserveReleases += 1;
-          done(false);
-        },
-      },
-    };
-    this.repairer = new BodyRepairer(this.#deps);
-    disk.fault = (request, path) => {
-      if (!path.startsWith(folder)) return undefined;
-      this.requests.push(request);
-      this.open += request === "open" ? 1 : request === "close" ? -1 : 0;
-      return undefined;
-    };
-  }
-
-  /** Creates three entries of three bodies each and corrupts the first body of the middle entry. */
-  static withCorruptBody(hasPeers = true): {
-    harness: Harness;
-    refs: readonly BodyRef[];
-    corrupted: BodyRef;
-  } {
-    const harness = new Harness(hasPeers);
-    const { fixture } = harness;
-    const refs = [0, 1_000, 2_000].map((at) => fixture.add(1, at, [body(at), body(2), body(3)]))[1];
-    const [corrupted] = refs ?? [];
-    if (refs === undefined || corrupted === undefined) throw new Error("bodies");
-    fixture.corrupt(corrupted);
-    return { harness, refs, corrupted };
-  }
-
-  /** Repairs the entries and returns how many of the calls completed. */
-  repair(...indexes: readonly number[]): number {
-    let completed = 0;
-    for (const index of indexes)
-      this.repairer.repair(logIndex(index), () => {
-        completed += 1;
-      });
-    this.fixture.disk.run();
-    return completed;
-  }
-
-  /** Returns, for each body, whether it can be served to peers intact. */
-  areIntact(refs: readonly BodyRef[]): boolean[] {
-    return refs.map((ref) => {
-      let response: RepairResponse;
-      createRepairSource(this.#deps)({ kind: "body", ...ref }, (found) => {
-        response = found;
-      });
-      this.fixture.disk.run();
-      if (response === undefined || response === "lost") return false;
-      expect(response).toEqual(this.fixture.record(ref));
-      return true;
-    });
-  }
-
-  takeRequests(): string[] {
-    return this.fixture.repairRequests
-      .splice(0)
-      .map(({ target }) => `${target.kind} ${target.entry}`);
-  }
-}
+import { body } from "../testing/body-fixture.ts";
 
 describe("repair of a corrupt body", () => {
   test("a corrupt body is repaired in place in the WAL when a peer has the whole entry", () => {
-    const { harness, refs, corrupted } = Harness.withCorruptBody();
+    const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { fixture, repairer } = harness;
     expect(harness.areIntact(refs)).toEqual([false, true, true]);
     harness.peersHave = ({ kind }) => kind === "entry";
@@ -142,7 +26,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("if no peer has the entry, the body is fetched alone and moved with its live neighbours", () => {
-    const { harness, refs, corrupted } = Harness.withCorruptBody();
+    const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { fixture, repairer } = harness;
     const [, second, third] = refs;
     if (second === undefined || third === undefined) throw new Error("bodies");
@@ -181,7 +65,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a corrupt body in a body segment is fetched alone, not as part of its entry", () => {
-    const { harness, refs, corrupted } = Harness.withCorruptBody();
+    const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { fixture } = harness;
     fixture.advance(logIndex(3));
     harness.peersHave = ({ kind }) => kind === "body";
@@ -201,7 +85,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a repaired body is held in memory while its entry is still in the log", () => {
-    const { harness, refs, corrupted } = Harness.withCorruptBody();
+    const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { repairer, fixture } = harness;
     fixture.advance(logIndex(1));
     harness.peersHave = ({ kind }) => kind === "body";
@@ -219,7 +103,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a held body is written in the background once its entry has left the log", () => {
-    const { harness, refs, corrupted } = Harness.withCorruptBody();
+    const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { repairer, fixture } = harness;
     harness.peersHave = ({ kind }) => kind === "body";
     harness.repair(2);
@@ -233,7 +117,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a held body is dropped once compaction has copied it with its entry", () => {
-    const { harness, refs, corrupted } = Harness.withCorruptBody();
+    const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { repairer, fixture } = harness;
     harness.peersHave = ({ kind }) => kind === "body";
     harness.repair(2);
@@ -250,7 +134,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a held body is dropped once the whole entry has been repaired in place", () => {
-    const { harness, refs, corrupted } = Harness.withCorruptBody();
+    const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { repairer, fixture } = harness;
     harness.peersHave = ({ kind }) => kind === "body";
     harness.repair(2);
@@ -262,7 +146,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a repaired body is held in memory while the disk is full", () => {
-    const { harness, refs, corrupted } = Harness.withCorruptBody();
+    const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { fixture, repairer } = harness;
     fixture.advance(logIndex(3));
     harness.peersHave = ({ kind }) => kind === "body";
@@ -280,7 +164,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a repair that hits a full disk leaves earlier repairs readable", () => {
-    const { harness, refs } = Harness.withCorruptBody();
+    const { harness, refs } = BodyRepairHarness.withCorruptBody();
     const { fixture } = harness;
     const [second] = fixture.add(1, 9_000);
     if (second === undefined) throw new Error("a body");
@@ -296,7 +180,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("an intact entry and an entry with no recoverable body both stay where they are", () => {
-    const harness = new Harness();
+    const harness = new BodyRepairHarness();
     const { fixture } = harness;
     const [whole = [], corrupted = []] = [fixture.add(1, 0), fixture.add(1, 1_000)];
     for (const ref of corrupted) fixture.corrupt(ref);
@@ -310,7 +194,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a repaired block and its file name are fsynced before the repair completes", () => {
-    const { harness, refs } = Harness.withCorruptBody();
+    const { harness, refs } = BodyRepairHarness.withCorruptBody();
     const { fixture } = harness;
     const more = fixture.add(1, 5_000);
     for (const ref of more) fixture.corrupt(ref);
@@ -324,7 +208,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("repairs roll over to a new body segment when one is full, and close an unused one", () => {
-    const harness = new Harness(true, 500);
+    const harness = new BodyRepairHarness(true, 500);
     const { fixture, repairer } = harness;
     const refs = [0, 1, 2, 3, 4].flatMap((at) => fixture.add(1, at * 1_000, [body(at, 200)]));
     for (const ref of refs) fixture.corrupt(ref);
@@ -346,7 +230,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a body is repaired even if its entry is moved while the body is being fetched", () => {
-    const { harness, refs, corrupted } = Harness.withCorruptBody();
+    const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { map, disk } = harness.fixture;
     harness.fixture.advance(logIndex(3));
     const from = must(map.locate(corrupted.entry), "the entry's location");
@@ -364,7 +248,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a body is repaired even if its entry is moved without it while the entry is fetched", () => {
-    const { harness, refs, corrupted } = Harness.withCorruptBody();
+    const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { map, source } = harness.fixture;
     harness.fixture.advance(logIndex(3));
     const from = must(map.locate(corrupted.entry), "the entry's location");
@@ -382,7 +266,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("lost bodies in neighbouring entries are listed with one scan of the state", () => {
-    const harness = new Harness(false);
+    const harness = new BodyRepairHarness(false);
     const { fixture, repairer } = harness;
     const refs = Array.from({ length: 20 }, (_, at) => fixture.add(1, at * 1_000)).flat();
     for (const ref of refs) fixture.corrupt(ref);
@@ -392,7 +276,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("without peers a corrupt body is lost, but its neighbours stay readable", () => {
-    const { harness, refs, corrupted } = Harness.withCorruptBody(false);
+    const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody(false);
     harness.fixture.advance(logIndex(3));
     expect(harness.repair(2)).toBe(1);
     expect(harness.repairer.lost()).toEqual([corrupted]);
@@ -400,7 +284,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("if an entry cannot be read at all, each of its bodies is fetched separately", () => {
-    const { harness, refs } = Harness.withCorruptBody();
+    const { harness, refs } = BodyRepairHarness.withCorruptBody();
     const { fixture, repairer } = harness;
     fixture.advance(logIndex(3));
     fixture.disk.fault = () => ({ code: "io", message: "I/O error" });
@@ -414,7 +298,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("live bodies are moved away from a corrupt dead body, which is not fetched", () => {
-    const { harness, refs, corrupted } = Harness.withCorruptBody();
+    const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { fixture } = harness;
     fixture.kill(corrupted);
     fixture.advance(logIndex(2));
@@ -427,7 +311,7 @@ describe("repair of a corrupt body", () => {
 
 describe("lost bodies", () => {
   test("a lost body is retried with exponential backoff, and callers do not wait for it again", () => {
-    const { harness, refs, corrupted } = Harness.withCorruptBody();
+    const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { fixture, repairer } = harness;
     fixture.advance(logIndex(3));
     repairer.tick(0);
@@ -456,7 +340,7 @@ describe("lost bodies", () => {
   });
 
   test("a lost body does not prevent the repair of a neighbour that is corrupted later", () => {
-    const { harness, refs, corrupted } = Harness.withCorruptBody();
+    const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { fixture, repairer } = harness;
     const [, second] = refs;
     if (second === undefined) throw new Error("bodies");
@@ -477,7 +361,7 @@ describe("lost bodies", () => {
   });
 
   test("a lost body is recovered when a retry finds its entry on a peer", () => {
-    const { harness, refs } = Harness.withCorruptBody();
+    const { harness, refs } = BodyRepairHarness.withCorruptBody();
     const { fixture, repairer } = harness;
     harness.repair(2);
     harness.peersHave = ({ kind }) => kind === "entry";
@@ -488,7 +372,7 @@ describe("lost bodies", () => {
   });
 
   test("lost bodies are checked for a due retry every 500 ms", () => {
-    const { harness } = Harness.withCorruptBody();
+    const { harness } = BodyRepairHarness.withCorruptBody();
     const { fixture, repairer } = harness;
     repairer.tick(100);
     harness.repair(2);
@@ -502,7 +386,7 @@ describe("lost bodies", () => {
   });
 
   test("lost bodies of removed entries are not retried and do not delay other retries", () => {
-    const harness = new Harness();
+    const harness = new BodyRepairHarness();
     const { fixture, repairer } = harness;
     const refs = [0, 1, 2, 3, 4].flatMap((at) => fixture.add(1, at * 1_000));
     for (const ref of refs) fixture.corrupt(ref);
@@ -522,7 +406,7 @@ describe("lost bodies", () => {
   });
 
   test("lost and held records are forgotten when their entry is removed", () => {
-    const { harness, refs, corrupted } = Harness.withCorruptBody();
+    const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { fixture, repairer } = harness;
     const other = fixture.add(1, 5_000);
     for (const ref of other) fixture.corrupt(ref);
@@ -545,7 +429,7 @@ describe("lost bodies", () => {
   });
 
   test("a lost body is no longer listed or retried after it dies", () => {
-    const { harness, corrupted } = Harness.withCorruptBody();
+    const { harness, corrupted } = BodyRepairHarness.withCorruptBody();
     harness.repair(2);
     expect(harness.repairer.lost()).toEqual([corrupted]);
     harness.fixture.kill(corrupted);
@@ -557,7 +441,7 @@ describe("lost bodies", () => {
   });
 
   test("at most four lost entries are retried concurrently", () => {
-    const harness = new Harness();
+    const harness = new BodyRepairHarness();
     const { fixture, repairer } = harness;
     const refs = Array.from({ length: 9 }, (_, at) => fixture.add(1, at * 1_000)).flat();
     for (const ref of refs) fixture.corrupt(ref);
@@ -581,7 +465,7 @@ test.each([
   "stop completes pending repairs and ends all fetches and writes when the entry %s",
   (_, base) => {
     for (let steps = 0; steps < 14; steps++) {
-      const { harness, refs } = Harness.withCorruptBody();
+      const { harness, refs } = BodyRepairHarness.withCorruptBody();
       const { fixture, repairer } = harness;
       for (const ref of refs.slice(1)) fixture.corrupt(ref);
       fixture.advance(logIndex(base));
@@ -604,14 +488,14 @@ test.each([
 );
 
 test("repair completes without a fetch for an entry that is not on disk yet", () => {
-  const { harness } = Harness.withCorruptBody();
+  const { harness } = BodyRepairHarness.withCorruptBody();
   const { map } = harness.fixture;
   map.setLocation(logIndex(4), { segment: IN_MEMORY, position: 0, length: 9, kind: 0, crc: 0 });
   expect([harness.repair(4, 4, 5), harness.takeRequests()]).toEqual([3, []]);
 });
 
 test("an entry counts as partly corrupt only if the corruption is confined to its bodies", () => {
-  const { harness } = Harness.withCorruptBody();
+  const { harness } = BodyRepairHarness.withCorruptBody();
   const { fixture, repairer } = harness;
   const isPartly = (index: number): boolean | undefined => {
     let result: boolean | undefined;

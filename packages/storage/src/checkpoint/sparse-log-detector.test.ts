@@ -1,0 +1,62 @@
+/** Tests when `SparseLogDetector` asks for a checkpoint. */
+import { groupId, logIndex } from "@kqueuey/base";
+import { describe, expect, test } from "vitest";
+import type { SegmentId, SegmentInfo } from "../wal/types.ts";
+import { SparseLogDetector } from "./sparse-log-detector.ts";
+
+const GROUP = groupId(3);
+
+describe("SparseLogDetector", () => {
+  const segment = {
+    id: 1 as SegmentId,
+    state: "sealed" as const,
+    bytes: 1_000,
+    dataBytes: 900,
+    pins: 0,
+    lastIndexes: new Map([[GROUP, logIndex(20)]]),
+  };
+  const state = { covered: 19, applied: 20 };
+  const few = { live: 449, isFull: false, covered: 19 };
+
+  /** Returns the detector's result at each time, for a WAL with one segment that has `live` live bytes. */
+  function resultsAt(
+    changes: Partial<SegmentInfo>,
+    times: readonly number[],
+    { live, isFull, covered } = few,
+  ) {
+    const detector = new SparseLogDetector(
+      { segments: () => [{ ...segment, ...changes }], isFull },
+      GROUP,
+    );
+    return times.map((nowMs) =>
+      detector.isCheckpointWorthwhile({ liveBytes: () => live }, { covered, applied: 20, nowMs }),
+    );
+  }
+
+  test("a sparse segment triggers a checkpoint after five seconds, or at once on a full disk", () => {
+    expect(resultsAt({}, [1_000, 5_999, 6_000])).toEqual([false, false, true]);
+    expect(resultsAt({}, [1_000], { ...few, isFull: true })).toEqual([true]);
+  });
+
+  test("a segment that is active, covered, unapplied or half live triggers no checkpoint", () => {
+    const times = [0, 10_000];
+    const none = [false, false];
+    expect(resultsAt({ state: "active" }, times)).toEqual(none);
+    for (const last of [19, 21])
+      expect(resultsAt({ lastIndexes: new Map([[GROUP, logIndex(last)]]) }, times)).toEqual(none);
+    expect(resultsAt({ lastIndexes: new Map() }, times, { ...few, covered: 0 })).toEqual(none);
+    expect(resultsAt({}, times, { ...few, live: 450 })).toEqual(none);
+  });
+
+  test("the five-second delay restarts when the segment stops being sparse", () => {
+    let live = 0;
+    const detector = new SparseLogDetector({ segments: () => [segment], isFull: false }, GROUP);
+    const check = (nowMs: number): boolean =>
+      detector.isCheckpointWorthwhile({ liveBytes: () => live }, { ...state, nowMs });
+    const before = check(0);
+    live = 900;
+    const between = check(4_000);
+    live = 0;
+    expect([before, between, check(5_000), check(10_000)]).toEqual([false, false, false, true]);
+  });
+});

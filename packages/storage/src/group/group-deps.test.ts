@@ -1,0 +1,15 @@
+/** Pins the default limits of a group's store. */
+import { expect, test } from "vitest";
+import { DEFAULT_LIMITS } from "./group-deps.ts";
+
+test("the default limits of a group's store match their documentation", () => {
+  expect(DEFAULT_LIMITS).toEqual({
+    cacheBytesMax: 67_108_864,
+    retainedBytesMax: 268_435_456,
+    backgroundBytesPerSecond: 67_108_864,
+    snapshotIdleMs: 60_000,
+    bodySegmentBytes: 67_108_864,
+    reserveBytes: 16_777_216,
+    sparseObservationMs: 2_000,
+  });
+});
