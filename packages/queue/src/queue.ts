@@ -10,7 +10,7 @@ import {
   encodeTexts,
   textsWithoutRemovals,
 } from "./commands/attributes.ts";
-import type { WindowHost } from "./dedup/window-log.ts";
+import type { UnitDeps } from "./dedup/window-log.ts";
 import type { QueueId } from "./ids.ts";
 import { ID_END } from "./ids.ts";
 import { ACCEPT_SOURCES_MAX } from "./limits.ts";
@@ -147,7 +147,7 @@ export class QueueState implements Unit {
 export function decodeQueue(
   id: QueueId,
   reader: ByteReader,
-  deps: WindowHost,
+  deps: UnitDeps,
 ): QueueState | undefined {
   const written = reader.u8();
   const isPurged = written > PURGED_VERSIONS;

@@ -40,7 +40,7 @@ export interface Faults {
   readonly partitionPermille: number;
   readonly compactPermille: number;
   /** The rate at which a delivered message is batched with the next event instead of being processed at once. */
-  readonly gatherPermille: number;
+  readonly batchPermille: number;
   /** The largest normal clock step. */
   readonly tickMs: number;
 }
@@ -201,7 +201,7 @@ export class Schedule {
     if (this.#partitioned.has(message.from) !== this.#partitioned.has(message.to)) return;
     const node = this.#node(message.to);
     node.raft?.step(monotonic(this.#nowMs), message);
-    if (!this.#random.chance(this.#faults.gatherPermille, 1_000)) node.process();
+    if (!this.#random.chance(this.#faults.batchPermille, 1_000)) node.process();
   }
 
   #finishOneWrite(): void {
@@ -564,7 +564,7 @@ function drawFaults(random: Prng): Faults {
     disconnectPermille: level(150),
     partitionPermille: level(300),
     compactPermille: level(400),
-    gatherPermille: level(600),
+    batchPermille: level(600),
     // Large steps make nodes time out together, which causes competing elections.
     tickMs: random.chance(1, 3) ? random.between(100, 600) : random.between(5, 80),
   };

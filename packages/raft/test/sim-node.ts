@@ -56,7 +56,7 @@ export interface PendingWrite {
 }
 
 /** Observes a node's output. The simulated network and the safety checker implement it. */
-export interface Watcher {
+export interface NodeObserver {
   onReady(node: SimNode, ready: Ready): void;
   onSend(node: SimNode, message: RaftMessage): void;
   onApply(node: SimNode, entry: Entry): void;
@@ -112,7 +112,7 @@ export class SimNode {
   readonly id: NodeId;
   readonly #config: RaftConfig;
   readonly #random: Prng;
-  readonly #observer: Watcher;
+  readonly #observer: NodeObserver;
   disk: Disk;
   /** Undefined while the node is down. */
   raft: Raft | undefined;
@@ -123,7 +123,7 @@ export class SimNode {
   /** The log including pending writes, as storage would read it. */
   #log: { base: LogPosition; entries: Entry[] };
 
-  constructor(options: { config: RaftConfig; disk: Disk; random: Prng }, observer: Watcher) {
+  constructor(options: { config: RaftConfig; disk: Disk; random: Prng }, observer: NodeObserver) {
     this.#config = options.config;
     this.id = options.config.id;
     this.#random = options.random;

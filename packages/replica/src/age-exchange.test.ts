@@ -2,8 +2,8 @@
 import { groupId, monotonic, must, type NodeId, nodeId } from "@kqueuey/base";
 import { type ArchivedGeneration, QueueMachine } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
-import { AgeExchange } from "./age-exchange.ts";
-import { type AgeMessage, decodeAgeMessage, encodeAgeMessage } from "./wire/age-message.ts";
+import { DedupSync } from "./age-exchange.ts";
+import { type DedupMessage, decodeDedupMessage, encodeDedupMessage } from "./wire/age-message.ts";
 
 /** Builds a generation whose chunks hold one record each. */
 function generationOf(
@@ -24,13 +24,13 @@ function generationOf(
 /** Three nodes whose messages are delivered in the order in which they were sent. */
 class Nodes {
   readonly ids: readonly NodeId[] = [1, 2, 3].map(nodeId);
-  readonly sent: { readonly from: NodeId; readonly to: NodeId; readonly message: AgeMessage }[] =
+  readonly sent: { readonly from: NodeId; readonly to: NodeId; readonly message: DedupMessage }[] =
     [];
   /** Messages that satisfy this predicate are dropped. */
-  isLost = (_to: NodeId, _message: AgeMessage): boolean => false;
+  isLost = (_to: NodeId, _message: DedupMessage): boolean => false;
   readonly older = new Set<NodeId>();
   readonly #machines = new Map<NodeId, QueueMachine>();
-  readonly #exchanges = new Map<NodeId, AgeExchange>();
+  readonly #exchanges = new Map<NodeId, DedupSync>();
 
   constructor() {
     for (const from of this.ids) {
@@ -38,9 +38,9 @@ class Nodes {
       const outside = {
         others: () => this.ids.filter((id) => id !== from),
         understands: (peer: NodeId) => !this.older.has(peer),
-        sendAges: (to: NodeId, message: AgeMessage) => this.sent.push({ from, to, message }),
+        sendAges: (to: NodeId, message: DedupMessage) => this.sent.push({ from, to, message }),
       };
-      this.#exchanges.set(from, new AgeExchange(() => this.#machine(from), outside));
+      this.#exchanges.set(from, new DedupSync(() => this.#machine(from), outside));
     }
   }
 
@@ -50,7 +50,7 @@ class Nodes {
     this.#exchanges.get(id)?.beginAnew();
   }
 
-  give(id: number, ...ages: readonly ArchivedGeneration[]): void {
+  seed(id: number, ...ages: readonly ArchivedGeneration[]): void {
     for (const age of ages) this.#machine(nodeId(id)).restoreGeneration(age);
   }
 
@@ -71,8 +71,8 @@ class Nodes {
     return delivered;
   }
 
-  deliver(from: NodeId, to: NodeId, message: AgeMessage): void {
-    const bytes = encodeAgeMessage(message);
+  deliver(from: NodeId, to: NodeId, message: DedupMessage): void {
+    const bytes = encodeDedupMessage(message);
     this.#exchange(to).onMessage(from, bytes);
     bytes.fill(0); // Simulate the reuse of the frame's buffer.
   }
@@ -81,7 +81,7 @@ class Nodes {
     return must(this.#machines.get(id), "a node's machine");
   }
 
-  #exchange(id: NodeId): AgeExchange {
+  #exchange(id: NodeId): DedupSync {
     return must(this.#exchanges.get(id), "a node's exchange");
   }
 }
@@ -99,9 +99,9 @@ describe("DedupSync", () => {
       generationOf(61_000, 1),
       generationOf(1_000, 3, "keys"),
     ];
-    nodes.give(1, old);
-    nodes.give(2, old, both);
-    nodes.give(3, both, keys);
+    nodes.seed(1, old);
+    nodes.seed(2, old, both);
+    nodes.seed(3, both, keys);
     const delivered = nodes.run(0);
     expect(nodes.known(1)).toEqual([old, both, keys]);
     expect(delivered.slice(0, 2)).toEqual(["which to 2", "which to 3"]);
@@ -124,14 +124,14 @@ describe("DedupSync", () => {
   });
 
   test("a replica fetches from one peer while the other is silent", () => {
-    nodes.give(2, generationOf(1_000, 1));
+    nodes.seed(2, generationOf(1_000, 1));
     nodes.isLost = (to) => to === three;
     nodes.run(0);
     expect(nodes.known(1)).toEqual([generationOf(1_000, 1)]);
   });
 
   test("a replica queries all peers again after its state is replaced", () => {
-    nodes.give(2, generationOf(1_000, 1));
+    nodes.seed(2, generationOf(1_000, 1));
     nodes.run(0);
     nodes.restart(nodeId(1));
     nodes.run(1_000);
@@ -147,7 +147,7 @@ describe("DedupSync", () => {
   });
 
   test("a generation is fetched completely even if most requests are lost", () => {
-    nodes.give(2, generationOf(1_000, 4));
+    nodes.seed(2, generationOf(1_000, 4));
     let count = 0;
     nodes.isLost = (_to, { kind }) => kind === "want" && ++count % 6 !== 0;
     for (let second = 0; second < 24; second++) nodes.run(second * 1_000);
@@ -155,8 +155,8 @@ describe("DedupSync", () => {
   });
 
   test("all fetches from an unresponsive peer are abandoned and the next peer is used", () => {
-    nodes.give(2, generationOf(1_000, 1), generationOf(61_000, 1));
-    nodes.give(3, generationOf(121_000, 1));
+    nodes.seed(2, generationOf(1_000, 1), generationOf(61_000, 1));
+    nodes.seed(3, generationOf(121_000, 1));
     nodes.isLost = (to, { kind }) => kind === "want" && to === nodeId(2);
     const delivered = Array.from({ length: 10 }, (_, second) => nodes.run(second * 1_000)).flat();
     expect(delivered.filter((each) => each === "want to 2")).toHaveLength(6);
@@ -165,17 +165,17 @@ describe("DedupSync", () => {
 
   test("a generation that the first peer does not deliver is fetched from another peer", () => {
     const age = generationOf(1_000, 2);
-    for (const id of [2, 3]) nodes.give(id, age);
+    for (const id of [2, 3]) nodes.seed(id, age);
     nodes.isLost = (to, { kind }) => kind === "want" && to === nodeId(2);
     for (let second = 0; second < 10; second++) nodes.run(second * 1_000);
     expect(nodes.known(1)).toEqual([age]);
   });
 
   test("a generation that expires at the peer during the fetch is discarded and the next one is fetched", () => {
-    nodes.give(2, generationOf(1_000, 2), generationOf(61_000, 1));
+    nodes.seed(2, generationOf(1_000, 2), generationOf(61_000, 1));
     nodes.isLost = (_to, message) => {
       if (message.kind === "want" && message.chunk === 1) nodes.restart(nodeId(2));
-      if (message.kind === "want" && message.chunk === 1) nodes.give(2, generationOf(61_000, 1));
+      if (message.kind === "want" && message.chunk === 1) nodes.seed(2, generationOf(61_000, 1));
       return false;
     };
     nodes.run(0);
@@ -187,7 +187,7 @@ describe("DedupSync", () => {
 
   test("a generation that expires at one peer is fetched from another peer", () => {
     const age = generationOf(1_000, 2);
-    for (const id of [2, 3]) nodes.give(id, age);
+    for (const id of [2, 3]) nodes.seed(id, age);
     nodes.isLost = (to, { kind }) => {
       if (kind === "want" && to === nodeId(2)) nodes.restart(to);
       return false;
@@ -198,7 +198,7 @@ describe("DedupSync", () => {
 
   test("a chunk is ignored unless it is the requested one from the requested peer", () => {
     const age = generationOf(1_000, 2);
-    nodes.give(2, age);
+    nodes.seed(2, age);
     nodes.isLost = (_to, { kind }) => kind === "want";
     nodes.run(0);
     const records = new Uint8Array(14).fill(1);
@@ -214,8 +214,8 @@ describe("DedupSync", () => {
   });
 
   test("a malformed message is ignored", () => {
-    expect(decodeAgeMessage(Uint8Array.of(99))).toBeUndefined();
-    const exchange = new AgeExchange(() => new QueueMachine({ group: groupId(0) }), {
+    expect(decodeDedupMessage(Uint8Array.of(99))).toBeUndefined();
+    const exchange = new DedupSync(() => new QueueMachine({ group: groupId(0) }), {
       others: () => [three],
       understands: () => true,
       sendAges: () => expect.unreachable("no response is expected"),

@@ -5,9 +5,9 @@
  */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
-import type { AgeMessage, AgeName, AgeOutline } from "./wire/age-message.ts";
-import { decodeAgeMessage } from "./wire/age-message.ts";
-import { REQUEST_AGES } from "./wire/features.ts";
+import type { DedupMessage, GenerationId, GenerationSummary } from "./wire/age-message.ts";
+import { decodeDedupMessage } from "./wire/age-message.ts";
+import { DEDUP_SYNC } from "./wire/features.ts";
 
 /** The retry interval, because a request or its response may be lost. */
 const RETRY_MS = 1_000;
@@ -15,32 +15,32 @@ const RETRY_MS = 1_000;
 const RETRIES_MAX = 5;
 
 /** The collaborators of {@link DedupSync}. */
-export interface AgeExchangeOutside {
+export interface DedupSyncDeps {
   /** Returns the nodes that host the group's other replicas. */
   others(): readonly NodeId[];
   /** Returns true if the peer supports the named feature of `wire/features.ts`. */
   understands(peer: NodeId, feature: string): boolean;
-  sendAges(to: NodeId, message: AgeMessage): void;
+  sendAges(to: NodeId, message: DedupMessage): void;
 }
 
 /** An archived generation that is being fetched. */
 interface Fetch {
   readonly from: NodeId;
-  readonly age: AgeOutline;
+  readonly age: GenerationSummary;
   readonly chunks: Uint8Array[];
-  tries: number;
+  retries: number;
 }
 
 /** Fetches the archived generations that this replica lacks, and serves those that it has. */
-export class AgeExchange {
+export class DedupSync {
   readonly #machine: () => QueueMachine;
-  readonly #outside: AgeExchangeOutside;
+  readonly #outside: DedupSyncDeps;
   /** The peers that have sent their list of generations. */
   readonly #listed = new Set<NodeId>();
   #fetches: Fetch[] = [];
   #retryAtMs = 0;
 
-  constructor(machine: () => QueueMachine, outside: AgeExchangeOutside) {
+  constructor(machine: () => QueueMachine, outside: DedupSyncDeps) {
     this.#machine = machine;
     this.#outside = outside;
   }
@@ -55,19 +55,19 @@ export class AgeExchange {
     this.#retryAtMs = nowMs + RETRY_MS;
     const [fetch] = this.#fetches;
     if (fetch !== undefined) {
-      fetch.tries += 1;
-      if (fetch.tries > RETRIES_MAX) this.#abandon(fetch.from);
+      fetch.retries += 1;
+      if (fetch.retries > RETRIES_MAX) this.#abandon(fetch.from);
       this.#requestChunk();
       return;
     }
     for (const peer of this.#outside.others()) {
-      if (this.#listed.has(peer) || !this.#outside.understands(peer, REQUEST_AGES)) continue;
+      if (this.#listed.has(peer) || !this.#outside.understands(peer, DEDUP_SYNC)) continue;
       this.#outside.sendAges(peer, { kind: "which" });
     }
   }
 
   onMessage(from: NodeId, bytes: Uint8Array): void {
-    const message = decodeAgeMessage(bytes);
+    const message = decodeDedupMessage(bytes);
     switch (message?.kind) {
       case "which":
         this.#outside.sendAges(from, { kind: "ages", ages: this.#localGenerations() });
@@ -98,19 +98,19 @@ export class AgeExchange {
     this.#listed.add(peer);
   }
 
-  #localGenerations(): AgeOutline[] {
+  #localGenerations(): GenerationSummary[] {
     return Array.from(this.#machine().archivedGenerations(), ({ chunks, ...age }) => ({
       ...age,
       chunks: chunks.length,
     }));
   }
 
-  #queueMissing(from: NodeId, ages: readonly AgeOutline[]): void {
+  #queueMissing(from: NodeId, ages: readonly GenerationSummary[]): void {
     const known = [...this.#localGenerations(), ...this.#fetches.map(({ age }) => age)];
     const names = new Set(known.map(keyOf));
     const missing = ages.filter((age) => age.chunks > 0 && !names.has(keyOf(age)));
     const isIdle = this.#fetches.length === 0;
-    for (const age of missing) this.#fetches.push({ from, age, chunks: [], tries: 0 });
+    for (const age of missing) this.#fetches.push({ from, age, chunks: [], retries: 0 });
     if (isIdle) this.#requestChunk();
   }
 
@@ -121,7 +121,7 @@ export class AgeExchange {
     this.#outside.sendAges(from, { kind: "want", age, chunk: chunks.length });
   }
 
-  #sendChunk(to: NodeId, { age, chunk }: Extract<AgeMessage, { kind: "want" }>): void {
+  #sendChunk(to: NodeId, { age, chunk }: Extract<DedupMessage, { kind: "want" }>): void {
     let records = new Uint8Array(0);
     for (const known of this.#machine().archivedGenerations()) {
       if (keyOf(known) === keyOf(age)) records = new Uint8Array(known.chunks[chunk] ?? records);
@@ -131,13 +131,13 @@ export class AgeExchange {
 
   #receiveChunk(
     from: NodeId,
-    { age, chunk, records }: Extract<AgeMessage, { kind: "chunk" }>,
+    { age, chunk, records }: Extract<DedupMessage, { kind: "chunk" }>,
   ): void {
     const [fetch] = this.#fetches;
     const isExpected =
       fetch?.from === from && keyOf(fetch.age) === keyOf(age) && fetch.chunks.length === chunk;
     if (!isExpected) return;
-    fetch.tries = 0;
+    fetch.retries = 0;
     // Copy the records, because the frame's buffer is reused.
     fetch.chunks.push(records.slice());
     const isGone = records.length === 0;
@@ -150,6 +150,6 @@ export class AgeExchange {
   }
 }
 
-function keyOf({ of, startedAt }: AgeName): string {
+function keyOf({ of, startedAt }: GenerationId): string {
   return `${of}-${startedAt}`;
 }

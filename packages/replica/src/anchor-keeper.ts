@@ -4,19 +4,19 @@
  */
 import type { MonotonicMs, WallTimeMs } from "@kqueuey/base";
 import type { ClusterClock } from "./cluster-clock.ts";
-import type { ReplicaOutside } from "./outside.ts";
+import type { ReplicaDeps } from "./outside.ts";
 
 const WRITE_INTERVAL_MS = 1_000;
 
 /** Schedules anchor writes, with one write in flight at a time. */
-export class AnchorKeeper {
+export class AnchorWriter {
   readonly #clock: ClusterClock;
-  readonly #outside: Pick<ReplicaOutside, "keepAnchor" | "later">;
+  readonly #outside: Pick<ReplicaDeps, "keepAnchor" | "later">;
   #nextMs = 0;
   #nowMs = 0;
   #isWriting = false;
 
-  constructor(clock: ClusterClock, outside: Pick<ReplicaOutside, "keepAnchor" | "later">) {
+  constructor(clock: ClusterClock, outside: Pick<ReplicaDeps, "keepAnchor" | "later">) {
     this.#clock = clock;
     this.#outside = outside;
   }

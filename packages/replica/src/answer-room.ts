@@ -13,17 +13,17 @@ import type { BodyRef, GroupStore, StoreDone } from "@kqueuey/storage";
 type Records = readonly Uint8Array[];
 
 /** Callbacks for a read that had to wait. Its grant may have expired meanwhile, and its bodies may be gone. */
-export interface LateGrant {
+export interface QueuedRead {
   isVoid(): boolean;
   /** Called instead of the read's callback if the read has become obsolete. */
   dropped(): void;
 }
 
 /** Reads bodies like the store does, but waits until the budget allows it. */
-export type ReadAnswer = (
+export type BudgetedRead = (
   refs: readonly BodyRef[],
   done: StoreDone<Records>,
-  queued: LateGrant,
+  queued: QueuedRead,
 ) => void;
 
 /** The budget for the bodies of responses that are being sent. */
@@ -40,7 +40,7 @@ interface Held {
 }
 
 /** One node's memory budget for response bodies, with a FIFO queue of waiting reads. */
-export class AnswerRoom {
+export class ResponseBudget {
   readonly #held = new Map<Records, Held>();
   readonly #waiting = new Set<() => void>();
   #heldBytes = 0;
@@ -49,7 +49,7 @@ export class AnswerRoom {
   #nowMs: MonotonicMs = monotonic(0);
 
   /** Returns a function that reads from `store` within this budget. */
-  reader(store: Pick<GroupStore, "readBodies">): ReadAnswer {
+  reader(store: Pick<GroupStore, "readBodies">): BudgetedRead {
     return (refs, done, queued) => {
       const begin = (): void => {
         this.#reading += 1;

@@ -9,7 +9,7 @@ import {
 } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import { beforeEach, describe, expect, test } from "vitest";
-import { Applying } from "./applying.ts";
+import { Applier } from "./applying.ts";
 import { creationOf, encoded, entryOf, sendOf } from "./testing/hand-log.ts";
 
 const ORDERS = queueId(1);
@@ -29,7 +29,7 @@ describe("Applier", () => {
   });
 
   /** Creates an applier for which a caller waits on the second command of each entry of term 2. */
-  function newApplier(): Applying {
+  function newApplier(): Applier {
     const take = (index: number, at: number) => {
       const settled = ({ kind }: { kind: string }) => events.push(`${kind} in ${index}`);
       return at === 2 ? [undefined, { settled, lost: () => undefined }] : undefined;
@@ -64,7 +64,7 @@ describe("Applier", () => {
       later: () => undefined,
       failed: () => undefined,
     };
-    return new Applying(parts, observers, outside, monotonic(0));
+    return new Applier(parts, observers, outside, monotonic(0));
   }
 
   /** Commits entries with this data. An undefined item becomes a no-op entry. */

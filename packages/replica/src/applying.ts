@@ -8,11 +8,11 @@ import { newerEntry, readMatchVector } from "@kqueuey/queue";
 import type { Entry, Raft, Ready } from "@kqueuey/raft";
 import type { GroupStore, StoreFailure } from "@kqueuey/storage";
 import type { ClusterClock } from "./cluster-clock.ts";
-import { Committed } from "./committed.ts";
-import type { ReplicaParts } from "./opening.ts";
-import type { ReplicaOutside } from "./outside.ts";
-import type { Pending, Proposals } from "./proposals.ts";
-import { type StateWatch, WATCH_EVERY_ENTRIES } from "./state-watch.ts";
+import { CommittedEntries } from "./committed.ts";
+import type { RecoveredReplica } from "./opening.ts";
+import type { ReplicaDeps } from "./outside.ts";
+import type { PendingCommand, Proposals } from "./proposals.ts";
+import { type ConsistencyChecker, HASH_EVERY_ENTRIES } from "./state-watch.ts";
 
 /**
  * The limits for one event-loop iteration; the last entry may exceed them. They let a node respond to its peers however
@@ -25,29 +25,29 @@ const OPERATIONS_MAX = 1_024;
 interface EntryObservers {
   readonly proposals: Pick<Proposals, "take">;
   readonly clock: Pick<ClusterClock, "raiseFloor" | "hearSettled">;
-  readonly watch: Pick<StateWatch, "reached">;
+  readonly watch: Pick<ConsistencyChecker, "reached">;
 }
 
-interface ApplierState extends Pick<ReplicaParts, "machine" | "appliedTerm"> {
+interface ApplierState extends Pick<RecoveredReplica, "machine" | "appliedTerm"> {
   readonly store: Pick<GroupStore, "readEntries" | "bodiesBorn" | "bodiesDied">;
   readonly raft: Pick<Raft, "applied" | "noteVector">;
 }
 
 /** The callbacks of {@link Applier}. */
-export interface ApplyingOutside extends Pick<ReplicaOutside, "applied" | "newer" | "later"> {
+export interface ApplierDeps extends Pick<ReplicaDeps, "applied" | "newer" | "later"> {
   failed(failure: StoreFailure): void;
 }
 
 /** Owns the queue state machine and applies committed entries to it. */
-export class Applying {
+export class Applier {
   /** True during a snapshot installation. Nothing is applied, because the snapshot supersedes all pending entries. */
   isInstalling = false;
   readonly #store: ApplierState["store"];
   readonly #raft: ApplierState["raft"];
   readonly #observers: EntryObservers;
-  readonly #outside: ApplyingOutside;
-  readonly #committed: Committed;
-  readonly #outcomes: { readonly pending: Pending; readonly outcome: Outcome }[] = [];
+  readonly #outside: ApplierDeps;
+  readonly #committed: CommittedEntries;
+  readonly #outcomes: { readonly pending: PendingCommand; readonly outcome: Outcome }[] = [];
   #machine: QueueMachine;
   #lastTerm: Term;
   /** True once an entry in a newer format was found, which stops applying permanently. */
@@ -61,7 +61,7 @@ export class Applying {
   constructor(
     parts: ApplierState,
     observers: EntryObservers,
-    outside: ApplyingOutside,
+    outside: ApplierDeps,
     nowMs: MonotonicMs,
   ) {
     this.#store = parts.store;
@@ -71,7 +71,7 @@ export class Applying {
     this.#observers = observers;
     this.#outside = outside;
     this.#nowMs = nowMs;
-    this.#committed = new Committed({
+    this.#committed = new CommittedEntries({
       store: parts.store,
       later: (task) => outside.later(task),
       failed: (what) => outside.failed(what),
@@ -149,11 +149,11 @@ export class Applying {
     this.#lastTerm = entry.term;
     this.#bytes += entry.data.length;
     this.#outside.applied(entry, this.#machine);
-    if (entry.index % WATCH_EVERY_ENTRIES === 0)
+    if (entry.index % HASH_EVERY_ENTRIES === 0)
       watch.reached(entry.index, this.#machine.chainHash, this.#nowMs);
   }
 
-  #applyCommands(entry: Entry, pending: readonly (Pending | undefined)[] | undefined): void {
+  #applyCommands(entry: Entry, pending: readonly (PendingCommand | undefined)[] | undefined): void {
     const sink =
       pending === undefined
         ? undefined

@@ -2,8 +2,8 @@
 import { incarnation, logIndex, type NodeId, nodeId, term } from "@kqueuey/base";
 import type { Entry, HardState } from "@kqueuey/raft";
 import { expect, test } from "vitest";
-import { findOtherMembers, otherMembers } from "./belonging.ts";
-import { foundingMembers } from "./bootstrap.ts";
+import { findMembershipMismatch, membershipMismatch } from "./belonging.ts";
+import { initialMembership } from "./bootstrap.ts";
 import { entryOf } from "./testing/hand-log.ts";
 
 const ids = (...numbers: readonly number[]): NodeId[] => numbers.map(nodeId);
@@ -29,10 +29,10 @@ function found(data: {
         };
   const results: (readonly NodeId[] | undefined)[] = [];
   const group = members && {
-    membership: { index: logIndex(0), membership: foundingMembers(ids(...members)) },
+    membership: { index: logIndex(0), membership: initialMembership(ids(...members)) },
     recorded: [],
   };
-  findOtherMembers(
+  findMembershipMismatch(
     {
       recovered: {
         hardState,
@@ -53,7 +53,7 @@ function found(data: {
         }
       },
     },
-    { founders: foundingMembers(ids(1, 2, 3)), group },
+    { founders: initialMembership(ids(1, 2, 3)), group },
     (others) => results.push(others),
   );
   expect(results).toHaveLength(1);
@@ -77,7 +77,7 @@ test.each([
 });
 
 test("the mismatch error lists both the found and the expected members", () => {
-  expect(otherMembers(ids(4), ids(1, 2))).toEqual({
+  expect(membershipMismatch(ids(4), ids(1, 2))).toEqual({
     kind: "other-members",
     found: [{ id: 4, address: "" }],
     expected: [

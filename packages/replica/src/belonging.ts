@@ -13,7 +13,7 @@ import type { GroupMeta } from "./wire/group-meta.ts";
 const CHUNK_BYTES = 1024 * 1024;
 
 /** Passes the node ids found in the data to `done` if they conflict with `founders`, and undefined otherwise. */
-export function findOtherMembers(
+export function findMembershipMismatch(
   store: Pick<GroupStore, "readEntries"> & {
     readonly recovered: Pick<GroupStore["recovered"], "hardState" | "base" | "last">;
   },
@@ -55,7 +55,10 @@ export function findOtherMembers(
 }
 
 /** Builds the startup error for a data directory that belongs to other members. */
-export function otherMembers(found: readonly NodeId[], founders: readonly NodeId[]): OpenRejection {
+export function membershipMismatch(
+  found: readonly NodeId[],
+  founders: readonly NodeId[],
+): OpenRejection {
   const named = (ids: readonly NodeId[]) => ids.map((id) => ({ id, address: "" }));
   return { kind: "other-members", found: named(found), expected: named(founders) };
 }

@@ -1,7 +1,7 @@
 /** Tests when a node with an empty data directory bootstraps a cluster, waits, or enters probation. */
 import { nodeId, term } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { Bootstrap, foundingMembers } from "./bootstrap.ts";
+import { Bootstrap, initialMembership } from "./bootstrap.ts";
 
 const [two, three] = [nodeId(2), nodeId(3)];
 
@@ -63,7 +63,7 @@ test.each([
 );
 
 test("the initial membership has all nodes as voters, ordered by id", () => {
-  expect(foundingMembers([three, two])).toEqual({
+  expect(initialMembership([three, two])).toEqual({
     members: [
       { id: 2, incarnation: 1, role: "voter" },
       { id: 3, incarnation: 1, role: "voter" },

@@ -54,7 +54,7 @@ export class Bootstrap {
 }
 
 /** Returns the initial membership of a new cluster. */
-export function foundingMembers(founders: readonly NodeId[]): Membership {
+export function initialMembership(founders: readonly NodeId[]): Membership {
   const one = incarnation(1);
   const members = [...founders]
     .sort((a, b) => a - b)

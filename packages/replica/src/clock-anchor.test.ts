@@ -3,7 +3,7 @@ import { crc32 } from "node:zlib";
 import { clusterTime, groupId, monotonic, term, toHex, wallTime } from "@kqueuey/base";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import { describe, expect, test } from "vitest";
-import { AnchorKeeper } from "./anchor-keeper.ts";
+import { AnchorWriter } from "./anchor-keeper.ts";
 import {
   type ClockAnchor,
   decodeAnchor,
@@ -77,7 +77,7 @@ describe("AnchorWriter", () => {
     const clock = new ClusterClock();
     const written: ClockAnchor[] = [];
     const ends: ((ok: boolean) => void)[] = [];
-    const writer = new AnchorKeeper(clock, {
+    const writer = new AnchorWriter(clock, {
       keepAnchor: (anchor, done) => {
         written.push(anchor);
         ends.push(done);

@@ -34,32 +34,32 @@ describe("cluster time", () => {
 
   test("a follower uses the sample with the lowest latency and is never ahead of the leader", () => {
     const clock = new ClusterClock();
-    clock.hear(clusterTime(1_000), term(1), at(50)); // 0 ms of latency
-    clock.hear(clusterTime(1_010), term(1), at(90)); // 30 ms of latency
+    clock.observeLeaderTime(clusterTime(1_000), term(1), at(50)); // 0 ms of latency
+    clock.observeLeaderTime(clusterTime(1_010), term(1), at(90)); // 30 ms of latency
     expect(clock.now(at(100))).toBe(1_050);
   });
 
   test("a frame that was buffered during a pause does not lower the follower's estimate", () => {
     const clock = new ClusterClock();
-    clock.hear(clusterTime(1_000), term(1), at(0));
-    clock.hear(clusterTime(1_100), term(1), at(9_000));
+    clock.observeLeaderTime(clusterTime(1_000), term(1), at(0));
+    clock.observeLeaderTime(clusterTime(1_100), term(1), at(9_000));
     expect(clock.now(at(9_000))).toBe(10_000);
   });
 
   test("samples expire, which bounds how far a fast local clock runs ahead", () => {
     const clock = new ClusterClock();
-    clock.hear(clusterTime(0), term(1), at(0));
+    clock.observeLeaderTime(clusterTime(0), term(1), at(0));
     // The local clock runs twice as fast as the leader's.
     for (let now = 100; now <= 60_000; now += 100) {
-      clock.hear(clusterTime(Math.floor(now / 2)), term(1), at(now));
+      clock.observeLeaderTime(clusterTime(Math.floor(now / 2)), term(1), at(now));
     }
     expect(clock.now(at(60_000))).toBeLessThanOrEqual(30_000 + 5_100);
   });
 
   test("an out-of-range time from a corrupt frame or entry is ignored", () => {
     const clock = new ClusterClock();
-    clock.hear(clusterTime(1_000), term(1), at(50));
-    clock.hear(clusterTime(2 ** 47), term(1), at(60));
+    clock.observeLeaderTime(clusterTime(1_000), term(1), at(50));
+    clock.observeLeaderTime(clusterTime(2 ** 47), term(1), at(60));
     clock.raiseFloor(clusterTime(2 ** 40));
     clock.startLeading(term(2), at(70));
     expect(clock.now(at(80))).toBe(1_030);
@@ -70,40 +70,40 @@ describe("cluster time", () => {
     clock.startLeading(term(1), at(0));
     clock.stopLeading(at(1_000));
     expect(clock.now(at(2_000))).toBe(2_000);
-    clock.hear(clusterTime(1_990), term(2), at(2_000));
+    clock.observeLeaderTime(clusterTime(1_990), term(2), at(2_000));
     expect(clock.now(at(2_000))).toBe(1_990);
-    clock.hear(clusterTime(9_000), term(1), at(2_000)); // a delayed frame from the deposed leader
+    clock.observeLeaderTime(clusterTime(9_000), term(1), at(2_000)); // a delayed frame from the deposed leader
     expect(clock.now(at(2_000))).toBe(1_990);
   });
 
   test("CLUSTER_TIME_END is rejected and the time just before it is accepted", () => {
     const clock = new ClusterClock();
     clock.raiseFloor(clusterTime(CLUSTER_TIME_END));
-    clock.hear(clusterTime(CLUSTER_TIME_END), term(1), at(0));
+    clock.observeLeaderTime(clusterTime(CLUSTER_TIME_END), term(1), at(0));
     expect(clock.now(at(0))).toBe(0);
-    clock.hear(clusterTime(CLUSTER_TIME_END - 1), term(1), at(0));
+    clock.observeLeaderTime(clusterTime(CLUSTER_TIME_END - 1), term(1), at(0));
     expect(clock.now(at(0))).toBe(CLUSTER_TIME_END - 1);
   });
 
   test("a sample stays valid until the half window after its own has passed", () => {
     const clock = new ClusterClock();
-    clock.hear(clusterTime(1_000), term(1), at(0));
-    clock.hear(clusterTime(5_000), term(1), at(5_000));
-    clock.hear(clusterTime(5_000), term(1), at(5_000.4));
-    clock.hear(clusterTime(10_000), term(1), at(10_000.4));
+    clock.observeLeaderTime(clusterTime(1_000), term(1), at(0));
+    clock.observeLeaderTime(clusterTime(5_000), term(1), at(5_000));
+    clock.observeLeaderTime(clusterTime(5_000), term(1), at(5_000.4));
+    clock.observeLeaderTime(clusterTime(10_000), term(1), at(10_000.4));
     expect(clock.now(at(10_000.4))).toBe(11_000);
-    clock.hear(clusterTime(10_000), term(1), at(10_000.8));
+    clock.observeLeaderTime(clusterTime(10_000), term(1), at(10_000.8));
     expect(clock.now(at(10_001))).toBe(10_000);
   });
 
   test("a leader ignores a newer leader's time until it steps down", () => {
     const clock = new ClusterClock();
     clock.startLeading(term(1), at(0));
-    clock.hear(clusterTime(9_000), term(2), at(1_000));
+    clock.observeLeaderTime(clusterTime(9_000), term(2), at(1_000));
     expect(clock.now(at(1_000))).toBe(1_000);
     clock.stopLeading(at(1_000));
     expect(clock.now(at(1_500))).toBe(1_500);
-    clock.hear(clusterTime(600), term(2), at(1_500));
+    clock.observeLeaderTime(clusterTime(600), term(2), at(1_500));
     expect(clock.now(at(1_500))).toBe(600);
   });
 });
@@ -112,7 +112,7 @@ describe("cluster time", () => {
 function started(estimateMs: number): ClusterClock {
   const clock = new ClusterClock();
   const anchor = { term: term(1), clusterMs: clusterTime(1_000), wallMs: wallTime(50_000) };
-  clock.recall(anchor, { ms: at(0), wallMs: wallTime(50_000 + estimateMs + 50 - 1_000) });
+  clock.restoreAnchor(anchor, { ms: at(0), wallMs: wallTime(50_000 + estimateMs + 50 - 1_000) });
   return clock;
 }
 
@@ -120,22 +120,22 @@ describe("a follower's catch-up estimate", () => {
   test("a restarted follower estimates time from its anchor and reports it while the leader is behind", () => {
     const clock = new ClusterClock();
     const anchor = { term: term(1), clusterMs: clusterTime(1_000), wallMs: wallTime(50_000) };
-    clock.recall(anchor, { ms: at(10), wallMs: wallTime(54_000) });
+    clock.restoreAnchor(anchor, { ms: at(10), wallMs: wallTime(54_000) });
     expect(clock.reckoning(at(10))).toBe(4_950);
     expect(clock.reckoning(at(20.5))).toBe(4_960);
-    clock.hear(clusterTime(4_850), term(2), at(10));
+    clock.observeLeaderTime(clusterTime(4_850), term(2), at(10));
     expect(clock.reckoning(at(10))).toBe(4_950);
-    clock.hear(clusterTime(4_851), term(2), at(10));
+    clock.observeLeaderTime(clusterTime(4_851), term(2), at(10));
     expect(clock.reckoning(at(10))).toBeUndefined();
   });
 
   test("the estimate neither falls below the anchor nor exceeds CLUSTER_TIME_END", () => {
     const clock = new ClusterClock();
     const moment = { term: term(1), clusterMs: clusterTime(1_000), wallMs: wallTime(50_000) };
-    clock.recall(moment, { ms: at(0), wallMs: wallTime(1) });
+    clock.restoreAnchor(moment, { ms: at(0), wallMs: wallTime(1) });
     expect(clock.reckoning(at(0))).toBe(950);
     const last = clusterTime(CLUSTER_TIME_END - 1);
-    clock.recall({ ...moment, clusterMs: last }, { ms: at(0), wallMs: wallTime(1) });
+    clock.restoreAnchor({ ...moment, clusterMs: last }, { ms: at(0), wallMs: wallTime(1) });
     expect(clock.reckoning(at(49))).toBe(CLUSTER_TIME_END - 2);
     expect(clock.reckoning(at(51))).toBeUndefined();
   });
@@ -144,7 +144,7 @@ describe("a follower's catch-up estimate", () => {
     const clock = started(5_000);
     clock.hearSettled(term(1)); // An entry from before the restart.
     expect(clock.reckoning(at(0))).toBe(5_000);
-    clock.hear(clusterTime(2_000), term(3), at(0));
+    clock.observeLeaderTime(clusterTime(2_000), term(3), at(0));
     clock.hearSettled(term(2));
     expect(clock.reckoning(at(0))).toBe(5_000);
     clock.hearSettled(term(3));
@@ -158,9 +158,9 @@ describe("a follower's catch-up estimate", () => {
     "the estimate includes the time of a previous leader that was heard %s",
     (_, nowMs, offset) => {
       const clock = started(4_000);
-      clock.hear(clusterTime(offset), term(2), at(0));
-      clock.hear(clusterTime(nowMs), term(2), at(nowMs));
-      clock.hear(clusterTime(100), term(3), at(nowMs));
+      clock.observeLeaderTime(clusterTime(offset), term(2), at(0));
+      clock.observeLeaderTime(clusterTime(nowMs), term(2), at(nowMs));
+      clock.observeLeaderTime(clusterTime(100), term(3), at(nowMs));
       expect(clock.now(at(nowMs))).toBe(100);
       expect(clock.reckoning(at(nowMs))).toBe(offset + nowMs);
     },
@@ -168,8 +168,8 @@ describe("a follower's catch-up estimate", () => {
 
   test("the estimate from the anchor wins if it is later than a previous leader's time", () => {
     const clock = started(4_000);
-    clock.hear(clusterTime(3_000), term(2), at(0));
-    clock.hear(clusterTime(100), term(3), at(0));
+    clock.observeLeaderTime(clusterTime(3_000), term(2), at(0));
+    clock.observeLeaderTime(clusterTime(100), term(3), at(0));
     expect(clock.reckoning(at(0))).toBe(4_000);
   });
 });
@@ -255,7 +255,7 @@ describe("a new leader", () => {
     const anHourLate = clusterTime(3_605_000);
     const clock = new ClusterClock();
     const anchor = { term: term(1), clusterMs: clusterTime(1_000), wallMs: wallTime(50_000) };
-    clock.recall(anchor, { ms: at(0), wallMs: wallTime(54_000) });
+    clock.restoreAnchor(anchor, { ms: at(0), wallMs: wallTime(54_000) });
     clock.startLeading(term(2), at(0));
     clock.hearReckoning(nodeId(2), anHourLate, at(0));
     clock.hearReckoning(nodeId(4), anHourLate, at(0));
@@ -272,14 +272,14 @@ test("an anchor is produced once per synchronized term and again when the wall c
   const clock = new ClusterClock();
   const next = (nowMs: number, wallMs: number) => clock.nextAnchor(at(nowMs), wallTime(wallMs));
   expect(next(0, 5_000)).toBeUndefined();
-  clock.hear(clusterTime(1_000), term(1), at(0));
+  clock.observeLeaderTime(clusterTime(1_000), term(1), at(0));
   expect(next(0, 5_000)).toBeUndefined();
   clock.hearSettled(term(1));
   expect(next(0, 5_000)).toEqual({ term: 1, clusterMs: 1_000, wallMs: 5_000 });
   expect(next(10, 5_059)).toBeUndefined();
   expect(next(10, 4_961)).toBeUndefined();
   expect(next(10, 4_960)).toEqual({ term: 1, clusterMs: 1_010, wallMs: 4_960 });
-  clock.hear(clusterTime(1_010), term(3), at(10));
+  clock.observeLeaderTime(clusterTime(1_010), term(3), at(10));
   expect(next(10, 9_000)).toBeUndefined();
   clock.hearSettled(term(3));
   expect(next(10, 4_960)).toEqual({ term: 3, clusterMs: 1_010, wallMs: 4_960 });

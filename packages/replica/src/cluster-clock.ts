@@ -72,7 +72,7 @@ export class ClusterClock {
   }
 
   /** Derives the catch-up estimate from the anchor that was stored before the restart. */
-  recall(
+  restoreAnchor(
     anchor: ClockAnchor,
     now: { readonly ms: MonotonicMs; readonly wallMs: WallTimeMs },
   ): void {
@@ -81,7 +81,7 @@ export class ClusterClock {
   }
 
   /** Samples the time that the leader of `term` sent. `nowMs` must have been read after the message arrived. */
-  hear(received: ClusterTimeMs, term: Term, nowMs: MonotonicMs): void {
+  observeLeaderTime(received: ClusterTimeMs, term: Term, nowMs: MonotonicMs): void {
     // An out-of-range time comes from a corrupt frame. This node could become leader and count on from it.
     if (received >= CLUSTER_TIME_END) return;
     if (this.#leadingFrom !== undefined || term < this.#sampledTerm) return;

@@ -3,7 +3,7 @@ import { logIndex, term } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 import type { GroupStore, StoreFailure } from "@kqueuey/storage";
 import { beforeEach, describe, expect, test } from "vitest";
-import { Committed } from "./committed.ts";
+import { CommittedEntries } from "./committed.ts";
 
 const entryAt = (index: number, text = ""): Entry => ({
   term: term(1),
@@ -22,7 +22,7 @@ describe("CommittedEntries", () => {
   type Read = Parameters<GroupStore["readEntries"]>;
   let reads: Read[] = [];
   let failures: StoreFailure[] = [];
-  let committed = new Committed({
+  let committed = new CommittedEntries({
     store: { readEntries: () => undefined },
     later: () => undefined,
     failed: () => undefined,
@@ -30,7 +30,7 @@ describe("CommittedEntries", () => {
   beforeEach(() => {
     reads = [];
     failures = [];
-    committed = new Committed({
+    committed = new CommittedEntries({
       store: { readEntries: (...read) => reads.push(read) },
       later: (task) => task(),
       failed: (failure) => failures.push(failure),

@@ -10,7 +10,7 @@ import type { GroupStore, StoreFailure } from "@kqueuey/storage";
 const READ_BYTES_MAX: number = 4 * 1024 * 1024;
 
 /** The collaborators of {@link CommittedEntries}. */
-export interface CommittedOutside {
+export interface CommittedEntriesDeps {
   readonly store: Pick<GroupStore, "readEntries">;
   later(task: () => void): void;
   failed(failure: StoreFailure): void;
@@ -24,14 +24,14 @@ interface Range {
 }
 
 /** A queue of committed entries that have not been applied yet. */
-export class Committed {
-  readonly #outside: CommittedOutside;
+export class CommittedEntries {
+  readonly #outside: CommittedEntriesDeps;
   readonly #ranges: Range[] = [];
   /** The number of entries of the first range that have been returned. */
   #taken = 0;
   #reading = false;
 
-  constructor(outside: CommittedOutside) {
+  constructor(outside: CommittedEntriesDeps) {
     this.#outside = outside;
   }
 

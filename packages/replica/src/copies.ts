@@ -6,7 +6,7 @@ import type { GroupId, LogIndex, MonotonicMs, NodeId, Random } from "@kqueuey/ba
 import { monotonic } from "@kqueuey/base";
 import { majoritySize } from "@kqueuey/raft";
 import type { RepairPeers, RepairRequest, RepairSource } from "@kqueuey/storage";
-import type { CopyMessage } from "./wire/copy-message.ts";
+import type { RepairMessage } from "./wire/copy-message.ts";
 
 /** How long to wait for a silent peer, unless the node cannot run without the data. */
 const TIMEOUT_MS = 3_000;
@@ -20,14 +20,14 @@ const LOG_INTERVAL_MS = 1_000;
 const SERIALS_PER_PROCESS = 2 ** 20;
 
 /** The collaborators of {@link PeerRepair}. */
-export interface CopiesOutside {
+export interface PeerRepairDeps {
   readonly random: Random;
   peers(): readonly NodeId[];
   /** Returns whether the peer supports repair requests, or undefined if the peer has not reported its features. */
   understands(peer: NodeId): boolean | undefined;
   /** Returns true if this replica would have the entry, or a later state, had its acknowledgement ever counted. */
   remembers(group: GroupId, entry: LogIndex): boolean;
-  send(to: NodeId, group: GroupId, message: CopyMessage): void;
+  send(to: NodeId, group: GroupId, message: RepairMessage): void;
   /** Schedules `task` for the engine's next run. */
   later(task: () => void): void;
   log(
@@ -42,19 +42,19 @@ interface PendingRepair extends RepairRequest {
   /** The peers that have not responded yet. */
   readonly open: Set<NodeId>;
   /** The peers that lack the data and do not need it. */
-  readonly without: Set<NodeId>;
+  readonly notNeededBy: Set<NodeId>;
   /** The peers on which the data is also lost. */
   readonly lost: Set<NodeId>;
   readonly done: (bytes: Uint8Array | undefined) => void;
-  patienceMs: number;
+  timeoutMs: number;
   /** Set on the next tick, because the last tick may be long past if the process was paused. */
-  patientUntilMs: number | undefined;
-  againAtMs: number;
+  deadlineMs: number | undefined;
+  retryAtMs: number;
 }
 
 /** Sends this node's repair requests and serves those of its peers. */
-export class CopyExchange {
-  readonly #outside: CopiesOutside;
+export class PeerRepair {
+  readonly #outside: PeerRepairDeps;
   readonly #sources = new Map<GroupId, RepairSource>();
   readonly #pending = new Map<number, PendingRepair>();
   /** The peers that let a request time out. Later requests do not wait for them. */
@@ -67,7 +67,7 @@ export class CopyExchange {
   #where = "";
   #loggedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(outside: CopiesOutside) {
+  constructor(outside: PeerRepairDeps) {
     this.#outside = outside;
     // A response to the previous process may still be in flight. Its bytes would verify but belong to another message.
     this.#serial = outside.random.nextU32() * SERIALS_PER_PROCESS;
@@ -84,10 +84,10 @@ export class CopyExchange {
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     for (const [serial, repair] of this.#pending) {
-      repair.patientUntilMs ??= nowMs + repair.patienceMs;
-      if (nowMs >= repair.patientUntilMs) this.#onTimeout(repair);
+      repair.deadlineMs ??= nowMs + repair.timeoutMs;
+      if (nowMs >= repair.deadlineMs) this.#onTimeout(repair);
       if (this.#failIfUnrepairable(serial, repair)) continue;
-      if (nowMs >= repair.againAtMs) this.#send(serial, repair);
+      if (nowMs >= repair.retryAtMs) this.#send(serial, repair);
     }
     if (this.#repaired + this.#lost > 0 && nowMs - this.#loggedAtMs >= LOG_INTERVAL_MS)
       this.#logSummary();
@@ -102,16 +102,16 @@ export class CopyExchange {
   }
 
   /** Retries all open requests immediately, because `peer` has become available. */
-  welcome(peer: NodeId): void {
+  peerAvailable(peer: NodeId): void {
     this.#silent.delete(peer);
     for (const repair of this.#pending.values()) {
-      repair.againAtMs = this.#nowMs;
+      repair.retryAtMs = this.#nowMs;
       // Its disk may have been restored meanwhile.
       if (repair.lost.has(peer)) repair.open.add(peer);
     }
   }
 
-  onMessage(from: NodeId, group: GroupId, message: CopyMessage): void {
+  onMessage(from: NodeId, group: GroupId, message: RepairMessage): void {
     this.#silent.delete(from);
     if (message.kind === "answer") {
       this.#onResponse(from, group, message);
@@ -134,12 +134,12 @@ export class CopyExchange {
       ...ask,
       group,
       open: new Set(this.#outside.peers()),
-      without: new Set(),
+      notNeededBy: new Set(),
       lost: new Set(),
       done,
-      patienceMs: TIMEOUT_MS,
-      patientUntilMs: undefined,
-      againAtMs: Number.POSITIVE_INFINITY,
+      timeoutMs: TIMEOUT_MS,
+      deadlineMs: undefined,
+      retryAtMs: Number.POSITIVE_INFINITY,
     };
     this.#pending.set(serial, repair);
     this.#outside.later(() => {
@@ -152,7 +152,7 @@ export class CopyExchange {
   }
 
   #send(serial: number, repair: PendingRepair): void {
-    repair.againAtMs = this.#nowMs + RETRY_MS;
+    repair.retryAtMs = this.#nowMs + RETRY_MS;
     const { group, target } = repair;
     for (const to of repair.open) {
       if (this.#outside.understands(to) !== true) continue;
@@ -163,12 +163,12 @@ export class CopyExchange {
   #onResponse(
     from: NodeId,
     group: GroupId,
-    { serial, lent }: Extract<CopyMessage, { kind: "answer" }>,
+    { serial, lent }: Extract<RepairMessage, { kind: "answer" }>,
   ): void {
     const repair = this.#pending.get(serial);
     if (repair?.group !== group) return;
     repair.open.delete(from);
-    if (lent === undefined) repair.without.add(from);
+    if (lent === undefined) repair.notNeededBy.add(from);
     if (lent === "lost") repair.lost.add(from);
     else repair.lost.delete(from);
     if (lent instanceof Uint8Array && repair.isValid(lent)) this.#end(serial, repair, lent);
@@ -177,15 +177,15 @@ export class CopyExchange {
 
   /** Handles a timeout. For required data, it logs the wait and asks every peer again that may yet have the data. */
   #onTimeout(repair: PendingRepair): void {
-    const { open, without: notNeededBy, target, where, isRequired } = repair;
+    const { open, notNeededBy, target, where, isRequired } = repair;
     for (const peer of open) {
       this.#silent.add(peer);
       // An older version cannot serve repairs, but it readmits a node that starts again with an empty log.
       if (this.#outside.understands(peer) === false) notNeededBy.add(peer);
     }
     if (!isRequired) return;
-    repair.patienceMs = Math.min(2 * repair.patienceMs, TIMEOUT_MS_MAX);
-    repair.patientUntilMs = this.#nowMs + repair.patienceMs;
+    repair.timeoutMs = Math.min(2 * repair.timeoutMs, TIMEOUT_MS_MAX);
+    repair.deadlineMs = this.#nowMs + repair.timeoutMs;
     for (const peer of this.#outside.peers()) if (!notNeededBy.has(peer)) open.add(peer);
     const isLost = repair.lost.size > 0;
     const what = isLost
@@ -195,7 +195,7 @@ export class CopyExchange {
     this.#outside.log(isLost ? "error" : "warn", "storage.waiting", { what, where, asked });
   }
 
-  #describe({ target, lost, without: notNeededBy }: PendingRepair): string {
+  #describe({ target, lost, notNeededBy }: PendingRepair): string {
     const names = (ids: readonly NodeId[]): string =>
       `node${ids.length === 1 ? "" : "s"} ${ids.join(", ")}`;
     const others = this.#outside.peers();
@@ -209,7 +209,7 @@ export class CopyExchange {
   }
 
   #failIfUnrepairable(serial: number, repair: PendingRepair): boolean {
-    const { open, without: notNeededBy, isRequired } = repair;
+    const { open, notNeededBy, isRequired } = repair;
     const others = this.#outside.peers().length;
     const majority = Math.min(others, majoritySize(others + 1));
     const isUnrepairable = isRequired

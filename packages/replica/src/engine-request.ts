@@ -12,7 +12,7 @@ import type {
   QueueId,
   QueueView,
 } from "@kqueuey/queue";
-import type { LookAnswer, LookQuestion } from "./look/look.ts";
+import type { InspectQuery, InspectResult } from "./look/look.ts";
 
 /** A write, receive or read for a group's leader. */
 export type EngineRequest =
@@ -28,7 +28,7 @@ export type EngineRequest =
   | { readonly kind: "describe"; readonly queueId: QueueId }
   | { readonly kind: "moveTasks"; readonly queueId: QueueId }
   /** An inspection query. It is sent only to a leader that has the `looks` feature. */
-  | { readonly kind: "look"; readonly question: LookQuestion }
+  | { readonly kind: "look"; readonly question: InspectQuery }
   | { readonly kind: "find"; readonly name: string }
   | {
       readonly kind: "list";
@@ -38,7 +38,7 @@ export type EngineRequest =
     };
 
 /** A request with an optional call id, which identifies it in log output. */
-export type AskedRequest = EngineRequest & {
+export type TracedRequest = EngineRequest & {
   readonly caller?: { readonly callId?: string | undefined } | undefined;
 };
 
@@ -94,7 +94,7 @@ export type EngineReply =
   | { readonly kind: "tasks"; readonly tasks: readonly MoveTaskView[] | undefined }
   | { readonly kind: "found"; readonly entry: CatalogueEntry | undefined }
   | { readonly kind: "listed"; readonly names: readonly string[] }
-  | { readonly kind: "looked"; readonly answer: LookAnswer }
+  | { readonly kind: "looked"; readonly answer: InspectResult }
   | Failure
   | NotLeader;
 

@@ -2,9 +2,9 @@
 import { groupId, incarnation, logIndex, monotonic, nodeId, term } from "@kqueuey/base";
 import type { RaftMessage } from "@kqueuey/raft";
 import { beforeEach, describe, expect, test } from "vitest";
-import { FrameIntake } from "./frame-intake.ts";
-import { encodeCopyMessage } from "./wire/copy-message.ts";
-import { COPIES, PeerFeatures } from "./wire/features.ts";
+import { FrameDispatcher } from "./frame-intake.ts";
+import { encodeRepairMessage } from "./wire/copy-message.ts";
+import { PEER_REPAIR, PeerFeatures } from "./wire/features.ts";
 import type { Frame } from "./wire/frame.ts";
 import { encodeRaftMessage } from "./wire/raft-message.ts";
 import { encodeSnapshotMessage } from "./wire/snapshot-message.ts";
@@ -24,7 +24,7 @@ describe("FrameDispatcher", () => {
     dispatcher = dispatcherOf((...what) => calls.push(what));
   });
   const dispatch = (frame: Frame, channel: "main" | "bulk" = "main"): unknown[][] => {
-    dispatcher.take({ from: PEER, channel }, frame, NOW);
+    dispatcher.dispatch({ from: PEER, channel }, frame, NOW);
     return calls.splice(0);
   };
 
@@ -88,7 +88,7 @@ describe("FrameDispatcher", () => {
   });
 
   test("a repair frame is dispatched if it decodes and dropped otherwise", () => {
-    const message = encodeCopyMessage({ kind: "answer", serial: 1, lent: undefined });
+    const message = encodeRepairMessage({ kind: "answer", serial: 1, lent: undefined });
     const frame = { kind: "copy", group: GROUP, message } as const;
     expect(dispatch(frame)).toEqual([["copy", PEER, GROUP, "answer"]]);
     expect(dispatch({ ...frame, message: GARBAGE })).toEqual([]);
@@ -101,8 +101,11 @@ describe("FrameDispatcher", () => {
       ["about", PEER, "x"],
     ];
     expect(dispatch({ ...features, names: [] })).toEqual(baseCalls);
-    expect(dispatch({ ...features, names: [COPIES] })).toEqual([...baseCalls, ["welcome", PEER]]);
-    expect(dispatch({ ...features, names: [COPIES] })).toEqual(baseCalls);
+    expect(dispatch({ ...features, names: [PEER_REPAIR] })).toEqual([
+      ...baseCalls,
+      ["welcome", PEER],
+    ]);
+    expect(dispatch({ ...features, names: [PEER_REPAIR] })).toEqual(baseCalls);
   });
 
   test("a frame for an unknown group is dropped", () => {
@@ -115,8 +118,8 @@ describe("FrameDispatcher", () => {
 });
 
 /** Creates a dispatcher that hosts groups 0 to 8 and records every handler call. */
-function dispatcherOf(record: (...what: unknown[]) => void): FrameIntake {
-  return new FrameIntake({
+function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
+  return new FrameDispatcher({
     router: {
       onRequest: (from, { serial }) => record("request", from, serial),
       onReply: (from, serial, reply) => record("reply", from, serial, reply),
@@ -127,12 +130,12 @@ function dispatcherOf(record: (...what: unknown[]) => void): FrameIntake {
       onStatus: (from, { role }, nowMs) => record("status", from, role, nowMs),
       onConditions: (from, names) => record("conditions", from, names),
       onAbout: (from, text) => record("about", from, text),
-      trips: { answered: (from, nowMs) => record("answered", from, nowMs) },
+      trips: { responded: (from, nowMs) => record("answered", from, nowMs) },
     },
-    roster: { hear: (from) => record("members", from) },
+    roster: { recordAddresses: (from) => record("members", from) },
     copies: () => ({
       onMessage: (from, group, { kind }) => record("copy", from, group, kind),
-      welcome: (peer) => record("welcome", peer),
+      peerAvailable: (peer) => record("welcome", peer),
     }),
     replica: (group) => {
       if (group > 8) return undefined;

@@ -1,13 +1,13 @@
 /** Dispatches each frame from a peer to the engine component that handles its kind. */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
-import type { CopyExchange } from "./copies.ts";
-import type { Peers } from "./peers.ts";
+import type { PeerRepair } from "./copies.ts";
+import type { PeerStatusTracker } from "./peers.ts";
 import type { Channel } from "./ports.ts";
 import type { Replica } from "./replica.ts";
-import type { Roster } from "./roster.ts";
+import type { AddressBook } from "./roster.ts";
 import type { Router } from "./router.ts";
-import { decodeCopyMessage } from "./wire/copy-message.ts";
-import { COPIES, type PeerFeatures } from "./wire/features.ts";
+import { decodeRepairMessage } from "./wire/copy-message.ts";
+import { PEER_REPAIR, type PeerFeatures } from "./wire/features.ts";
 import type { Frame } from "./wire/frame.ts";
 import { decodeRaftMessage, newerRaftTag } from "./wire/raft-message.ts";
 import { decodeSnapshotMessage, newerSnapshotKind } from "./wire/snapshot-message.ts";
@@ -18,14 +18,14 @@ type GroupHandlers = Pick<Replica, "onMessage" | "onSnapshotMessage" | "onHash">
 };
 
 /** The components to which frames are dispatched. */
-export interface FrameIntakeParts {
+export interface FrameDispatcherDeps {
   readonly router: Pick<Router, "onRequest" | "onReply" | "onCancel">;
-  readonly features: Pick<PeerFeatures, "told" | "understands">;
-  readonly peers: Pick<Peers, "onStatus" | "onConditions" | "onAbout"> & {
-    readonly trips: Pick<Peers["trips"], "answered">;
+  readonly features: Pick<PeerFeatures, "record" | "understands">;
+  readonly peers: Pick<PeerStatusTracker, "onStatus" | "onConditions" | "onAbout"> & {
+    readonly trips: Pick<PeerStatusTracker["trips"], "responded">;
   };
-  readonly roster: Pick<Roster, "hear">;
-  copies(): Pick<CopyExchange, "onMessage" | "welcome">;
+  readonly roster: Pick<AddressBook, "recordAddresses">;
+  copies(): Pick<PeerRepair, "onMessage" | "peerAvailable">;
   replica(group: GroupId): GroupHandlers | undefined;
   greeted(from: NodeId, frame: Extract<Frame, { kind: "greet" }>): void;
   /** Called after a peer reported its status. */
@@ -35,14 +35,14 @@ export interface FrameIntakeParts {
 }
 
 /** Decodes the payload of a frame and passes it to its handler. */
-export class FrameIntake {
-  readonly #deps: FrameIntakeParts;
+export class FrameDispatcher {
+  readonly #deps: FrameDispatcherDeps;
 
-  constructor(deps: FrameIntakeParts) {
+  constructor(deps: FrameDispatcherDeps) {
     this.#deps = deps;
   }
 
-  take(
+  dispatch(
     source: { readonly from: NodeId; readonly channel: Channel },
     frame: Frame,
     nowMs: MonotonicMs,
@@ -73,7 +73,7 @@ export class FrameIntake {
         return;
       }
       case "copy": {
-        const message = decodeCopyMessage(frame.message);
+        const message = decodeRepairMessage(frame.message);
         if (message !== undefined) this.#deps.copies().onMessage(from, frame.group, message);
         return;
       }
@@ -107,17 +107,17 @@ export class FrameIntake {
         this.#deps.nameNewer(from, "raft messages", newerRaftTag(packet.message));
       }
       if (message === undefined || message.from !== from) continue;
-      if (message.kind === "heartbeat-response") this.#deps.peers.trips.answered(from, nowMs);
+      if (message.kind === "heartbeat-response") this.#deps.peers.trips.responded(from, nowMs);
       this.#deps.replica(packet.group)?.onMessage(message, packet, nowMs);
     }
   }
 
   #dispatchFeatures(from: NodeId, frame: Extract<Frame, { kind: "features" }>): void {
     const { copies, features, peers, roster } = this.#deps;
-    const before = features.understands(from, COPIES);
-    features.told(from, frame.names);
-    roster.hear(from, frame.members);
+    const before = features.understands(from, PEER_REPAIR);
+    features.record(from, frame.names);
+    roster.recordAddresses(from, frame.members);
     peers.onAbout(from, frame.about);
-    if (!before && features.understands(from, COPIES)) copies().welcome(from);
+    if (!before && features.understands(from, PEER_REPAIR)) copies().peerAvailable(from);
   }
 }

@@ -2,7 +2,7 @@
 import { logIndex, monotonic, type NodeId, nodeId, term } from "@kqueuey/base";
 import type { AppendRequest, PeerStatus } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
-import { FullDisks } from "./full-disks.ts";
+import { FullDiskPolicy } from "./full-disks.ts";
 
 type Peer = Pick<PeerStatus, "id" | "role" | "active" | "match">;
 const LAST = 1_000;
@@ -19,13 +19,13 @@ class Bench {
   statusCalls = 0;
   readonly full: Set<NodeId>;
   readonly successors: number[] = [];
-  readonly disks: FullDisks;
+  readonly disks: FullDiskPolicy;
 
   constructor(peers: readonly Peer[], full: readonly number[]) {
     this.peers = peers;
     this.full = new Set(full.map((id) => nodeId(id)));
     const id = nodeId(1);
-    this.disks = new FullDisks(
+    this.disks = new FullDiskPolicy(
       {
         raft: {
           status: () => {

@@ -22,14 +22,14 @@ const IGNORE_APPENDS_MS = 2_000;
 const ENTRY_BYTES = 64;
 
 /** Reports which disks are full. */
-export interface FullDisksOutside {
+export interface DiskSpaceView {
   isStorageFull(): boolean;
   /** The peers that report a full disk. */
   readonly fullPeers: ReadonlySet<NodeId>;
 }
 
 /** The parts of Raft and the store that {@link FullDiskPolicy} uses. */
-export interface FullDisksParts {
+export interface FullDiskPolicyDeps {
   readonly raft: Pick<Raft, "transferLeadership"> & {
     status(): Pick<RaftStatus, "id" | "lastIndex"> & {
       readonly peers: readonly Pick<PeerStatus, "id" | "role" | "active" | "match">[];
@@ -39,9 +39,9 @@ export interface FullDisksParts {
 }
 
 /** Rejects sends, transfers leadership and drops appends when disks are full. */
-export class FullDisks {
-  readonly #deps: FullDisksParts;
-  readonly #space: FullDisksOutside;
+export class FullDiskPolicy {
+  readonly #deps: FullDiskPolicyDeps;
+  readonly #space: DiskSpaceView;
   /** Cached on each tick, because computing it costs more than a send. */
   #majorityHadSpace = false;
   #nextTransferMs = 0;
@@ -50,7 +50,7 @@ export class FullDisks {
   #admittedBytes = 0;
   #dropped: { readonly bytes: number; readonly untilMs: number } | undefined;
 
-  constructor(deps: FullDisksParts, space: FullDisksOutside) {
+  constructor(deps: FullDiskPolicyDeps, space: DiskSpaceView) {
     this.#deps = deps;
     this.#space = space;
   }

@@ -11,7 +11,7 @@ import {
 } from "@kqueuey/queue";
 
 /** Encodes the command that undoes `grant`. The leader decides whether the undo is still allowed. */
-export function giveBackCommand({ queueId, sequences, tokens }: GrantedOutcome): Uint8Array {
+export function undoGrantCommand({ queueId, sequences, tokens }: GrantedOutcome): Uint8Array {
   const leases = Array.from(sequences, (at, i) => {
     return { sequence: sequence(at), token: fencingToken(must(tokens[i], "a token")) };
   });
@@ -21,7 +21,7 @@ export function giveBackCommand({ queueId, sequences, tokens }: GrantedOutcome):
 }
 
 /** Returns true for a node's undo command. It is sent only once, so a rejection would leave its messages leased. */
-export function isGiveBack(command: Uint8Array): boolean {
+export function isUndoGrant(command: Uint8Array): boolean {
   // Client commands have a request id, so this check rules out most commands cheaply.
   if (requestIdBytes(command) !== undefined) return false;
   const valid = validateCommand(command);

@@ -4,7 +4,7 @@ import { groupId, logIndex, must, toHex } from "@kqueuey/base";
 import type { BodyRef } from "@kqueuey/storage";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import { describe, expect, test } from "vitest";
-import { GivenUp, openGivenUp } from "./given-up.ts";
+import { DiscardedMessages, openDiscardedMessages } from "./given-up.ts";
 
 const PATH = "given-up-0";
 const ref = (entry: number, offset = 0): BodyRef => ({ entry: logIndex(entry), offset });
@@ -14,9 +14,9 @@ function finish(disk: MemoryDisk): void {
   for (let step = 0; step < 1_000 && disk.step(); step++);
 }
 
-function open(disk: MemoryDisk): GivenUp {
-  let found: GivenUp | undefined;
-  openGivenUp({ disk, crc32 }, groupId(0), (givenUp) => {
+function open(disk: MemoryDisk): DiscardedMessages {
+  let found: DiscardedMessages | undefined;
+  openDiscardedMessages({ disk, crc32 }, groupId(0), (givenUp) => {
     found = givenUp;
   });
   finish(disk);
@@ -65,7 +65,7 @@ describe("DiscardedMessages", () => {
 
   test("discards that arrive during a write are batched into the next write", () => {
     const writes: { readonly entries: number[]; readonly done: (ok: boolean) => void }[] = [];
-    const givenUp = new GivenUp([], (refs, done) =>
+    const givenUp = new DiscardedMessages([], (refs, done) =>
       writes.push({ entries: refs.map(({ entry }) => entry), done }),
     );
     const results: number[] = [];
@@ -81,7 +81,7 @@ describe("DiscardedMessages", () => {
 
   test("the oldest discards are evicted beyond 100,000", () => {
     const many = Array.from({ length: 99_999 }, (_, at) => ref(at + 1));
-    const givenUp = new GivenUp(many, () => undefined);
+    const givenUp = new DiscardedMessages(many, () => undefined);
     const known = (): boolean[] => [1, 2, 3, 4].map((entry) => givenUp.has(ref(entry)));
     givenUp.add([ref(200_000)], () => undefined);
     expect(known()).toEqual([true, true, true, true]);

@@ -25,7 +25,7 @@ interface Ports {
 type Write = (refs: readonly BodyRef[], done: (ok: boolean) => void) => void;
 
 /** The discarded messages of one group, identified by the location of their bodies. */
-export class GivenUp {
+export class DiscardedMessages {
   readonly #refs = new RecentMap<string, BodyRef>(DISCARDED_MAX);
   readonly #write: Write;
   #isWriting = false;
@@ -62,7 +62,11 @@ export class GivenUp {
 }
 
 /** Loads the group's list from disk. */
-export function openGivenUp(ports: Ports, group: GroupId, done: (givenUp: GivenUp) => void): void {
+export function openDiscardedMessages(
+  ports: Ports,
+  group: GroupId,
+  done: (givenUp: DiscardedMessages) => void,
+): void {
   const { disk, crc32 } = ports;
   const path = `given-up-${group}`;
   const write: Write = (refs, written) => {
@@ -71,7 +75,7 @@ export function openGivenUp(ports: Ports, group: GroupId, done: (givenUp: GivenU
   };
   readWholeFile(disk, path, (read) => {
     const bytes = read.ok ? read.value : undefined;
-    done(new GivenUp(bytes === undefined ? [] : decodeList(bytes, crc32), write));
+    done(new DiscardedMessages(bytes === undefined ? [] : decodeList(bytes, crc32), write));
   });
 }
 

@@ -2,7 +2,7 @@
 import { fencingToken, type GrantOfRequest, queueId, sequence } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
 import { GrantOwnership } from "./grant-ownership.ts";
-import { creationOf, HandLog, sendOf } from "./testing/hand-log.ts";
+import { creationOf, ManualLog, sendOf } from "./testing/hand-log.ts";
 
 const QUEUE = queueId(1);
 const grantOf = (first: number, count: number): GrantOfRequest => ({
@@ -11,7 +11,7 @@ const grantOf = (first: number, count: number): GrantOfRequest => ({
 });
 
 describe("GrantOwnership", () => {
-  let log = new HandLog();
+  let log = new ManualLog();
   let ownership = new GrantOwnership();
   /** Returns true if the lease of message `n` may be undone. In these tests its token is also `n`. */
   const mayUndo = (n: number, ledSince = 0, queue = QUEUE): boolean => {
@@ -20,7 +20,7 @@ describe("GrantOwnership", () => {
   };
 
   beforeEach(() => {
-    log = new HandLog();
+    log = new ManualLog();
     ownership = new GrantOwnership();
     log.write(creationOf(QUEUE, "orders"), sendOf(QUEUE, ["a", "b", "c", "d", "e"]));
     expect([...log.receive(QUEUE, 4).tokens]).toEqual([1, 2, 3, 4]);

@@ -1,7 +1,7 @@
 /** Tests which channel each kind of message between replicas uses. */
 import { type GroupId, groupId, logIndex, nodeId, Prng, term } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { copiesFrom, linksOf } from "./group-links.ts";
+import { createGroupSenders, createPeerRepair } from "./group-links.ts";
 import { decodeFrame } from "./wire/frame.ts";
 
 const GROUP = groupId(3);
@@ -29,7 +29,7 @@ test("large messages use the bulk channel and all others use the main channel", 
   const { net, sent } = recorder();
   const beats: number[] = [];
   const heartbeatSent = (to: number) => beats.push(to);
-  const senders = linksOf(GROUP, net, { others: () => [two, three], heartbeatSent });
+  const senders = createGroupSenders(GROUP, net, { others: () => [two, three], heartbeatSent });
   const about = { from: nodeId(1), to: two, term: term(1) };
   senders.sendRaft({ kind: "timeout-now", ...about }, undefined, undefined);
   expect(beats).toEqual([]);
@@ -55,7 +55,11 @@ test("large messages use the bulk channel and all others use the main channel", 
 test("a heartbeat that could not be sent is not timed", () => {
   const beats: number[] = [];
   const heartbeatSent = (to: number) => beats.push(to);
-  const senders = linksOf(GROUP, { send: () => false }, { others: () => [two], heartbeatSent });
+  const senders = createGroupSenders(
+    GROUP,
+    { send: () => false },
+    { others: () => [two], heartbeatSent },
+  );
   const about = { from: nodeId(1), to: two, term: term(1), commit: logIndex(0), round: 1 };
   senders.sendRaft({ kind: "heartbeat", ...about }, undefined, undefined);
   expect(beats).toEqual([]);
@@ -63,7 +67,7 @@ test("a heartbeat that could not be sent is not timed", () => {
 
 test("repair requests use the main channel and repair responses use the bulk channel", () => {
   const { net, sent } = recorder();
-  const copies = copiesFrom(
+  const copies = createPeerRepair(
     { net, random: new Prng(1) },
     {
       peers: () => [two],

@@ -1,10 +1,10 @@
 /** Encodes the messages between replicas as frames and sends each kind on the appropriate channel. */
 import type { GroupId, NodeId } from "@kqueuey/base";
-import { type CopiesOutside, CopyExchange } from "./copies.ts";
-import type { ReplicaOutside } from "./outside.ts";
+import { PeerRepair, type PeerRepairDeps } from "./copies.ts";
+import type { ReplicaDeps } from "./outside.ts";
 import type { EnginePorts } from "./ports.ts";
-import { encodeAgeMessage } from "./wire/age-message.ts";
-import { encodeCopyMessage } from "./wire/copy-message.ts";
+import { encodeDedupMessage } from "./wire/age-message.ts";
+import { encodeRepairMessage } from "./wire/copy-message.ts";
 import { controlFrame, raftFrame } from "./wire/frame.ts";
 import { encodeRaftMessage } from "./wire/raft-message.ts";
 import { encodeSnapshotMessage } from "./wire/snapshot-message.ts";
@@ -12,7 +12,7 @@ import { encodeSnapshotMessage } from "./wire/snapshot-message.ts";
 type Net = EnginePorts["net"];
 
 /** Returns the send functions with which a replica reaches the group's replicas on other nodes. */
-export function linksOf(
+export function createGroupSenders(
   group: GroupId,
   net: Net,
   {
@@ -22,7 +22,7 @@ export function linksOf(
     readonly others: () => readonly NodeId[];
     readonly heartbeatSent: (to: NodeId) => void;
   },
-): Pick<ReplicaOutside, "others" | "sendRaft" | "sendSnapshot" | "sendHash" | "sendAges"> {
+): Pick<ReplicaDeps, "others" | "sendRaft" | "sendSnapshot" | "sendHash" | "sendAges"> {
   return {
     others,
     sendRaft: (message, clusterTime, reckoned) => {
@@ -40,21 +40,21 @@ export function linksOf(
       for (const peer of others()) net.send(peer, "main", frame);
     },
     sendAges: (to, message) => {
-      const frame = controlFrame({ kind: "ages", group, message: encodeAgeMessage(message) });
+      const frame = controlFrame({ kind: "ages", group, message: encodeDedupMessage(message) });
       net.send(to, message.kind === "chunk" ? "bulk" : "main", frame);
     },
   };
 }
 
 /** Creates a `PeerRepair` that sends its messages over the network. */
-export function copiesFrom(
+export function createPeerRepair(
   { net, random }: Pick<EnginePorts, "net" | "random">,
-  outside: Omit<CopiesOutside, "random" | "send">,
-): CopyExchange {
-  return new CopyExchange({
+  outside: Omit<PeerRepairDeps, "random" | "send">,
+): PeerRepair {
+  return new PeerRepair({
     random,
     send: (to, group, message) => {
-      const frame = controlFrame({ kind: "copy", group, message: encodeCopyMessage(message) });
+      const frame = controlFrame({ kind: "copy", group, message: encodeRepairMessage(message) });
       net.send(to, message.kind === "answer" ? "bulk" : "main", frame);
     },
     ...outside,

@@ -14,11 +14,11 @@ export type {
   ServedCall,
 } from "./engine-request.ts";
 export { isFreshGrant } from "./fresh-grant.ts";
-export { giveBackCommand } from "./give-back.ts";
-export { type Inspected, type InspectedQueue, Inspection } from "./inspection.ts";
-export { encodeAge, pathOfAge } from "./kept-requests.ts";
-export type { LookAnswer, LookQuestion, SeenMessage, SeenQueue } from "./look/look.ts";
-export { FIGURE_SORTS, type FigureSort } from "./look/look.ts";
+export { undoGrantCommand } from "./give-back.ts";
+export { DirectoryVerifier, type VerifiedQueue, type VerifyResult } from "./inspection.ts";
+export { encodeGeneration, generationPath } from "./kept-requests.ts";
+export type { InspectedMessage, InspectQuery, InspectResult, QueueStatsRow } from "./look/look.ts";
+export { QUEUE_STATS_SORTS, type QueueStatsSortKey } from "./look/look.ts";
 
 export { NodeEngine } from "./node.ts";
 export type { NodeConfig, NodeEvents } from "./node-config.ts";
@@ -27,10 +27,10 @@ export type { PausedQueues } from "./paused-queues.ts";
 export type { NodeReport } from "./peers.ts";
 export type { Channel, EnginePorts, Net, Urgency } from "./ports.ts";
 export type { Replica } from "./replica.ts";
-export { Restoration, type RestorationOptions } from "./restoration.ts";
+export { DirectoryRestorer, type DirectoryRestorerOptions } from "./restoration.ts";
 export { type Admission, REMOVED } from "./roster.ts";
 export type { RequestHandle } from "./router.ts";
 export type { Salvage } from "./salvage.ts";
-export { receiveTerms, sendTerms } from "./terms.ts";
+export { receivePrecondition, sendPrecondition } from "./terms.ts";
 export { FEATURES, LEVEL_2 } from "./wire/features.ts";
 export type { NodeRole } from "./wire/frame.ts";

@@ -24,8 +24,8 @@ import { type NodeStorage, openNodeStorage, type StoragePorts } from "@kqueuey/s
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import { beforeEach, describe, expect, test } from "vitest";
 import { BODY_FRAMING } from "./body-framing.ts";
-import { foundingMembers } from "./bootstrap.ts";
-import { type Inspected, Inspection } from "./inspection.ts";
+import { initialMembership } from "./bootstrap.ts";
+import { DirectoryVerifier, type VerifyResult } from "./inspection.ts";
 import { loadMachine } from "./opening.ts";
 import { creationOf, encoded, entryOf, sendOf } from "./testing/hand-log.ts";
 import { encodeGroupMeta } from "./wire/group-meta.ts";
@@ -69,7 +69,7 @@ class StoppedNode {
         else machine.skip(index);
       }
       machine.drainAddedBodies((entry, count) => store.bodiesBorn(entry, count));
-      const membership = { index: none, membership: foundingMembers([nodeId(1)]) };
+      const membership = { index: none, membership: initialMembership([nodeId(1)]) };
       const meta = { index: machine.appliedIndex, term: one };
       const bytes = encodeGroupMeta({ membership, recorded: [] });
       let isDone = false;
@@ -86,7 +86,7 @@ class StoppedNode {
   }
 
   /** Corrupts the only occurrence of this text in the WAL. */
-  damage(text: string): void {
+  corrupt(text: string): void {
     for (const path of this.#filesIn("wal")) {
       const bytes = this.disk.contents(path);
       const at = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf(text);
@@ -95,7 +95,7 @@ class StoppedNode {
   }
 
   /** Corrupts the start of each checkpoint file. */
-  damageCheckpoint(): void {
+  corruptCheckpoint(): void {
     for (const path of this.#filesIn("groups")) this.disk.contents(path).fill(0, 0, 8);
   }
 
@@ -112,10 +112,10 @@ class StoppedNode {
     return files;
   }
 
-  inspect(): { readonly found: Inspected; readonly progress: readonly number[] } {
-    const results: Inspected[] = [];
+  verify(): { readonly found: VerifyResult; readonly progress: readonly number[] } {
+    const results: VerifyResult[] = [];
     const progress: number[] = [];
-    const verifier = new Inspection(
+    const verifier = new DirectoryVerifier(
       this.ports,
       (part) => progress.push(part),
       (found) => results.push(found),
@@ -179,12 +179,12 @@ describe("DirectoryVerifier", () => {
     const empty = { name: "empty", messages: 0, damaged: 0 };
     node.run(["noop", creationOf(ORDERS, "orders"), send("a", "b")], true);
     node.run([creationOf(queueId(3), "empty")]);
-    const { found, progress } = node.inspect();
+    const { found, progress } = node.verify();
     expect(found).toMatchObject({ ...read, queues: [orders, empty] });
     expect(progress).toEqual([1]);
     node.run([creationOf(queueId(2), `${SETTING_PREFIX}x`), send("c"), "noop"]);
     const queues = [{ ...orders, messages: 3 }, empty];
-    expect(node.inspect().found).toMatchObject({ ...read, queues });
+    expect(node.verify().found).toMatchObject({ ...read, queues });
   });
 
   test("the message count includes available, delayed, leased and outbound messages", () => {
@@ -200,17 +200,17 @@ describe("DirectoryVerifier", () => {
     const attributes = { ...DEFAULT_ATTRIBUTES, deadLetter };
     node.run([creationOf(ORDERS, "orders", { attributes }), send("outbound", "leased", "waits")]);
     node.run([receive(0), receive(60_000), sendOf(ORDERS, ["delayed"], { crc32, delayMs: 9_000 })]);
-    expect(node.inspect().found).toMatchObject({ queues: [{ name: "orders", messages: 4 }] });
+    expect(node.verify().found).toMatchObject({ queues: [{ name: "orders", messages: 4 }] });
   });
 
   test("a snapshot salvaged from a verified directory contains every message body", () => {
     node.run([creationOf(ORDERS, "orders"), send("old body")], true);
     node.run([send("new body")]);
-    const { found } = node.inspect();
+    const { found } = node.verify();
     if (found.kind !== "read") throw new Error("expected a readable directory");
     const { salvage } = found;
     const pieces: Uint8Array[] = [];
-    salvage.copy((copied) => {
+    salvage.createSnapshot((copied) => {
       if (!copied.ok) return;
       const { value } = copied;
       for (let piece = 0; piece < value.chunkCount; piece++)
@@ -227,9 +227,9 @@ describe("DirectoryVerifier", () => {
     node.run([creationOf(ORDERS, "orders"), creationOf(queueId(2), "mails")]);
     const other = sendOf(queueId(2), ["a mail"], { crc32 });
     node.run([send(...texts.slice(0, 300)), other, send(...texts.slice(300))], true);
-    for (const at of [0, 255, 256, 599]) node.damage(`message ${at}.`);
-    node.damage("a mail");
-    expect(node.inspect().found).toMatchObject({
+    for (const at of [0, 255, 256, 599]) node.corrupt(`message ${at}.`);
+    node.corrupt("a mail");
+    expect(node.verify().found).toMatchObject({
       queues: [
         { name: "orders", messages: 600, damaged: 4 },
         { name: "mails", messages: 1, damaged: 1 },
@@ -239,33 +239,33 @@ describe("DirectoryVerifier", () => {
 
   test("a directory with a missing, corrupt or newer node.meta is rejected", () => {
     const unnamed = { kind: "refused", refusal: { kind: "damaged-identity" } };
-    expect(node.inspect().found).toMatchObject(unnamed);
+    expect(node.verify().found).toMatchObject(unnamed);
     node.run([]);
     const meta = node.disk.contents("node.meta");
     meta[4] = 99;
-    expect(node.inspect().found).toMatchObject({
+    expect(node.verify().found).toMatchObject({
       kind: "refused",
       refusal: { kind: "newer-format", found: 99 },
     });
     meta[0] = 0;
-    expect(node.inspect().found).toMatchObject(unnamed);
+    expect(node.verify().found).toMatchObject(unnamed);
   });
 
   test("verification fails at a log entry in a newer format", () => {
     node.run([creationOf(ORDERS, "orders"), "later"]);
     const failure = { code: "newer-format", newer: { what: "entry 2", found: 99 } };
-    expect(node.inspect().found).toMatchObject({ kind: "failed", node: 3, failure });
+    expect(node.verify().found).toMatchObject({ kind: "failed", node: 3, failure });
   });
 
   test("verification fails if the WAL is missing or the checkpoint is corrupt", () => {
     const damaged = { kind: "failed", failure: { code: "damaged" } };
     node.run([creationOf(ORDERS, "orders")], true);
     node.disk.remove("wal", () => undefined);
-    expect(node.inspect().found).toMatchObject(damaged);
+    expect(node.verify().found).toMatchObject(damaged);
     node = new StoppedNode();
     node.run([creationOf(ORDERS, "orders")], true);
-    node.damageCheckpoint();
-    expect(node.inspect().found).toMatchObject(damaged);
+    node.corruptCheckpoint();
+    expect(node.verify().found).toMatchObject(damaged);
   });
 
   test("verification fails, and reports it once, whichever disk read fails", () => {
@@ -277,7 +277,7 @@ describe("DirectoryVerifier", () => {
       let reads = 0;
       node.disk.fault = (request) =>
         request === "read" && reads++ === failing ? { code: "io", message: "" } : undefined;
-      const { kind } = node.inspect().found;
+      const { kind } = node.verify().found;
       hasFailed = reads > failing;
       expect(kind === "read", `read ${failing}`).toBe(!hasFailed);
     }

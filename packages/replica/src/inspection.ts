@@ -32,7 +32,7 @@ import { Salvage } from "./salvage.ts";
 const GROUP = groupId(0);
 
 /** The message counts of one queue in a verified directory. */
-export interface InspectedQueue {
+export interface VerifiedQueue {
   readonly name: string;
   readonly messages: number;
   /** The number of those messages whose bodies are corrupt on this disk. */
@@ -40,11 +40,11 @@ export interface InspectedQueue {
 }
 
 /** The result of verifying a data directory. */
-export type Inspected =
+export type VerifyResult =
   | {
       readonly kind: "read";
       readonly node: number;
-      readonly queues: readonly InspectedQueue[];
+      readonly queues: readonly VerifiedQueue[];
       readonly salvage: Salvage;
     }
   /** The directory could not be opened. */
@@ -53,9 +53,9 @@ export type Inspected =
   | { readonly kind: "failed"; readonly node: number; readonly failure: StoreFailure };
 
 /** One verification run over a data directory. */
-export class Inspection {
+export class DirectoryVerifier {
   readonly #ports: StoragePorts;
-  readonly #done: (found: Inspected) => void;
+  readonly #done: (found: VerifyResult) => void;
   readonly #progress: (part: number) => void;
   #storage: NodeStorage | undefined;
   #nodeId = 0;
@@ -65,7 +65,7 @@ export class Inspection {
   constructor(
     ports: StoragePorts,
     progress: (part: number) => void,
-    done: (found: Inspected) => void,
+    done: (found: VerifyResult) => void,
   ) {
     this.#ports = ports;
     this.#progress = progress;
@@ -185,7 +185,7 @@ export class Inspection {
 
   #finish(store: GroupStore, machine: QueueMachine, damaged: CorruptCounts): void {
     const storage = must(this.#storage, "the storage is open");
-    const queues = machine.queueIds().map((id): InspectedQueue => {
+    const queues = machine.queueIds().map((id): VerifiedQueue => {
       const queue = must(machine.describe(id), "an existing queue");
       const messages = queue.available + queue.inFlight + queue.delayed + queue.outbox;
       return { name: queue.name, messages, damaged: damaged.get(id) ?? 0 };
@@ -200,7 +200,7 @@ export class Inspection {
     this.#end({ kind: "failed", node: this.#nodeId, failure });
   }
 
-  #end(found: Inspected): void {
+  #end(found: VerifyResult): void {
     if (this.#isDone) return;
     this.#isDone = true;
     this.#done(found);

@@ -4,8 +4,8 @@ import { groupId, toHex } from "@kqueuey/base";
 import { type ArchivedGeneration, encodePurgeQueue, QueueMachine, queueId } from "@kqueuey/queue";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import { describe, expect, test } from "vitest";
-import { encodeAge, KeptRequests } from "./kept-requests.ts";
-import { creationOf, encoded, HandLog } from "./testing/hand-log.ts";
+import { DedupStore, encodeGeneration } from "./kept-requests.ts";
+import { creationOf, encoded, ManualLog } from "./testing/hand-log.ts";
 
 /** Builds a generation whose chunks hold one record each. */
 function generationOf(
@@ -26,7 +26,7 @@ function machineWith(...ages: readonly ArchivedGeneration[]): QueueMachine {
 }
 
 /** Runs the store until all generations of the state machine are written. */
-function persistAll(kept: KeptRequests, disk: MemoryDisk, machine: QueueMachine): void {
+function persistAll(kept: DedupStore, disk: MemoryDisk, machine: QueueMachine): void {
   for (let round = 0; round < 10; round++) {
     kept.keep(machine);
     kept.keep(machine);
@@ -37,12 +37,12 @@ function persistAll(kept: KeptRequests, disk: MemoryDisk, machine: QueueMachine)
 /** Simulates a restart. Returns the loaded generations and the new store. */
 function restart(disk: MemoryDisk): {
   readonly known: ArchivedGeneration[];
-  readonly kept: KeptRequests;
+  readonly kept: DedupStore;
 } {
   const machine = machineWith();
-  const kept = new KeptRequests({ disk, crc32 }, groupId(0));
+  const kept = new DedupStore({ disk, crc32 }, groupId(0));
   let isDone = false;
-  kept.recall(machine, () => {
+  kept.load(machine, () => {
     isDone = true;
   });
   disk.run();
@@ -86,7 +86,7 @@ describe("DedupStore", () => {
   });
 
   test("the records of a busy minute are written within the following idle minute", () => {
-    const log = new HandLog();
+    const log = new ManualLog();
     const queue = queueId(1);
     log.write(creationOf(queue, "orders"));
     for (let entry = 0; entry < 50; entry++) {
@@ -172,13 +172,13 @@ describe("DedupStore", () => {
   test("a partial file left by a crash is removed at startup", () => {
     const disk = new MemoryDisk();
     put(disk, "requests-0-1.tmp", new Uint8Array(1_000));
-    put(disk, "requests-0-2", ...encodeAge(two, crc32));
+    put(disk, "requests-0-2", ...encodeGeneration(two, crc32));
     expect(restart(disk).known).toEqual([two]);
     expect(namesOn(disk)).toEqual(["requests-0-2"]);
   });
 
   test("a corrupt or truncated file is loaded up to its last intact chunk", () => {
-    const bytes = Buffer.concat(encodeAge(one, crc32));
+    const bytes = Buffer.concat(encodeGeneration(one, crc32));
     const first = 21 + 8 + 14;
     expect(bytes).toHaveLength(first + 8 + 14);
     const knownFrom = (changed: Uint8Array): number => {
@@ -207,12 +207,12 @@ describe("DedupStore", () => {
   test("a corrupt file is rewritten once the complete generation arrives from a peer", () => {
     for (const age of [one, generationOf(1, 2, "keys")]) {
       const disk = new MemoryDisk();
-      const bytes = Buffer.concat(encodeAge(age, crc32));
+      const bytes = Buffer.concat(encodeGeneration(age, crc32));
       bytes[bytes.length - 1] = 0;
       put(disk, `${age.of === "keys" ? "keys" : "requests"}-0-1`, bytes);
       const machine = machineWith();
-      const kept = new KeptRequests({ disk, crc32 }, groupId(0));
-      kept.recall(machine, () => undefined);
+      const kept = new DedupStore({ disk, crc32 }, groupId(0));
+      kept.load(machine, () => undefined);
       disk.run();
       const chunks = [...machine.archivedGenerations()].flatMap((known) => known.chunks);
       expect(chunks, "the intact chunks are used meanwhile").toEqual(age.chunks.slice(0, 1));
@@ -224,7 +224,7 @@ describe("DedupStore", () => {
   });
 
   test("the generation file's encoding is stable across versions", () => {
-    expect(encodeAge(generationOf(3, 1), crc32).map(toHex)).toEqual([
+    expect(encodeGeneration(generationOf(3, 1), crc32).map(toHex)).toEqual([
       "4b5152510103000000000063ea00000000110f059d",
       "0e0000006cc41cfa",
       "0003050505050505050505050109",

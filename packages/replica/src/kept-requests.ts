@@ -35,7 +35,7 @@ interface Ports {
 }
 
 /** Keeps one group's generation files in step with its state machine. */
-export class KeptRequests {
+export class DedupStore {
   readonly #ports: Ports;
   readonly #group: GroupId;
   /** The files that exist on disk. */
@@ -50,7 +50,7 @@ export class KeptRequests {
   }
 
   /** Loads all generations and removes partial files left by a crash, which might otherwise never be overwritten. */
-  recall(machine: QueueMachine, done: () => void): void {
+  load(machine: QueueMachine, done: () => void): void {
     const { disk, crc32 } = this.#ports;
     disk.list("", (listed) => {
       const names = listed.ok ? listed.value.map(({ name }) => name) : [];
@@ -93,7 +93,7 @@ export class KeptRequests {
     if (this.#isBusy) return;
     const expired = new Set(this.#files);
     for (const age of machine.archivedGenerations()) {
-      const path = pathOfAge(this.#group, age);
+      const path = generationPath(this.#group, age);
       if (!expired.delete(path) || this.#corrupt.has(path)) {
         this.#write(age);
         return;
@@ -113,7 +113,7 @@ export class KeptRequests {
   #write(age: ArchivedGeneration): void {
     this.#isBusy = true;
     const { disk, crc32 } = this.#ports;
-    const path = pathOfAge(this.#group, age);
+    const path = generationPath(this.#group, age);
     const temporary = `${path}${TEMP_SUFFIX}`;
     const file = new FileAppender(disk, temporary);
     const finish: StepDone = (failure) => {
@@ -152,12 +152,12 @@ export class KeptRequests {
 }
 
 /** Returns the name of a generation's file in the data directory. */
-export function pathOfAge(group: GroupId, { of, startedAt }: ArchivedGeneration): string {
+export function generationPath(group: GroupId, { of, startedAt }: ArchivedGeneration): string {
   return `${PREFIXES[of]}-${group}-${startedAt}`;
 }
 
 /** Encodes the complete file of a generation. */
-export function encodeAge(age: ArchivedGeneration, crc32: Crc32): readonly Uint8Array[] {
+export function encodeGeneration(age: ArchivedGeneration, crc32: Crc32): readonly Uint8Array[] {
   return [encodeHeader(age, crc32), ...framed(age.chunks, crc32)];
 }
 

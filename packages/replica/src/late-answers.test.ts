@@ -1,17 +1,17 @@
 /** Tests the buffer for large responses to peers under backpressure. */
 import { type NodeId, nodeId } from "@kqueuey/base";
 import { beforeEach, describe, expect, test } from "vitest";
-import { LateAnswers } from "./late-answers.ts";
+import { ResponseBacklog } from "./late-answers.ts";
 
 const MIB = new Uint8Array(1_048_576);
 const [two, three] = [nodeId(2), nodeId(3)];
 
 describe("ResponseBacklog", () => {
-  let backlog = new LateAnswers();
+  let backlog = new ResponseBacklog();
   /** The fate of each response, by key. */
   let outcomes: string[] = [];
   beforeEach(() => {
-    backlog = new LateAnswers();
+    backlog = new ResponseBacklog();
     outcomes = [];
   });
 
@@ -58,7 +58,7 @@ describe("ResponseBacklog", () => {
     expect(add("b", three, 25)).toBe(false);
     expect(add("c", three, 24)).toBe(true);
     expect(add("d", three, 0, 1)).toBe(false);
-    backlog.lose("a");
+    backlog.drop("a");
     expect(add("e", two, 41)).toBe(false);
     expect(add("f", two, 40)).toBe(true);
     run(
@@ -84,10 +84,10 @@ describe("ResponseBacklog", () => {
     add("a", two);
     add("b", three);
     add("c", two);
-    backlog.lose("b");
-    backlog.lose("b");
+    backlog.drop("b");
+    backlog.drop("b");
     add("d", three);
-    backlog.loseAllOf(two);
+    backlog.dropAllFor(two);
     expect(outcomes).toEqual(["b lost", "a lost", "c lost"]);
     expect(run(new Map())).toEqual([three]);
   });

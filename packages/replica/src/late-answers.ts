@@ -5,7 +5,7 @@
 import type { NodeId } from "@kqueuey/base";
 
 /** A response that is waiting to be sent to a peer. */
-export interface LateAnswer {
+export interface BackloggedResponse {
   readonly peer: NodeId;
   /** The peer's serial for the request. */
   readonly serial: number;
@@ -20,16 +20,16 @@ export interface LateAnswer {
 const BYTES_MAX = 64 * 1_048_576;
 
 /** The buffered responses to all peers, keyed by request. */
-export class LateAnswers {
+export class ResponseBacklog {
   readonly #responses = new Map<
     string,
-    { readonly response: LateAnswer; readonly bytes: number }
+    { readonly response: BackloggedResponse; readonly bytes: number }
   >();
   #bytes = 0;
 
   /** Buffers a response, replacing any earlier one to the same request. Returns false if the backlog is full. */
-  add(key: string, response: LateAnswer): boolean {
-    this.lose(key);
+  add(key: string, response: BackloggedResponse): boolean {
+    this.drop(key);
     let bytes = 0;
     for (const chunk of response.frame) bytes += chunk.length;
     if (this.#bytes + bytes > BYTES_MAX) return false;
@@ -39,7 +39,7 @@ export class LateAnswers {
   }
 
   /** Tries to send each peer's responses in order, stopping at the first one that its connection rejects. */
-  run(send: (response: LateAnswer) => boolean): void {
+  run(send: (response: BackloggedResponse) => boolean): void {
     if (this.#responses.size === 0) return;
     const full = new Set<NodeId>();
     for (const [key, { response }] of this.#responses) {
@@ -52,22 +52,22 @@ export class LateAnswers {
   }
 
   /** Drops a response that is no longer needed. */
-  lose(key: string): void {
+  drop(key: string): void {
     this.#remove(key)?.lost();
   }
 
   /** Drops and returns all responses to a peer whose connection closed. */
-  loseAllOf(peer: NodeId): readonly LateAnswer[] {
-    const lost: LateAnswer[] = [];
+  dropAllFor(peer: NodeId): readonly BackloggedResponse[] {
+    const lost: BackloggedResponse[] = [];
     for (const [key, { response }] of this.#responses) {
       if (response.peer !== peer) continue;
-      this.lose(key);
+      this.drop(key);
       lost.push(response);
     }
     return lost;
   }
 
-  #remove(key: string): LateAnswer | undefined {
+  #remove(key: string): BackloggedResponse | undefined {
     const found = this.#responses.get(key);
     if (found === undefined) return undefined;
     this.#responses.delete(key);

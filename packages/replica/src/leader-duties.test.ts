@@ -12,25 +12,28 @@ import {
   validateCommand,
 } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
-import { LeaderDuties } from "./leader-duties.ts";
-import type { Pending } from "./proposals.ts";
-import { creationOf, encoded, HandLog, sendOf } from "./testing/hand-log.ts";
+import { LeaderTasks } from "./leader-duties.ts";
+import type { PendingCommand } from "./proposals.ts";
+import { creationOf, encoded, ManualLog, sendOf } from "./testing/hand-log.ts";
 
 const QUEUE = queueId(1);
 const ABOUT = { requestId: NO_REQUEST_ID, queueId: QUEUE };
 
 /** A leader whose proposals stay pending until the test commits or drops them. */
 class Leader {
-  readonly log: HandLog;
-  readonly duties: LeaderDuties;
+  readonly log: ManualLog;
+  readonly duties: LeaderTasks;
   /** The kinds of the proposed commands. */
   readonly proposed: string[] = [];
   isLevelCommon = true;
-  readonly #waiting: { readonly command: Uint8Array; readonly pending: Pending | undefined }[] = [];
+  readonly #waiting: {
+    readonly command: Uint8Array;
+    readonly pending: PendingCommand | undefined;
+  }[] = [];
 
   constructor(group = groupId(0)) {
-    this.log = new HandLog(group);
-    this.duties = new LeaderDuties({
+    this.log = new ManualLog(group);
+    this.duties = new LeaderTasks({
       group,
       machine: () => this.log.machine,
       propose: (command, operations, pending) => {

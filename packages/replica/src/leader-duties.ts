@@ -15,7 +15,7 @@ import {
   LEVEL_MAX,
   NO_REQUEST_ID,
 } from "@kqueuey/queue";
-import type { Pending } from "./proposals.ts";
+import type { PendingCommand } from "./proposals.ts";
 
 /** While any timer is pending, an entry advances the state machine's time at least this often. */
 const TIME_ENTRY_EVERY_MS = 10_000;
@@ -28,18 +28,18 @@ const UNFINISHED_AT_ONCE = 16;
 const LEVEL_WITHIN_MS = 30_000;
 
 /** The collaborators of {@link LeaderTasks}. */
-export interface LeaderDutiesOutside {
+export interface LeaderTasksDeps {
   readonly group: GroupId;
   machine(): QueueMachine;
-  propose(command: Uint8Array, operations: number, pending: Pending | undefined): void;
+  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
   randomBytes(count: number): Uint8Array;
   /** Returns true if all members support the newest feature level. */
   isLevelCommon(): boolean;
 }
 
 /** The background tasks of one period of leadership. */
-export class LeaderDuties {
-  readonly #outside: LeaderDutiesOutside;
+export class LeaderTasks {
+  readonly #outside: LeaderTasksDeps;
   #initProposed = false;
   /** If this leader initialised the cluster, the deadline for raising it to the newest feature level. */
   #levelUntilMs = -Infinity;
@@ -47,7 +47,7 @@ export class LeaderDuties {
   #nextUnfinishedMs = 0;
   readonly #unfinishedSince = new Map<QueueId, MonotonicMs>();
 
-  constructor(outside: LeaderDutiesOutside) {
+  constructor(outside: LeaderTasksDeps) {
     this.#outside = outside;
   }
 

@@ -13,34 +13,34 @@ import {
 } from "@kqueuey/queue";
 import { type BodyRef, LOST_BODY } from "@kqueuey/storage";
 import { beforeEach, describe, expect, test } from "vitest";
-import { GivenUp } from "./given-up.ts";
+import { DiscardedMessages } from "./given-up.ts";
 import { LostBodies } from "./lost-bodies.ts";
-import type { Pending } from "./proposals.ts";
-import { creationOf, encoded, HandLog, sendOf } from "./testing/hand-log.ts";
+import type { PendingCommand } from "./proposals.ts";
+import { creationOf, encoded, ManualLog, sendOf } from "./testing/hand-log.ts";
 
 const QUEUE = queueId(1);
 const BODY = Uint8Array.of(1);
 
 /** A leader whose queue has four messages, some of whose bodies may be lost. */
 class Leader {
-  readonly log = new HandLog();
+  readonly log = new ManualLog();
   lost: readonly BodyRef[] = [];
   /** The kinds of the proposed commands, in order. */
   readonly ended: string[] = [];
   readonly #commands: Uint8Array[] = [];
   /** The callbacks of the last proposal. */
-  pending: Pending | undefined;
+  pending: PendingCommand | undefined;
   /** The number of times that the store was polled for lost bodies. */
-  looks = 0;
+  polls = 0;
   /** While true, all proposals are lost. */
-  isHandingOver = false;
+  isTransferring = false;
   /** The cluster time since which only this node has made grants. */
   ledSince = 0;
-  readonly givenUp = new GivenUp([], (_refs, done) => done(true));
+  readonly givenUp = new DiscardedMessages([], (_refs, done) => done(true));
   readonly bodies = new LostBodies({
     store: {
       lostBodies: () => {
-        this.looks += 1;
+        this.polls += 1;
         return this.lost;
       },
     },
@@ -49,7 +49,7 @@ class Leader {
     ledSince: () => this.ledSince,
     propose: (command, operations, pending) => {
       expect(operations).toBe(1);
-      if (this.isHandingOver) {
+      if (this.isTransferring) {
         pending?.lost();
         return;
       }
@@ -113,9 +113,9 @@ describe("LostBodies", () => {
 
   test("undoing a held lease is retried after 500 ms if the proposal is lost", () => {
     leader.receive(1);
-    leader.isHandingOver = true;
+    leader.isTransferring = true;
     leader.bodies.tick(monotonic(0.8 * LEASE_MS));
-    leader.isHandingOver = false;
+    leader.isTransferring = false;
     leader.bodies.tick(monotonic(0.8 * LEASE_MS + 499));
     expect(leader.ended).toEqual([]);
     leader.bodies.tick(monotonic(0.8 * LEASE_MS + 500));
@@ -130,9 +130,9 @@ describe("LostBodies", () => {
       it.commit();
       if (isGrantedAgain) it.receive(0);
       it.pending?.settled({ kind: "done", changed: true, replayed: false });
-      it.looks = 0;
+      it.polls = 0;
       it.bodies.tick(monotonic(LEASE_MS));
-      return it.looks;
+      return it.polls;
     };
     expect([pollsLater(false), pollsLater(true)]).toEqual([0, 1]);
   });
@@ -222,7 +222,7 @@ describe("LostBodies", () => {
     leader.receive(1);
     const notHeld = { entry: logIndex(3), offset: 0 };
     const results: boolean[] = [];
-    leader.bodies.giveUp([...leader.lost, notHeld], true, (ok) => results.push(ok));
+    leader.bodies.discard([...leader.lost, notHeld], true, (ok) => results.push(ok));
     expect(results).toEqual([true]);
     expect(leader.ended).toEqual(["tombstone"]);
     expect(leader.commit()).toEqual([3, 3]);
@@ -233,7 +233,7 @@ describe("LostBodies", () => {
 
   test("a message discarded on a follower is tombstoned when that node leads and a receive finds it", () => {
     leader.receive(1);
-    leader.bodies.giveUp(leader.lost, false, () => undefined);
+    leader.bodies.discard(leader.lost, false, () => undefined);
     expect(leader.ended).toEqual([]);
     leader.bodies.clear();
     leader.log.nowMs += LEASE_MS;
@@ -262,7 +262,7 @@ describe("LostBodies", () => {
   });
 
   test("no lost messages are listed before the cluster has a secret", () => {
-    const log = new HandLog();
+    const log = new ManualLog();
     log.write(creationOf(QUEUE, "orders"), sendOf(QUEUE, ["a"]));
     const grant = log.receive(QUEUE, 1);
     const bodies = new LostBodies({

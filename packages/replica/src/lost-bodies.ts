@@ -18,22 +18,22 @@ import {
 import type { BodyRef, GroupStore } from "@kqueuey/storage";
 import { LOST_BODY } from "@kqueuey/storage";
 import type { Granted } from "./engine-request.ts";
-import { type GivenUp, keyOf } from "./given-up.ts";
-import type { Pending } from "./proposals.ts";
+import { type DiscardedMessages, keyOf } from "./given-up.ts";
+import type { PendingCommand } from "./proposals.ts";
 
 const POLL_INTERVAL_MS = 500;
 /** The fraction of a lease after which it is undone. */
 const HOLD_FRACTION = 0.8;
 
 /** The collaborators of {@link LostBodies}. */
-export interface LostBodiesOutside {
+export interface LostBodiesDeps {
   readonly store: Pick<GroupStore, "lostBodies">;
   /** The discarded messages. Any leader that is granted one while its body is lost tombstones it. */
-  readonly givenUp: GivenUp;
+  readonly givenUp: DiscardedMessages;
   machine(): Pick<QueueMachine, "visitLiveBodies" | "describe" | "secret">;
   /** Returns the cluster time since which only this node has made grants, or infinity unless it is the leader. */
   ledSince(): number;
-  propose(command: Uint8Array, operations: number, pending: Pending | undefined): void;
+  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
 }
 
 /** A message whose body is lost, and the body's location in the log. */
@@ -53,12 +53,12 @@ interface HeldLease extends BodyRef {
 
 /** Lists lost messages and, on the leader, holds their leases. */
 export class LostBodies {
-  readonly #outside: LostBodiesOutside;
+  readonly #outside: LostBodiesDeps;
   readonly #held = new Map<string, HeldLease>();
   #nowMs = 0;
   #nextPollMs = 0;
 
-  constructor(outside: LostBodiesOutside) {
+  constructor(outside: LostBodiesDeps) {
     this.#outside = outside;
   }
 
@@ -150,7 +150,7 @@ export class LostBodies {
    * and otherwise when a receive is granted it. Every node records the request because the leader may change. A message
    * whose body is found before then is still delivered. `done` receives true once the request is durable.
    */
-  giveUp(refs: readonly BodyRef[], isLeader: boolean, done: (ok: boolean) => void): void {
+  discard(refs: readonly BodyRef[], isLeader: boolean, done: (ok: boolean) => void): void {
     for (const ref of refs) {
       const key = keyOf(ref);
       const held = isLeader ? this.#held.get(key) : undefined;
@@ -180,7 +180,7 @@ export class LostBodies {
     else if (!grant.replayed) this.#held.set(keyOf(ref), held);
   }
 
-  #endLease(held: HeldLease, encode: typeof encodeTombstone, pending?: Pending): void {
+  #endLease(held: HeldLease, encode: typeof encodeTombstone, pending?: PendingCommand): void {
     const { queueId, sequence: at, token } = held;
     const writer = new ByteWriter();
     encode(writer, { requestId: NO_REQUEST_ID, queueId, leases: [{ sequence: at, token }] });

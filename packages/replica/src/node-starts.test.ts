@@ -5,8 +5,8 @@ import { openFilesOf } from "@kqueuey/storage/testing";
 import { describe, expect, test, vi } from "vitest";
 import {
   createOf,
-  DeskCluster,
-  type DeskNode,
+  EngineCluster,
+  type EngineNode,
   GROUP,
   QUEUE,
   receiveOf,
@@ -15,12 +15,12 @@ import {
 } from "../test/desk-cluster.ts";
 import type { EngineReply } from "./engine-request.ts";
 import { encoded } from "./testing/hand-log.ts";
-import { decodeCopyMessage, encodeCopyMessage } from "./wire/copy-message.ts";
+import { decodeRepairMessage, encodeRepairMessage } from "./wire/copy-message.ts";
 import { FEATURES, LEVEL_2 } from "./wire/features.ts";
 import { controlFrame, decodeFrame } from "./wire/frame.ts";
 
 /** Deletes everything on the node's disk. */
-function wipe({ disk }: DeskNode): void {
+function wipe({ disk }: EngineNode): void {
   disk.crash();
   disk.list("", (listed) => {
     if (listed.ok) for (const { name } of listed.value) disk.remove(name, () => undefined);
@@ -28,12 +28,12 @@ function wipe({ disk }: DeskNode): void {
   disk.run();
 }
 
-function phasesOf({ nodes }: DeskCluster): string[] {
+function phasesOf({ nodes }: EngineCluster): string[] {
   return nodes.map(({ engine }) => engine.phase);
 }
 
 /** Starts a node with a stalled disk, so that it misses the greetings that arrive while it is opening. */
-function startLate(cluster: DeskCluster, node: DeskNode): void {
+function startLate(cluster: EngineCluster, node: EngineNode): void {
   node.isDiskStuck = true;
   cluster.start(node);
   cluster.pass(50);
@@ -43,8 +43,8 @@ function startLate(cluster: DeskCluster, node: DeskNode): void {
 
 describe("nodes with empty data directories", () => {
   test("empty nodes bootstrap as soon as the last one starts", () => {
-    const cluster = new DeskCluster(3);
-    const [one, two, three] = cluster.nodes as [DeskNode, DeskNode, DeskNode];
+    const cluster = new EngineCluster(3);
+    const [one, two, three] = cluster.nodes as [EngineNode, EngineNode, EngineNode];
     cluster.start(one);
     cluster.start(two);
     cluster.pass(1_230);
@@ -53,15 +53,15 @@ describe("nodes with empty data directories", () => {
     cluster.pass(50);
     expect(phasesOf(cluster)).toEqual(["running", "running", "running"]);
     expect(three.engine.understands(one.id, LEVEL_2)).toBe(true);
-    const alone = new DeskCluster(1);
+    const alone = new EngineCluster(1);
     for (const node of alone.nodes) alone.start(node);
     alone.pass(50);
     expect(phasesOf(alone)).toEqual(["running"]);
   });
 
   test("a node that finishes opening just after the others bootstrapped is not put in probation", () => {
-    const cluster = new DeskCluster(3);
-    const [one, two, last] = cluster.nodes as [DeskNode, DeskNode, DeskNode];
+    const cluster = new EngineCluster(3);
+    const [one, two, last] = cluster.nodes as [EngineNode, EngineNode, EngineNode];
     cluster.start(one);
     cluster.start(two);
     startLate(cluster, last);
@@ -73,7 +73,7 @@ describe("nodes with empty data directories", () => {
   test("a wiped node enters probation promptly even if it missed the first greetings", () => {
     const { cluster, followers } = runningCluster();
     const [node] = followers;
-    cluster.end(node);
+    cluster.kill(node);
     wipe(node);
     startLate(cluster, node);
     cluster.pass(50);
@@ -82,7 +82,7 @@ describe("nodes with empty data directories", () => {
 
   test("wiped nodes do not bootstrap while a peer with data is still loading", () => {
     const { cluster, leader: full, followers: others } = runningCluster();
-    for (const node of cluster.nodes) cluster.end(node);
+    for (const node of cluster.nodes) cluster.kill(node);
     for (const node of others) wipe(node);
     cluster.start(full);
     full.isDiskStuck = true;
@@ -101,8 +101,8 @@ describe("nodes with empty data directories", () => {
   });
 
   test("a joining node waits in probation until it is admitted", () => {
-    const cluster = new DeskCluster(1, { joins: true });
-    const [node] = cluster.nodes as [DeskNode];
+    const cluster = new EngineCluster(1, { joins: true });
+    const [node] = cluster.nodes as [EngineNode];
     expect([node.engine.log, node.engine.isStorageFull]).toEqual([
       { syncs: 0, appliedIndex: 0 },
       false,
@@ -118,7 +118,7 @@ describe("nodes with empty data directories", () => {
 test("a node marked as corrupt logs it once and is readmitted with its peers' data", () => {
   const { cluster, followers } = runningCluster();
   const [corrupt] = followers;
-  cluster.end(corrupt);
+  cluster.kill(corrupt);
   corrupt.disk.crash();
   corrupt.disk.open("groups/00000/damaged", { mode: "create" }, () => undefined);
   corrupt.disk.run();
@@ -134,7 +134,7 @@ test("a node whose WAL is missing logs it once and stays in probation", () => {
   const { cluster, followers } = runningCluster();
   const [node] = followers;
   cluster.pass(100);
-  for (const each of cluster.nodes) cluster.end(each);
+  for (const each of cluster.nodes) cluster.kill(each);
   node.disk.crash();
   node.disk.remove("wal", () => undefined);
   node.disk.run();
@@ -145,8 +145,8 @@ test("a node whose WAL is missing logs it once and stays in probation", () => {
 });
 
 test("stop completes after all files are closed, and immediately if none are open", () => {
-  const cluster = new DeskCluster(1);
-  const [node] = cluster.nodes as [DeskNode];
+  const cluster = new EngineCluster(1);
+  const [node] = cluster.nodes as [EngineNode];
   const openFiles = openFilesOf(node.disk);
   const openAtEnd: number[] = [];
   const stop = (): void => node.engine.stop(() => openAtEnd.push(openFiles().length));
@@ -162,9 +162,9 @@ test("stop completes after all files are closed, and immediately if none are ope
 test("a node that cannot read its checkpoint exits with the I/O error", () => {
   const { cluster, leader, followers } = runningCluster();
   const [node] = followers;
-  for (let sent = 0; sent < 4; sent++) cluster.ask(leader, sendOf(QUEUE, 30_000));
+  for (let sent = 0; sent < 4; sent++) cluster.call(leader, sendOf(QUEUE, 30_000));
   cluster.pass(2_000);
-  cluster.end(node);
+  cluster.kill(node);
   cluster.start(node);
   node.disk.fault = (request, path) =>
     request === "read" && path.includes("pages") && node.engine.phase === "loading"
@@ -185,7 +185,7 @@ test.each<[string, readonly string[], object]>([
   const { cluster, followers } = runningCluster({ features });
   const [node] = followers;
   cluster.pass(1_000);
-  cluster.end(node);
+  cluster.kill(node);
   node.disk.crash();
   const log = node.disk.contents("wal/0000000001.seg");
   log[Buffer.from(log.buffer, log.byteOffset, log.length).indexOf("orders")] = 0;
@@ -200,7 +200,7 @@ test("a node with a corrupt log entry waits for its peers across their restarts"
   const { cluster, leader, followers } = runningCluster();
   const [node, ...others] = [...followers, leader];
   cluster.pass(1_000);
-  for (const each of cluster.nodes) cluster.end(each);
+  for (const each of cluster.nodes) cluster.kill(each);
   node.disk.crash();
   const log = node.disk.contents("wal/0000000001.seg");
   log[Buffer.from(log.buffer, log.byteOffset, log.length).indexOf("orders")] = 0;
@@ -209,7 +209,7 @@ test("a node with a corrupt log entry waits for its peers across their restarts"
   const isWaiting = (): boolean => node.take("warn storage.waiting").length > 0;
   expect(cluster.pass(5_000, isWaiting)).toBe(true);
   cluster.pass(5_900);
-  for (const each of others) cluster.end(each);
+  for (const each of others) cluster.kill(each);
   expect(cluster.pass(200, isWaiting)).toBe(true);
   for (const each of others) {
     each.isDiskStuck = false;
@@ -222,7 +222,7 @@ test("a node with a corrupt log entry waits for its peers across their restarts"
 test("a node that the leader does not count yet stays unready when its connection closes", () => {
   const { cluster, leader, followers } = runningCluster();
   const [node, other] = followers;
-  for (const each of followers) cluster.end(each);
+  for (const each of followers) cluster.kill(each);
   cluster.start(node);
   expect(cluster.pass(1_000, () => node.engine.phase === "running")).toBe(true);
   // Nothing commits without this node, so no applied entry records its boot.
@@ -235,14 +235,14 @@ test("a node that the leader does not count yet stays unready when its connectio
 });
 
 test("a node that finds corruption exits only after marking it for the next start", () => {
-  const cluster = new DeskCluster(1);
-  const [node] = cluster.nodes as [DeskNode];
+  const cluster = new EngineCluster(1);
+  const [node] = cluster.nodes as [EngineNode];
   cluster.start(node);
   cluster.pass(3_000);
-  cluster.ask(node, createOf(QUEUE, "orders"));
-  for (let i = 0; i < 8; i++) cluster.ask(node, sendOf(QUEUE, 20_000));
+  cluster.call(node, createOf(QUEUE, "orders"));
+  for (let i = 0; i < 8; i++) cluster.call(node, sendOf(QUEUE, 20_000));
   cluster.pass(2_000);
-  cluster.end(node);
+  cluster.kill(node);
   node.disk.crash();
   node.disk.contents("groups/00000/gen-00000001/pages-00000001").fill(0, 16, 40);
   node.log.length = 0;
@@ -281,7 +281,7 @@ describe("running nodes", () => {
     requester.engine.call(GROUP, receiveOf(QUEUE, 3_000), (reply) => replies.push(reply));
     cluster.pass(20);
     requester.isUp = false;
-    cluster.ask(leader, sendOf(QUEUE));
+    cluster.call(leader, sendOf(QUEUE));
     requester.isUp = true;
     leader.engine.onPeerUp(requester.id, "main");
     cluster.pass(100);
@@ -317,7 +317,7 @@ describe("running nodes", () => {
 
   test("a new leader is elected soon after the old one stops, and all nodes report it", () => {
     const { cluster, leader, followers } = runningCluster();
-    cluster.end(leader);
+    cluster.kill(leader);
     expect(cluster.pass(200, () => cluster.leader !== undefined)).toBe(true);
     cluster.pass(10);
     const led = cluster.leader?.id;
@@ -331,19 +331,21 @@ describe("running nodes", () => {
     const { cluster, leader, followers } = runningCluster();
     const [gone] = followers;
     const raft = leader.engine.replica(GROUP)?.raft;
-    leader.engine.inTurn(() => {
+    leader.engine.schedule(() => {
       raft?.changeMembership([{ kind: "add-learner", id: nodeId(4) }]);
     });
     cluster.pass(150);
     for (const { engine } of cluster.nodes) expect(engine.members.map(({ id }) => id)).toContain(4);
     expect(gone.take("members")).toEqual(["members 1 2 3 4"]);
-    leader.engine.inTurn(() => {
+    leader.engine.schedule(() => {
       raft?.changeMembership([{ kind: "remove", id: gone.id }]);
     });
     cluster.pass(1_000);
     const left = cluster.leader?.engine.members.map(({ id }) => id);
     expect(left).toEqual([1, 2, 3, 4].filter((id) => id !== gone.id));
-    expect(cluster.leader?.engine.roster.judge(nodeId(9), incarnation(1))).toBe("unknown-node");
+    expect(cluster.leader?.engine.addressBook.checkPeer(nodeId(9), incarnation(1))).toBe(
+      "unknown-node",
+    );
   });
 });
 
@@ -354,8 +356,8 @@ test("a leader logs an error if a peer has applied more than its log contains, w
     return new Uint8Array(Buffer.concat(frame));
   };
   for (const isEarly of [true, false]) {
-    const cluster = new DeskCluster(1);
-    const [node] = cluster.nodes as [DeskNode];
+    const cluster = new EngineCluster(1);
+    const [node] = cluster.nodes as [EngineNode];
     cluster.start(node);
     if (!isEarly) expect(cluster.pass(5_000, () => cluster.leader === node)).toBe(true);
     node.engine.onFrame(nodeId(2), "main", status(1_000));
@@ -367,8 +369,8 @@ test("a leader logs an error if a peer has applied more than its log contains, w
 test("a node that cannot load an installed snapshot exits with a storage error", () => {
   const { cluster, followers } = runningCluster();
   const [away, other] = followers;
-  cluster.end(away);
-  for (let i = 0; i < 30; i++) cluster.ask(other, sendOf(QUEUE, 20_000));
+  cluster.kill(away);
+  for (let i = 0; i < 30; i++) cluster.call(other, sendOf(QUEUE, 20_000));
   cluster.pass(2_000);
   cluster.start(away);
   const isInstalled = (): boolean =>
@@ -382,13 +384,13 @@ test("a node that cannot load an installed snapshot exits with a storage error",
 
 test("the directory's format version rises when the cluster's feature level does", () => {
   const { cluster, leader: node } = runningCluster();
-  const formatOf = ({ disk }: DeskNode): number => {
+  const formatOf = ({ disk }: EngineNode): number => {
     const { buffer, byteOffset } = disk.contents("node.meta");
     return new DataView(buffer, byteOffset).getUint16(4, true);
   };
   expect(formatOf(node)).toBe(1);
   const raise = encoded(encodeRaiseLevel, { requestId: NO_REQUEST_ID, level: 2 });
-  expect(cluster.ask(node, { kind: "command", command: raise })).toMatchObject({
+  expect(cluster.call(node, { kind: "command", command: raise })).toMatchObject({
     outcome: { kind: "done" },
   });
   cluster.pass(100);
@@ -396,9 +398,9 @@ test("the directory's format version rises when the cluster's feature level does
 });
 
 test("a directory without a members file gets one once the node is ready", () => {
-  const before = new DeskCluster(1);
-  const after = new DeskCluster(1, { addresses: [{ id: nodeId(1), address: "a:1" }] });
-  const [old, node] = [...before.nodes, ...after.nodes] as [DeskNode, DeskNode];
+  const before = new EngineCluster(1);
+  const after = new EngineCluster(1, { addresses: [{ id: nodeId(1), address: "a:1" }] });
+  const [old, node] = [...before.nodes, ...after.nodes] as [EngineNode, EngineNode];
   before.start(old);
   before.pass(3_000);
   const namesMembers = (): boolean => {
@@ -424,17 +426,17 @@ test("a wiped node responds 'lost' to repair requests until it has caught up", (
   const ask = (): unknown => {
     onFrame.mockClear();
     const wanted = { kind: "entry", entry: logIndex(1_000), length: 3, crc: 9 } as const;
-    const message = encodeCopyMessage({ kind: "ask", serial: 7, wanted });
+    const message = encodeRepairMessage({ kind: "ask", serial: 7, wanted });
     const frame = controlFrame({ kind: "copy", group: GROUP, message });
     node.engine.onFrame(requester.id, "main", new Uint8Array(Buffer.concat(frame)));
     cluster.pass(20);
     const frames = onFrame.mock.calls.map(([, , bytes]) => decodeFrame(bytes));
     const answer = frames.find((frame) => frame?.kind === "copy");
-    return answer?.kind === "copy" ? decodeCopyMessage(answer.message) : undefined;
+    return answer?.kind === "copy" ? decodeRepairMessage(answer.message) : undefined;
   };
   const answer = { kind: "answer", serial: 7 };
   expect(ask()).toEqual({ ...answer, lent: undefined });
-  cluster.end(node);
+  cluster.kill(node);
   wipe(node);
   cluster.start(node);
   cluster.pass(50);
@@ -447,7 +449,7 @@ test("a wiped node restarts with the initial members configured after the cluste
   const addresses = [1, 2, 3].map((id) => ({ id: nodeId(id), address: `${id}` }));
   const { cluster, followers } = runningCluster({ addresses });
   const [node] = followers;
-  cluster.end(node);
+  cluster.kill(node);
   wipe(node);
   cluster.start(node);
   cluster.pass(20);
@@ -457,7 +459,7 @@ test("a wiped node restarts with the initial members configured after the cluste
   // The node is still catching up, so its log does not contain the fourth member yet.
   cluster.pass(200);
   expect(node.engine.members).toContainEqual(four);
-  cluster.end(node);
+  cluster.kill(node);
   node.log.length = 0;
   cluster.start(node);
   expect(cluster.pass(20_000, () => node.engine.unreadyReason() === undefined)).toBe(true);

@@ -4,8 +4,8 @@ import { encodeReceive, NO_REQUEST_ID } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
 import {
   createOf,
-  DeskCluster,
-  type DeskNode,
+  EngineCluster,
+  type EngineNode,
   GROUP,
   QUEUE,
   receiveOf,
@@ -26,8 +26,8 @@ function countOf(reply: EngineReply | undefined): number | undefined {
 
 describe("nodes with empty data directories", () => {
   test("empty nodes bootstrap a cluster once all of them are running", () => {
-    const cluster = new DeskCluster(3);
-    const [one, two, three] = cluster.nodes as [DeskNode, DeskNode, DeskNode];
+    const cluster = new EngineCluster(3);
+    const [one, two, three] = cluster.nodes as [EngineNode, EngineNode, EngineNode];
     expect([one.engine.phase, one.engine.unreadyReason()]).toEqual(["opening", "starting"]);
     cluster.start(one);
     cluster.start(two);
@@ -54,8 +54,8 @@ describe("nodes with empty data directories", () => {
   });
 
   test("with the bootstrap flag, empty nodes bootstrap without a silent minority", () => {
-    const cluster = new DeskCluster(3, { bootstrap: true });
-    const [one, two] = cluster.nodes as [DeskNode, DeskNode];
+    const cluster = new EngineCluster(3, { bootstrap: true });
+    const [one, two] = cluster.nodes as [EngineNode, EngineNode];
     cluster.start(one);
     cluster.start(two);
     cluster.pass(2_900);
@@ -69,9 +69,9 @@ describe("a cluster", () => {
   test("a cluster serves requests through any node, and each node reports the status of all", () => {
     const { cluster, leader, followers } = runningCluster();
     for (const node of cluster.nodes) {
-      expect(cluster.ask(node, sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
+      expect(cluster.call(node, sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
     }
-    expect(countOf(cluster.ask(followers[0], receiveOf(QUEUE)))).toBe(3);
+    expect(countOf(cluster.call(followers[0], receiveOf(QUEUE)))).toBe(3);
     cluster.pass(1_000);
     const { engine } = followers[0];
     const roles = engine.reports(cluster.now).map(({ id, role, healthy, clientUrl }) => {
@@ -91,22 +91,22 @@ describe("a cluster", () => {
 
   test("a cluster fails over when its leader stops, and the old leader rejoins with its data", () => {
     const { cluster, leader, followers } = runningCluster();
-    cluster.ask(followers[0], sendOf(QUEUE));
-    cluster.end(leader);
-    expect(cluster.ask(followers[1], sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
+    cluster.call(followers[0], sendOf(QUEUE));
+    cluster.kill(leader);
+    expect(cluster.call(followers[1], sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
     expect(followers.some((node) => node === cluster.leader)).toBe(true);
     leader.log.length = 0;
     cluster.start(leader);
     cluster.pass(5_000);
     expect([leader.engine.phase, leader.engine.unreadyReason()]).toEqual(["running", undefined]);
     expect(leader.log.some((line) => line.startsWith("info cluster.founded"))).toBe(false);
-    expect(countOf(cluster.ask(leader, receiveOf(QUEUE)))).toBe(2);
+    expect(countOf(cluster.call(leader, receiveOf(QUEUE)))).toBe(2);
   });
 
   test("a wiped node is readmitted with a new incarnation", () => {
     const { cluster, followers } = runningCluster();
     const [lost] = followers;
-    cluster.end(lost);
+    cluster.kill(lost);
     cluster.pass(1_000);
     lost.disk.list("", (listed) => {
       if (listed.ok) for (const { name } of listed.value) lost.disk.remove(name, () => undefined);
@@ -124,8 +124,8 @@ describe("a cluster", () => {
   test("a node that is behind the compacted log catches up from a snapshot", () => {
     const { cluster, leader, followers } = runningCluster();
     const [away, other] = followers;
-    cluster.end(away);
-    for (let i = 0; i < 30; i++) cluster.ask(other, sendOf(QUEUE, 20_000));
+    cluster.kill(away);
+    for (let i = 0; i < 30; i++) cluster.call(other, sendOf(QUEUE, 20_000));
     cluster.pass(2_000);
     expect(leader.take("checkpointing").slice(0, 2)).toEqual([
       "checkpointing true",
@@ -156,13 +156,13 @@ test("a call made right after a process pause gets its full timeout", () => {
 });
 
 describe("a cluster's leader", () => {
-  const available = ({ engine }: DeskNode): number | undefined =>
+  const available = ({ engine }: EngineNode): number | undefined =>
     engine.replica(GROUP)?.machine.describe(QUEUE)?.available;
 
   test("a leader whose disk stalls transfers leadership", () => {
     const { cluster, leader, followers } = runningCluster();
     leader.isDiskStuck = true;
-    expect(cluster.ask(followers[0], sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
+    expect(cluster.call(followers[0], sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
     cluster.pass(1_500);
     expect(leader.take("warn disk.slow")).toHaveLength(1);
     expect(followers.some((node) => node === cluster.leader)).toBe(true);
@@ -175,7 +175,7 @@ describe("a cluster's leader", () => {
     const { cluster, leader, followers } = runningCluster();
     const polls = (): number | undefined => leader.engine.replica(GROUP)?.waitingPolls;
     const replies: EngineReply[] = [];
-    const poll = ({ engine }: DeskNode): number =>
+    const poll = ({ engine }: EngineNode): number =>
       engine.call(GROUP, receiveOf(QUEUE, 5_000), (reply) => replies.push(reply));
     const handles = [leader, followers[0]].map((node) => [node, poll(node)] as const);
     cluster.pass(30);
@@ -185,7 +185,7 @@ describe("a cluster's leader", () => {
     expect(polls()).toBe(0);
     leader.engine.paused.set([QUEUE]);
     poll(followers[1]);
-    cluster.ask(leader, sendOf(QUEUE));
+    cluster.call(leader, sendOf(QUEUE));
     cluster.pass(200);
     expect(replies).toEqual([]);
     leader.engine.paused.set([]);
@@ -195,14 +195,14 @@ describe("a cluster's leader", () => {
 
   test("leases expire during an outage of all nodes", () => {
     const { cluster, leader } = runningCluster();
-    cluster.ask(leader, sendOf(QUEUE));
-    expect(countOf(cluster.ask(leader, receiveOf(QUEUE)))).toBe(1);
+    cluster.call(leader, sendOf(QUEUE));
+    expect(countOf(cluster.call(leader, receiveOf(QUEUE)))).toBe(1);
     cluster.pass(1_000);
-    for (const node of cluster.nodes) cluster.end(node);
+    for (const node of cluster.nodes) cluster.kill(node);
     cluster.pass(40_000);
     for (const node of cluster.nodes) cluster.start(node);
     expect(cluster.pass(10_000, () => cluster.leader !== undefined)).toBe(true);
-    expect(countOf(cluster.ask(leader, receiveOf(QUEUE, 1_000)))).toBe(1);
+    expect(countOf(cluster.call(leader, receiveOf(QUEUE, 1_000)))).toBe(1);
   });
 });
 
@@ -256,7 +256,7 @@ describe("a node that stops", () => {
   test("long polls, calls and leadership can each be ended separately", () => {
     const [follower] = followers;
     const replies: EngineReply[] = [];
-    const poll = (node: DeskNode): void => {
+    const poll = (node: EngineNode): void => {
       const reply = (response: EngineReply): void => void replies.push(response);
       node.engine.call(GROUP, receiveOf(QUEUE, 20_000), reply);
     };
@@ -274,10 +274,10 @@ describe("a node that stops", () => {
     follower.engine.endCalls();
     cluster.pass(50);
     expect(replies[2]).toMatchObject({ kind: "failed", code: "UNAVAILABLE" });
-    follower.engine.handOver("loop-delay");
+    follower.engine.stepDown("loop-delay");
     cluster.pass(500);
     expect(cluster.leader).toBe(leader);
-    leader.engine.handOver("loop-delay");
+    leader.engine.stepDown("loop-delay");
     cluster.pass(500);
     expect(cluster.leader === leader || cluster.leader === undefined).toBe(false);
   });
@@ -285,15 +285,15 @@ describe("a node that stops", () => {
 
 describe("a single node", () => {
   function alone(config: Partial<NodeConfig> = {}): {
-    readonly cluster: DeskCluster;
-    readonly node: DeskNode;
+    readonly cluster: EngineCluster;
+    readonly node: EngineNode;
   } {
-    const cluster = new DeskCluster(1, config);
+    const cluster = new EngineCluster(1, config);
     const [node] = cluster.nodes;
     if (node === undefined) throw new Error("expected a node");
     cluster.start(node);
     cluster.pass(3_000);
-    cluster.ask(node, createOf(QUEUE, "orders"));
+    cluster.call(node, createOf(QUEUE, "orders"));
     node.log.length = 0;
     return { cluster, node };
   }
@@ -313,7 +313,7 @@ describe("a single node", () => {
   test("releasing a large response lets a waiting receive read its bodies", () => {
     const store = { retainedBytesMax: 0, cacheBytesMax: 8 * MIB, reserveBytes: 0 };
     const { cluster, node } = alone({ store, walSegmentBytes: 4 * MIB });
-    for (let i = 0; i < 4; i++) cluster.ask(node, sendOf(QUEUE, 1_000_000));
+    for (let i = 0; i < 4; i++) cluster.call(node, sendOf(QUEUE, 1_000_000));
     const about = { requestId: NO_REQUEST_ID, queueId: QUEUE, limit: 4, maxBytes: 8 * MIB };
     const command = encoded(encodeReceive, { ...about, visibilityTimeoutMs: 0 });
     const replies: EngineReply[] = [];
@@ -331,8 +331,8 @@ describe("a single node", () => {
 
   test("releasing a small response does not wake the engine", () => {
     const { cluster, node } = alone();
-    cluster.ask(node, sendOf(QUEUE));
-    const response = cluster.ask(node, receiveOf(QUEUE));
+    cluster.call(node, sendOf(QUEUE));
+    const response = cluster.call(node, receiveOf(QUEUE));
     if (response?.kind !== "granted") throw new Error("expected a grant");
     node.isWoken = false;
     node.engine.released(response.records);
@@ -358,7 +358,7 @@ describe("a single node", () => {
     node.disk.spaceBytes = 0;
     let rejection: EngineReply | undefined;
     for (let i = 0; i < 60 && rejection?.kind !== "failed"; i++) {
-      rejection = cluster.ask(node, sendOf(QUEUE, 20_000));
+      rejection = cluster.call(node, sendOf(QUEUE, 20_000));
     }
     expect(rejection).toMatchObject({ kind: "failed", code: "STORAGE_FULL" });
     expect(node.engine.isStorageFull).toBe(true);
@@ -368,7 +368,7 @@ describe("a single node", () => {
     expect(lines.filter((line) => line.startsWith("fatal"))).toEqual([]);
     node.disk.spaceBytes = 10_000_000;
     cluster.pass(2_000);
-    expect(cluster.ask(node, sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
+    expect(cluster.call(node, sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
   });
 
   test("an unknown frame kind is logged once and malformed frames are ignored", () => {
@@ -384,15 +384,15 @@ describe("a single node", () => {
 
   test("a restarted node recovers its state from the checkpoint and the log", () => {
     const { cluster, node } = alone();
-    for (let i = 0; i < 8; i++) cluster.ask(node, sendOf(QUEUE, 20_000));
+    for (let i = 0; i < 8; i++) cluster.call(node, sendOf(QUEUE, 20_000));
     cluster.pass(2_000);
-    cluster.ask(node, sendOf(QUEUE));
+    cluster.call(node, sendOf(QUEUE));
     expect(node.engine.replica(GROUP)?.storeStats.checkpointIndex).toBeGreaterThan(5);
-    cluster.end(node);
+    cluster.kill(node);
     cluster.start(node);
     cluster.pass(3_000);
     expect(node.engine.unreadyReason()).toBeUndefined();
-    const granted = cluster.ask(node, receiveOf(QUEUE));
+    const granted = cluster.call(node, receiveOf(QUEUE));
     expect(countOf(granted)).toBe(9);
     expect(node.take("info cluster.founded")).toEqual([]);
   });
@@ -402,10 +402,10 @@ describe("a single node", () => {
     ["other-members", { founders: PAIR, addresses: PAIR.map((id) => ({ id, address: `${id}` })) }],
   ])("a node rejects a directory with the error %s and then does nothing", (kind, config) => {
     const { cluster, node } = alone();
-    for (let at = 0; at < 8; at++) cluster.ask(node, sendOf(QUEUE, 20_000));
+    for (let at = 0; at < 8; at++) cluster.call(node, sendOf(QUEUE, 20_000));
     cluster.pass(2_000);
     node.disk.crash();
-    const other = new DeskCluster(1, config);
+    const other = new EngineCluster(1, config);
     const [stranger] = other.nodes;
     if (stranger === undefined) throw new Error("expected a node");
     stranger.disk = node.disk;

@@ -14,28 +14,28 @@ import type {
 import { assert, groupId, incarnation, monotonic, wallTime } from "@kqueuey/base";
 import type { StepDownReason } from "@kqueuey/raft";
 import type { GroupStore, MemberAddress, OpenRejection, StoreFailure } from "@kqueuey/storage";
-import { AnswerRoom } from "./answer-room.ts";
+import { ResponseBudget } from "./answer-room.ts";
 import { writeAnchor } from "./clock-anchor.ts";
-import type { CopyExchange } from "./copies.ts";
-import type { AskedRequest, EngineReply } from "./engine-request.ts";
+import type { PeerRepair } from "./copies.ts";
+import type { EngineReply, TracedRequest } from "./engine-request.ts";
 import { failure } from "./engine-request.ts";
-import { FrameIntake } from "./frame-intake.ts";
-import { copiesFrom, linksOf } from "./group-links.ts";
+import { FrameDispatcher } from "./frame-intake.ts";
+import { createGroupSenders, createPeerRepair } from "./group-links.ts";
 import type { NodeConfig, NodeEvents } from "./node-config.ts";
 import { loadMachine } from "./opening.ts";
-import type { ReplicaOutside } from "./outside.ts";
+import type { ReplicaDeps } from "./outside.ts";
 import { PausedQueues } from "./paused-queues.ts";
-import { type NodeReport, Peers, STATUS_EVERY_MS } from "./peers.ts";
+import { type NodeReport, PeerStatusTracker, STATUS_EVERY_MS } from "./peers.ts";
 import type { Channel, EnginePorts } from "./ports.ts";
 import { Replica } from "./replica.ts";
-import { Roster, withoutAddresses } from "./roster.ts";
+import { AddressBook, withoutAddresses } from "./roster.ts";
 import type { RequestHandle } from "./router.ts";
 import { Router } from "./router.ts";
-import { SelfReport } from "./self-report.ts";
-import { remembers } from "./standing.ts";
-import { type Phase, StartUp } from "./start-up.ts";
-import { UnreadyWatch, whyUnready } from "./unready.ts";
-import { COPIES, FEATURES, NAMED_STARTS, PeerFeatures } from "./wire/features.ts";
+import { StatusReporter } from "./self-report.ts";
+import { hasIntactHistory } from "./standing.ts";
+import { type Phase, Startup } from "./start-up.ts";
+import { ReadinessLog, whyUnready } from "./unready.ts";
+import { FEATURES, LOGGED_BOOTS, PEER_REPAIR, PeerFeatures } from "./wire/features.ts";
 import { decodeFrame, newerFrameKind } from "./wire/frame.ts";
 import { SlowDiskLog } from "./write-watch.ts";
 
@@ -51,15 +51,15 @@ export class NodeEngine {
   readonly #ports: EnginePorts;
   readonly #events: NodeEvents;
   readonly #router: Router;
-  readonly #responseBudget = new AnswerRoom();
-  readonly #peers = new Peers();
-  readonly #readinessLog = new UnreadyWatch();
+  readonly #responseBudget = new ResponseBudget();
+  readonly #peers = new PeerStatusTracker();
+  readonly #readinessLog = new ReadinessLog();
   readonly #features: PeerFeatures;
-  readonly #repair: CopyExchange;
-  readonly #statusReporter: SelfReport;
-  readonly #addressBook: Roster;
-  readonly #dispatcher: FrameIntake;
-  readonly #startup: StartUp;
+  readonly #repair: PeerRepair;
+  readonly #statusReporter: StatusReporter;
+  readonly #addressBook: AddressBook;
+  readonly #dispatcher: FrameDispatcher;
+  readonly #startup: Startup;
   readonly #slowDisk = new SlowDiskLog();
   readonly #replicas = new Map<GroupId, Replica>();
   #inbox: (() => void)[] = [];
@@ -79,7 +79,7 @@ export class NodeEngine {
         what: `sends ${what}, which this version does not support and ignores: upgrade this node`,
       }),
     );
-    this.#features.told(config.id, config.features ?? FEATURES);
+    this.#features.record(config.id, config.features ?? FEATURES);
     this.#router = new Router(
       { timeoutMs: config.requestTimeoutMs, callsMax: config.callsMax },
       {
@@ -92,7 +92,7 @@ export class NodeEngine {
         served: (call) => events.served?.(call),
       },
     );
-    this.#statusReporter = new SelfReport(config, {
+    this.#statusReporter = new StatusReporter(config, {
       net: ports.net,
       features: this.#features,
       status: () => this.#replicas.get(groupId(0))?.raft.status(),
@@ -102,13 +102,13 @@ export class NodeEngine {
     });
     this.#addressBook = this.#createAddressBook();
     this.#dispatcher = this.#createDispatcher();
-    this.#repair = copiesFrom(ports, {
+    this.#repair = createPeerRepair(ports, {
       peers: () => this.#addressBook.others,
-      understands: (peer) => this.#peerSupports(peer, COPIES),
+      understands: (peer) => this.#peerSupports(peer, PEER_REPAIR),
       remembers: (group, entry) => {
         // Until its replica is loaded, the node cannot tell. The peer will ask again.
         const replica = this.#replicas.get(group);
-        return replica !== undefined && remembers(replica.raft.status(), entry);
+        return replica !== undefined && hasIntactHistory(replica.raft.status(), entry);
       },
       later: (task) => this.#later(task),
       log: events.log,
@@ -130,7 +130,7 @@ export class NodeEngine {
     this.#later(() => {
       const frame = decodeFrame(bytes);
       if (frame === undefined) this.#reportUnknownKind(from, "frames", newerFrameKind(bytes));
-      else this.#dispatcher.take({ from, channel }, frame, this.#nowMs);
+      else this.#dispatcher.dispatch({ from, channel }, frame, this.#nowMs);
     });
   }
 
@@ -138,7 +138,7 @@ export class NodeEngine {
     if (channel !== "main") return;
     this.#later(() => {
       this.#startup.greet(peer);
-      this.#statusReporter.tell([peer]);
+      this.#statusReporter.sendTo([peer]);
       this.#router.peerUp(peer);
     });
   }
@@ -157,7 +157,7 @@ export class NodeEngine {
    * Sends a request to a group's leader, local or remote. `done` is called once, either synchronously or during a run.
    * A malformed or unroutable request gets a failure reply.
    */
-  call(group: GroupId, request: AskedRequest, done: (reply: EngineReply) => void): RequestHandle {
+  call(group: GroupId, request: TracedRequest, done: (reply: EngineReply) => void): RequestHandle {
     if (this.#dead || this.phase === "stopped") {
       done(failure("UNAVAILABLE", "this node is stopping: retry on another node"));
       return 0;
@@ -203,7 +203,7 @@ export class NodeEngine {
   }
 
   /** Transfers leadership to another node, because this one is too slow or should not lead. */
-  handOver(reason: StepDownReason): void {
+  stepDown(reason: StepDownReason): void {
     this.#later(() => {
       for (const replica of this.#replicas.values()) replica.raft.stepDownFor(reason);
     });
@@ -251,7 +251,7 @@ export class NodeEngine {
     return whyUnready(replica, {
       boot: phase.storage.boot,
       isAlone: this.#addressBook.others.length === 0,
-      isNaming: (leader) => this.#peerSupports(leader, NAMED_STARTS) !== false,
+      isNaming: (leader) => this.#peerSupports(leader, LOGGED_BOOTS) !== false,
       report: (id) => this.#peers.report(id, this.#nowMs),
     });
   }
@@ -277,7 +277,7 @@ export class NodeEngine {
   }
 
   /** Runs `task` in the engine's next run. Replicas may only be accessed from within a run. */
-  inTurn(task: () => void): void {
+  schedule(task: () => void): void {
     this.#later(task);
   }
 
@@ -289,7 +289,7 @@ export class NodeEngine {
   /** Returns the latest known status of every node, including this one. */
   reports(nowMs: MonotonicMs): readonly NodeReport[] {
     return this.#addressBook.members.map(({ id }) =>
-      id === this.#config.id ? this.#statusReporter.make() : this.#peers.report(id, nowMs),
+      id === this.#config.id ? this.#statusReporter.build() : this.#peers.report(id, nowMs),
     );
   }
 
@@ -304,7 +304,7 @@ export class NodeEngine {
   }
 
   /** Decides which nodes may connect, and records the addresses of new members. */
-  get roster(): Pick<Roster, "introduce" | "judge"> {
+  get addressBook(): Pick<AddressBook, "introduce" | "checkPeer"> {
     return this.#addressBook;
   }
 
@@ -313,7 +313,7 @@ export class NodeEngine {
   #tick(): void {
     this.#nextTickMs = this.#nowMs + TICK_EVERY_MS;
     this.#repair.tick(this.#nowMs);
-    this.#addressBook.look();
+    this.#addressBook.addLogMembers();
     const { storage } = this.#startup;
     storage?.requireFormat(this.#replicas.get(groupId(0))?.machine.level ?? 1);
     storage?.tick(this.#nowMs);
@@ -321,11 +321,11 @@ export class NodeEngine {
       replica.tick(this.#nowMs, this.#wallMs);
       replica.pump(PUMP_BYTES);
     }
-    if (this.#nowMs < this.#nextStatusMs && !this.#statusReporter.hasNews) return;
+    if (this.#nowMs < this.#nextStatusMs && !this.#statusReporter.hasUrgentChange) return;
     this.#nextStatusMs = this.#nowMs + STATUS_EVERY_MS;
-    this.#statusReporter.tell(this.#addressBook.others);
+    this.#statusReporter.sendTo(this.#addressBook.others);
     this.#reportReadiness();
-    this.#startup.askAgain();
+    this.#startup.repeatGreeting();
   }
 
   #reportReadiness(): void {
@@ -334,9 +334,9 @@ export class NodeEngine {
     if (why === undefined && storage !== undefined) {
       storage.confirmMembers();
       const isCommitted = this.#replicas.get(groupId(0))?.raft.status().membershipCommitted;
-      if (isCommitted === true) this.#addressBook.settle();
+      if (isCommitted === true) this.#addressBook.pruneRemoved();
     }
-    this.#readinessLog.tell(why, this.#nowMs, this.#events);
+    this.#readinessLog.report(why, this.#nowMs, this.#events);
   }
 
   /**
@@ -344,7 +344,7 @@ export class NodeEngine {
    */
   #reportLostEntries(): void {
     const status = this.#replicas.get(groupId(0))?.raft.status();
-    const lost = status && this.#peers.whatIsForgotten(status);
+    const lost = status && this.#peers.findLostEntries(status);
     if (lost !== undefined) this.#events.log("error", "log.forgotten", lost);
   }
 
@@ -355,29 +355,29 @@ export class NodeEngine {
   }
 
   #reportUnknownKind(from: NodeId, of: string, kind: number | undefined): void {
-    if (kind !== undefined) this.#features.unread(from, `${of} of kind ${kind}`);
+    if (kind !== undefined) this.#features.reportUnknown(from, `${of} of kind ${kind}`);
   }
 
-  #replicaDeps(group: GroupId, store: GroupStore): ReplicaOutside {
+  #replicaDeps(group: GroupId, store: GroupStore): ReplicaDeps {
     return {
       readAnswer: this.#responseBudget.reader(store),
       paused: this.paused,
       released: (records) => this.#responseBudget.release(records),
-      ...linksOf(group, this.#ports.net, {
+      ...createGroupSenders(group, this.#ports.net, {
         others: () => this.#addressBook.others,
         heartbeatSent: (to) => this.#peers.onHeartbeatSent(to, this.#nowMs),
       }),
       understands: (peer, feature) => this.#features.understands(peer, feature),
       later: (task) => this.#later(task),
       keepAnchor: (anchor, done) => writeAnchor(this.#ports, { group, anchor }, done),
-      slowDisk: () => this.#slowDisk.tell(this.#nowMs, this.#events),
+      slowDisk: () => this.#slowDisk.warn(this.#nowMs, this.#events),
       isStorageFull: () => this.isStorageFull,
       fullPeers: this.#peers.full,
       randomBytes: (count) => this.#ports.randomBytes(count),
       roleChanged: (state) => {
         this.#events.roleChanged(group, state);
         this.#reportLostEntries();
-        this.#statusReporter.tell(this.#addressBook.others);
+        this.#statusReporter.sendTo(this.#addressBook.others);
         this.#router.leaderChanged();
         this.#ports.wake();
       },
@@ -397,8 +397,8 @@ export class NodeEngine {
     };
   }
 
-  #createStartup(): StartUp {
-    return new StartUp(
+  #createStartup(): Startup {
+    return new Startup(
       this.#config,
       { ports: this.#ports, events: this.#events },
       {
@@ -421,8 +421,8 @@ export class NodeEngine {
     );
   }
 
-  #createDispatcher(): FrameIntake {
-    return new FrameIntake({
+  #createDispatcher(): FrameDispatcher {
+    return new FrameDispatcher({
       router: this.#router,
       features: this.#features,
       peers: this.#peers,
@@ -435,13 +435,13 @@ export class NodeEngine {
     });
   }
 
-  #createAddressBook(): Roster {
+  #createAddressBook(): AddressBook {
     const { id, founders, addresses = withoutAddresses(founders) } = this.#config;
     const group = groupId(0);
-    return new Roster(id, addresses, {
+    return new AddressBook(id, addresses, {
       membership: () => this.#replicas.get(group)?.raft.membership,
       isSet: (name) => this.#replicas.get(group)?.machine.setting(name) !== undefined,
-      isReached: (peer) => this.#peers.report(peer, this.#nowMs).healthy,
+      isReachable: (peer) => this.#peers.report(peer, this.#nowMs).healthy,
       // Index 0 denotes the initial members, so members learned before the log lists them are stored with index 1.
       keep: (members, index) => this.#startup.storage?.updateMembers(members, Math.max(1, index)),
       changed: () => this.#events.members?.(this.#addressBook.members),

@@ -7,7 +7,7 @@ import { MemoryDisk } from "@kqueuey/storage/testing";
 import { expect, test } from "vitest";
 import { CLUSTER, GROUP, storagePortsOf } from "../test/desk-cluster.ts";
 import { BODY_FRAMING } from "./body-framing.ts";
-import { type OpeningOptions, type OpeningResult, openReplica } from "./opening.ts";
+import { type OpenReplicaOptions, type OpenReplicaResult, openReplica } from "./opening.ts";
 import { creationOf, entryOf } from "./testing/hand-log.ts";
 import { encodeGroupMeta } from "./wire/group-meta.ts";
 
@@ -63,9 +63,12 @@ function written(membership: Uint8Array): MemoryDisk {
   return disk;
 }
 
-function open(disk: MemoryDisk, more: Partial<OpeningOptions> = {}): OpeningResult | undefined {
+function open(
+  disk: MemoryDisk,
+  more: Partial<OpenReplicaOptions> = {},
+): OpenReplicaResult | undefined {
   const ports = storagePortsOf(disk);
-  const options: OpeningOptions = {
+  const options: OpenReplicaOptions = {
     store: storageOn(disk).group(GROUP),
     raft: raftConfig(one),
     random: ports.random,
@@ -77,7 +80,7 @@ function open(disk: MemoryDisk, more: Partial<OpeningOptions> = {}): OpeningResu
     nowMs: () => monotonic(0),
     ...more,
   };
-  let result: OpeningResult | undefined;
+  let result: OpenReplicaResult | undefined;
   openReplica(options, (opened) => {
     result = opened;
   });

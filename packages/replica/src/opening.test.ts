@@ -4,7 +4,7 @@ import { type CheckpointUnit, queueId } from "@kqueuey/queue";
 import type { CheckpointMeta, StoreFailure } from "@kqueuey/storage";
 import { expect, test } from "vitest";
 import { loadMachine } from "./opening.ts";
-import { creationOf, HandLog, sendOf } from "./testing/hand-log.ts";
+import { creationOf, ManualLog, sendOf } from "./testing/hand-log.ts";
 
 const QUEUE = queueId(1);
 const META: CheckpointMeta = {
@@ -16,7 +16,7 @@ const META: CheckpointMeta = {
 
 /** Returns the checkpoint units of a queue with one message. */
 function unitsOfOne(): readonly CheckpointUnit[] {
-  const log = new HandLog();
+  const log = new ManualLog();
   log.write(creationOf(QUEUE, "orders"));
   log.write(sendOf(QUEUE, ["one"]));
   const { machine } = log;

@@ -9,33 +9,33 @@ import type { HardState, Membership, MembershipAt, RaftConfig } from "@kqueuey/r
 import { Raft } from "@kqueuey/raft";
 import type { CheckpointMeta, GroupStore, StoreFailure } from "@kqueuey/storage";
 import { newerFailure } from "@kqueuey/storage";
-import { findOtherMembers } from "./belonging.ts";
+import { findMembershipMismatch } from "./belonging.ts";
 import { type AnchorPorts, type ClockAnchor, readAnchor } from "./clock-anchor.ts";
-import { type GivenUp, openGivenUp } from "./given-up.ts";
-import { KeptRequests } from "./kept-requests.ts";
+import { type DiscardedMessages, openDiscardedMessages } from "./given-up.ts";
+import { DedupStore } from "./kept-requests.ts";
 import { findNewestVector, type NewestVector } from "./newest-vector.ts";
 import { decodeGroupMeta, type GroupMeta, newerGroupMeta } from "./wire/group-meta.ts";
 
 /** The recovered state from which a `Replica` is constructed. */
-export interface ReplicaParts {
+export interface RecoveredReplica {
   readonly raft: Raft;
   readonly machine: QueueMachine;
   readonly appliedTerm: Term;
   /** Undefined if no anchor has been stored. */
   readonly anchor: ClockAnchor | undefined;
-  readonly givenUp: GivenUp;
-  readonly keptRequests: KeptRequests;
+  readonly givenUp: DiscardedMessages;
+  readonly keptRequests: DedupStore;
 }
 
 /** The recovered state, or the reason why the replica cannot be opened. */
-export type OpeningResult =
-  | { readonly ok: true; readonly parts: ReplicaParts }
+export type OpenReplicaResult =
+  | { readonly ok: true; readonly parts: RecoveredReplica }
   | { readonly ok: false; readonly failure: StoreFailure }
   /** The data belongs to a cluster with these other members. */
   | { readonly ok: false; readonly others: readonly NodeId[] };
 
 /** The inputs of {@link openReplica}. */
-export interface OpeningOptions {
+export interface OpenReplicaOptions {
   readonly store: GroupStore;
   readonly raft: RaftConfig;
   readonly random: Random;
@@ -100,7 +100,10 @@ export function loadMachine(
 }
 
 /** Recovers the state of one group's replica. */
-export function openReplica(options: OpeningOptions, done: (result: OpeningResult) => void): void {
+export function openReplica(
+  options: OpenReplicaOptions,
+  done: (result: OpenReplicaResult) => void,
+): void {
   const { store } = options;
   loadMachine(store, (loaded) => {
     if (!("machine" in loaded)) {
@@ -121,9 +124,9 @@ export function openReplica(options: OpeningOptions, done: (result: OpeningResul
     const appliedTerm = term(meta?.term ?? 0);
     const finish = (): void =>
       readAnchor(options.anchors, store.group, (anchor) => {
-        openGivenUp(options.anchors, store.group, (givenUp) => {
-          const keptRequests = new KeptRequests(options.anchors, store.group);
-          keptRequests.recall(machine, () => {
+        openDiscardedMessages(options.anchors, store.group, (givenUp) => {
+          const keptRequests = new DedupStore(options.anchors, store.group);
+          keptRequests.load(machine, () => {
             const { base, last } = store.recovered;
             const after = meta?.index ?? base.index;
             findNewestVector(store, { after, last: last.index }, (newestVector) => {
@@ -136,7 +139,7 @@ export function openReplica(options: OpeningOptions, done: (result: OpeningResul
       });
     if (options.namesMembers) finish();
     else {
-      findOtherMembers(store, { founders: options.founders, group }, (others) => {
+      findMembershipMismatch(store, { founders: options.founders, group }, (others) => {
         if (others === undefined) finish();
         else done({ ok: false, others });
       });
@@ -156,7 +159,7 @@ function unreadable(store: Pick<GroupStore, "group">, problem: string): StoreFai
 }
 
 function createRaft(
-  options: OpeningOptions,
+  options: OpenReplicaOptions,
   {
     meta,
     group,
@@ -193,7 +196,7 @@ function createRaft(
 
 /** Returns the recovered hard state or, if there is none, the initial one. */
 function hardStateFor(
-  options: OpeningOptions,
+  options: OpenReplicaOptions,
   recovered: HardState | undefined,
   membership: MembershipAt,
 ): HardState {

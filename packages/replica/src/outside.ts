@@ -3,8 +3,8 @@ import type { ClusterTimeMs, LogIndex, NewerFormat, NodeId } from "@kqueuey/base
 import type { QueueMachine } from "@kqueuey/queue";
 import type { Entry, RaftMessage, SoftState } from "@kqueuey/raft";
 import type { CheckpointMeta } from "@kqueuey/storage";
-import type { AgeExchangeOutside } from "./age-exchange.ts";
-import type { ReadAnswer } from "./answer-room.ts";
+import type { DedupSyncDeps } from "./age-exchange.ts";
+import type { BudgetedRead } from "./answer-room.ts";
 import type { ClockAnchor } from "./clock-anchor.ts";
 import type { PausedQueues } from "./paused-queues.ts";
 import type { SnapshotMessage } from "./wire/snapshot-message.ts";
@@ -22,9 +22,9 @@ export interface ReplicaLimits {
 }
 
 /** The collaborators and callbacks that the node engine supplies to a replica. */
-export interface ReplicaOutside extends AgeExchangeOutside {
+export interface ReplicaDeps extends DedupSyncDeps {
   /** Reads the bodies for a response, waiting while the response budget is exhausted. */
-  readonly readAnswer: ReadAnswer;
+  readonly readAnswer: BudgetedRead;
   readonly paused: PausedQueues;
   /** Returns bodies to the response budget. */
   released(records: readonly Uint8Array[]): void;

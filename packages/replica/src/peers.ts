@@ -2,7 +2,7 @@
 import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { logIndex, term } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
-import { RoundTrips } from "./round-trips.ts";
+import { RoundTripTimes } from "./round-trips.ts";
 import type { NodeRole } from "./wire/frame.ts";
 
 /** The interval at which every node sends its status to its peers. */
@@ -37,8 +37,8 @@ interface ReportedStatus {
 }
 
 /** The last reported status of every peer. */
-export class Peers {
-  readonly trips: RoundTrips = new RoundTrips();
+export class PeerStatusTracker {
+  readonly trips: RoundTripTimes = new RoundTripTimes();
   readonly #statuses = new Map<NodeId, ReportedStatus>();
   readonly #conditions = new Map<NodeId, readonly string[]>();
   readonly #full = new Set<NodeId>();
@@ -91,7 +91,7 @@ export class Peers {
    * to log, once per term. Applied entries were acknowledged, so every later leader has them unless the majority that
    * elected it ran on stale or empty disks.
    */
-  whatIsForgotten({
+  findLostEntries({
     role,
     term: at,
     lastIndex: last,
@@ -125,7 +125,7 @@ export class Peers {
     const healthy = nowMs - status.atMs <= HEALTHY_WITHIN_MS;
     const { role, term: at, applied, clientUrl } = status;
     const conditions = healthy ? this.#conditions.get(id) : undefined;
-    const roundTripMs = this.trips.quickestMs(id);
+    const roundTripMs = this.trips.minMs(id);
     const about = this.#about.get(id) ?? "";
     const known = { term: at, applied, clientUrl, healthy, conditions, roundTripMs, about };
     return { id, role: healthy ? role : "unknown", ...known };

@@ -2,14 +2,14 @@
 import { clusterTime, logIndex, term, wallTime } from "@kqueuey/base";
 import type { Outcome } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import { type Pending, Proposals } from "./proposals.ts";
+import { type PendingCommand, Proposals } from "./proposals.ts";
 
 const STAMP = { clusterTimeMs: clusterTime(1), wallTimeMs: wallTime(2) };
 const COMMAND = new Uint8Array(100);
 const EMPTY_ENTRY_BYTES = new Proposals().bytes;
 
 /** Creates a caller that records its result in `events`. */
-function waiting(name: string, events: string[]): Pending {
+function waiting(name: string, events: string[]): PendingCommand {
   return {
     settled: (outcome: Outcome) => events.push(`${name} ${outcome.kind}`),
     lost: () => events.push(`${name} lost`),
@@ -40,7 +40,7 @@ test("callers are failed if their entry is replaced by another term's or rejecte
   expect(proposals.take(logIndex(5), term(3))).toBeUndefined();
   expect(events).toEqual(["a lost"]);
   proposals.add(COMMAND, 1, waiting("b", events));
-  proposals.refused(proposals.close(STAMP));
+  proposals.rejected(proposals.close(STAMP));
   expect(events).toEqual(["a lost", "b lost"]);
 });
 

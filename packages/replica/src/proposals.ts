@@ -8,7 +8,7 @@ import type { EntryStamp, Outcome } from "@kqueuey/queue";
 import { EntryBuilder } from "@kqueuey/queue";
 
 /** The callbacks of a caller that waits for a command's outcome. Exactly one of them is called, once. */
-export interface Pending {
+export interface PendingCommand {
   settled(outcome: Outcome): void;
   /** Called if leadership was lost before the command was applied here. The command may still take effect. */
   lost(): void;
@@ -17,13 +17,13 @@ export interface Pending {
 interface InFlight {
   readonly term: Term;
   readonly bytes: number;
-  readonly pending: readonly (Pending | undefined)[];
+  readonly pending: readonly (PendingCommand | undefined)[];
 }
 
 /** A closed entry that is ready to be proposed to Raft. */
-export interface Closed {
+export interface ClosedEntry {
   readonly data: Uint8Array;
-  readonly pending: readonly (Pending | undefined)[];
+  readonly pending: readonly (PendingCommand | undefined)[];
 }
 
 const ENTRY_BYTES_FULL: number = 256 * 1024;
@@ -36,7 +36,7 @@ const NO_STAMP: EntryStamp = { clusterTimeMs: clusterTime(0), wallTimeMs: wallTi
 /** The open entry and the proposed entries that are not yet applied. */
 export class Proposals {
   readonly #builder = new EntryBuilder();
-  #open: (Pending | undefined)[] = [];
+  #open: (PendingCommand | undefined)[] = [];
   readonly #inFlight = new TransientMap<LogIndex, InFlight>();
   #inFlightBytes = 0;
 
@@ -64,7 +64,7 @@ export class Proposals {
   /**
    * Copies a validated command into the open entry. Returns false if it does not fit, so the caller must flush first.
    */
-  add(command: Uint8Array, operations: number, pending: Pending | undefined): boolean {
+  add(command: Uint8Array, operations: number, pending: PendingCommand | undefined): boolean {
     const ordinal = this.#builder.append(command, operations);
     if (ordinal === undefined) return false;
     assert(ordinal === this.#open.length, "command ordinals must be consecutive");
@@ -73,28 +73,28 @@ export class Proposals {
   }
 
   /** Closes the open entry, which is a time entry if it is empty. The caller then calls `proposed` or `rejected`. */
-  close(stamp: EntryStamp): Closed {
+  close(stamp: EntryStamp): ClosedEntry {
     const pending = this.#open;
     this.#open = [];
     return { data: this.#builder.finish(stamp), pending };
   }
 
   /** Records that Raft appended the closed entry at `index`. */
-  proposed(closed: Closed, index: LogIndex, term: Term): void {
+  proposed(closed: ClosedEntry, index: LogIndex, term: Term): void {
     const bytes = closed.data.length;
     this.#inFlight.set(index, { term, bytes, pending: closed.pending });
     this.#inFlightBytes += bytes;
   }
 
   /** Fails the commands of a closed entry that Raft rejected. */
-  refused(closed: Closed): void {
+  rejected(closed: ClosedEntry): void {
     for (const each of closed.pending) each?.lost();
   }
 
   /**
    * Returns the callers of the entry committed at `index`. If its term differs, it fails them and returns undefined.
    */
-  take(index: LogIndex, term: Term): readonly (Pending | undefined)[] | undefined {
+  take(index: LogIndex, term: Term): readonly (PendingCommand | undefined)[] | undefined {
     const found = this.#inFlight.get(index);
     if (found === undefined) return undefined;
     this.#inFlight.delete(index);

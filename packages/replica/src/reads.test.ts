@@ -1,18 +1,18 @@
 /** Tests when the leader serves or fails its pending linearizable reads. */
 import { logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { Reads } from "./reads.ts";
+import { PendingReads } from "./reads.ts";
 
 function bench(): {
-  readonly reads: Reads;
+  readonly reads: PendingReads;
   readonly events: string[];
   add(name: string): number;
 } {
-  const reads = new Reads();
+  const reads = new PendingReads();
   const events: string[] = [];
   const add = (name: string): number =>
     reads.add({
-      answer: () => events.push(`${name} served`),
+      serve: () => events.push(`${name} served`),
       lost: () => events.push(`${name} lost`),
     });
   return { reads, events, add };
@@ -24,12 +24,12 @@ test("a read is served once it is confirmed and its index is applied", () => {
   reads.confirmed(a, logIndex(5));
   reads.confirmed(c, logIndex(5));
   reads.confirmed(b, logIndex(7));
-  reads.answerUpTo(logIndex(4));
+  reads.serveUpTo(logIndex(4));
   expect(events).toEqual([]);
-  reads.answerUpTo(logIndex(5));
+  reads.serveUpTo(logIndex(5));
   expect(events).toEqual(["a served", "c served"]);
   reads.confirmed(a, logIndex(5));
-  reads.answerUpTo(logIndex(9));
+  reads.serveUpTo(logIndex(9));
   expect(events).toEqual(["a served", "c served", "b served"]);
 });
 
@@ -41,7 +41,7 @@ test("a step-down fails every pending read exactly once", () => {
   reads.loseAll();
   reads.loseAll();
   reads.confirmed(requested, logIndex(5));
-  reads.answerUpTo(logIndex(9));
+  reads.serveUpTo(logIndex(9));
   expect(events).toEqual(["requested lost", "confirmed lost"]);
 });
 
@@ -49,10 +49,10 @@ test("a read that is confirmed while others are being served is served in the sa
   const { reads, events, add } = bench();
   const late = add("late");
   const first = reads.add({
-    answer: () => reads.confirmed(late, logIndex(5)),
+    serve: () => reads.confirmed(late, logIndex(5)),
     lost: () => events.push("lost"),
   });
   reads.confirmed(first, logIndex(5));
-  reads.answerUpTo(logIndex(5));
+  reads.serveUpTo(logIndex(5));
   expect(events).toEqual(["late served"]);
 });

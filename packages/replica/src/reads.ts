@@ -3,12 +3,12 @@ import { type LogIndex, TransientMap } from "@kqueuey/base";
 
 /** The callbacks of a read. Exactly one is called: `serve` once the state is current, or `lost` on a step-down. */
 export interface PendingRead {
-  answer(): void;
+  serve(): void;
   lost(): void;
 }
 
 /** The leader's pending reads. */
-export class Reads {
+export class PendingReads {
   #nextContext = 1;
   readonly #unconfirmed = new TransientMap<number, PendingRead>();
   /** The confirmed reads that wait for the state machine, ordered by index. */
@@ -35,12 +35,12 @@ export class Reads {
   }
 
   /** Serves all confirmed reads up to the applied index. */
-  answerUpTo(applied: LogIndex): void {
+  serveUpTo(applied: LogIndex): void {
     for (;;) {
       const later = this.#confirmed.findIndex((each) => each.index > applied);
       const ready = this.#confirmed.splice(0, later < 0 ? this.#confirmed.length : later);
       if (ready.length === 0) return;
-      for (const { read } of ready) read.answer();
+      for (const { read } of ready) read.serve();
     }
   }
 

@@ -3,7 +3,7 @@ import { logIndex, monotonic, nodeId } from "@kqueuey/base";
 import { type GrantedOutcome, NO_REQUEST_ID, type Outcome, queueId } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { collectGarbage } from "../test/garbage.ts";
-import { FAILED, PlayedReceives, QUEUE, TRY_AGAIN } from "../test/played-receives.ts";
+import { FAILED, QUEUE, RETRIED_ID, ReceiveHarness } from "../test/played-receives.ts";
 import type { EngineReply } from "./engine-request.ts";
 import { LostBodies } from "./lost-bodies.ts";
 
@@ -13,19 +13,19 @@ function grantIn(replies: readonly EngineReply[]): GrantedOutcome | undefined {
 }
 
 describe("retried receives", () => {
-  let bench = new PlayedReceives();
+  let bench = new ReceiveHarness();
   let first: EngineReply[] = [];
   let second: EngineReply[] = [];
   beforeEach(() => {
-    bench = new PlayedReceives();
+    bench = new ReceiveHarness();
     first = [];
     second = [];
   });
 
   test("a retry of a proposed receive gets the first attempt's grant and keeps it", () => {
-    const ticket = bench.ask(first);
+    const ticket = bench.receive(first);
     bench.cancel(ticket);
-    bench.ask(second);
+    bench.receive(second);
     bench.commit();
     bench.read();
     bench.commit();
@@ -35,10 +35,10 @@ describe("retried receives", () => {
   });
 
   test("a retry that arrives while the bodies are being read gets the same grant", () => {
-    const ticket = bench.ask(first);
+    const ticket = bench.receive(first);
     bench.commit();
     bench.cancel(ticket);
-    bench.ask(second);
+    bench.receive(second);
     bench.read();
     bench.commit();
     expect(grantIn(second)?.count).toBe(1);
@@ -46,8 +46,8 @@ describe("retried receives", () => {
   });
 
   test("the first attempt gets an empty response when a retry replaces it", () => {
-    bench.ask(first);
-    bench.ask(second);
+    bench.receive(first);
+    bench.receive(second);
     bench.commit();
     bench.read();
     expect(grantIn(first)?.count).toBe(0);
@@ -55,12 +55,12 @@ describe("retried receives", () => {
   });
 
   test("a retry keeps waiting when the first attempt is cancelled afterwards", () => {
-    bench.ask([]);
+    bench.receive([]);
     bench.commit();
     bench.read();
-    const requestId = { ...TRY_AGAIN, hash: TRY_AGAIN.hash.with(0, 1) };
-    const ticket = bench.ask(first, { requestId, waitMs: 1_000 });
-    bench.ask(second, { requestId, waitMs: 1_000 });
+    const requestId = { ...RETRIED_ID, hash: RETRIED_ID.hash.with(0, 1) };
+    const ticket = bench.receive(first, { requestId, waitMs: 1_000 });
+    bench.receive(second, { requestId, waitMs: 1_000 });
     bench.cancel(ticket);
     expect(bench.receives.waiting).toBe(1);
     bench.send([]);
@@ -70,16 +70,16 @@ describe("retried receives", () => {
   });
 
   test("a retry's wait time applies whether the first attempt is waiting or proposed", () => {
-    bench.ask([]);
+    bench.receive([]);
     bench.commit();
     bench.read();
-    const requestId = { ...TRY_AGAIN, hash: TRY_AGAIN.hash.with(0, 1) };
-    bench.ask(first, { requestId, waitMs: 1_000 });
-    bench.ask(second, { requestId });
+    const requestId = { ...RETRIED_ID, hash: RETRIED_ID.hash.with(0, 1) };
+    bench.receive(first, { requestId, waitMs: 1_000 });
+    bench.receive(second, { requestId });
     expect([first.length, second.length, bench.receives.waiting]).toEqual([1, 1, 0]);
-    bench.ask(first, { requestId, waitMs: 1_000 });
+    bench.receive(first, { requestId, waitMs: 1_000 });
     bench.send([]);
-    bench.ask(second, { requestId });
+    bench.receive(second, { requestId });
     bench.loseSends();
     bench.commit();
     expect([first.length, second.length, bench.receives.waiting]).toEqual([2, 2, 0]);
@@ -87,10 +87,10 @@ describe("retried receives", () => {
   });
 
   test("cancelling a retry does not undo a grant that the first attempt delivered", () => {
-    bench.ask(first);
+    bench.receive(first);
     bench.commit();
     bench.read();
-    bench.cancel(bench.ask(second));
+    bench.cancel(bench.receive(second));
     bench.commit();
     bench.commit();
     expect(grantIn(first)?.count).toBe(1);
@@ -99,10 +99,10 @@ describe("retried receives", () => {
   });
 
   test("a grant that a retry delivered is not undone when the first response is lost", () => {
-    bench.ask(first);
+    bench.receive(first);
     bench.commit();
     bench.read();
-    bench.ask(second);
+    bench.receive(second);
     bench.commit();
     bench.read();
     const lost = grantIn(first);
@@ -112,7 +112,7 @@ describe("retried receives", () => {
   });
 
   test("a queued body read becomes obsolete when the caller cancels or the lease expires", () => {
-    const ticket = bench.ask(first);
+    const ticket = bench.receive(first);
     bench.commit();
     const { isVoid } = bench;
     expect(isVoid()).toBe(false);
@@ -120,14 +120,14 @@ describe("retried receives", () => {
     expect(isVoid()).toBe(true);
     ticket.cancelled = false;
     bench.commit(60_000);
-    bench.ask(second, { requestId: NO_REQUEST_ID });
+    bench.receive(second, { requestId: NO_REQUEST_ID });
     bench.commit();
     expect(isVoid()).toBe(true);
   });
 
   test("a grant is undone when all attempts are cancelled", () => {
-    bench.cancel(bench.ask(first));
-    bench.cancel(bench.ask(second));
+    bench.cancel(bench.receive(first));
+    bench.cancel(bench.receive(second));
     bench.commit();
     bench.commit();
     expect(bench.proposed).toEqual(["receive", "undelivered"]);
@@ -137,9 +137,9 @@ describe("retried receives", () => {
 
 describe("long polls and sends", () => {
   const waiting = { requestId: NO_REQUEST_ID, waitMs: 1_000 };
-  const newBench = (): PlayedReceives => {
-    const bench = new PlayedReceives();
-    bench.ask([]);
+  const newBench = (): ReceiveHarness => {
+    const bench = new ReceiveHarness();
+    bench.receive([]);
     bench.commit();
     bench.read();
     bench.proposed.length = 0;
@@ -149,7 +149,7 @@ describe("long polls and sends", () => {
   test("only as many waiting receives as a send has messages are proposed with it", () => {
     const bench = newBench();
     const replies: EngineReply[][] = [[], []];
-    for (const each of replies) bench.ask(each, waiting);
+    for (const each of replies) bench.receive(each, waiting);
     const sent: (Outcome | "lost")[] = [];
     bench.send(sent);
     expect(bench.proposed).toEqual(["send", "receive"]);
@@ -165,7 +165,7 @@ describe("long polls and sends", () => {
     const bench = newBench();
     const replies: EngineReply[][] = [[], []];
     bench.send([]);
-    for (const each of replies) bench.ask(each, waiting);
+    for (const each of replies) bench.receive(each, waiting);
     expect(bench.proposed).toEqual(["send", "receive"]);
     bench.commit();
     bench.read();
@@ -177,14 +177,14 @@ describe("long polls and sends", () => {
     const bench = newBench();
     const replies: EngineReply[] = [];
     bench.send([]);
-    bench.ask(replies, { requestId: NO_REQUEST_ID });
+    bench.receive(replies, { requestId: NO_REQUEST_ID });
     expect(grantIn(replies)?.count).toBe(0);
     expect(bench.proposed).toEqual(["send"]);
   });
 
   test("a send with a delay does not wake waiting receives", () => {
     const bench = newBench();
-    bench.ask([], waiting);
+    bench.receive([], waiting);
     bench.send([], 5_000);
     bench.commit();
     expect(bench.proposed).toEqual(["send"]);
@@ -193,13 +193,13 @@ describe("long polls and sends", () => {
 
   test("a lost send does not prevent receives from being proposed with the next send", () => {
     const bench = newBench();
-    bench.ask([], waiting);
+    bench.receive([], waiting);
     const sent: (Outcome | "lost")[] = [];
     bench.send(sent);
     bench.lose();
     expect(sent).toEqual(["lost"]);
     const replies: EngineReply[] = [];
-    bench.ask(replies, waiting);
+    bench.receive(replies, waiting);
     bench.send([]);
     bench.commit();
     bench.read();
@@ -210,21 +210,21 @@ describe("long polls and sends", () => {
 
 describe("receives without messages", () => {
   const waiting = { requestId: NO_REQUEST_ID, waitMs: 1_000 };
-  let bench = new PlayedReceives();
+  let bench = new ReceiveHarness();
   let replies: EngineReply[] = [];
   beforeEach(() => {
-    bench = new PlayedReceives();
+    bench = new ReceiveHarness();
     replies = [];
   });
   const takeTheOne = (): void => {
-    bench.ask([]);
+    bench.receive([]);
     bench.commit();
     bench.read();
   };
 
   test("a short poll on an empty queue returns an empty grant", () => {
     takeTheOne();
-    bench.ask(replies, { requestId: NO_REQUEST_ID });
+    bench.receive(replies, { requestId: NO_REQUEST_ID });
     const none = new Float64Array(0);
     const grant = {
       kind: "granted",
@@ -247,18 +247,18 @@ describe("receives without messages", () => {
   });
 
   test("a receive fails if its queue does not exist or too many receives are waiting", () => {
-    bench.ask(replies, { ...waiting, queue: queueId(9) });
+    bench.receive(replies, { ...waiting, queue: queueId(9) });
     expect(replies).toMatchObject([{ outcome: { reason: "queue-not-found" } }]);
     takeTheOne();
-    for (let i = 0; i < 11; i++) bench.ask(replies, waiting);
+    for (let i = 0; i < 11; i++) bench.receive(replies, waiting);
     expect(bench.receives.waitingFor(QUEUE)).toBe(10);
     expect(replies.slice(1)).toMatchObject([{ kind: "failed", code: "THROTTLED" }]);
   });
 
   test("a receive whose proposal is lost leaves its message to the next waiting receive", () => {
     bench.paused.set([QUEUE]);
-    bench.ask(replies, waiting);
-    bench.ask(replies, waiting);
+    bench.receive(replies, waiting);
+    bench.receive(replies, waiting);
     bench.paused.set([]);
     bench.receives.wake(monotonic(0));
     expect(bench.receives.waiting).toBe(1);
@@ -271,10 +271,10 @@ describe("receives without messages", () => {
 
   test("a waiting receive gets a message ahead of one that arrives at the same moment", () => {
     bench.paused.set([QUEUE]);
-    bench.ask(replies, waiting);
+    bench.receive(replies, waiting);
     bench.paused.set([]);
     const later: EngineReply[] = [];
-    bench.ask(later, waiting);
+    bench.receive(later, waiting);
     bench.receives.wake(monotonic(0));
     bench.commit();
     bench.read();
@@ -283,10 +283,10 @@ describe("receives without messages", () => {
 
   test("a receive on a paused queue waits until the queue is resumed", () => {
     bench.paused.set([QUEUE]);
-    bench.ask(replies, { requestId: NO_REQUEST_ID });
+    bench.receive(replies, { requestId: NO_REQUEST_ID });
     expect(grantIn(replies)?.count).toBe(0);
-    bench.ask(replies, waiting);
-    bench.receives.woke(QUEUE);
+    bench.receive(replies, waiting);
+    bench.receives.markWoken(QUEUE);
     bench.receives.wake(monotonic(0));
     expect(bench.proposed).toEqual([]);
     bench.paused.set([]);
@@ -296,7 +296,7 @@ describe("receives without messages", () => {
 
   test("a proposed receive that is granted nothing waits again until its deadline", () => {
     takeTheOne();
-    bench.ask(replies, waiting);
+    bench.receive(replies, waiting);
     for (const ms of [999, 1_000]) {
       bench.send([]);
       bench.receives.tick(monotonic(ms - 1));
@@ -314,15 +314,15 @@ describe("receives without messages", () => {
   test("a retry whose messages were deleted returns an empty grant instead of waiting", () => {
     takeTheOne();
     bench.delete();
-    bench.ask(replies, { waitMs: 1_000 });
+    bench.receive(replies, { waitMs: 1_000 });
     bench.commit();
     expect(grantIn(replies)).toMatchObject({ count: 0, replayed: true });
   });
 
   test("waiting and proposed receives are redirected on a step-down", () => {
     const proposed: EngineReply[] = [];
-    bench.ask(proposed, waiting);
-    bench.ask(replies, waiting);
+    bench.receive(proposed, waiting);
+    bench.receive(replies, waiting);
     expect(bench.receives.askedMs(QUEUE)).toBe(0);
     bench.receives.loseAll(nodeId(2));
     bench.lose();
@@ -333,7 +333,7 @@ describe("receives without messages", () => {
 });
 
 test("the record of retried grants is freed on a step-down", async () => {
-  const bench = new PlayedReceives();
+  const bench = new ReceiveHarness();
   const { machine } = bench;
   const found: WeakRef<object>[] = [];
   const find = machine.grantOfRequest.bind(machine);
@@ -342,10 +342,10 @@ test("the record of retried grants is freed on a step-down", async () => {
     if (grant !== undefined) found.push(new WeakRef(grant));
     return grant;
   };
-  bench.ask([]);
+  bench.receive([]);
   bench.commit();
   bench.read();
-  bench.ask([]);
+  bench.receive([]);
   await collectGarbage();
   expect(found.map((each) => each.deref()?.constructor)).toEqual([Object]);
   bench.receives.loseAll(nodeId(2));
@@ -354,13 +354,13 @@ test("the record of retried grants is freed on a step-down", async () => {
 });
 
 describe("reading the bodies of a grant", () => {
-  let bench = new PlayedReceives();
+  let bench = new ReceiveHarness();
   let replies: EngineReply[] = [];
-  let ticket = bench.ask(replies);
+  let ticket = bench.receive(replies);
   beforeEach(() => {
-    bench = new PlayedReceives();
+    bench = new ReceiveHarness();
     replies = [];
-    ticket = bench.ask(replies);
+    ticket = bench.receive(replies);
     bench.commit();
     expect(bench.inFlight).toBe(1);
   });
@@ -406,10 +406,10 @@ describe("reading the bodies of a grant", () => {
   });
 
   test("a disk read completes the receive in the engine's next run", () => {
-    bench.turn = [];
+    bench.deferred = [];
     bench.read();
     expect(replies).toHaveLength(0);
-    for (const task of bench.turn) task();
+    for (const task of bench.deferred) task();
     expect([grantIn(replies)?.count, bench.released]).toEqual([1, 0]);
   });
 
@@ -429,8 +429,8 @@ describe("reading the bodies of a grant", () => {
 
 test("the hold time of a lost body includes the time spent reading it", () => {
   const sift = vi.spyOn(LostBodies.prototype, "sift");
-  const bench = new PlayedReceives();
-  bench.ask([]);
+  const bench = new ReceiveHarness();
+  bench.receive([]);
   bench.receives.tick(monotonic(1_000));
   bench.commit();
   bench.receives.tick(monotonic(4_000));
@@ -441,45 +441,45 @@ test("the hold time of a lost body includes the time spent reading it", () => {
 });
 
 test("the messages reserved for one receive are not reserved for another", () => {
-  const bench = new PlayedReceives();
+  const bench = new ReceiveHarness();
   const waiting = { requestId: NO_REQUEST_ID, waitMs: 1_000 };
   bench.send([]);
   bench.commit();
   const replies: EngineReply[] = [];
-  bench.ask(replies, { ...waiting, limit: 2 });
-  bench.ask([], waiting);
+  bench.receive(replies, { ...waiting, limit: 2 });
+  bench.receive([], waiting);
   expect(bench.proposed).toEqual(["send", "receive"]);
   bench.commit();
   bench.read();
   expect([grantIn(replies)?.count, bench.receives.waiting]).toEqual([2, 1]);
 });
 
-test.each<[string, (key: Uint8Array) => Parameters<PlayedReceives["ask"]>[1]]>([
+test.each<[string, (key: Uint8Array) => Parameters<ReceiveHarness["receive"]>[1]]>([
   ["requests whose ids", (hash) => ({ requestId: { kind: "hash", hash }, waitMs: 1_000 })],
   ["attempts whose keys", (attemptKey) => ({ attemptKey, waitMs: 1_000 })],
 ])("%s differ in one byte are distinct, and equal ones are retries", (_what, named) => {
-  const bench = new PlayedReceives();
-  const { hash } = TRY_AGAIN;
-  bench.ask([], named(hash));
+  const bench = new ReceiveHarness();
+  const { hash } = RETRIED_ID;
+  bench.receive([], named(hash));
   const keys = [hash.with(0, 1), hash.with(1, 1), hash.with(14, 1), hash.with(15, 1)];
   const replies: EngineReply[] = [];
-  for (const key of keys) bench.ask(replies, named(key));
+  for (const key of keys) bench.receive(replies, named(key));
   expect([bench.receives.waiting, replies.length]).toEqual([4, 0]);
-  bench.ask([], named(hash.with(1, 1)));
+  bench.receive([], named(hash.with(1, 1)));
   expect([bench.receives.waiting, replies.length]).toEqual([4, 1]);
 });
 
 test("cancelling a finished or replaced receive does not affect other receives", () => {
-  const bench = new PlayedReceives();
-  const named = (byte: number, waitMs: number): Parameters<PlayedReceives["ask"]>[1] => ({
-    requestId: { kind: "hash", hash: TRY_AGAIN.hash.with(0, byte) },
+  const bench = new ReceiveHarness();
+  const named = (byte: number, waitMs: number): Parameters<ReceiveHarness["receive"]>[1] => ({
+    requestId: { kind: "hash", hash: RETRIED_ID.hash.with(0, byte) },
     waitMs,
   });
   bench.paused.set([QUEUE]);
-  bench.ask([], named(1, 1_000));
-  const replaced = bench.ask([], named(2, 1_000));
-  bench.ask([], named(2, 1_000));
-  const answered = bench.ask([], named(3, 500));
+  bench.receive([], named(1, 1_000));
+  const replaced = bench.receive([], named(2, 1_000));
+  bench.receive([], named(2, 1_000));
+  const answered = bench.receive([], named(3, 500));
   bench.receives.tick(monotonic(500));
   for (const ticket of [replaced, answered]) {
     bench.cancel(ticket);

@@ -13,28 +13,28 @@ import {
   sequence,
 } from "@kqueuey/queue";
 import type { BodyRef, StoreFailure } from "@kqueuey/storage";
-import type { ReadAnswer } from "./answer-room.ts";
+import type { BudgetedRead } from "./answer-room.ts";
 import { type EngineReply, failure, type Granted } from "./engine-request.ts";
-import { giveBackCommand } from "./give-back.ts";
+import { undoGrantCommand } from "./give-back.ts";
 import { GrantOwnership } from "./grant-ownership.ts";
-import { AskedTimes } from "./look/asked-times.ts";
+import { LastReceiveTimes } from "./look/asked-times.ts";
 import type { LostBodies } from "./lost-bodies.ts";
 import type { PausedQueues } from "./paused-queues.ts";
-import type { Pending } from "./proposals.ts";
+import type { PendingCommand } from "./proposals.ts";
 import type { Ticket } from "./ticket.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
 
 /** The collaborators of {@link ReceiveHandler}. */
-export interface ReceivesOutside {
+export interface ReceiveHandlerDeps {
   machine(): QueueMachine;
-  readonly readAnswer: ReadAnswer;
+  readonly readAnswer: BudgetedRead;
   readonly paused: Pick<PausedQueues, "has" | "takeResumed">;
   /** Returns bodies that are no longer needed to the response budget. */
   released(records: readonly Uint8Array[]): void;
   /** Returns the cluster time since which only this node has made grants. */
   ledSince(): number;
   readonly lost: Pick<LostBodies, "sift">;
-  propose(command: Uint8Array, operations: number, pending: Pending | undefined): void;
+  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
   later(task: () => void): void;
   failed(failure: StoreFailure): void;
 }
@@ -61,8 +61,8 @@ interface Receive {
 }
 
 /** The receives in progress on a leader. */
-export class Receives {
-  readonly #outside: ReceivesOutside;
+export class ReceiveHandler {
+  readonly #outside: ReceiveHandlerDeps;
   readonly #waiters: Waiters;
   readonly #bySerial = new TransientMap<number, Receive>();
   readonly #byRequest = new TransientMap<string, Receive>();
@@ -70,11 +70,11 @@ export class Receives {
   /** The grants whose undo proposal was lost. They are retried on the next tick. */
   #undoRetries: GrantedOutcome[] = [];
   readonly #ownership = new GrantOwnership();
-  readonly #lastReceives = new AskedTimes();
+  readonly #lastReceives = new LastReceiveTimes();
   #serial = 0;
   #nowMs: MonotonicMs = monotonic(0);
 
-  constructor(waitingMax: number, outside: ReceivesOutside) {
+  constructor(waitingMax: number, outside: ReceiveHandlerDeps) {
     this.#waiters = new Waiters(waitingMax);
     this.#outside = outside;
   }
@@ -118,7 +118,7 @@ export class Receives {
     if (request.waitMs === 0) this.wake(request.nowMs);
     const machine = this.#outside.machine();
     const { queue, maxMessages } = request;
-    this.#lastReceives.note(queue, request.nowMs, machine);
+    this.#lastReceives.record(queue, request.nowMs, machine);
     const attempt = attemptKeyBytes(request.command);
     const requestKey = requestKeyOf(request.command, { queue, attempt });
     const deadlineMs = monotonic(request.nowMs + request.waitMs);
@@ -147,7 +147,7 @@ export class Receives {
     // A retry goes through the log even if nothing is available, because the messages granted to it are in flight.
     if (available > this.#waiters.promised(queue) || isRetry) {
       this.#register(receive);
-      this.#waiters.promise(waiter, available);
+      this.#waiters.reserve(waiter, available);
       this.#propose(receive);
     } else if (machine.describe(queue) === undefined) {
       ticket.reply(notFound());
@@ -190,7 +190,7 @@ export class Receives {
    * one write both stores and grants them. Receives that arrive during that write are proposed immediately. Returns the
    * callbacks to use instead of `pending`.
    */
-  expect(queue: QueueId, send: Uint8Array, pending: Pending): Pending {
+  expectSend(queue: QueueId, send: Uint8Array, pending: PendingCommand): PendingCommand {
     const machine = this.#outside.machine();
     // If unreserved messages are already available, no receive will wait for these.
     const isEmpty = machine.receivable(queue) <= this.#waiters.promised(queue);
@@ -198,22 +198,22 @@ export class Receives {
     const attributes = machine.attributes(queue);
     const count = attributes === undefined ? 0 : countUndelayedMessages(send, attributes.delayMs);
     if (count === 0) return pending;
-    this.#waiters.expect(queue, count);
+    this.#waiters.expectSend(queue, count);
     this.#woken.add(queue);
     return {
       settled: (outcome) => {
-        this.#waiters.arrived(queue, count);
+        this.#waiters.sendFinished(queue, count);
         pending.settled(outcome);
       },
       lost: () => {
-        this.#waiters.arrived(queue, count);
+        this.#waiters.sendFinished(queue, count);
         pending.lost();
       },
     };
   }
 
   /** Marks a queue for `wake`, because messages became available, reservations ended or the queue was deleted. */
-  woke(queue: QueueId): void {
+  markWoken(queue: QueueId): void {
     this.#woken.add(queue);
   }
 
@@ -354,7 +354,7 @@ export class Receives {
     }
     const grantedMs = this.#nowMs;
     let returned = false;
-    const read = (result: Parameters<Parameters<ReadAnswer>[1]>[0]): void => {
+    const read = (result: Parameters<Parameters<BudgetedRead>[1]>[0]): void => {
       const respond = (): void => {
         this.#unregister(receive);
         const { ticket } = receive;
@@ -425,7 +425,7 @@ export class Receives {
    */
   undo(grant: GrantedOutcome): void {
     if (grant.replayed || !this.mayGiveBack(grant.queueId, grant)) return;
-    this.#outside.propose(giveBackCommand(grant), grant.count, {
+    this.#outside.propose(undoGrantCommand(grant), grant.count, {
       settled: () => undefined,
       lost: () => this.#undoRetries.push(grant),
     });

@@ -4,35 +4,35 @@ import { logIndex, nodeId, term } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { createOf, receiveOf, sendOf } from "../test/desk-cluster.ts";
-import { PlayedReplica } from "../test/played-replica.ts";
+import { ReplicaHarness } from "../test/played-replica.ts";
 import type { EngineReply, EngineRequest } from "./engine-request.ts";
 import { sendOf as textOf } from "./testing/hand-log.ts";
-import { encodeAgeMessage } from "./wire/age-message.ts";
+import { encodeDedupMessage } from "./wire/age-message.ts";
 import type { SnapshotMessage } from "./wire/snapshot-message.ts";
 
 const QUEUE = queueId(1);
 const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];
 
 /** Creates a leader with `messages` messages whose log is compacted past node 3, to which it has offered a snapshot. */
-function offering(messages = 12): PlayedReplica {
-  const it = new PlayedReplica(3, {
+function offering(messages = 12): ReplicaHarness {
+  const it = new ReplicaHarness(3, {
     limits: { checkpointEveryBytes: 50_000 },
     segmentBytes: 64 * 1_024,
     raft: { tailBytesMax: 0 },
   });
-  it.hearEntries(1_025);
+  it.deliverEntries(1_025);
   it.lead([two]);
   for (const request of [
     createOf(QUEUE, "orders"),
     ...Array(messages).fill(sendOf(QUEUE, 20_000)),
   ]) {
-    it.ask(request);
-    it.agree([two]);
+    it.submit(request);
+    it.acknowledge([two]);
   }
-  it.passAgreed(2_000, [two]);
+  it.passAcknowledged(2_000, [two]);
   expect(it.replica.storeStats.firstIndex).toBeGreaterThan(1);
   const isOffered = (): boolean => {
-    it.agree();
+    it.acknowledge();
     return it.snapshots.length > 0;
   };
   expect(it.pass(2_000, isOffered)).toBe(true);
@@ -41,12 +41,12 @@ function offering(messages = 12): PlayedReplica {
 
 /** Exchanges snapshot messages until `until` holds. The follower's messages that satisfy `isLost` are dropped. */
 function follow(
-  leader: PlayedReplica,
-  follower: PlayedReplica,
+  leader: ReplicaHarness,
+  follower: ReplicaHarness,
   until: () => boolean,
   isLost: (message: SnapshotMessage) => boolean = () => false,
 ): void {
-  follower.hear({
+  follower.deliver({
     kind: "heartbeat",
     from: two,
     to: one,
@@ -64,16 +64,16 @@ function follow(
       leader.run();
     }
     follower.pass(10);
-    leader.passAgreed(10);
+    leader.passAcknowledged(10);
   }
   expect(until()).toBe(true);
 }
 
 describe("an installed snapshot", () => {
   const leader = offering();
-  const follower = new PlayedReplica(3);
-  follower.hearEntries(1_024);
-  const ages = encodeAgeMessage({ kind: "ages", ages: [] });
+  const follower = new ReplicaHarness(3);
+  follower.deliverEntries(1_024);
+  const ages = encodeDedupMessage({ kind: "ages", ages: [] });
   for (const peer of [two, three]) follower.replica.ages.onMessage(peer, ages);
   follower.pass(2_000);
   follower.log.length = 0;
@@ -104,18 +104,18 @@ describe("an installed snapshot", () => {
 
 test("a failed snapshot installation is reported and leaves the follower's state unchanged", () => {
   const leader = offering();
-  const follower = new PlayedReplica(3);
+  const follower = new ReplicaHarness(3);
   follower.disk.fault = (_request, path) =>
     path.includes("/current") ? { code: "io", message: "broken" } : undefined;
   follow(leader, follower, () => follower.log.some((line) => line.startsWith("fatal storage:")));
   expect(follower.replica.machine.appliedIndex).toBe(0);
-  follower.hearEntries(3, leader.replica.role.term);
+  follower.deliverEntries(3, leader.replica.role.term);
   expect(follower.replica.machine.appliedIndex).toBe(3);
 });
 
 test("no checkpoint of the old state starts if a snapshot is offered again while it is being loaded", () => {
   const leader = offering();
-  const follower = new PlayedReplica(3, { limits: { checkpointEveryBytes: 0 } });
+  const follower = new ReplicaHarness(3, { limits: { checkpointEveryBytes: 0 } });
   follower.isLoadingSlow = true;
   let installed = 0;
   const isLost = ({ kind }: SnapshotMessage): boolean => {
@@ -130,27 +130,27 @@ test("no checkpoint of the old state starts if a snapshot is offered again while
 });
 
 test("a restarted replica's cluster time is at least that of its checkpoint", () => {
-  const before = new PlayedReplica(1, { limits: { checkpointEveryBytes: 1 } });
+  const before = new ReplicaHarness(1, { limits: { checkpointEveryBytes: 1 } });
   before.lead();
   before.pass(1_000);
-  before.ask(createOf(QUEUE, "orders"));
+  before.submit(createOf(QUEUE, "orders"));
   before.log.length = 0;
   expect(before.pass(1_000, () => before.log.includes("checkpointing false"))).toBe(true);
   before.disk.crash();
-  const { replica, now } = new PlayedReplica(1, { disk: before.disk });
+  const { replica, now } = new ReplicaHarness(1, { disk: before.disk });
   expect(replica.machine.now).toBeGreaterThan(0);
   expect(replica.clusterNow(now)).toBeGreaterThanOrEqual(replica.machine.now);
 });
 
 test("a leader stops if it cannot read the entries that a follower needs", () => {
-  const it = new PlayedReplica(3, { raft: { tailBytesMax: 0 } });
+  const it = new ReplicaHarness(3, { raft: { tailBytesMax: 0 } });
   it.lead([two]);
   for (let i = 0; i < 6; i++) {
-    it.ask(sendOf(QUEUE, 20_000));
-    it.agree([two]);
+    it.submit(sendOf(QUEUE, 20_000));
+    it.acknowledge([two]);
   }
   it.disk.fault = (request) => (request === "read" ? { code: "io", message: "broken" } : undefined);
-  it.passAgreed(300);
+  it.passAcknowledged(300);
   expect(it.log.find((line) => line.startsWith("fatal"))).toMatch(/^fatal storage: .*broken/);
 });
 
@@ -159,7 +159,14 @@ test("a leader stops offering snapshots when it steps down", () => {
   const [offer] = leader.snapshots.splice(0);
   expect(offer).toMatchObject({ to: three, message: { kind: "offer" } });
   const at = term(leader.replica.role.term + 1);
-  leader.hear({ kind: "heartbeat", from: two, to: one, term: at, commit: logIndex(0), round: 0 });
+  leader.deliver({
+    kind: "heartbeat",
+    from: two,
+    to: one,
+    term: at,
+    commit: logIndex(0),
+    round: 0,
+  });
   leader.pass(500);
   leader.snapshots.length = 0;
   leader.pass(1_500);
@@ -167,7 +174,7 @@ test("a leader stops offering snapshots when it steps down", () => {
 });
 
 /** Corrupts one byte of this text in the WAL. */
-function corrupt({ disk }: PlayedReplica, text: string): void {
+function corrupt({ disk }: ReplicaHarness, text: string): void {
   const log = disk.contents("wal/0000000001.seg");
   const at = Buffer.from(log.buffer, log.byteOffset, log.length).indexOf(text);
   expect(at).toBeGreaterThan(0);
@@ -177,14 +184,14 @@ function corrupt({ disk }: PlayedReplica, text: string): void {
 describe("a message whose body is lost", () => {
   /** Creates a leader on which a receive has just found a lost body. */
   function withLostBody(size: number): {
-    readonly it: PlayedReplica;
+    readonly it: ReplicaHarness;
     available(): number | undefined;
   } {
-    const it = new PlayedReplica(size);
+    const it = new ReplicaHarness(size);
     it.lead();
     const ask = (request: EngineRequest): readonly EngineReply[] => {
-      const { replies } = it.ask(request);
-      it.agree();
+      const { replies } = it.submit(request);
+      it.acknowledge();
       return replies;
     };
     ask(createOf(QUEUE, "orders"));
@@ -206,10 +213,10 @@ describe("a message whose body is lost", () => {
   test("a lost message stays leased after a leader change, because another leader may have delivered it", () => {
     const { it, available } = withLostBody(3);
     const at = term(it.replica.role.term + 1);
-    it.hear({ kind: "heartbeat", from: two, to: one, term: at, commit: logIndex(0), round: 0 });
+    it.deliver({ kind: "heartbeat", from: two, to: one, term: at, commit: logIndex(0), round: 0 });
     expect(it.replica.isLeader).toBe(false);
     it.lead();
-    it.passAgreed(25_000);
+    it.passAcknowledged(25_000);
     expect(available()).toBe(0);
   });
 });

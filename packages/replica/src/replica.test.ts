@@ -14,7 +14,7 @@ import { encodeDeleteQueue, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
 import type { RaftMessage } from "@kqueuey/raft";
 import { describe, expect, test, vi } from "vitest";
 import { createOf, GROUP, receiveOf, sendOf } from "../test/desk-cluster.ts";
-import { PlayedReplica } from "../test/played-replica.ts";
+import { ReplicaHarness } from "../test/played-replica.ts";
 import type { EngineReply, EngineRequest } from "./engine-request.ts";
 import { encoded, entryOf } from "./testing/hand-log.ts";
 
@@ -23,19 +23,19 @@ const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];
 const READ = { kind: "describe", queueId: QUEUE } as const;
 
 /** Creates an idle leader with one empty queue. */
-function leading(...how: ConstructorParameters<typeof PlayedReplica>): PlayedReplica {
-  const it = new PlayedReplica(...how);
+function leading(...how: ConstructorParameters<typeof ReplicaHarness>): ReplicaHarness {
+  const it = new ReplicaHarness(...how);
   it.lead();
   expect(replyTo(it, createOf(QUEUE, "orders"))).toMatchObject({ outcome: { kind: "done" } });
-  it.passAgreed(200);
+  it.passAcknowledged(200);
   it.log.length = 0;
   return it;
 }
 
 /** Submits a request, lets the peers acknowledge everything, and returns the reply. */
-function replyTo(it: PlayedReplica, request: EngineRequest): EngineReply | undefined {
-  const { replies } = it.ask(request);
-  it.agree();
+function replyTo(it: ReplicaHarness, request: EngineRequest): EngineReply | undefined {
+  const { replies } = it.submit(request);
+  it.acknowledge();
   return replies[0];
 }
 
@@ -44,39 +44,39 @@ function heartbeat(from: NodeId, at: Term): RaftMessage {
 }
 
 /** Returns the kinds of the messages sent to `peer` since the last call. */
-function sentTo(it: PlayedReplica, peer: NodeId): string[] {
+function sentTo(it: ReplicaHarness, peer: NodeId): string[] {
   return it.sent.splice(0).flatMap(({ message }) => (message.to === peer ? message.kind : []));
 }
 
 describe("a leader", () => {
   test("a leader records a match vector as soon as it is durable, before it is committed", () => {
     const it = leading(3);
-    it.passAgreed(1_000);
+    it.passAcknowledged(1_000);
     const { lastIndex } = it;
-    it.ask(createOf(queueId(2), "later"));
+    it.submit(createOf(queueId(2), "later"));
     expect(it.lastIndex).toBeGreaterThan(lastIndex);
     expect(it.replica.raft.recordedMatches().map(({ match }) => match)).toContain(lastIndex);
   });
 
   test("a replica notifies its store and its host when it gains and loses leadership", () => {
-    const it = new PlayedReplica(3);
+    const it = new ReplicaHarness(3);
     const setLeading = vi.spyOn(it.storage.group(GROUP), "setLeading");
     it.lead();
     const at = it.replica.role.term;
     expect([setLeading.mock.lastCall, it.log.includes("leader")]).toEqual([[true, at], true]);
-    it.passAgreed(2_000);
+    it.passAcknowledged(2_000);
     expect(it.log, "the clock anchor was written").toContain("anchor");
-    it.hear(heartbeat(two, term(at + 1)));
+    it.deliver(heartbeat(two, term(at + 1)));
     expect([setLeading.mock.lastCall, it.log.at(-1)]).toEqual([[false, at + 1], "follower"]);
   });
 
   test("a leader reports a slow disk only after slowSyncMs", () => {
     const it = leading(3);
     it.isDiskStuck = true;
-    it.ask(createOf(queueId(2), "later"));
-    it.passAgreed(500);
+    it.submit(createOf(queueId(2), "later"));
+    it.passAcknowledged(500);
     expect(it.log).not.toContain("slow disk");
-    it.passAgreed(300);
+    it.passAcknowledged(300);
     expect(it.log).toContain("slow disk");
   });
 
@@ -90,7 +90,7 @@ describe("a leader", () => {
   test("an idle leader writes no entries", () => {
     const it = leading(3);
     const { lastIndex } = it;
-    it.passAgreed(1_000);
+    it.passAcknowledged(1_000);
     expect(it.lastIndex).toBe(lastIndex);
   });
 
@@ -98,7 +98,7 @@ describe("a leader", () => {
     const it = leading(3);
     const { lastIndex } = it;
     it.restart(two, 9);
-    it.passAgreed(300);
+    it.passAcknowledged(300);
     expect(it.lastIndex).toBe(lastIndex + 1);
     const recorded = it.replica.raft.recordedMatches();
     expect(recorded.find(({ node }) => node === two)?.boot).toBe(9);
@@ -109,9 +109,9 @@ describe("a leader", () => {
     const { lastIndex } = it;
     it.isDiskStuck = true;
     it.restart(two, 9);
-    it.passAgreed(300, [two]);
+    it.passAcknowledged(300, [two]);
     it.isDiskStuck = false;
-    it.passAgreed(100);
+    it.passAcknowledged(100);
     expect(it.lastIndex).toBe(lastIndex + 1);
   });
 
@@ -119,7 +119,7 @@ describe("a leader", () => {
     const it = leading(3);
     expect(it.replica.raft.transferLeadership(two).ok).toBe(true);
     it.restart(two, 9);
-    it.passAgreed(3_000);
+    it.passAcknowledged(3_000);
     expect(it.replica.isLeader).toBe(true);
     const recorded = it.replica.raft.recordedMatches();
     expect(recorded.find(({ node }) => node === two)?.boot).toBe(9);
@@ -128,23 +128,23 @@ describe("a leader", () => {
   test("a read is served after a heartbeat round without writing an entry", () => {
     const it = leading(3);
     const { lastIndex } = it;
-    const { replies } = it.ask(READ);
+    const { replies } = it.submit(READ);
     expect(replies).toEqual([]);
-    it.agree();
+    it.acknowledge();
     expect(replies).toMatchObject([{ kind: "described", view: { name: "orders" } }]);
     expect(it.lastIndex).toBe(lastIndex);
   });
 
   test("a long poll returns an empty grant when its wait time expires", () => {
     const it = leading(1);
-    const { replies } = it.ask(receiveOf(QUEUE, 500));
+    const { replies } = it.submit(receiveOf(QUEUE, 500));
     it.pass(490);
     expect([replies, it.replica.waitingPolls]).toEqual([[], 1]);
     it.pass(10);
     expect(replies).toMatchObject([{ kind: "granted", grant: { count: 0 } }]);
   });
 
-  test.each<[string, (it: PlayedReplica, nowMs: MonotonicMs) => void]>([
+  test.each<[string, (it: ReplicaHarness, nowMs: MonotonicMs) => void]>([
     ["a tick", (it, nowMs) => it.replica.tick(nowMs, it.wall)],
     ["a run", (it, nowMs) => void it.replica.run(nowMs, it.wall)],
     [
@@ -164,7 +164,7 @@ describe("a leader", () => {
   ])("a long poll's deadline counts from the time of %s", (_, happens) => {
     const it = leading(1);
     happens(it, monotonic(it.now + 100));
-    const { replies } = it.ask(receiveOf(QUEUE, 500));
+    const { replies } = it.submit(receiveOf(QUEUE, 500));
     it.pass(590);
     expect(replies).toEqual([]);
     it.pass(10);
@@ -173,9 +173,9 @@ describe("a leader", () => {
 
   test("a long poll fails when its queue is deleted", () => {
     const it = leading(1);
-    const { replies } = it.ask(receiveOf(QUEUE, 5_000));
+    const { replies } = it.submit(receiveOf(QUEUE, 5_000));
     const about = { requestId: NO_REQUEST_ID, queueId: QUEUE };
-    it.ask({ kind: "command", command: encoded(encodeDeleteQueue, about) });
+    it.submit({ kind: "command", command: encoded(encodeDeleteQueue, about) });
     expect(replies).toMatchObject([{ outcome: { reason: "queue-not-found" } }]);
   });
 
@@ -198,9 +198,9 @@ describe("a leader", () => {
   test("a receive that is cancelled after it was proposed is undone", () => {
     const it = leading(3);
     replyTo(it, sendOf(QUEUE));
-    const { replies, ticket } = it.ask(receiveOf(QUEUE));
+    const { replies, ticket } = it.submit(receiveOf(QUEUE));
     it.replica.cancel(ticket);
-    it.agree();
+    it.acknowledge();
     expect(replies).toEqual([]);
     expect(it.replica.machine.describe(QUEUE)?.available).toBe(1);
   });
@@ -208,26 +208,26 @@ describe("a leader", () => {
   test("a leader redirects requests during a leadership transfer", () => {
     const it = leading(3);
     it.replica.raft.stepDownFor("shutdown");
-    expect(it.ask(sendOf(QUEUE)).replies).toMatchObject([{ kind: "not-leader" }]);
+    expect(it.submit(sendOf(QUEUE)).replies).toMatchObject([{ kind: "not-leader" }]);
   });
 
   test("a leader redirects all requests in flight when it is deposed", () => {
     const it = leading(3);
     const requests = [createOf(queueId(2), "bills"), READ, receiveOf(QUEUE, 9_000)].map((each) =>
-      it.ask(each),
+      it.submit(each),
     );
     expect(requests.flatMap(({ replies }) => replies)).toEqual([]);
-    it.hear(heartbeat(two, term(it.replica.role.term + 1)));
+    it.deliver(heartbeat(two, term(it.replica.role.term + 1)));
     expect(requests.map(({ replies }) => replies)).toMatchObject(
       requests.map(() => [{ kind: "not-leader", leader: two }]),
     );
   });
 
   test("a leader replicates entries from disk to a follower that is behind its cache", () => {
-    const it = new PlayedReplica(3, { raft: { tailBytesMax: 0 } });
+    const it = new ReplicaHarness(3, { raft: { tailBytesMax: 0 } });
     it.lead([two]);
-    it.passAgreed(500, [two]);
-    it.passAgreed(500);
+    it.passAcknowledged(500, [two]);
+    it.passAcknowledged(500);
     const follower = it.replica.raft.status().peers.find(({ id }) => id === three);
     expect(follower?.match).toBe(it.lastIndex);
   });
@@ -238,7 +238,7 @@ describe("command batching", () => {
     const it = leading(1);
     const { lastIndex } = it;
     it.isDiskStuck = true;
-    const requests = [1, 2, 3].map(() => it.ask(sendOf(QUEUE)));
+    const requests = [1, 2, 3].map(() => it.submit(sendOf(QUEUE)));
     expect(it.lastIndex).toBe(lastIndex + 1);
     it.isDiskStuck = false;
     it.run();
@@ -250,10 +250,10 @@ describe("command batching", () => {
     const it = leading(1);
     const { lastIndex } = it;
     it.isDiskStuck = true;
-    it.ask(sendOf(QUEUE));
-    for (let i = 0; i < 2; i++) it.ask(sendOf(QUEUE, 100_000));
+    it.submit(sendOf(QUEUE));
+    for (let i = 0; i < 2; i++) it.submit(sendOf(QUEUE, 100_000));
     expect(it.lastIndex).toBe(lastIndex + 1);
-    it.ask(sendOf(QUEUE, 100_000));
+    it.submit(sendOf(QUEUE, 100_000));
     expect(it.lastIndex).toBe(lastIndex + 2);
     const ticket = { reply: () => undefined, cancelled: false, origin: 0, receive: 0 } as const;
     for (let i = 0; i < 6; i++) it.replica.submit({ ...ticket }, sendOf(QUEUE, 100_000));
@@ -264,7 +264,7 @@ describe("command batching", () => {
   test("commands larger than a batch are all executed", () => {
     const it = leading(1);
     it.isDiskStuck = true;
-    const requests = [1, 2, 3, 4, 5].map(() => it.ask(sendOf(QUEUE, 600_000)));
+    const requests = [1, 2, 3, 4, 5].map(() => it.submit(sendOf(QUEUE, 600_000)));
     it.isDiskStuck = false;
     it.run();
     expect(requests.map(({ replies }) => replies.length)).toEqual([1, 1, 1, 1, 1]);
@@ -274,11 +274,11 @@ describe("command batching", () => {
     for (const isFull of [false, true]) {
       const it = leading(3);
       it.isDiskStuck = true;
-      const { replies } = it.ask(sendOf(QUEUE));
+      const { replies } = it.submit(sendOf(QUEUE));
       it.isStorageFull = isFull;
-      it.agree();
-      const { replies: read } = it.ask(READ);
-      it.agree();
+      it.acknowledge();
+      const { replies: read } = it.submit(READ);
+      it.acknowledge();
       expect([replies.length, read.length]).toEqual(isFull ? [0, 0] : [1, 1]);
       it.isDiskStuck = false;
       it.run();
@@ -294,22 +294,22 @@ describe("a new leader", () => {
    * Creates a leader elected by node 2, which estimates that an hour has passed. Also returns an early request's
    * replies.
    */
-  function elected(): { readonly it: PlayedReplica; readonly replies: readonly EngineReply[] } {
-    const it = new PlayedReplica(3);
+  function elected(): { readonly it: ReplicaHarness; readonly replies: readonly EngineReply[] } {
+    const it = new ReplicaHarness(3);
     const isLeading = (): boolean => {
-      it.agree([two], HOUR);
+      it.acknowledge([two], HOUR);
       return it.replica.isLeader;
     };
     expect(it.pass(5_000, isLeading)).toBe(true);
-    const { replies } = it.ask({ kind: "find", name: "orders" });
-    it.agree([two], HOUR);
+    const { replies } = it.submit({ kind: "find", name: "orders" });
+    it.acknowledge([two], HOUR);
     // Node 3's vote arrives late and carries no estimate.
     const identity = { incarnation: incarnation(1), boot: 5, bootLastIndex: logIndex(0) };
     const about = { from: three, to: one, term: it.replica.role.term, identity };
-    it.hear({ kind: "vote-response", granted: true, ...about });
+    it.deliver({ kind: "vote-response", granted: true, ...about });
     const pass = (ms: number): void => {
       it.pass(ms, () => {
-        it.agree([two], HOUR);
+        it.acknowledge([two], HOUR);
         return false;
       });
     };
@@ -318,26 +318,26 @@ describe("a new leader", () => {
     pass(0);
     return { it, replies };
   }
-  const timeOf = (it: PlayedReplica): number => it.replica.clusterNow(it.now);
+  const timeOf = (it: ReplicaHarness): number => it.replica.clusterNow(it.now);
 
   test("a new leader serves early requests once a majority agrees on the elapsed time", () => {
     const { it, replies } = elected();
     it.pass(50);
-    it.agree(it.others, HOUR);
+    it.acknowledge(it.others, HOUR);
     expect(replies).toMatchObject([{ kind: "found" }]);
     expect(timeOf(it)).toBeGreaterThanOrEqual(3_600_000);
   });
 
   test("a new leader stops waiting after a second and ignores a single node's estimate", () => {
     const { it, replies } = elected();
-    it.passAgreed(200, [two]);
+    it.passAcknowledged(200, [two]);
     expect(replies).toMatchObject([{ kind: "found" }]);
     expect(timeOf(it)).toBeLessThan(60_000);
   });
 
   test("every message from the leader carries its cluster time", () => {
     const it = leading(3);
-    it.ask(sendOf(QUEUE));
+    it.submit(sendOf(QUEUE));
     expect(it.sent.length).toBeGreaterThan(0);
     for (const { times } of it.sent) {
       expect(times).toEqual({ clusterTime: it.replica.clusterNow(it.now), reckoned: undefined });
@@ -347,28 +347,28 @@ describe("a new leader", () => {
 
 describe("a follower", () => {
   test("a follower tracks its leader's time and ignores that of earlier leaders", () => {
-    const it = new PlayedReplica(3);
+    const it = new ReplicaHarness(3);
     const now = (): number => it.replica.clusterNow(it.now);
-    it.hear(heartbeat(two, term(3)), { clusterTime: clusterTime(5_000) });
-    it.hear(heartbeat(two, term(3)));
+    it.deliver(heartbeat(two, term(3)), { clusterTime: clusterTime(5_000) });
+    it.deliver(heartbeat(two, term(3)));
     expect(now()).toBe(5_000);
-    it.hear(heartbeat(two, term(3)), { clusterTime: clusterTime(9_000) });
+    it.deliver(heartbeat(two, term(3)), { clusterTime: clusterTime(9_000) });
     expect(now()).toBe(9_000);
     const { lastIndex } = it.replica.raft;
     const last = { lastIndex, lastTerm: term(0), transfer: true };
     const identity = { incarnation: incarnation(1), boot: 5, bootLastIndex: logIndex(0) };
-    it.hear({ kind: "vote-request", from: three, to: one, term: term(5), identity, ...last });
-    it.hear(heartbeat(two, term(4)), { clusterTime: clusterTime(70_000) });
+    it.deliver({ kind: "vote-request", from: three, to: one, term: term(5), identity, ...last });
+    it.deliver(heartbeat(two, term(4)), { clusterTime: clusterTime(70_000) });
     expect(now()).toBe(9_000);
   });
 
   test("a follower sends the previous leader's time only to the new leader", () => {
-    const it = new PlayedReplica(3);
-    it.hear(heartbeat(two, term(3)), { clusterTime: clusterTime(900_000) });
-    it.hear(heartbeat(three, term(4)), { clusterTime: clusterTime(5_000) });
+    const it = new ReplicaHarness(3);
+    it.deliver(heartbeat(two, term(3)), { clusterTime: clusterTime(900_000) });
+    it.deliver(heartbeat(three, term(4)), { clusterTime: clusterTime(5_000) });
     const identity = { incarnation: incarnation(1), boot: 5, bootLastIndex: logIndex(0) };
     const last = { lastIndex: logIndex(0), lastTerm: term(0) };
-    it.hear({ kind: "pre-vote-request", from: two, to: one, term: term(5), identity, ...last });
+    it.deliver({ kind: "pre-vote-request", from: two, to: one, term: term(5), identity, ...last });
     expect(it.sent.map(({ message, times }) => [message.to, times.reckoned])).toEqual([
       [two, undefined],
       [three, 900_000],
@@ -382,8 +382,8 @@ describe("a follower", () => {
   });
 
   test("a follower starts a pre-vote immediately when its leader's connection closes", () => {
-    const it = new PlayedReplica(3);
-    it.hear(heartbeat(two, term(3)));
+    const it = new ReplicaHarness(3);
+    it.deliver(heartbeat(two, term(3)));
     sentTo(it, three);
     it.replica.peerDown(three, it.now);
     it.run();
@@ -399,13 +399,13 @@ describe("a follower", () => {
   ])(
     "a follower votes for a restarted node whose log had %i entries: %s",
     (bootLastIndex, isGranted) => {
-      const it = new PlayedReplica(3);
-      it.hearEntries(2);
+      const it = new ReplicaHarness(3);
+      it.deliverEntries(2);
       const old = { node: three, incarnation: incarnation(1), boot: 5, match: logIndex(2) };
       const vector = [old, { ...old, node: two }];
       const last = { index: logIndex(3), term: term(1) };
       // The entry with the vector is not committed.
-      it.hear({
+      it.deliver({
         kind: "append-request",
         ...{ from: two, to: one, term: term(1), prevIndex: logIndex(2), prevTerm: term(1) },
         entries: [{ ...last, kind: "commands", data: entryOf([], 1_000, vector) }],
@@ -413,7 +413,7 @@ describe("a follower", () => {
       });
       it.replica.peerDown(two, it.now);
       it.sent.length = 0;
-      it.hear({
+      it.deliver({
         kind: "vote-request",
         ...{ from: three, to: one, term: term(2), lastIndex: last.index, lastTerm: last.term },
         transfer: true,
@@ -425,8 +425,8 @@ describe("a follower", () => {
   );
 
   test("snapshot messages reset a follower's election timer", () => {
-    const it = new PlayedReplica(3);
-    it.hear(heartbeat(two, term(3)));
+    const it = new ReplicaHarness(3);
+    it.deliver(heartbeat(two, term(3)));
     for (let i = 0; i < 10; i++) {
       it.pass(500);
       it.replica.onSnapshotMessage(two, { kind: "gone", id: new Uint8Array(16) }, it.now);
@@ -437,9 +437,9 @@ describe("a follower", () => {
   });
 
   /** Creates a follower that has applied 1,024 entries and sent its state hash. */
-  function compared(): PlayedReplica {
-    const it = new PlayedReplica(3);
-    it.hearEntries(1_024);
+  function compared(): ReplicaHarness {
+    const it = new ReplicaHarness(3);
+    it.deliverEntries(1_024);
     expect(it.log).toContain("hash of 1024");
     return it;
   }
@@ -453,7 +453,7 @@ describe("a follower", () => {
     expect(both.log.at(-1)).toMatch(/^fatal .* differs from that of a majority/);
     for (let i = 0; i < 12; i++) {
       leader.pass(500);
-      leader.hear(heartbeat(two, term(1)));
+      leader.deliver(heartbeat(two, term(1)));
     }
     expect(leader.log.join()).toMatch(/fatal .* differs from the leader's/);
   });

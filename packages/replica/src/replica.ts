@@ -28,33 +28,33 @@ import type {
   StoreDone,
   StoreFailure,
 } from "@kqueuey/storage";
-import { AgeExchange } from "./age-exchange.ts";
-import { AnchorKeeper } from "./anchor-keeper.ts";
-import { Applying } from "./applying.ts";
+import { DedupSync } from "./age-exchange.ts";
+import { AnchorWriter } from "./anchor-keeper.ts";
+import { Applier } from "./applying.ts";
 import { ClusterClock } from "./cluster-clock.ts";
 import type { EngineRequest } from "./engine-request.ts";
-import { FullDisks } from "./full-disks.ts";
-import { LeaderDuties } from "./leader-duties.ts";
+import { FullDiskPolicy } from "./full-disks.ts";
+import { LeaderTasks } from "./leader-duties.ts";
 import { LostBodies } from "./lost-bodies.ts";
-import type { ReplicaParts } from "./opening.ts";
-import type { ReplicaLimits, ReplicaOutside } from "./outside.ts";
-import type { Pending } from "./proposals.ts";
+import type { RecoveredReplica } from "./opening.ts";
+import type { ReplicaDeps, ReplicaLimits } from "./outside.ts";
+import type { PendingCommand } from "./proposals.ts";
 import { Proposals } from "./proposals.ts";
-import { Reads } from "./reads.ts";
-import { Receives } from "./receives.ts";
-import { RequestWindow } from "./request-window.ts";
-import { Requests } from "./requests.ts";
-import { SnapshotReceiving } from "./snapshot-receiving.ts";
-import { SnapshotSending } from "./snapshot-sending.ts";
-import { NamedStarts, otherVoters } from "./standing.ts";
-import { StateWatch } from "./state-watch.ts";
+import { PendingReads } from "./reads.ts";
+import { ReceiveHandler } from "./receives.ts";
+import { DedupWindow } from "./request-window.ts";
+import { RequestAdmission } from "./requests.ts";
+import { IncomingSnapshot } from "./snapshot-receiving.ts";
+import { OutgoingSnapshots } from "./snapshot-sending.ts";
+import { LoggedBoots, otherVoters } from "./standing.ts";
+import { ConsistencyChecker } from "./state-watch.ts";
 import type { Ticket } from "./ticket.ts";
-import { Upkeep } from "./upkeep.ts";
+import { CheckpointScheduler } from "./upkeep.ts";
 import { LEVEL_2 } from "./wire/features.ts";
 import type { RaftPacket } from "./wire/frame.ts";
 import { decodeGroupMeta } from "./wire/group-meta.ts";
 import type { SnapshotMessage } from "./wire/snapshot-message.ts";
-import { WriteWatch } from "./write-watch.ts";
+import { WriteMonitor } from "./write-watch.ts";
 
 /** The messages that a follower sends once it knows its leader. */
 const FOLLOWER_RESPONSES: ReadonlySet<RaftMessage["kind"]> = new Set([
@@ -69,37 +69,37 @@ const ROUNDS_MAX = 64;
 export class Replica {
   readonly group: GroupId;
   /** Exchanges archived deduplication records with the other replicas. */
-  readonly ages: AgeExchange;
+  readonly ages: DedupSync;
   readonly #limits: ReplicaLimits;
-  readonly #outside: ReplicaOutside;
+  readonly #outside: ReplicaDeps;
   readonly #store: GroupStore;
   readonly #raft: Raft;
-  readonly #applier: Applying;
+  readonly #applier: Applier;
   readonly #clock = new ClusterClock();
-  readonly #anchorWriter: AnchorKeeper;
+  readonly #anchorWriter: AnchorWriter;
   readonly #proposals = new Proposals();
-  readonly #reads = new Reads();
-  readonly #receives: Receives;
+  readonly #reads = new PendingReads();
+  readonly #receives: ReceiveHandler;
   readonly #lost: LostBodies;
-  readonly #requests: Requests;
-  readonly #dedupWindow: RequestWindow;
-  readonly #duties: LeaderDuties;
-  readonly #checkpoints: Upkeep;
-  readonly #fullDisks: FullDisks;
-  readonly #snapshotSender: SnapshotSending;
-  readonly #snapshotReceiver: SnapshotReceiving;
-  readonly #consistency: StateWatch;
-  readonly #starts = new NamedStarts();
+  readonly #requests: RequestAdmission;
+  readonly #dedupWindow: DedupWindow;
+  readonly #duties: LeaderTasks;
+  readonly #checkpoints: CheckpointScheduler;
+  readonly #fullDisks: FullDiskPolicy;
+  readonly #snapshotSender: OutgoingSnapshots;
+  readonly #snapshotReceiver: IncomingSnapshot;
+  readonly #consistency: ConsistencyChecker;
+  readonly #starts = new LoggedBoots();
   #startsAreNews = false;
   #role: SoftState;
   #nowMs: MonotonicMs;
   #wallMs: WallTimeMs;
-  readonly #writes = new WriteWatch();
+  readonly #writes = new WriteMonitor();
 
   constructor(
     limits: ReplicaLimits,
-    parts: ReplicaParts & { readonly store: GroupStore },
-    outside: ReplicaOutside,
+    parts: RecoveredReplica & { readonly store: GroupStore },
+    outside: ReplicaDeps,
     now: { readonly ms: MonotonicMs; readonly wallMs: WallTimeMs },
   ) {
     this.group = parts.store.group;
@@ -107,16 +107,16 @@ export class Replica {
     this.#outside = outside;
     this.#store = parts.store;
     this.#raft = parts.raft;
-    this.#consistency = new StateWatch({ group: this.group, raft: parts.raft }, outside);
+    this.#consistency = new ConsistencyChecker({ group: this.group, raft: parts.raft }, outside);
     this.#applier = this.#createApplier(parts, now.ms);
-    this.#anchorWriter = new AnchorKeeper(this.#clock, outside);
-    this.ages = new AgeExchange(() => this.machine, outside);
+    this.#anchorWriter = new AnchorWriter(this.#clock, outside);
+    this.ages = new DedupSync(() => this.machine, outside);
     this.#nowMs = now.ms;
     this.#wallMs = now.wallMs;
     const status = parts.raft.status();
     this.#role = { role: status.role, leader: status.leader, term: status.term };
     this.#clock.raiseFloor(parts.machine.now);
-    if (parts.anchor !== undefined) this.#clock.recall(parts.anchor, now);
+    if (parts.anchor !== undefined) this.#clock.restoreAnchor(parts.anchor, now);
     this.#lost = new LostBodies({
       store: parts.store,
       givenUp: parts.givenUp,
@@ -124,7 +124,7 @@ export class Replica {
       ledSince: () => this.#clock.ledSince,
       propose: (command, operations, pending) => this.#propose(command, operations, pending),
     });
-    this.#receives = new Receives(limits.waitingPollsMax, {
+    this.#receives = new ReceiveHandler(limits.waitingPollsMax, {
       machine: () => this.machine,
       readAnswer: outside.readAnswer,
       paused: outside.paused,
@@ -136,22 +136,22 @@ export class Replica {
       failed: (what) => this.#storeFailed(what),
     });
     this.#requests = this.#makeRequests();
-    this.#dedupWindow = new RequestWindow({
+    this.#dedupWindow = new DedupWindow({
       members: () => parts.raft.status().membership.members,
       understands: (peer, feature) => outside.understands(peer, feature),
     });
-    this.#duties = new LeaderDuties({
+    this.#duties = new LeaderTasks({
       group: this.group,
       machine: () => this.machine,
       propose: (command, operations, pending) => this.#propose(command, operations, pending),
       randomBytes: (count) => outside.randomBytes(count),
-      isLevelCommon: () => this.#dedupWindow.isCommon(LEVEL_2),
+      isLevelCommon: () => this.#dedupWindow.allSupport(LEVEL_2),
     });
-    this.#checkpoints = new Upkeep(limits, parts);
-    this.#fullDisks = new FullDisks(parts, outside);
+    this.#checkpoints = new CheckpointScheduler(limits, parts);
+    this.#fullDisks = new FullDiskPolicy(parts, outside);
     const later = (task: () => void): void => outside.later(task);
     const failed = (what: StoreFailure): void => this.#storeFailed(what);
-    this.#snapshotSender = new SnapshotSending({
+    this.#snapshotSender = new OutgoingSnapshots({
       store: parts.store,
       send: (to, message) => outside.sendSnapshot(to, message),
       ended: (to, ok, index) => this.#raft.snapshotSent(to, ok ? index : undefined),
@@ -162,12 +162,12 @@ export class Replica {
   }
 
   #createApplier(
-    parts: ReplicaParts & { readonly store: GroupStore },
+    parts: RecoveredReplica & { readonly store: GroupStore },
     nowMs: MonotonicMs,
-  ): Applying {
+  ): Applier {
     const learners = { proposals: this.#proposals, clock: this.#clock, watch: this.#consistency };
     const outside = this.#outside;
-    return new Applying(
+    return new Applier(
       parts,
       learners,
       {
@@ -180,8 +180,8 @@ export class Replica {
     );
   }
 
-  #createSnapshotReceiver(): SnapshotReceiving {
-    return new SnapshotReceiving({
+  #createSnapshotReceiver(): IncomingSnapshot {
+    return new IncomingSnapshot({
       store: this.#store,
       send: (to, message) => this.#outside.sendSnapshot(to, message),
       begin: (meta) => this.#beginInstall(meta),
@@ -193,8 +193,8 @@ export class Replica {
     });
   }
 
-  #makeRequests(): Requests {
-    return new Requests(this.#limits, {
+  #makeRequests(): RequestAdmission {
+    return new RequestAdmission(this.#limits, {
       raft: this.#raft,
       receives: this.#receives,
       reads: this.#reads,
@@ -204,7 +204,7 @@ export class Replica {
       proposedBytes: () => this.#proposals.bytes,
       propose: (command, operations, pending) => this.#propose(command, operations, pending),
       isStorageFull: () => !this.#fullDisks.takesSends,
-      isLevelCommon: () => this.#dedupWindow.isCommon(LEVEL_2),
+      isLevelCommon: () => this.#dedupWindow.allSupport(LEVEL_2),
     });
   }
 
@@ -234,8 +234,8 @@ export class Replica {
   }
 
   /** Discards lost messages at an operator's request. `done` receives true once the request is durable. */
-  giveUpLost(refs: readonly BodyRef[], done: (ok: boolean) => void): void {
-    this.#lost.giveUp(refs, this.isLeader, done);
+  discardLost(refs: readonly BodyRef[], done: (ok: boolean) => void): void {
+    this.#lost.discard(refs, this.isLeader, done);
   }
 
   /** The number of long polls waiting on this node. */
@@ -265,7 +265,7 @@ export class Replica {
     this.#anchorWriter.tick(nowMs, wallMs);
     this.#startsAreNews =
       this.isLeader &&
-      this.#starts.isNewsIn(this.#raft.matchVector(), this.#raft.recordedMatches());
+      this.#starts.hasUnloggedBoot(this.#raft.matchVector(), this.#raft.recordedMatches());
     if (this.#writes.isSlow(nowMs, this.#limits.slowSyncMs)) {
       this.#outside.slowDisk();
       if (this.isLeader) this.#raft.stepDownFor("slow-disk");
@@ -287,7 +287,7 @@ export class Replica {
       this.#clock.hearReckoning(message.from, reckoned, nowMs);
     }
     if (leaderTime !== undefined && message.term >= this.#role.term) {
-      this.#clock.hear(leaderTime, message.term, nowMs);
+      this.#clock.observeLeaderTime(leaderTime, message.term, nowMs);
     }
   }
 
@@ -304,7 +304,7 @@ export class Replica {
 
   /** Records a peer's state hash at an index. */
   onHash(from: NodeId, report: { readonly index: LogIndex; readonly hash: string }): void {
-    this.#consistency.told(from, report, this.#nowMs);
+    this.#consistency.recordHash(from, report, this.#nowMs);
   }
 
   /** Creates a snapshot for a backup that covers the current applied index and at least `from`. */
@@ -430,11 +430,11 @@ export class Replica {
     });
     const result = this.#raft.propose([closed.data]);
     if (!result.ok) {
-      this.#proposals.refused(closed);
+      this.#proposals.rejected(closed);
       return;
     }
     this.#proposals.proposed(closed, result.firstIndex, result.term);
-    if (vector !== undefined) this.#starts.named(vector);
+    if (vector !== undefined) this.#starts.markLogged(vector);
   }
 
   /** Returns a match vector for the entry being closed, once a second and whenever a member has restarted. */
@@ -457,7 +457,7 @@ export class Replica {
     if (ready.committed !== undefined) this.#applier.add(ready.committed);
     for (const { context, index } of ready.readStates) this.#reads.confirmed(context, index);
     // The read index may be applied already, in which case no later apply would serve these reads.
-    if (ready.readStates.length > 0) this.#reads.answerUpTo(this.machine.appliedIndex);
+    if (ready.readStates.length > 0) this.#reads.serveUpTo(this.machine.appliedIndex);
     for (const request of ready.readEntries) {
       this.#store.readEntries(request, (result) =>
         this.#outside.later(() => {
@@ -524,12 +524,13 @@ export class Replica {
   #applySome(): boolean {
     const last = this.#applier.run();
     if (last === undefined) return false;
-    this.#reads.answerUpTo(last);
-    for (const queue of this.machine.drainWoken()) if (this.isLeader) this.#receives.woke(queue);
+    this.#reads.serveUpTo(last);
+    for (const queue of this.machine.drainWoken())
+      if (this.isLeader) this.#receives.markWoken(queue);
     return true;
   }
 
-  #propose(command: Uint8Array, operations: number, pending: Pending | undefined): void {
+  #propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void {
     if (this.#proposals.isFull) this.#flush();
     if (this.#proposals.add(command, operations, pending)) return;
     this.#flush();

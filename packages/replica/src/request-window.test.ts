@@ -1,12 +1,12 @@
 /** Tests the choice of the deduplication window in a mixed-version cluster. */
 import { nodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { RequestWindow } from "./request-window.ts";
+import { DedupWindow } from "./request-window.ts";
 
 test("entries use the narrow window unless every member supports the wide one", () => {
   const members = [1, 2, 3].map((id) => ({ id: nodeId(id) }));
   const known = new Set([1, 2]);
-  const window = new RequestWindow({
+  const window = new DedupWindow({
     members: () => members,
     understands: (peer) => known.has(peer),
   });

@@ -10,18 +10,18 @@ import { WIDE_WINDOW } from "./wire/features.ts";
 const CHECK_INTERVAL_MS = 100;
 
 /** Provides the members and their features. */
-export interface RequestWindowOutside {
+export interface DedupWindowDeps {
   members(): readonly { readonly id: NodeId }[];
   understands(peer: NodeId, feature: string): boolean;
 }
 
 /** Tracks whether all members support the wide deduplication window. */
-export class RequestWindow {
-  readonly #outside: RequestWindowOutside;
+export class DedupWindow {
+  readonly #outside: DedupWindowDeps;
   #isNarrow = true;
   #nextCheckMs = 0;
 
-  constructor(outside: RequestWindowOutside) {
+  constructor(outside: DedupWindowDeps) {
     this.#outside = outside;
   }
 
@@ -29,12 +29,12 @@ export class RequestWindow {
   isNarrow(nowMs: number): boolean {
     if (nowMs < this.#nextCheckMs) return this.#isNarrow;
     this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
-    this.#isNarrow = !this.isCommon(WIDE_WINDOW);
+    this.#isNarrow = !this.allSupport(WIDE_WINDOW);
     return this.#isNarrow;
   }
 
   /** Returns true if all members currently report the named feature. */
-  isCommon(feature: string): boolean {
+  allSupport(feature: string): boolean {
     return this.#outside.members().every(({ id }) => this.#outside.understands(id, feature));
   }
 }

@@ -17,12 +17,12 @@ import {
 import type { ReadIndexResult, SoftState } from "@kqueuey/raft";
 import { beforeEach, describe, expect, test } from "vitest";
 import type { EngineReply, EngineRequest } from "./engine-request.ts";
-import type { Pending } from "./proposals.ts";
+import type { PendingCommand } from "./proposals.ts";
 import type { PendingRead } from "./reads.ts";
 import type { ReceiveRequest } from "./receives.ts";
-import { Requests } from "./requests.ts";
-import { receiveTerms, sendTerms } from "./terms.ts";
-import { creationOf, HandLog, sendOf } from "./testing/hand-log.ts";
+import { RequestAdmission } from "./requests.ts";
+import { receivePrecondition, sendPrecondition } from "./terms.ts";
+import { creationOf, ManualLog, sendOf } from "./testing/hand-log.ts";
 import type { Ticket } from "./ticket.ts";
 
 const QUEUE = queueId(1);
@@ -58,8 +58,8 @@ interface Submitted {
 
 /** A leader's admission control with a fake log, fake reads and fake receives. */
 class Bench {
-  readonly log = new HandLog();
-  readonly proposed: Pending[] = [];
+  readonly log = new ManualLog();
+  readonly proposed: PendingCommand[] = [];
   readonly reads = new Map<number, PendingRead>();
   readonly receives: ReceiveRequest[] = [];
   /** The number of sends that were announced to the waiting receives. */
@@ -71,11 +71,11 @@ class Bench {
   mayGiveBack = false;
   proposedBytes = 0;
   read: ReadIndexResult = { ok: true };
-  readonly requests: Requests;
+  readonly requests: RequestAdmission;
 
   constructor() {
     this.log.write(creationOf(QUEUE, "orders"));
-    this.requests = new Requests(
+    this.requests = new RequestAdmission(
       { proposedBytesMax: PROPOSED_BYTES_MAX },
       {
         raft: { readIndex: () => this.read },
@@ -88,7 +88,7 @@ class Bench {
         },
         receives: {
           submit: (_ticket, request) => this.receives.push(request),
-          expect: (_queue, _send, pending) => {
+          expectSend: (_queue, _send, pending) => {
             this.expected += 1;
             return pending;
           },
@@ -111,7 +111,7 @@ class Bench {
   }
 
   /** Submits a request and returns its ticket and the array that collects its replies. */
-  ask(request: EngineRequest, nowMs = 5): Submitted {
+  submit(request: EngineRequest, nowMs = 5): Submitted {
     const replies: EngineReply[] = [];
     const reply = (response: EngineReply): void => void replies.push(response);
     const ticket: Ticket = { reply, cancelled: false, origin: 0, receive: 0 };
@@ -120,15 +120,15 @@ class Bench {
   }
 
   /** Submits a request and returns the error code, rejection reason or kind of its synchronous reply. */
-  told(request: EngineRequest): string | undefined {
-    const [reply] = this.ask(request).replies;
+  immediateReply(request: EngineRequest): string | undefined {
+    const [reply] = this.submit(request).replies;
     if (reply?.kind === "failed") return reply.code;
     if (reply?.kind === "outcome" && reply.outcome.kind === "refused") return reply.outcome.reason;
     return reply?.kind;
   }
 
   command(command: Uint8Array): string | undefined {
-    return this.told({ kind: "command", command });
+    return this.immediateReply({ kind: "command", command });
   }
 }
 
@@ -145,7 +145,7 @@ describe("a leader that is not ready yet", () => {
 
   test("early requests are processed in order once the leader is ready, except for cancelled ones", () => {
     const [first, gone, last] = [SEND, PURGE, PURGE].map((command) =>
-      bench.ask({ kind: "command", command }),
+      bench.submit({ kind: "command", command }),
     );
     if (gone !== undefined) gone.ticket.cancelled = true;
     bench.isSettled = true;
@@ -164,7 +164,7 @@ describe("a leader that is not ready yet", () => {
     } as const;
     const fill = (): void => {
       const told = [command, describeQueue, describeQueue, describeQueue].map((request) =>
-        bench.told(request),
+        bench.immediateReply(request),
       );
       expect(told).toEqual([undefined, undefined, undefined, "THROTTLED"]);
     };
@@ -178,22 +178,22 @@ describe("a leader that is not ready yet", () => {
   });
 
   test("early requests are redirected when another node becomes leader", () => {
-    const { replies } = bench.ask(describeQueue);
+    const { replies } = bench.submit(describeQueue);
     bench.requests.loseAll(nodeId(2));
     bench.requests.loseAll(nodeId(3));
     expect(replies).toMatchObject([{ kind: "not-leader", leader: 2 }]);
     bench.role = { role: "follower", leader: nodeId(3), term: term(2) };
-    expect(bench.ask(describeQueue).replies).toMatchObject([{ kind: "not-leader", leader: 3 }]);
+    expect(bench.submit(describeQueue).replies).toMatchObject([{ kind: "not-leader", leader: 3 }]);
   });
 });
 
 describe("a command", () => {
   test("a command is proposed and its caller gets the outcome, or a redirect if it is lost", () => {
-    const { replies } = bench.ask({ kind: "command", command: PURGE });
+    const { replies } = bench.submit({ kind: "command", command: PURGE });
     expect([replies.length, bench.expected]).toEqual([0, 0]);
     bench.proposed[0]?.settled(DONE);
     expect(replies).toMatchObject([{ kind: "outcome", outcome: DONE }]);
-    const { replies: lost } = bench.ask({ kind: "command", command: SEND });
+    const { replies: lost } = bench.submit({ kind: "command", command: SEND });
     expect(bench.expected).toBe(1);
     bench.role = { role: "follower", leader: nodeId(2), term: term(2) };
     bench.proposed[1]?.lost();
@@ -243,8 +243,8 @@ describe("a command", () => {
   });
 
   test("a send on a full disk gets STORAGE_FULL only when no other send is in flight", () => {
-    bench.ask({ kind: "command", command: SEND });
-    bench.ask({ kind: "command", command: SEND });
+    bench.submit({ kind: "command", command: SEND });
+    bench.submit({ kind: "command", command: SEND });
     bench.isFull = true;
     expect([bench.command(SEND), bench.command(PURGE)]).toEqual(["THROTTLED", undefined]);
     bench.proposed[0]?.settled(DONE);
@@ -258,7 +258,7 @@ describe("a command", () => {
 
 describe("a receive", () => {
   const ask = (command: Uint8Array): string | undefined =>
-    bench.told({ kind: "receive", command, waitMs: 7 });
+    bench.immediateReply({ kind: "receive", command, waitMs: 7 });
 
   test("a valid receive is passed to the receive handler", () => {
     expect(ask(RECEIVE)).toBeUndefined();
@@ -298,9 +298,9 @@ describe("a read", () => {
   ];
 
   test.each(READS)("%o is served once leadership is confirmed", (request, answer) => {
-    const { replies } = bench.ask(request);
+    const { replies } = bench.submit(request);
     expect(replies).toHaveLength(0);
-    bench.reads.get(0)?.answer();
+    bench.reads.get(0)?.serve();
     expect(replies).toMatchObject([answer]);
   });
 
@@ -308,8 +308,8 @@ describe("a read", () => {
     const about = { search: "", names: [], sort: "name", descending: false } as const;
     const question = { kind: "figures", ...about, offset: 0, limit: 1 } as const;
     const sentAt = (nowMs: number): unknown => {
-      const { replies } = bench.ask({ kind: "look", question }, nowMs);
-      for (const read of bench.reads.values()) read.answer();
+      const { replies } = bench.submit({ kind: "look", question }, nowMs);
+      for (const read of bench.reads.values()) read.serve();
       bench.reads.clear();
       return replies;
     };
@@ -323,29 +323,29 @@ describe("a read", () => {
 
   test("a read is redirected without leadership and throttled when too many are waiting", () => {
     const request = { kind: "find", name: "orders" } as const;
-    const { replies } = bench.ask(request);
+    const { replies } = bench.submit(request);
     bench.reads.get(0)?.lost();
     expect(replies).toMatchObject([{ kind: "not-leader", leader: 1 }]);
     bench.reads.clear();
     bench.read = { ok: false, reason: "full" };
-    expect(bench.told(request)).toBe("THROTTLED");
+    expect(bench.immediateReply(request)).toBe("THROTTLED");
     bench.read = { ok: false, reason: "not-leader" };
-    expect([bench.told(request), bench.reads.size]).toEqual(["not-leader", 0]);
+    expect([bench.immediateReply(request), bench.reads.size]).toEqual(["not-leader", 0]);
   });
 });
 
 test("a request validated against stale attributes is not executed and gets the current attributes", () => {
-  const sends = sendTerms(DEFAULT_ATTRIBUTES);
-  const receives = receiveTerms(DEFAULT_ATTRIBUTES);
+  const sends = sendPrecondition(DEFAULT_ATTRIBUTES);
+  const receives = receivePrecondition(DEFAULT_ATTRIBUTES);
   const submitted: readonly EngineRequest[] = [
     { kind: "command", command: SEND, terms: sends },
     { kind: "receive", command: RECEIVE, waitMs: 0, terms: receives },
     { kind: "command", command: SEND, terms: sends + 1 },
     { kind: "receive", command: RECEIVE, waitMs: 0, terms: receives + 1 },
   ];
-  const replies = submitted.map((request) => bench.ask(request).replies);
+  const replies = submitted.map((request) => bench.submit(request).replies);
   expect([bench.proposed.length, bench.receives.length, bench.reads.size]).toEqual([1, 1, 2]);
-  for (const read of bench.reads.values()) read.answer();
+  for (const read of bench.reads.values()) read.serve();
   expect(replies.map(([reply]) => reply?.kind)).toEqual([
     undefined,
     undefined,

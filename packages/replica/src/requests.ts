@@ -9,25 +9,26 @@ import { leasesOf, requestIdBytes, SENDS, validateCommand } from "@kqueuey/queue
 import type { Raft, SoftState } from "@kqueuey/raft";
 import type { EngineReply, EngineRequest } from "./engine-request.ts";
 import { failure } from "./engine-request.ts";
-import { Looks, type LooksOutside } from "./look/looks.ts";
-import type { Pending } from "./proposals.ts";
-import type { Reads } from "./reads.ts";
-import type { Receives } from "./receives.ts";
-import { isMisjudged } from "./terms.ts";
+import { Inspector, type InspectorDeps } from "./look/looks.ts";
+import type { PendingCommand } from "./proposals.ts";
+import type { PendingReads } from "./reads.ts";
+import type { ReceiveHandler } from "./receives.ts";
+import { violatesPrecondition } from "./terms.ts";
 import type { Ticket } from "./ticket.ts";
 
 /** The collaborators of {@link RequestAdmission}. */
-export interface RequestsOutside {
+export interface RequestAdmissionDeps {
   readonly raft: Pick<Raft, "readIndex">;
-  readonly receives: Pick<Receives, "submit" | "expect" | "mayGiveBack"> & LooksOutside["receives"];
-  readonly reads: Pick<Reads, "add" | "remove">;
+  readonly receives: Pick<ReceiveHandler, "submit" | "expectSend" | "mayGiveBack"> &
+    InspectorDeps["receives"];
+  readonly reads: Pick<PendingReads, "add" | "remove">;
   role(): SoftState;
   /** Returns true once the leader has applied all earlier terms and synchronized its clock. */
   isSettled(): boolean;
   machine(): QueueMachine;
   /** Returns the bytes of accepted commands that are not yet applied. */
   proposedBytes(): number;
-  propose(command: Uint8Array, operations: number, pending: Pending | undefined): void;
+  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
   /** Returns true if this node's disk is full, or so many disks that no quorum has free space. */
   isStorageFull(): boolean;
   /** Returns true if all members support the newest feature level. */
@@ -47,20 +48,20 @@ const LEVEL_OF_FAIL = 2;
 type Read = Exclude<EngineRequest, { kind: "command" | "receive" | "look" }>;
 
 /** Validates, throttles and dispatches the requests that reach a leader. */
-export class Requests {
+export class RequestAdmission {
   readonly #proposedBytesMax: number;
-  readonly #outside: RequestsOutside;
-  readonly #inspector: Looks;
+  readonly #outside: RequestAdmissionDeps;
+  readonly #inspector: Inspector;
   /** The requests that arrived before this leader was ready. */
   #early: { readonly ticket: Ticket; readonly request: EngineRequest }[] = [];
   #earlyBytes = 0;
   /** The number of proposed sends whose outcome is not yet known. */
   #sendsInFlight = 0;
 
-  constructor(limits: { readonly proposedBytesMax: number }, outside: RequestsOutside) {
+  constructor(limits: { readonly proposedBytesMax: number }, outside: RequestAdmissionDeps) {
     this.#proposedBytesMax = limits.proposedBytesMax;
     this.#outside = outside;
-    this.#inspector = new Looks(outside);
+    this.#inspector = new Inspector(outside);
   }
 
   /** Submits a request. The ticket gets one reply, possibly synchronously. */
@@ -90,7 +91,7 @@ export class Requests {
         return;
       case "look":
         this.#submitRead(ticket, () =>
-          this.#inspector.answer(request.question, (reply) => ticket.reply(reply)),
+          this.#inspector.execute(request.question, (reply) => ticket.reply(reply)),
         );
         return;
     }
@@ -170,7 +171,7 @@ export class Requests {
       return;
     }
     if (stores) this.#sendsInFlight += 1;
-    const pending: Pending = {
+    const pending: PendingCommand = {
       settled: (outcome) => {
         if (stores) this.#sendsInFlight -= 1;
         assert(outcome.kind !== "granted", "only a receive can result in a grant");
@@ -185,7 +186,7 @@ export class Requests {
     this.#outside.propose(
       command,
       operations,
-      isAwaited ? this.#outside.receives.expect(queueId, command, pending) : pending,
+      isAwaited ? this.#outside.receives.expectSend(queueId, command, pending) : pending,
     );
   }
 
@@ -236,7 +237,8 @@ export class Requests {
     queueId: QueueId | 0,
     request: Extract<EngineRequest, { kind: "command" | "receive" }>,
   ): boolean {
-    if (queueId === 0 || !isMisjudged(this.#outside.machine(), queueId, request)) return false;
+    if (queueId === 0 || !violatesPrecondition(this.#outside.machine(), queueId, request))
+      return false;
     const read = { kind: "describe", queueId } as const;
     this.#submitRead(ticket, () => ticket.reply(this.#read(read)));
     return true;
@@ -245,7 +247,7 @@ export class Requests {
   /** Calls `serve` once leadership is confirmed and all entries committed before this call are applied. */
   #submitRead(ticket: Ticket, serve: () => void): void {
     const context = this.#outside.reads.add({
-      answer: serve,
+      serve,
       lost: () => ticket.reply({ kind: "not-leader", leader: this.#outside.role().leader }),
     });
     const result = this.#outside.raft.readIndex(context);

@@ -7,15 +7,15 @@ import { beforeEach, expect, test } from "vitest";
 import {
   CLUSTER,
   createOf,
-  DeskCluster,
-  type DeskNode,
+  EngineCluster,
+  type EngineNode,
   GROUP,
   receiveOf,
   sendOf,
   storagePortsOf,
 } from "../test/desk-cluster.ts";
-import { type Inspected, Inspection } from "./inspection.ts";
-import { Restoration } from "./restoration.ts";
+import { DirectoryVerifier, type VerifyResult } from "./inspection.ts";
+import { DirectoryRestorer } from "./restoration.ts";
 
 const QUEUE = queueId(1);
 const HOUR_MS = 3_600_000;
@@ -50,9 +50,9 @@ function readBackup(disk: MemoryDisk, sender: SnapshotSender, tick: (ms: number)
 
 /** Restores a backup into a node's directory step by step, and returns any failure. */
 class RestoreRun {
-  readonly restoration: Restoration;
+  readonly restorer: DirectoryRestorer;
   /** The number of completions of `begin` and `finish`. */
-  answers = 0;
+  completions = 0;
   readonly #disk: MemoryDisk;
   #failure: StoreFailure | "none" | undefined;
 
@@ -60,13 +60,13 @@ class RestoreRun {
     this.#disk = disk;
     const members = [1, 2, 3].map(nodeId);
     const options = { clusterId: CLUSTER, nodeId: nodeId(node), members, manifest, madeAtMs };
-    this.restoration = new Restoration(options, storagePortsOf(disk));
+    this.restorer = new DirectoryRestorer(options, storagePortsOf(disk));
   }
 
   do(step: "begin" | "finish"): StoreFailure | undefined {
     this.#failure = undefined;
-    this.restoration[step]((failure) => {
-      this.answers += 1;
+    this.restorer[step]((failure) => {
+      this.completions += 1;
       this.#failure = failure ?? "none";
     });
     const ended = this.#wait(() => this.#failure);
@@ -75,20 +75,20 @@ class RestoreRun {
 
   accept(number: number, piece: Uint8Array): boolean {
     let accepted: boolean | undefined;
-    this.restoration.accept(number, piece, (result) => {
+    this.restorer.accept(number, piece, (result) => {
       accepted = result.ok && result.value.accepted;
     });
     return this.#wait(() => accepted);
   }
 
   #wait<T>(found: () => T | undefined): T {
-    return waitFor(this.#disk, (ms) => this.restoration.tick(monotonic(ms)), found);
+    return waitFor(this.#disk, (ms) => this.restorer.tick(monotonic(ms)), found);
   }
 }
 
 /** Starts a three-node cluster that was restored from a backup taken `agoMs` ago. */
-function clusterFrom(backup: Backup, agoMs: number): DeskCluster {
-  const cluster = new DeskCluster(3);
+function clusterFrom(backup: Backup, agoMs: number): EngineCluster {
+  const cluster = new EngineCluster(3);
   const madeAtMs = wallTime(cluster.wall - agoMs);
   for (const node of cluster.nodes) {
     const restore = new RestoreRun(node.disk, node.id, backup.manifest, madeAtMs);
@@ -106,28 +106,28 @@ function clusterFrom(backup: Backup, agoMs: number): DeskCluster {
   return cluster;
 }
 
-let before = new DeskCluster(1);
-let [node] = before.nodes as [DeskNode];
+let before = new EngineCluster(1);
+let [node] = before.nodes as [EngineNode];
 /** The last fencing token granted before the backup. */
 let lastToken = 0;
 
 beforeEach(() => {
-  before = new DeskCluster(1);
-  [node] = before.nodes as [DeskNode];
+  before = new EngineCluster(1);
+  [node] = before.nodes as [EngineNode];
   before.start(node);
   before.pass(3_000);
-  before.ask(node, createOf(QUEUE, "orders"));
-  for (let i = 0; i < 3; i++) before.ask(node, sendOf(QUEUE, 1_000));
-  const granted = before.ask(node, receiveOf(QUEUE));
+  before.call(node, createOf(QUEUE, "orders"));
+  for (let i = 0; i < 3; i++) before.call(node, sendOf(QUEUE, 1_000));
+  const granted = before.call(node, receiveOf(QUEUE));
   if (granted?.kind === "granted") lastToken = granted.grant.grantFirst + 2;
-  before.ask(node, sendOf(QUEUE, 1_000));
+  before.call(node, sendOf(QUEUE, 1_000));
 });
 
-function expectAllOf(cluster: DeskCluster): void {
+function expectAllOf(cluster: EngineCluster): void {
   for (const { log } of cluster.nodes) {
     expect(log.filter((line) => /cluster.founded|probation|^fatal/.test(line))).toEqual([]);
   }
-  const granted = cluster.ask(cluster.nodes[1] as DeskNode, receiveOf(QUEUE));
+  const granted = cluster.call(cluster.nodes[1] as EngineNode, receiveOf(QUEUE));
   if (granted?.kind !== "granted") throw new Error("expected a grant");
   expect(granted.grant.count).toBe(4);
   expect(granted.records.map(({ length }) => length > 1_000)).toEqual([true, true, true, true]);
@@ -136,9 +136,9 @@ function expectAllOf(cluster: DeskCluster): void {
 }
 
 /** Takes a snapshot of a running node. */
-function senderOf({ engine }: DeskNode): SnapshotSender {
+function senderOf({ engine }: EngineNode): SnapshotSender {
   let sender: SnapshotSender | undefined;
-  engine.inTurn(() =>
+  engine.schedule(() =>
     engine.replica(GROUP)?.snapshot((made) => {
       if (made.ok) sender = made.value;
     }),
@@ -160,10 +160,10 @@ test("a restored cluster has the backup's messages, and its time includes the ag
 });
 
 test("a cluster restored from a salvaged directory has the entries after its last checkpoint", () => {
-  before.end(node);
+  before.kill(node);
   node.disk.crash();
-  let found: Inspected | undefined;
-  const verifier = new Inspection(
+  let found: VerifyResult | undefined;
+  const verifier = new DirectoryVerifier(
     storagePortsOf(node.disk),
     () => undefined,
     (read) => {
@@ -185,7 +185,7 @@ test("a cluster restored from a salvaged directory has the entries after its las
     at = ms;
   });
   let sender: SnapshotSender | undefined;
-  salvage.copy((made) => {
+  salvage.createSnapshot((made) => {
     if (made.ok) sender = made.value;
   });
   const tick = (ms: number): void => salvage.tick(monotonic(ms));
@@ -224,7 +224,7 @@ test("a restore reports one failure, whichever disk request of its last step fai
       request !== "close" && ++requests > taken ? { code: "io", message: "broken" } : undefined;
     const failure = restore.do("finish");
     disk.run();
-    expect(restore.answers).toBe(2);
+    expect(restore.completions).toBe(2);
     return [failure, requests > taken];
   };
   let taken = 0;
@@ -270,7 +270,7 @@ test.each([
   ["the same node's data", 1],
   ["another node's data", 2],
 ])("a restore leaves a directory that contains %s unchanged", (_, id) => {
-  before.end(node);
+  before.kill(node);
   node.disk.crash();
   const openFiles = openFilesOf(node.disk);
   const restore = new RestoreRun(node.disk, id, new Uint8Array(0), before.wall);

@@ -19,13 +19,13 @@ import type {
 } from "@kqueuey/storage";
 import { openNodeStorage } from "@kqueuey/storage";
 import { BODY_FRAMING } from "./body-framing.ts";
-import { foundingMembers } from "./bootstrap.ts";
+import { initialMembership } from "./bootstrap.ts";
 import { writeAnchor } from "./clock-anchor.ts";
 import { loadMachine } from "./opening.ts";
 import { encodeGroupMeta } from "./wire/group-meta.ts";
 
 /** The identity of the restored node, and the backup to restore. */
-export interface RestorationOptions {
+export interface DirectoryRestorerOptions {
   /** The 16-byte cluster id. */
   readonly clusterId: Uint8Array;
   readonly nodeId: NodeId;
@@ -47,14 +47,14 @@ const ANCHOR_WRITE_FAILED: StoreFailure = {
 };
 
 /** Restores one data directory. Call `begin`, then `accept` for each chunk, then `finish`. */
-export class Restoration {
-  readonly #options: RestorationOptions;
+export class DirectoryRestorer {
+  readonly #options: DirectoryRestorerOptions;
   readonly #ports: StoragePorts;
   #storage: NodeStorage | undefined;
   #installer: SnapshotInstaller | undefined;
   #failed: Done | undefined;
 
-  constructor(options: RestorationOptions, ports: StoragePorts) {
+  constructor(options: DirectoryRestorerOptions, ports: StoragePorts) {
     this.#options = options;
     this.#ports = ports;
   }
@@ -134,7 +134,7 @@ export class Restoration {
     const { members, nodeId, madeAtMs } = this.#options;
     machine.endLeases();
     machine.raiseTokens();
-    const membership = foundingMembers(members);
+    const membership = initialMembership(members);
     const own = must(
       membership.members.find(({ id }) => id === nodeId),
       "the restored node must be a member",

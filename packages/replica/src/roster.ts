@@ -15,12 +15,12 @@ export type Admission = "welcome" | "unknown-node" | "removed-node";
 export const REMOVED = "removed/";
 
 /** The collaborators of {@link AddressBook}. */
-export interface RosterOutside {
+export interface AddressBookDeps {
   /** Returns group 0's latest membership in this node's log, or undefined while the replica is opening. */
   membership(): MembershipAt | undefined;
   /** Returns true if the named cluster setting exists. */
   isSet(name: string): boolean;
-  isReached(peer: NodeId): boolean;
+  isReachable(peer: NodeId): boolean;
   /** Persists the members for the next start. */
   keep(members: readonly MemberAddress[], index: number): void;
   /** Reports a change of the members or their addresses. */
@@ -28,16 +28,16 @@ export interface RosterOutside {
 }
 
 /** The members that this node knows of, and their addresses. */
-export class Roster {
+export class AddressBook {
   readonly #self: NodeId;
-  readonly #outside: RosterOutside;
+  readonly #outside: AddressBookDeps;
   #members: ReadonlyMap<NodeId, string>;
   #others: readonly NodeId[] = [];
   /** The reported addresses of nodes that are not known to be members yet. */
   readonly #hints = new Map<NodeId, string>();
   #seen: MembershipAt | undefined;
 
-  constructor(self: NodeId, members: readonly MemberAddress[], outside: RosterOutside) {
+  constructor(self: NodeId, members: readonly MemberAddress[], outside: AddressBookDeps) {
     this.#self = self;
     this.#outside = outside;
     this.#members = mapOf(members);
@@ -55,12 +55,12 @@ export class Roster {
   }
 
   /** Adopts the members stored in the data directory, which take precedence over the configuration. */
-  recall(known: Pick<KnownMembers, "members"> | undefined): void {
+  restore(known: Pick<KnownMembers, "members"> | undefined): void {
     if (known !== undefined) this.#update(mapOf(known.members));
   }
 
   /** Adds the members of the log's latest membership. */
-  look(): void {
+  addLogMembers(): void {
     const at = this.#outside.membership();
     if (at === undefined || at === this.#seen) return;
     this.#seen = at;
@@ -70,8 +70,8 @@ export class Roster {
   }
 
   /** Drops the nodes outside the latest membership. Call it only when this node is up to date and that is committed. */
-  settle(): void {
-    this.look();
+  pruneRemoved(): void {
+    this.addLogMembers();
     const at = this.#outside.membership();
     if (at === undefined || at.index === 0) return;
     const ids = idsOf(at);
@@ -80,12 +80,12 @@ export class Roster {
   }
 
   /** Records the addresses that `from` reported. */
-  hear(from: NodeId, reported: readonly MemberAddress[]): void {
+  recordAddresses(from: NodeId, reported: readonly MemberAddress[]): void {
     const next = new Map(this.#members);
     for (const { id, address } of reported) {
       if (id === this.#self || address === "") continue;
       this.#hints.set(id, address);
-      const isTaken = id === from || (next.has(id) && !this.#outside.isReached(id));
+      const isTaken = id === from || (next.has(id) && !this.#outside.isReachable(id));
       if (isTaken) next.set(id, address);
     }
     this.#update(next);
@@ -97,7 +97,7 @@ export class Roster {
   }
 
   /** Decides whether to accept a connection from a node with this incarnation. */
-  judge(from: NodeId, peerIncarnation: Incarnation): Admission {
+  checkPeer(from: NodeId, peerIncarnation: Incarnation): Admission {
     const isMember = this.#outside.membership()?.membership.members.some(({ id }) => id === from);
     if (isMember !== true && this.#outside.isSet(`${REMOVED}${from}`)) return "removed-node";
     if (this.#members.has(from)) return "welcome";

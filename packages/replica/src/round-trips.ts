@@ -16,19 +16,19 @@ interface Link {
   /** The sequence number and the send time of the heartbeat that is being timed. */
   timed: { readonly number: number; readonly sinceMs: MonotonicMs } | undefined;
   /** The minimum in the window that started at `windowMs`, and in the previous window. */
-  quickestMs: number | undefined;
-  beforeMs: number | undefined;
+  minMs: number | undefined;
+  previousMinMs: number | undefined;
   windowMs: MonotonicMs;
 }
 
 /** The round-trip time measurements of all peers. */
-export class RoundTrips {
+export class RoundTripTimes {
   readonly #links = new Map<NodeId, Link>();
 
   sent(to: NodeId, nowMs: MonotonicMs): void {
     let link = this.#links.get(to);
     if (link === undefined || (link.timed !== undefined && nowMs - link.timed.sinceMs > LOST_MS)) {
-      const minimums = { quickestMs: link?.quickestMs, beforeMs: link?.beforeMs };
+      const minimums = { quickestMs: link?.minMs, beforeMs: link?.previousMinMs };
       link = { sent: 0, answered: 0, timed: undefined, windowMs: nowMs, ...minimums };
       this.#links.set(to, link);
     }
@@ -36,7 +36,7 @@ export class RoundTrips {
     link.timed ??= { number: link.sent, sinceMs: nowMs };
   }
 
-  answered(from: NodeId, nowMs: MonotonicMs): void {
+  responded(from: NodeId, nowMs: MonotonicMs): void {
     const link = this.#links.get(from);
     if (link === undefined) return;
     link.answered += 1;
@@ -44,11 +44,11 @@ export class RoundTrips {
     if (timed === undefined || link.answered < timed.number) return;
     link.timed = undefined;
     if (nowMs - link.windowMs > WINDOW_MS) {
-      link.beforeMs = link.quickestMs;
-      link.quickestMs = undefined;
+      link.previousMinMs = link.minMs;
+      link.minMs = undefined;
       link.windowMs = nowMs;
     }
-    link.quickestMs = Math.min(link.quickestMs ?? Number.POSITIVE_INFINITY, nowMs - timed.sinceMs);
+    link.minMs = Math.min(link.minMs ?? Number.POSITIVE_INFINITY, nowMs - timed.sinceMs);
   }
 
   /** Drops a disconnected peer's measurements. Its heartbeats in flight are lost, and it may return on another host. */
@@ -57,9 +57,9 @@ export class RoundTrips {
   }
 
   /** Returns the minimum recent round-trip time, or undefined until a heartbeat has had a response. */
-  quickestMs(peer: NodeId): number | undefined {
+  minMs(peer: NodeId): number | undefined {
     const link = this.#links.get(peer);
-    const known = [link?.quickestMs, link?.beforeMs].flatMap((ms) => ms ?? []);
+    const known = [link?.minMs, link?.previousMinMs].flatMap((ms) => ms ?? []);
     return known.length === 0 ? undefined : Math.min(...known);
   }
 }

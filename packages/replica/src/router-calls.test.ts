@@ -3,15 +3,15 @@ import { ByteReader, groupId, monotonic, type NodeId, nodeId, Prng, term } from 
 import { queueId } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
 import {
-  type AskedRequest,
   type EngineReply,
   type EngineRequest,
   failure,
   type ServedCall,
+  type TracedRequest,
 } from "./engine-request.ts";
 import { type RoutedReplica, Router } from "./router.ts";
 import type { Ticket } from "./ticket.ts";
-import { CALL_IDS, LOOKS } from "./wire/features.ts";
+import { CALL_IDS, INSPECT_QUERIES } from "./wire/features.ts";
 import { decodeFrame, type Frame } from "./wire/frame.ts";
 import { decodeReply, encodeReply } from "./wire/reply.ts";
 import { decodeRequest, encodeRequest } from "./wire/request.ts";
@@ -34,12 +34,12 @@ const NOT_FOUND: EngineReply = { kind: "found", entry: undefined };
 class Bench {
   readonly router: Router;
   readonly sent: { to: NodeId; frame: Frame | undefined; urgency: string }[] = [];
-  readonly carriedOut: { ticket: Ticket; request: EngineRequest }[] = [];
-  readonly told: EngineReply[] = [];
+  readonly executed: { ticket: Ticket; request: EngineRequest }[] = [];
+  readonly replies: EngineReply[] = [];
   readonly served: ServedCall[] = [];
-  readonly understood = new Set<string>([LOOKS, CALL_IDS]);
+  readonly understood = new Set<string>([INSPECT_QUERIES, CALL_IDS]);
   /** Whether the peer has reported its features on the current connection. */
-  hasSaid = true;
+  hasReportedFeatures = true;
   leader: NodeId | 0 = two;
   isOpen = true;
 
@@ -50,7 +50,8 @@ class Bench {
         id: me,
         random: new Prng(1),
         replica: () => (this.isOpen ? this.#replica() : undefined),
-        understands: (_peer, feature) => (this.hasSaid ? this.understood.has(feature) : undefined),
+        understands: (_peer, feature) =>
+          this.hasReportedFeatures ? this.understood.has(feature) : undefined,
         send: (to, parts, urgency) => {
           const frame = decodeFrame(new Uint8Array(Buffer.concat(parts)));
           this.sent.push({ to, frame, urgency });
@@ -67,7 +68,7 @@ class Bench {
     return {
       isLeader,
       role: { role: isLeader ? "leader" : "follower", leader: this.leader, term: term(1) },
-      submit: (ticket, request) => this.carriedOut.push({ ticket, request }),
+      submit: (ticket, request) => this.executed.push({ ticket, request }),
       cancel: (ticket) => {
         ticket.cancelled = true;
       },
@@ -75,8 +76,8 @@ class Bench {
     };
   }
 
-  call(request: AskedRequest = FIND): number {
-    return this.router.call(GROUP, request, (reply) => this.told.push(reply));
+  call(request: TracedRequest = FIND): number {
+    return this.router.call(GROUP, request, (reply) => this.replies.push(reply));
   }
 
   /** Returns a summary of each frame sent since the last call. */
@@ -84,7 +85,7 @@ class Bench {
     return this.sent.splice(0).map(({ to, frame }) => `${frame?.kind} to ${to}`);
   }
 
-  answer(serial: number, reply: EngineReply, from = two): void {
+  respond(serial: number, reply: EngineReply, from = two): void {
     this.router.onReply(from, serial, encodeReply(reply));
   }
 
@@ -127,21 +128,21 @@ describe("a call", () => {
   test("a call on the leader is executed and cancelled locally", () => {
     bench.leader = me;
     const handle = bench.call();
-    const [here] = bench.carriedOut;
+    const [here] = bench.executed;
     const ticket = { cancelled: false, origin: 0, receive: 0 };
     expect(here).toMatchObject({ request: FIND, ticket });
     bench.router.cancel(handle);
     expect([here?.ticket.cancelled, bench.router.calls]).toEqual([true, 0]);
     here?.ticket.reply(NOT_FOUND);
     bench.router.cancel(handle);
-    expect([bench.told, bench.take()]).toEqual([[], []]);
+    expect([bench.replies, bench.take()]).toEqual([[], []]);
   });
 
   test("a call is throttled while too many others are in flight", () => {
     for (let i = 0; i < 3; i++) bench.call();
-    expect([bench.told, bench.router.calls]).toEqual([[], 3]);
+    expect([bench.replies, bench.router.calls]).toEqual([[], 3]);
     bench.call();
-    expect(bench.told).toMatchObject([{ kind: "failed", code: "THROTTLED" }]);
+    expect(bench.replies).toMatchObject([{ kind: "failed", code: "THROTTLED" }]);
     expect(bench.take()).toHaveLength(3);
   });
 
@@ -151,38 +152,38 @@ describe("a call", () => {
   ])("a $kind call that times out fails and is cancelled at the leader", (request, ms) => {
     const handle = bench.call(request);
     bench.run(ms - 50);
-    expect([bench.told, bench.take()]).toEqual([[], ["request to 2"]]);
+    expect([bench.replies, bench.take()]).toEqual([[], ["request to 2"]]);
     bench.run(ms);
-    expect(bench.told).toMatchObject([{ kind: "failed", code: "UNAVAILABLE" }]);
-    expect(bench.told[0]).toMatchObject({ message: expect.stringContaining("within 5 s:") });
+    expect(bench.replies).toMatchObject([{ kind: "failed", code: "UNAVAILABLE" }]);
+    expect(bench.replies[0]).toMatchObject({ message: expect.stringContaining("within 5 s:") });
     expect(bench.take()).toEqual(["cancel to 2"]);
-    bench.answer(handle, NOT_FOUND);
-    expect(bench.told).toHaveLength(1);
+    bench.respond(handle, NOT_FOUND);
+    expect(bench.replies).toHaveLength(1);
   });
 
   test("timeouts are checked only every 50 ms", () => {
     bench.call();
     bench.run(4_990);
     bench.run(5_039);
-    expect(bench.told).toEqual([]);
+    expect(bench.replies).toEqual([]);
     bench.run(5_040);
-    expect(bench.told).toHaveLength(1);
+    expect(bench.replies).toHaveLength(1);
   });
 
   test("a call accepts a response from its target, and a late success while it waits to retry", () => {
     const handle = bench.call();
-    bench.answer(handle, NOT_FOUND, three);
-    expect(bench.told).toEqual([]);
+    bench.respond(handle, NOT_FOUND, three);
+    expect(bench.replies).toEqual([]);
     bench.router.peerDown(three);
     bench.run(100);
     expect(bench.take()).toEqual(["request to 2"]);
     bench.router.peerDown(two);
-    bench.answer(handle, failure("THROTTLED", "later"));
-    bench.answer(handle, { kind: "not-leader", leader: 0 });
+    bench.respond(handle, failure("THROTTLED", "later"));
+    bench.respond(handle, { kind: "not-leader", leader: 0 });
     bench.router.onReply(two, handle, new Uint8Array(1));
-    expect(bench.told).toEqual([]);
-    bench.answer(handle, NOT_FOUND);
-    expect(bench.told).toEqual([NOT_FOUND]);
+    expect(bench.replies).toEqual([]);
+    bench.respond(handle, NOT_FOUND);
+    expect(bench.replies).toEqual([NOT_FOUND]);
     bench.run(200);
     expect(bench.take()).toEqual([]);
   });
@@ -193,13 +194,13 @@ describe("a call", () => {
     bench.run(50);
     bench.leader = two;
     bench.run(100);
-    bench.answer(handle, failure("STORAGE_FULL", "the disk is full"));
-    expect(bench.told).toMatchObject([{ code: "STORAGE_FULL" }]);
+    bench.respond(handle, failure("STORAGE_FULL", "the disk is full"));
+    expect(bench.replies).toMatchObject([{ code: "STORAGE_FULL" }]);
   });
 
   test("a call fails if its response is malformed", () => {
     bench.router.onReply(two, bench.call(), new Uint8Array(1));
-    expect(bench.told).toMatchObject([
+    expect(bench.replies).toMatchObject([
       { kind: "failed", code: "UNAVAILABLE", message: "node 2 sent a malformed response" },
     ]);
   });
@@ -209,7 +210,7 @@ describe("a call", () => {
     bench.leader = 0;
     bench.call();
     bench.router.endCalls();
-    expect(bench.told.map((reply) => reply.kind === "failed" && reply.code)).toEqual([
+    expect(bench.replies.map((reply) => reply.kind === "failed" && reply.code)).toEqual([
       "UNAVAILABLE",
       "UNAVAILABLE",
     ]);
@@ -238,12 +239,12 @@ describe("a call", () => {
     bench.understood.clear();
     bench.call(INSPECT);
     bench.run(970);
-    expect([bench.told, bench.take()]).toEqual([[], []]);
+    expect([bench.replies, bench.take()]).toEqual([[], []]);
     bench.run(1_000);
-    expect(bench.told).toMatchObject([{ kind: "failed", code: "UNSUPPORTED" }]);
+    expect(bench.replies).toMatchObject([{ kind: "failed", code: "UNSUPPORTED" }]);
     expect(bench.router.calls).toBe(0);
     bench.call(INSPECT);
-    bench.understood.add(LOOKS);
+    bench.understood.add(INSPECT_QUERIES);
     bench.run(1_200);
     expect(bench.take()).toEqual(["request to 2"]);
   });
@@ -252,11 +253,11 @@ describe("a call", () => {
 test("an inspection is retried rather than failed while a reconnected leader has not reported its features", () => {
   bench.call(INSPECT);
   bench.run(2_000);
-  bench.hasSaid = false;
+  bench.hasReportedFeatures = false;
   bench.router.peerDown(two);
   bench.run(2_100);
-  expect([bench.told, bench.take()]).toEqual([[], ["request to 2"]]);
-  bench.hasSaid = true;
+  expect([bench.replies, bench.take()]).toEqual([[], ["request to 2"]]);
+  bench.hasReportedFeatures = true;
   bench.run(2_200);
   expect(bench.take()).toEqual(["request to 2"]);
 });
@@ -296,7 +297,7 @@ describe("a long poll", () => {
     bench.call(RECEIVE);
     bench.router.endPolls();
     bench.run(100);
-    expect([bench.carriedOut.length, bench.carriedOut[0]?.ticket.cancelled]).toEqual([1, false]);
+    expect([bench.executed.length, bench.executed[0]?.ticket.cancelled]).toEqual([1, false]);
   });
 });
 
@@ -317,32 +318,32 @@ describe("a forwarded request", () => {
     bench.run(100);
     forward(7, FIND, "c1");
     forward(8);
-    expect(bench.carriedOut[0]?.ticket).toMatchObject({
+    expect(bench.executed[0]?.ticket).toMatchObject({
       cancelled: false,
       origin: two,
       receive: 0,
     });
     bench.run(130);
-    bench.carriedOut[0]?.ticket.reply(NOT_FOUND);
-    bench.carriedOut[1]?.ticket.reply(failure("THROTTLED", "later"));
+    bench.executed[0]?.ticket.reply(NOT_FOUND);
+    bench.executed[1]?.ticket.reply(failure("THROTTLED", "later"));
     expect(responses()).toEqual(["7 to 2: found", "8 to 2: THROTTLED"]);
     const call = { callId: "c1", from: two, asked: "find", tookMs: 30 };
     expect(bench.served).toEqual([{ ...call, answer: "found" }]);
     forward(9, FIND, "c1");
-    bench.carriedOut[2]?.ticket.reply(failure("THROTTLED", "later"));
+    bench.executed[2]?.ticket.reply(failure("THROTTLED", "later"));
     expect(bench.served[1]).toEqual({ ...call, tookMs: 0, answer: "THROTTLED" });
   });
 
   test("a duplicate of a rejected request is rejected again without being executed", () => {
     for (let serial = 0; serial < 1_001; serial++) {
       forward(serial);
-      bench.carriedOut.at(-1)?.ticket.reply(failure("THROTTLED", "later"));
+      bench.executed.at(-1)?.ticket.reply(failure("THROTTLED", "later"));
     }
-    bench.carriedOut.length = 0;
+    bench.executed.length = 0;
     responses();
     for (const serial of [1, 1_000, 0]) forward(serial);
     expect(responses()).toEqual(["1 to 2: THROTTLED", "1000 to 2: THROTTLED"]);
-    expect(bench.carriedOut, "only a thousand rejections are remembered").toHaveLength(1);
+    expect(bench.executed, "only a thousand rejections are remembered").toHaveLength(1);
   });
 
   test("a forwarded request is rejected if it is malformed, the replica is not open, or too many are in flight", () => {
@@ -361,12 +362,12 @@ describe("a forwarded request", () => {
       "2 to 2: not-leader",
       "6 to 2: not-leader",
     ]);
-    expect(bench.carriedOut).toHaveLength(3);
+    expect(bench.executed).toHaveLength(3);
   });
 
   test("a forwarded request is cancelled by its sender or when the sender disconnects", () => {
     for (const serial of [1, 2]) forward(serial);
-    const cancelled = (): boolean[] => bench.carriedOut.map(({ ticket }) => ticket.cancelled);
+    const cancelled = (): boolean[] => bench.executed.map(({ ticket }) => ticket.cancelled);
     bench.router.onCancel(three, 1);
     bench.router.peerDown(three);
     expect(cancelled()).toEqual([false, false]);

@@ -13,7 +13,7 @@ import type { GrantedOutcome } from "@kqueuey/queue";
 import { queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { type EngineReply, type EngineRequest, failure, type Granted } from "./engine-request.ts";
-import { giveBackCommand } from "./give-back.ts";
+import { undoGrantCommand } from "./give-back.ts";
 import { type RoutedReplica, Router } from "./router.ts";
 import type { Ticket } from "./ticket.ts";
 import { decodeFrame, type Frame } from "./wire/frame.ts";
@@ -71,7 +71,7 @@ class Bench {
   /** The number of grants whose bodies were released. */
   released = 0;
   /** The frames that the connection to the peer accepts. */
-  takes: "everything" | "prompt frames" | "nothing" = "everything";
+  accepts: "everything" | "prompt frames" | "nothing" = "everything";
 
   constructor(id: NodeId, seed: number) {
     const isLeader = id === LEADER;
@@ -92,8 +92,8 @@ class Bench {
         replica: () => replica,
         understands: () => true,
         send: (_to, parts, urgency) => {
-          if (this.takes === "nothing") return false;
-          if (this.takes === "prompt frames" && urgency === "patient") return false;
+          if (this.accepts === "nothing") return false;
+          if (this.accepts === "prompt frames" && urgency === "patient") return false;
           const frame = decodeFrame(joined(parts));
           if (frame !== undefined) this.sent.push(frame);
           return true;
@@ -189,11 +189,11 @@ describe("forwarded requests", () => {
     const replies: EngineReply[] = [];
     follower.router.call(GROUP, RECEIVE, (reply) => replies.push(reply));
     forward(follower.sent[0], leader);
-    leader.takes = "prompt frames";
+    leader.accepts = "prompt frames";
     leader.tickets[0]?.reply(grantOf(100_000));
     leader.router.run(monotonic(10));
     expect([leader.sent.length, leader.released]).toEqual([0, 0]);
-    leader.takes = "everything";
+    leader.accepts = "everything";
     leader.router.run(monotonic(20));
     forward(leader.sent[0], follower);
     expect(replies).toMatchObject([{ kind: "granted" }]);
@@ -207,11 +207,11 @@ describe("forwarded requests", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
     const handle = follower.router.call(GROUP, RECEIVE, () => undefined);
     forward(follower.sent[0], leader);
-    leader.takes = "prompt frames";
+    leader.accepts = "prompt frames";
     const granted = grantOf(100_000);
     leader.tickets[0]?.reply(granted);
     happen(leader, handle);
-    leader.takes = "everything";
+    leader.accepts = "everything";
     leader.router.run(monotonic(20));
     expect(leader.sent).toEqual([]);
     expect([leader.undone, leader.released]).toEqual([[granted.grant], 1]);
@@ -220,7 +220,7 @@ describe("forwarded requests", () => {
   test("a large response is replaced by THROTTLED when the backlog is full", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
     const replies: EngineReply[] = [];
-    leader.takes = "prompt frames";
+    leader.accepts = "prompt frames";
     for (let i = 0; i < 9; i++) {
       follower.router.call(GROUP, RECEIVE, (reply) => replies.push(reply));
       forward(follower.sent[i], leader);
@@ -236,11 +236,11 @@ describe("forwarded requests", () => {
     const replies: EngineReply[] = [];
     follower.router.call(GROUP, FIND, (reply) => replies.push(reply));
     forward(follower.sent[0], leader);
-    leader.takes = "nothing";
+    leader.accepts = "nothing";
     leader.tickets[0]?.reply(NOT_FOUND);
     // This connection closes before it can be used.
     leader.router.peerUp(FOLLOWER);
-    leader.takes = "everything";
+    leader.accepts = "everything";
     leader.router.peerUp(FOLLOWER);
     retry(follower, leader);
     expect(replies).toEqual([NOT_FOUND]);
@@ -283,10 +283,10 @@ describe("forwarded requests", () => {
     follower.router.call(GROUP, FIND, (reply) => replies.push(reply));
     forward(follower.sent[0], leader);
     leader.router.peerDown(FOLLOWER);
-    leader.takes = "nothing";
+    leader.accepts = "nothing";
     leader.router.peerUp(FOLLOWER);
     leader.router.peerDown(FOLLOWER);
-    leader.takes = "everything";
+    leader.accepts = "everything";
     leader.router.peerUp(FOLLOWER);
     retry(follower, leader);
     expect(replies).toEqual([NOT_FOUND]);
@@ -297,7 +297,7 @@ describe("forwarded requests", () => {
     follower.router.peerDown(LEADER);
     follower.router.call(GROUP, RECEIVE, () => undefined);
     forward(follower.sent[0], leader);
-    leader.takes = "prompt frames";
+    leader.accepts = "prompt frames";
     leader.tickets[0]?.reply(grantOf(100_000));
     leader.router.peerDown(FOLLOWER);
     leader.router.peerUp(FOLLOWER);
@@ -318,7 +318,7 @@ describe("forwarded requests", () => {
     forward(leader.sent[0], follower);
     const last = follower.sent.at(-1);
     if (last?.kind !== "request") throw new Error("expected a request");
-    const command = giveBackCommand(granted.grant);
+    const command = undoGrantCommand(granted.grant);
     expect(decodeRequest(last.request)).toEqual({ kind: "command", command });
   });
 
@@ -347,7 +347,7 @@ describe("forwarded requests", () => {
       forward(leader.sent[0], follower);
       const last = follower.sent.at(-1);
       if (last?.kind !== "request") throw new Error("expected a request");
-      const command = giveBackCommand(granted.grant);
+      const command = undoGrantCommand(granted.grant);
       expect(decodeRequest(last.request, undefined)).toEqual({ kind: "command", command });
     },
   );
@@ -377,9 +377,9 @@ describe("forwarded requests", () => {
     for (let i = 0; i < 2; i++) {
       follower.router.call(GROUP, FIND, () => undefined);
       forward(follower.sent[i], leader);
-      leader.takes = "nothing";
+      leader.accepts = "nothing";
       leader.tickets[i]?.reply(NOT_FOUND);
-      leader.takes = "everything";
+      leader.accepts = "everything";
       leader.router.peerUp(nodeId(3));
       leader.router.peerDown(nodeId(3));
       expect(leader.sent).toHaveLength(i);

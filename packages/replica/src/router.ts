@@ -4,14 +4,14 @@
  */
 import type { GroupId, MonotonicMs, NodeId, Random } from "@kqueuey/base";
 import { ByteReader, between, monotonic, RecentMap, TransientMap } from "@kqueuey/base";
-import type { AskedRequest, EngineReply, ServedCall } from "./engine-request.ts";
+import type { EngineReply, ServedCall, TracedRequest } from "./engine-request.ts";
 import { failure } from "./engine-request.ts";
-import { giveBackCommand, isGiveBack } from "./give-back.ts";
-import { LateAnswers } from "./late-answers.ts";
+import { isUndoGrant, undoGrantCommand } from "./give-back.ts";
+import { ResponseBacklog } from "./late-answers.ts";
 import type { Urgency } from "./ports.ts";
 import type { Replica } from "./replica.ts";
 import type { Ticket } from "./ticket.ts";
-import { CALL_IDS, LOOKS } from "./wire/features.ts";
+import { CALL_IDS, INSPECT_QUERIES } from "./wire/features.ts";
 import { controlFrame, type Frame } from "./wire/frame.ts";
 import { decodeReply, encodeReply } from "./wire/reply.ts";
 import { decodeRequest, encodeRequest } from "./wire/request.ts";
@@ -35,7 +35,7 @@ const SERIALS_PER_PROCESS = 2 ** 20;
 export type RoutedReplica = Pick<Replica, "isLeader" | "role" | "submit" | "cancel" | "undo">;
 
 /** The collaborators of {@link Router}. */
-export interface RouterOutside {
+export interface RouterDeps {
   readonly id: NodeId;
   readonly random: Random;
   replica(group: GroupId): RoutedReplica | undefined;
@@ -54,14 +54,14 @@ export type RequestHandle = number;
 interface Call {
   readonly serial: number;
   readonly group: GroupId;
-  readonly request: AskedRequest;
+  readonly request: TracedRequest;
   /** When a receive stops waiting for messages. The call itself may take longer. */
   waitUntilMs: number;
   deadlineMs: number;
   readonly done: (reply: EngineReply) => void;
-  at: CallState;
+  state: CallState;
   /** True if an earlier attempt ended without a definite outcome, so it may have been executed. */
-  mayHaveHappened: boolean;
+  mayHaveExecuted: boolean;
 }
 
 /** An abandoned receive, and the time until which a late response to it is still handled. */
@@ -74,7 +74,7 @@ interface AbandonedReceive {
 /** A request that a peer forwarded to this node. `key` combines the peer's id and its serial. */
 interface Forwarded {
   readonly key: string;
-  readonly asker: Requester;
+  readonly requester: Requester;
   readonly group: GroupId;
   readonly ticket: Ticket;
 }
@@ -92,7 +92,7 @@ type CallState =
 
 /** Routes this node's calls and serves the requests that peers forward to it. */
 export class Router {
-  readonly #outside: RouterOutside;
+  readonly #outside: RouterDeps;
   readonly #timeoutMs: number;
   readonly #callsMax: number;
   readonly #calls = new TransientMap<number, Call>();
@@ -104,7 +104,7 @@ export class Router {
   readonly #forwarded = new TransientMap<string, Forwarded>();
   /** The recent rejections of forwarded requests, by the same key. */
   readonly #rejections = new RecentMap<string, EngineReply>(REJECTIONS_MAX);
-  readonly #backlog = new LateAnswers();
+  readonly #backlog = new ResponseBacklog();
   /** The requests whose response could not be sent, by the same key. The peer is told to retry when it reconnects. */
   readonly #unsentReplies = new Map<string, Requester>();
   /** The receives that were abandoned after being forwarded. A grant that still arrives for one is undone. */
@@ -117,7 +117,7 @@ export class Router {
   /** A call fails with UNAVAILABLE after `timeoutMs`, in addition to any wait time of a receive. */
   constructor(
     limits: { readonly timeoutMs: number; readonly callsMax: number },
-    outside: RouterOutside,
+    outside: RouterDeps,
   ) {
     this.#timeoutMs = limits.timeoutMs;
     this.#callsMax = limits.callsMax;
@@ -132,11 +132,11 @@ export class Router {
   }
 
   /** Starts a call. Unless it is cancelled, `done` is called once, possibly synchronously. */
-  call(group: GroupId, request: AskedRequest, done: (reply: EngineReply) => void): RequestHandle {
+  call(group: GroupId, request: TracedRequest, done: (reply: EngineReply) => void): RequestHandle {
     this.#serial += 1;
     const serial = this.#serial;
     const isFull = this.#calls.size >= this.#callsMax;
-    if (isFull && !(request.kind === "command" && isGiveBack(request.command))) {
+    if (isFull && !(request.kind === "command" && isUndoGrant(request.command))) {
       done(failure("THROTTLED", "this node has too many calls in flight: retry shortly"));
       return serial;
     }
@@ -148,8 +148,8 @@ export class Router {
       waitUntilMs: this.#nowMs + waitMs,
       deadlineMs: this.#nowMs + waitMs + this.#timeoutMs,
       done,
-      at: { kind: "waiting", untilMs: 0 },
-      mayHaveHappened: false,
+      state: { kind: "waiting", untilMs: 0 },
+      mayHaveExecuted: false,
     };
     this.#calls.set(serial, call);
     this.#newCalls.push(call);
@@ -182,7 +182,7 @@ export class Router {
     this.#nowMs = nowMs;
     this.#backlog.run(({ peer, frame }) => this.#outside.send(peer, frame, "patient"));
     for (const call of this.#waiting) {
-      if (call.at.kind === "waiting" && call.at.untilMs <= nowMs) this.#attempt(call);
+      if (call.state.kind === "waiting" && call.state.untilMs <= nowMs) this.#attempt(call);
     }
     if (nowMs < this.#nextExpiryMs) return;
     this.#nextExpiryMs = nowMs + 50;
@@ -239,7 +239,7 @@ export class Router {
         receive: 0,
       };
       const { group } = frame;
-      this.#forwarded.set(key, { key, asker: requester, group, ticket });
+      this.#forwarded.set(key, { key, requester, group, ticket });
       replica.submit(ticket, request);
     }
   }
@@ -251,18 +251,18 @@ export class Router {
       this.#onLateReply(serial, reply);
       return;
     }
-    if (call.at.kind === "waiting" && isResult(reply)) {
+    if (call.state.kind === "waiting" && isResult(reply)) {
       // The call was waiting to retry, but the earlier attempt succeeded after all.
       this.#complete(call, reply);
       return;
     }
-    if (call.at.kind !== "forwarded" || call.at.node !== from) return;
+    if (call.state.kind !== "forwarded" || call.state.node !== from) return;
     this.#complete(call, reply ?? failure("UNAVAILABLE", `node ${from} sent a malformed response`));
   }
 
   onCancel(from: NodeId, serial: number): void {
     const key = `${from}/${serial}`;
-    this.#backlog.lose(key);
+    this.#backlog.drop(key);
     const found = this.#forwarded.get(key);
     if (found === undefined) return;
     this.#forwarded.delete(key);
@@ -283,14 +283,14 @@ export class Router {
   /** Handles a closed connection: calls forwarded to the peer are retried, and its forwarded requests are cancelled. */
   peerDown(peer: NodeId): void {
     for (const call of this.#calls.values()) {
-      if (call.at.kind === "forwarded" && call.at.node === peer) this.#retryLater(call);
+      if (call.state.kind === "forwarded" && call.state.node === peer) this.#retryLater(call);
     }
     // Each direction has its own connection, so the peer may have noticed first and already sent new requests. It is
     // told to retry once a connection to it works, however many break before then.
-    for (const { serial } of this.#backlog.loseAllOf(peer)) {
+    for (const { serial } of this.#backlog.dropAllFor(peer)) {
       this.#unsentReplies.set(`${peer}/${serial}`, { peer, serial });
     }
-    for (const { key, asker: requester, group, ticket } of this.#forwarded.values()) {
+    for (const { key, requester, group, ticket } of this.#forwarded.values()) {
       if (ticket.origin !== peer) continue;
       this.#forwarded.delete(key);
       this.#outside.replica(group)?.cancel(ticket);
@@ -300,7 +300,7 @@ export class Router {
 
   /** Retries all waiting calls immediately, because there may be a new leader. */
   leaderChanged(): void {
-    for (const call of this.#waiting) call.at = { kind: "waiting", untilMs: 0 };
+    for (const call of this.#waiting) call.state = { kind: "waiting", untilMs: 0 };
   }
 
   /**
@@ -311,7 +311,7 @@ export class Router {
     for (const call of this.#calls.values()) {
       if (call.request.kind !== "receive" || call.waitUntilMs <= this.#nowMs) continue;
       call.waitUntilMs = this.#nowMs;
-      if (call.at.kind !== "forwarded") continue;
+      if (call.state.kind !== "forwarded") continue;
       this.#withdraw(call);
       this.#retryLater(call);
     }
@@ -335,13 +335,14 @@ export class Router {
         receive: 0,
       };
       this.#waiting.delete(call);
-      call.at = { kind: "local", ticket };
+      call.state = { kind: "local", ticket };
       replica.submit(ticket, request);
       return;
     }
     const leader = replica?.role.leader ?? 0;
     if (leader !== 0 && leader !== this.#outside.id) {
-      const isSupported = request.kind !== "look" || this.#outside.understands(leader, LOOKS);
+      const isSupported =
+        request.kind !== "look" || this.#outside.understands(leader, INSPECT_QUERIES);
       if (isSupported !== true) {
         if (isSupported === false) this.#waitForInspectSupport(call, leader);
         else this.#retryLater(call);
@@ -358,7 +359,7 @@ export class Router {
       });
       if (this.#outside.send(leader, frame, urgencyOf(frame))) {
         this.#waiting.delete(call);
-        call.at = { kind: "forwarded", node: leader };
+        call.state = { kind: "forwarded", node: leader };
         return;
       }
     }
@@ -376,16 +377,16 @@ export class Router {
     call.done(failure("UNSUPPORTED", text));
   }
 
-  #withTimeLeft(call: Call): AskedRequest {
+  #withTimeLeft(call: Call): TracedRequest {
     if (call.request.kind !== "receive") return call.request;
     const waitMs = Math.max(0, Math.round(call.waitUntilMs - this.#nowMs));
     return waitMs === call.request.waitMs ? call.request : { ...call.request, waitMs };
   }
 
   #retryLater(call: Call): void {
-    if (call.at.kind !== "waiting") call.mayHaveHappened = true;
+    if (call.state.kind !== "waiting") call.mayHaveExecuted = true;
     const pause = between(this.#outside.random, RETRY_DELAY_MS.from, RETRY_DELAY_MS.to);
-    call.at = { kind: "waiting", untilMs: this.#nowMs + pause };
+    call.state = { kind: "waiting", untilMs: this.#nowMs + pause };
     this.#waiting.add(call);
   }
 
@@ -396,7 +397,7 @@ export class Router {
       return;
     }
     this.#forget(call);
-    call.done(call.mayHaveHappened ? asUncertain(reply) : reply);
+    call.done(call.mayHaveExecuted ? asUncertain(reply) : reply);
   }
 
   /** Handles a response to an abandoned call by undoing its grant, if it has one. */
@@ -405,7 +406,7 @@ export class Router {
     if (call === undefined) return;
     this.#abandoned.delete(serial);
     if (reply?.kind !== "granted" || reply.grant.count === 0 || reply.grant.replayed) return;
-    const command = giveBackCommand(reply.grant);
+    const command = undoGrantCommand(reply.grant);
     this.call(call.group, { kind: "command", command }, () => undefined);
   }
 
@@ -448,18 +449,18 @@ export class Router {
     const { serial, group } = call;
     this.#forget(call);
     this.#withdraw(call);
-    const isReplyDue = call.at.kind === "forwarded" || call.mayHaveHappened;
+    const isReplyDue = call.state.kind === "forwarded" || call.mayHaveExecuted;
     if (isReplyDue && call.request.kind === "receive") {
       this.#abandoned.set(serial, { serial, group, untilMs });
     }
   }
 
   #withdraw(call: Call): void {
-    if (call.at.kind === "local") {
-      this.#outside.replica(call.group)?.cancel(call.at.ticket);
-    } else if (call.at.kind === "forwarded") {
+    if (call.state.kind === "local") {
+      this.#outside.replica(call.group)?.cancel(call.state.ticket);
+    } else if (call.state.kind === "forwarded") {
       const frame = controlFrame({ kind: "cancel", serial: call.serial });
-      this.#outside.send(call.at.node, frame, "prompt");
+      this.#outside.send(call.state.node, frame, "prompt");
     }
   }
 

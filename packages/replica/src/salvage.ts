@@ -20,14 +20,14 @@ import type {
   StoragePorts,
   StoreDone,
 } from "@kqueuey/storage";
-import { foundingMembers } from "./bootstrap.ts";
+import { initialMembership } from "./bootstrap.ts";
 import { readAnchor } from "./clock-anchor.ts";
 import { encodeGroupMeta } from "./wire/group-meta.ts";
 
 const PUMP_BYTES = 1024 * 1024;
 
 /** The loaded storage and state of a stopped node. */
-export interface Salvaged {
+export interface SalvageSource {
   readonly storage: NodeStorage;
   readonly store: GroupStore;
   readonly machine: QueueMachine;
@@ -36,10 +36,10 @@ export interface Salvaged {
 
 /** Exports the state of a verified data directory as a snapshot. */
 export class Salvage {
-  readonly #source: Salvaged;
+  readonly #source: SalvageSource;
   readonly #ports: StoragePorts;
 
-  constructor(source: Salvaged, ports: StoragePorts) {
+  constructor(source: SalvageSource, ports: StoragePorts) {
     this.#source = source;
     this.#ports = ports;
   }
@@ -68,10 +68,10 @@ export class Salvage {
     });
   }
 
-  copy(done: StoreDone<SnapshotSender>): void {
+  createSnapshot(done: StoreDone<SnapshotSender>): void {
     const { machine, nodeId, store } = this.#source;
     const { index, term } = this.last;
-    const membership = { index, membership: foundingMembers([nodeId]) };
+    const membership = { index, membership: initialMembership([nodeId]) };
     const meta = { index, term, membership: encodeGroupMeta({ membership, recorded: [] }) };
     const begun = store.checkpoint(machine, meta, (made) => {
       if (made.ok) store.createSnapshot(done, index);

@@ -2,7 +2,7 @@
 import { logIndex, type NodeId, nodeId, term } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { NodeConfig } from "./node-config.ts";
-import { SelfReport } from "./self-report.ts";
+import { StatusReporter } from "./self-report.ts";
 import { CONDITIONS, FEATURES, PeerFeatures } from "./wire/features.ts";
 import { decodeFrame, type Frame } from "./wire/frame.ts";
 
@@ -13,17 +13,17 @@ function bench(
   more: Partial<NodeConfig>,
   disk = { isFull: false },
 ): {
-  readonly self: SelfReport;
+  readonly self: StatusReporter;
   readonly sent: (readonly [NodeId, Frame | undefined])[];
 } {
   const features = new PeerFeatures(() => undefined);
-  features.told(two, [CONDITIONS]);
+  features.record(two, [CONDITIONS]);
   const sent: (readonly [NodeId, Frame | undefined])[] = [];
   const send = (to: NodeId, _channel: string, frame: readonly Uint8Array[]): boolean => {
     sent.push([to, decodeFrame(new Uint8Array(Buffer.concat(frame)))]);
     return true;
   };
-  const self = new SelfReport(
+  const self = new StatusReporter(
     { id: one, clientUrl: () => "url", ...more },
     {
       net: { send },
@@ -39,7 +39,7 @@ function bench(
 
 test("a node sends features and status to every peer, and conditions only to peers that support them", () => {
   const { self, sent } = bench({ conditions: () => ["disk.full"], about: () => "a disk" });
-  self.tell([two, three]);
+  self.sendTo([two, three]);
   const features = { kind: "features", names: FEATURES, members: MEMBERS, about: "a disk" };
   const at = { term: term(0), applied: logIndex(0), clientUrl: "url" };
   const status = { kind: "status", role: "unknown", ...at };
@@ -50,7 +50,7 @@ test("a node sends features and status to every peer, and conditions only to pee
     [three, features],
     [three, status],
   ]);
-  expect(self.make()).toEqual({
+  expect(self.build()).toEqual({
     id: one,
     role: "unknown",
     ...at,
@@ -62,7 +62,7 @@ test("a node sends features and status to every peer, and conditions only to pee
 
 test("a node whose host reports no conditions sends only features and status", () => {
   const { self, sent } = bench({ features: ["old"] });
-  self.tell([two]);
+  self.sendTo([two]);
   expect(sent.map(([, frame]) => frame)).toMatchObject([
     { kind: "features", names: ["old"], about: "" },
     { kind: "status" },
@@ -74,8 +74,8 @@ test("a change in disk fullness is reported immediately, regardless of the host'
   let hostConditions = ["clock.set"];
   const { self, sent } = bench({ conditions: () => hostConditions }, disk);
   const urgentReport = (): unknown => {
-    if (!self.hasNews) return undefined;
-    self.tell([two]);
+    if (!self.hasUrgentChange) return undefined;
+    self.sendTo([two]);
     return sent.at(-1)?.[1];
   };
   expect(urgentReport()).toEqual({ kind: "conditions", names: ["disk.full", "clock.set"] });

@@ -9,7 +9,7 @@ import { CONDITIONS, FEATURES, type PeerFeatures } from "./wire/features.ts";
 import { controlFrame } from "./wire/frame.ts";
 
 /** The collaborators of {@link StatusReporter}. */
-export interface SelfReportParts {
+export interface StatusReporterDeps {
   readonly net: Net;
   readonly features: PeerFeatures;
   /** Returns the Raft status of group 0, once it is open. */
@@ -23,18 +23,18 @@ export interface SelfReportParts {
 type ReportConfig = Pick<NodeConfig, "id" | "clientUrl" | "conditions" | "features" | "about">;
 
 /** Sends this node's features, status and conditions to its peers. */
-export class SelfReport {
+export class StatusReporter {
   readonly #config: ReportConfig;
-  readonly #deps: SelfReportParts;
+  readonly #deps: StatusReporterDeps;
   /** Whether the last report said that the disk is full. Undefined if it has never been full. */
   #reportedFull: boolean | undefined;
 
-  constructor(config: ReportConfig, deps: SelfReportParts) {
+  constructor(config: ReportConfig, deps: StatusReporterDeps) {
     this.#config = config;
     this.#deps = deps;
   }
 
-  make(): NodeReport {
+  build(): NodeReport {
     const status = this.#deps.status();
     return {
       id: this.#config.id,
@@ -49,7 +49,7 @@ export class SelfReport {
   }
 
   /** True if the disk has filled up or freed up since the last report. Under load, the leader must learn it at once. */
-  get hasNews(): boolean {
+  get hasUrgentChange(): boolean {
     return this.#deps.isStorageFull() !== (this.#reportedFull ?? false);
   }
 
@@ -61,10 +61,10 @@ export class SelfReport {
     return this.#reportedFull ? [DISK_FULL, ...others] : others;
   }
 
-  tell(peers: readonly NodeId[]): void {
-    if (this.hasNews) this.#reportedFull = this.#deps.isStorageFull();
+  sendTo(peers: readonly NodeId[]): void {
+    if (this.hasUrgentChange) this.#reportedFull = this.#deps.isStorageFull();
     const { net, features: known } = this.#deps;
-    const { role, term: at, applied, clientUrl, conditions: names, about } = this.make();
+    const { role, term: at, applied, clientUrl, conditions: names, about } = this.build();
     const frame = controlFrame({ kind: "status", role, term: at, applied, clientUrl });
     const features = controlFrame({
       kind: "features",

@@ -8,7 +8,7 @@ import type {
   StoreFailure,
 } from "@kqueuey/storage";
 import { beforeEach, describe, expect, test } from "vitest";
-import { SnapshotReceiving } from "./snapshot-receiving.ts";
+import { IncomingSnapshot } from "./snapshot-receiving.ts";
 import type { SnapshotMessage } from "./wire/snapshot-message.ts";
 
 const ID = new Uint8Array(16).fill(3);
@@ -40,7 +40,7 @@ function offered(
     beginInstall: (_manifest, done) => done({ ok: true, value: installer }),
   };
   const sent: SnapshotMessage[] = [];
-  const receiving = new SnapshotReceiving({
+  const receiving = new IncomingSnapshot({
     store,
     send: (_to, message) => sent.push(message),
     later: (task) => task(),
@@ -59,7 +59,7 @@ function offered(
 
 /** Creates a follower for a one-chunk snapshot. The test completes its store operations. */
 function oneChunkFollower(): {
-  readonly receiving: SnapshotReceiving;
+  readonly receiving: IncomingSnapshot;
   readonly begun: { count: number };
   readonly accepted: (() => void)[];
   readonly installs: (() => void)[];
@@ -84,7 +84,7 @@ function oneChunkFollower(): {
     install: (done) => installs.push(() => done({ ok: true, value: META })),
     abort: () => undefined,
   };
-  const receiving = new SnapshotReceiving({
+  const receiving = new IncomingSnapshot({
     store: {
       beginInstall: (_manifest, done) => {
         begun.count += 1;
@@ -166,7 +166,7 @@ const FAILED: StoreFailure = { code: "io", message: "disk error" };
 /** A follower that receives six-chunk snapshots. The test completes its store operations. */
 class Bench {
   readonly log: string[] = [];
-  readonly receiving: SnapshotReceiving;
+  readonly receiving: IncomingSnapshot;
   readonly accepts: StoreDone<{ readonly accepted: boolean }>[] = [];
   readonly installs: StoreDone<CheckpointMeta>[] = [];
   readonly opens: ((ok: boolean) => void)[] = [];
@@ -174,7 +174,7 @@ class Bench {
   mayBegin = true;
 
   constructor() {
-    this.receiving = new SnapshotReceiving({
+    this.receiving = new IncomingSnapshot({
       store: {
         beginInstall: (manifest, done) =>
           this.opens.push((ok) =>

@@ -15,7 +15,7 @@ const CHUNK_TIMEOUT_MS = 2_000;
 const NO_SPACE_BACKOFF_MS = 2_000;
 
 /** The collaborators of {@link IncomingSnapshot}. */
-export interface SnapshotReceivingOutside {
+export interface IncomingSnapshotDeps {
   readonly store: Pick<GroupStore, "beginInstall">;
   send(to: NodeId, message: SnapshotMessage): void;
   later(task: () => void): void;
@@ -35,9 +35,9 @@ interface Transfer {
   readonly manifest: Uint8Array;
   readonly installer: SnapshotInstaller;
   /** The time at which each outstanding chunk was requested. */
-  readonly asked: Map<number, MonotonicMs>;
+  readonly requested: Map<number, MonotonicMs>;
   /** The chunks that have arrived and are being written. */
-  readonly taking: Set<number>;
+  readonly writing: Set<number>;
   nextPiece: number;
   installing: boolean;
   /** True once the snapshot is durable, while its state is being loaded. */
@@ -45,14 +45,14 @@ interface Transfer {
 }
 
 /** Receives and installs one snapshot at a time. */
-export class SnapshotReceiving {
-  readonly #outside: SnapshotReceivingOutside;
+export class IncomingSnapshot {
+  readonly #outside: IncomingSnapshotDeps;
   #transfer: Transfer | undefined;
   #opening = false;
   #nowMs = 0;
   #backoffUntilMs = 0;
 
-  constructor(outside: SnapshotReceivingOutside) {
+  constructor(outside: IncomingSnapshotDeps) {
     this.#outside = outside;
   }
 
@@ -95,7 +95,7 @@ export class SnapshotReceiving {
     this.#nowMs = nowMs;
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.installing) return;
-    for (const [piece, requestedMs] of transfer.asked) {
+    for (const [piece, requestedMs] of transfer.requested) {
       if (nowMs - requestedMs > CHUNK_TIMEOUT_MS) this.#requestChunk(transfer, piece, nowMs);
     }
     this.#requestMore(transfer, nowMs);
@@ -135,8 +135,8 @@ export class SnapshotReceiving {
           from,
           manifest: own,
           installer,
-          asked: new Map(),
-          taking: new Set(),
+          requested: new Map(),
+          writing: new Set(),
           nextPiece: 0,
           installing: false,
           isInstalled: false,
@@ -154,17 +154,17 @@ export class SnapshotReceiving {
     const transfer = this.#transfer;
     if (transfer === undefined || !this.#isCurrent(message.id)) return;
     const { piece } = message;
-    if (!transfer.asked.has(piece) || transfer.taking.has(piece)) return;
-    transfer.taking.add(piece);
+    if (!transfer.requested.has(piece) || transfer.writing.has(piece)) return;
+    transfer.writing.add(piece);
     transfer.installer.accept(piece, message.bytes, (result) => {
       this.#outside.later(() => {
         if (this.#transfer !== transfer) return;
-        transfer.taking.delete(piece);
+        transfer.writing.delete(piece);
         if (!result.ok) {
           this.#failed(transfer, result.failure);
           return;
         }
-        if (result.value.accepted) transfer.asked.delete(piece);
+        if (result.value.accepted) transfer.requested.delete(piece);
         else this.#requestChunk(transfer, piece, nowMs);
         this.#requestMore(transfer, nowMs);
       });
@@ -173,17 +173,18 @@ export class SnapshotReceiving {
 
   #requestMore(transfer: Transfer, nowMs: MonotonicMs): void {
     if (transfer.installing) return;
-    while (transfer.asked.size < WINDOW_CHUNKS) {
+    while (transfer.requested.size < WINDOW_CHUNKS) {
       const piece = transfer.installer.nextMissing(transfer.nextPiece);
       if (piece === undefined) break;
       transfer.nextPiece = piece + 1;
       this.#requestChunk(transfer, piece, nowMs);
     }
-    if (transfer.asked.size === 0 && transfer.installer.missingCount === 0) this.#install(transfer);
+    if (transfer.requested.size === 0 && transfer.installer.missingCount === 0)
+      this.#install(transfer);
   }
 
   #requestChunk(transfer: Transfer, piece: number, nowMs: MonotonicMs): void {
-    transfer.asked.set(piece, nowMs);
+    transfer.requested.set(piece, nowMs);
     this.#outside.send(transfer.from, { kind: "want", id: transfer.installer.id, piece });
   }
 

@@ -2,7 +2,7 @@
 import { logIndex, monotonic, nodeId, term } from "@kqueuey/base";
 import type { GroupStore, SnapshotSender, StoreFailure } from "@kqueuey/storage";
 import { describe, expect, test } from "vitest";
-import { SnapshotSending } from "./snapshot-sending.ts";
+import { OutgoingSnapshots } from "./snapshot-sending.ts";
 import type { SnapshotMessage } from "./wire/snapshot-message.ts";
 
 const ID = new Uint8Array(16).fill(3);
@@ -30,7 +30,7 @@ function offering(bytes = 3) {
   };
   const sent: SnapshotMessage[] = [];
   const ended: boolean[] = [];
-  const sending = new SnapshotSending({
+  const sending = new OutgoingSnapshots({
     store,
     send: (_to, message) => sent.push(message),
     ended: (_to, ok) => ended.push(ok),
@@ -101,7 +101,7 @@ const FAILED: StoreFailure = { code: "io", message: "disk error" };
 /** A leader whose store operations are completed by the test. */
 class Bench {
   readonly log: string[] = [];
-  readonly sending: SnapshotSending;
+  readonly sending: OutgoingSnapshots;
   readonly made: ((ok: boolean) => void)[] = [];
   readonly pieces: ((ok: boolean) => void)[] = [];
 
@@ -118,7 +118,7 @@ class Bench {
         ),
       release: () => this.log.push("released"),
     };
-    this.sending = new SnapshotSending({
+    this.sending = new OutgoingSnapshots({
       store: {
         createSnapshot: (done) =>
           this.made.push((ok) => done(ok ? { ok, value: sender } : { ok, failure: FAILED })),

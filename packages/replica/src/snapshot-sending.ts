@@ -16,7 +16,7 @@ const OFFER_AGAIN_MS = 1_000;
 const BYTES_PER_SECOND = 32 * 1_048_576;
 
 /** The collaborators of {@link OutgoingSnapshots}. */
-export interface SnapshotSendingOutside {
+export interface OutgoingSnapshotsDeps {
   readonly store: Pick<GroupStore, "createSnapshot">;
   send(to: NodeId, message: SnapshotMessage): void;
   /** Reports the end of a transfer. Raft then replicates from `index`, or requests another snapshot on failure. */
@@ -29,14 +29,14 @@ export interface SnapshotSendingOutside {
 interface Transfer {
   readonly term: Term;
   sender: SnapshotSender | undefined;
-  lastAskedMs: MonotonicMs;
+  lastRequestMs: MonotonicMs;
   lastOfferedMs: MonotonicMs;
-  over: boolean;
+  hasEnded: boolean;
 }
 
 /** The leader's snapshot transfers, at most one per follower. */
-export class SnapshotSending {
-  readonly #outside: SnapshotSendingOutside;
+export class OutgoingSnapshots {
+  readonly #outside: OutgoingSnapshotsDeps;
   readonly #transfers = new Map<NodeId, Transfer>();
   /** The requested chunks, in order of arrival. */
   readonly #requested: {
@@ -47,7 +47,7 @@ export class SnapshotSending {
   /** When the rate limit allows the next chunk to be sent. */
   #nextSendMs = 0;
 
-  constructor(outside: SnapshotSendingOutside) {
+  constructor(outside: OutgoingSnapshotsDeps) {
     this.#outside = outside;
   }
 
@@ -57,9 +57,9 @@ export class SnapshotSending {
     const transfer: Transfer = {
       term,
       sender: undefined,
-      lastAskedMs: nowMs,
+      lastRequestMs: nowMs,
       lastOfferedMs: nowMs,
-      over: false,
+      hasEnded: false,
     };
     this.#transfers.set(to, transfer);
     this.#outside.store.createSnapshot((result) => {
@@ -69,7 +69,7 @@ export class SnapshotSending {
           this.#end(to, false);
           return;
         }
-        if (transfer.over) {
+        if (transfer.hasEnded) {
           result.value.release();
           return;
         }
@@ -88,7 +88,7 @@ export class SnapshotSending {
         this.#outside.send(from, { kind: "gone", id: message.id });
         return;
       }
-      transfer.lastAskedMs = nowMs;
+      transfer.lastRequestMs = nowMs;
       const { piece } = message;
       if (piece >= sender.chunkCount) return;
       // A follower repeats a request that is slow, so do not queue the same chunk twice.
@@ -108,11 +108,11 @@ export class SnapshotSending {
     this.#sendChunks(nowMs);
     for (const [to, transfer] of this.#transfers) {
       const { sender, term } = transfer;
-      if (nowMs - transfer.lastAskedMs > IDLE_MS) {
+      if (nowMs - transfer.lastRequestMs > IDLE_MS) {
         this.#end(to, false);
       } else if (
         sender !== undefined &&
-        nowMs - Math.max(transfer.lastAskedMs, transfer.lastOfferedMs) > OFFER_AGAIN_MS
+        nowMs - Math.max(transfer.lastRequestMs, transfer.lastOfferedMs) > OFFER_AGAIN_MS
       ) {
         transfer.lastOfferedMs = nowMs;
         this.#outside.send(to, { kind: "offer", term, manifest: sender.manifest });
@@ -154,7 +154,7 @@ export class SnapshotSending {
   #end(to: NodeId, ok: boolean): void {
     const transfer = this.#transfers.get(to);
     if (transfer === undefined) return;
-    transfer.over = true;
+    transfer.hasEnded = true;
     this.#transfers.delete(to);
     transfer.sender?.release();
     this.#outside.ended(to, ok, transfer.sender?.meta.index ?? logIndex(0));

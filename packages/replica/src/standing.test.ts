@@ -2,7 +2,7 @@
 import { incarnation, logIndex, nodeId } from "@kqueuey/base";
 import type { MemberRole, RecordedMatch } from "@kqueuey/raft";
 import { expect, test } from "vitest";
-import { NamedStarts, otherVoters, remembers, whyNotCounted } from "./standing.ts";
+import { hasIntactHistory, LoggedBoots, otherVoters, whyNotCounted } from "./standing.ts";
 
 const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];
 
@@ -48,7 +48,7 @@ test("a node that is not a voter does not count, even if its boot is logged", ()
 test("a replica that is being rebuilt has an intact history only up to its applied index", () => {
   const about = { id: one, probation: false, applied: logIndex(5) };
   const voter = { ...about, incarnation: incarnation(2), membership: membershipOf("voter") };
-  expect(remembers(voter, logIndex(6))).toBe(true);
+  expect(hasIntactHistory(voter, logIndex(6))).toBe(true);
   const rebuilding = [
     { ...voter, probation: true },
     { ...voter, incarnation: incarnation(3) },
@@ -56,21 +56,21 @@ test("a replica that is being rebuilt has an intact history only up to its appli
     { ...voter, membership: { ...membershipOf("voter"), members: [] } },
   ];
   for (const status of rebuilding) {
-    expect([5, 6].map((entry) => remembers(status, logIndex(entry)))).toEqual([true, false]);
+    expect([5, 6].map((entry) => hasIntactHistory(status, logIndex(entry)))).toEqual([true, false]);
   }
 });
 
 test("a boot is unlogged until an entry or a match record contains it", () => {
-  const boots = new NamedStarts();
+  const boots = new LoggedBoots();
   const vector = [record(1, 1, 4), record(2, 1, 5)];
-  expect(boots.isNewsIn(vector, vector)).toBe(false);
-  expect(boots.isNewsIn(vector, [record(1, 1, 4)])).toBe(true);
-  expect(boots.isNewsIn(vector, [record(1, 1, 4), record(2, 1, 3)])).toBe(true);
-  boots.named(vector);
-  expect(boots.isNewsIn(vector, [])).toBe(false);
-  expect(boots.isNewsIn([record(2, 1, 6)], vector)).toBe(true);
+  expect(boots.hasUnloggedBoot(vector, vector)).toBe(false);
+  expect(boots.hasUnloggedBoot(vector, [record(1, 1, 4)])).toBe(true);
+  expect(boots.hasUnloggedBoot(vector, [record(1, 1, 4), record(2, 1, 3)])).toBe(true);
+  boots.markLogged(vector);
+  expect(boots.hasUnloggedBoot(vector, [])).toBe(false);
+  expect(boots.hasUnloggedBoot([record(2, 1, 6)], vector)).toBe(true);
   boots.reset();
-  expect(boots.isNewsIn(vector, [])).toBe(true);
+  expect(boots.hasUnloggedBoot(vector, [])).toBe(true);
 });
 
 test("otherVoters excludes this node and learners", () => {

@@ -35,7 +35,7 @@ export function whyNotCounted(
  * Returns true if this replica's lack of an entry is meaningful to others, because it has applied past the entry or has
  * been a voter throughout. A replica that is being rebuilt may lack entries that it once acknowledged.
  */
-export function remembers(
+export function hasIntactHistory(
   status: Pick<RaftStatus, "id" | "incarnation" | "probation" | "membership" | "applied">,
   entry: LogIndex,
 ): boolean {
@@ -48,7 +48,7 @@ export function remembers(
 }
 
 /** On the leader, tracks which boots have been written to the log in this period of leadership. */
-export class NamedStarts {
+export class LoggedBoots {
   readonly #logged = new Map<NodeId, string>();
 
   /** Forgets the logged boots, because a previous leader's entries may have been truncated. */
@@ -57,7 +57,7 @@ export class NamedStarts {
   }
 
   /** Returns true if `vector` contains a boot that is neither logged by this leader nor in `recorded`. */
-  isNewsIn(vector: readonly RecordedMatch[], recorded: readonly RecordedMatch[]): boolean {
+  hasUnloggedBoot(vector: readonly RecordedMatch[], recorded: readonly RecordedMatch[]): boolean {
     return vector.some((record) => {
       const key = bootKey(record);
       if (this.#logged.get(record.node) === key) return false;
@@ -67,7 +67,7 @@ export class NamedStarts {
   }
 
   /** Records that `vector` was written to an entry. */
-  named(vector: readonly RecordedMatch[]): void {
+  markLogged(vector: readonly RecordedMatch[]): void {
     for (const record of vector) this.#logged.set(record.node, bootKey(record));
   }
 }

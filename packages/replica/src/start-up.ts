@@ -13,14 +13,14 @@ import type {
   StoreFailure,
 } from "@kqueuey/storage";
 import { openNodeStorage } from "@kqueuey/storage";
-import { otherMembers } from "./belonging.ts";
+import { membershipMismatch } from "./belonging.ts";
 import { BODY_FRAMING } from "./body-framing.ts";
-import { Bootstrap, foundingMembers } from "./bootstrap.ts";
+import { Bootstrap, initialMembership } from "./bootstrap.ts";
 import type { NodeConfig, NodeEvents } from "./node-config.ts";
-import { openReplica, type ReplicaParts } from "./opening.ts";
+import { openReplica, type RecoveredReplica } from "./opening.ts";
 import type { EnginePorts } from "./ports.ts";
-import type { Roster } from "./roster.ts";
-import { ALONE } from "./unready.ts";
+import type { AddressBook } from "./roster.ts";
+import { SINGLE_NODE_ADVICE } from "./unready.ts";
 import type { DirectoryState, Frame } from "./wire/frame.ts";
 import { controlFrame } from "./wire/frame.ts";
 
@@ -42,33 +42,33 @@ export type Phase =
   | { readonly kind: "stopped" };
 
 /** The collaborators of {@link Startup}. */
-export interface StartUpOutside {
-  readonly roster: Pick<Roster, "members" | "others" | "recall">;
+export interface StartupDeps {
+  readonly roster: Pick<AddressBook, "members" | "others" | "restore">;
   readonly copies: Required<NodeStorageConfig>["repairPeers"];
   readonly nowMs: () => MonotonicMs;
   /** Schedules a task for the engine's next run. */
   readonly later: (task: () => void) => void;
   /** Returns the term of group 0's replica, once it is loaded. */
   readonly term: () => Term | undefined;
-  readonly loaded: (store: GroupStore, parts: ReplicaParts) => void;
+  readonly loaded: (store: GroupStore, parts: RecoveredReplica) => void;
   readonly loadFailed: (what: StoreFailure) => void;
   readonly storeFailed: (what: StoreFailure) => void;
   readonly refuse: (refusal: OpenRejection) => void;
 }
 
 /** Takes a node from opening its data directory to running, and closes the directory on shutdown. */
-export class StartUp {
+export class Startup {
   readonly #config: NodeConfig;
   readonly #raft: RaftConfig;
   readonly #ports: EnginePorts;
   readonly #events: NodeEvents;
-  readonly #outside: StartUpOutside;
+  readonly #outside: StartupDeps;
   #phase: Phase = { kind: "opening" };
 
   constructor(
     config: NodeConfig,
     host: { readonly ports: EnginePorts; readonly events: NodeEvents },
-    outside: StartUpOutside,
+    outside: StartupDeps,
   ) {
     this.#config = config;
     this.#raft = raftConfig(config.id, config.raft);
@@ -88,7 +88,7 @@ export class StartUp {
 
   /** Describes to an operator what happens after corruption is found. */
   get #corruptionAdvice(): string {
-    return this.#outside.roster.others.length === 0 ? ALONE : RESYNC_ADVICE;
+    return this.#outside.roster.others.length === 0 ? SINGLE_NODE_ADVICE : RESYNC_ADVICE;
   }
 
   /** Opens the data directory. Startup then proceeds in later runs. */
@@ -106,7 +106,7 @@ export class StartUp {
         limits: config.store,
         wal: { segmentBytes: config.walSegmentBytes, syncMode: config.walSyncMode() },
         // A node that bootstrapped alone has no peers in its configuration, so repair needs the stored members.
-        onMembers: (members) => later(() => roster.recall(members)),
+        onMembers: (members) => later(() => roster.restore(members)),
         repairPeers,
         onFailure: (what) => later(() => storeFailed(what)),
       },
@@ -128,7 +128,7 @@ export class StartUp {
   }
 
   /** Repeats the greeting to all peers while the bootstrap decision is pending. */
-  askAgain(): void {
+  repeatGreeting(): void {
     if (this.#phase.kind !== "greeting") return;
     for (const peer of this.#outside.roster.others) this.greet(peer);
     this.#decide();
@@ -158,7 +158,7 @@ export class StartUp {
   #opened(storage: NodeStorage): void {
     this.#phase = { kind: "loading", storage };
     const { roster, nowMs } = this.#outside;
-    roster.recall(storage.members);
+    roster.restore(storage.members);
     this.#events.members?.(roster.members);
     if (storage.corruption !== undefined) {
       const what = storage.corruption.message;
@@ -218,7 +218,7 @@ export class StartUp {
           random: this.#ports.random,
           boot: storage.boot,
           probation: probation || isCorrupt,
-          founders: foundingMembers(founders),
+          founders: initialMembership(founders),
           namesMembers: addresses === undefined || storage.isMembershipPersisted,
           anchors: this.#ports,
           nowMs,
@@ -230,7 +230,7 @@ export class StartUp {
               remaining -= 1;
               if (remaining === 0) this.#running(storage);
             } else if ("failure" in result) loadFailed(result.failure);
-            else refuse(otherMembers(result.others, founders));
+            else refuse(membershipMismatch(result.others, founders));
           }),
       );
     }

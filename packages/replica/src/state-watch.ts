@@ -10,35 +10,35 @@ import { RecentMap } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
 
 /** Hashes are exchanged at multiples of this index. */
-export const WATCH_EVERY_ENTRIES = 1_024;
+export const HASH_EVERY_ENTRIES = 1_024;
 /** The number of most recent indexes whose hashes are kept. */
 const INDEXES_KEPT = 64;
 /** How long a replica that differs from the leader waits for a majority. */
 const UNDECIDED_MS = 5_000;
 
 /** The callbacks of {@link ConsistencyChecker}. */
-export interface StateWatchOutside {
+export interface ConsistencyCheckerDeps {
   /** Sends a hash to all peers. Older versions compare only with their leader's hash. */
   sendHash(index: LogIndex, hash: string): void;
   fatal(reason: string): void;
 }
 
 /** The replica whose state is being checked. */
-export interface Watched {
+export interface CheckedReplica {
   readonly group: GroupId;
   readonly raft: { status(): Pick<RaftStatus, "id" | "leader" | "membership"> };
 }
 
 /** Compares this replica's state hashes with those of its peers. */
-export class StateWatch {
-  readonly #replica: Watched;
-  readonly #outside: StateWatchOutside;
+export class ConsistencyChecker {
+  readonly #replica: CheckedReplica;
+  readonly #outside: ConsistencyCheckerDeps;
   /** The hash that each node, including this one, reported at each index. */
   readonly #hashes = new RecentMap<LogIndex, Map<NodeId, string>>(INDEXES_KEPT);
   /** The index at which this replica differs from the leader while no majority is known. */
   #mismatch: { readonly index: LogIndex; readonly sinceMs: MonotonicMs } | undefined;
 
-  constructor(replica: Watched, outside: StateWatchOutside) {
+  constructor(replica: CheckedReplica, outside: ConsistencyCheckerDeps) {
     this.#replica = replica;
     this.#outside = outside;
   }
@@ -46,11 +46,11 @@ export class StateWatch {
   /** Records and broadcasts this replica's hash at `index`. */
   reached(index: LogIndex, hash: string, nowMs: MonotonicMs): void {
     this.#outside.sendHash(index, hash);
-    this.told(this.#replica.raft.status().id, { index, hash }, nowMs);
+    this.recordHash(this.#replica.raft.status().id, { index, hash }, nowMs);
   }
 
   /** Records a node's hash at an index, which this replica may not have reached yet. */
-  told(
+  recordHash(
     node: NodeId,
     report: { readonly index: LogIndex; readonly hash: string },
     nowMs: MonotonicMs,

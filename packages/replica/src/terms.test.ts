@@ -2,7 +2,7 @@
 import { ByteWriter, groupId } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES, QueueMachine, queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
-import { isMisjudged, receiveTerms, sendTerms } from "./terms.ts";
+import { receivePrecondition, sendPrecondition, violatesPrecondition } from "./terms.ts";
 import { controlFrame, decodeFrame } from "./wire/frame.ts";
 import { decodeRequest } from "./wire/request.ts";
 
@@ -25,17 +25,17 @@ describe("attribute preconditions", () => {
   test("the precondition encoding is stable across versions", () => {
     const standard = { ...DEFAULT_ATTRIBUTES, maximumMessageBytes: 1_000, receiveWaitMs: 7 };
     const fifo = { deduplicationScope: "queue", contentBasedDeduplication: true } as const;
-    expect([sendTerms(standard), receiveTerms(standard)]).toEqual([2_000, 7]);
-    expect(sendTerms({ ...standard, fifo })).toBe(2_001);
+    expect([sendPrecondition(standard), receivePrecondition(standard)]).toEqual([2_000, 7]);
+    expect(sendPrecondition({ ...standard, fifo })).toBe(2_001);
     const named = { ...fifo, contentBasedDeduplication: false };
-    expect(sendTerms({ ...standard, fifo: named })).toBe(2_000);
+    expect(sendPrecondition({ ...standard, fifo: named })).toBe(2_000);
   });
 
   test("a call without a precondition, or for a missing queue, is not a violation", () => {
     const machine = new QueueMachine({ group: GROUP });
     const call = { kind: "command", command: SEND } as const;
-    expect(isMisjudged(machine, queueId(1), call)).toBe(false);
-    expect(isMisjudged(machine, queueId(1), { ...call, terms: 5 })).toBe(false);
+    expect(violatesPrecondition(machine, queueId(1), call)).toBe(false);
+    expect(violatesPrecondition(machine, queueId(1), { ...call, terms: 5 })).toBe(false);
   });
 
   test("a request from an older node has no precondition", () => {

@@ -7,12 +7,12 @@
 import type { QueueAttributes, QueueId, QueueMachine } from "@kqueuey/queue";
 
 /** Encodes the maximum message size and content-based deduplication as the precondition of a send, below 2^31. */
-export function sendTerms({ maximumMessageBytes, fifo }: QueueAttributes): number {
+export function sendPrecondition({ maximumMessageBytes, fifo }: QueueAttributes): number {
   return maximumMessageBytes * 2 + (fifo?.contentBasedDeduplication === true ? 1 : 0);
 }
 
 /** Encodes the default wait time as the precondition of a receive, below 2^31. */
-export function receiveTerms({ receiveWaitMs }: QueueAttributes): number {
+export function receivePrecondition({ receiveWaitMs }: QueueAttributes): number {
   return receiveWaitMs;
 }
 
@@ -20,7 +20,7 @@ export function receiveTerms({ receiveWaitMs }: QueueAttributes): number {
  * Returns true if the queue's attributes do not match the call's precondition. A retry is exempt, as its outcome
  * stands.
  */
-export function isMisjudged(
+export function violatesPrecondition(
   machine: QueueMachine,
   queue: QueueId,
   call: {
@@ -32,6 +32,7 @@ export function isMisjudged(
   if (call.terms === undefined) return false;
   const attributes = machine.attributes(queue);
   if (attributes === undefined) return false;
-  const terms = call.kind === "receive" ? receiveTerms(attributes) : sendTerms(attributes);
+  const terms =
+    call.kind === "receive" ? receivePrecondition(attributes) : sendPrecondition(attributes);
   return terms !== call.terms && !machine.isKnownRequest(call.command);
 }

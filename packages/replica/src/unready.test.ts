@@ -3,7 +3,7 @@ import { incarnation, logIndex, monotonic, type NodeId, nodeId, term } from "@kq
 import { bootstrapMembership } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
 import type { NodeReport } from "./peers.ts";
-import { UnreadyWatch, whyUnready } from "./unready.ts";
+import { ReadinessLog, whyUnready } from "./unready.ts";
 
 const NODES = [1, 2, 3].map(nodeId);
 
@@ -94,9 +94,9 @@ describe("whyUnready", () => {
 });
 
 test("a reason is logged when it persists, when it changes and when it ends", () => {
-  const log = new UnreadyWatch();
+  const log = new ReadinessLog();
   const eventAt = (why: string | undefined, seconds: number): string | undefined =>
-    log.look(why, monotonic(seconds * 1_000))?.event;
+    log.nextEvent(why, monotonic(seconds * 1_000))?.event;
   expect(eventAt("starting", 0)).toBeUndefined();
   expect(eventAt("no leader", 4.999)).toBeUndefined();
   expect(eventAt("no leader", 5)).toBe("node.unready");
@@ -115,7 +115,7 @@ test("a reason is logged when it persists, when it changes and when it ends", ()
 });
 
 test("the readiness log events contain the reason and its duration", () => {
-  const log = new UnreadyWatch();
+  const log = new ReadinessLog();
   const lines: unknown[] = [];
   const events = { log: (...line: readonly unknown[]) => lines.push(line) };
   for (const [why, ms] of [
@@ -123,7 +123,7 @@ test("the readiness log events contain the reason and its duration", () => {
     ["no leader", 6_000],
     [undefined, 9_000],
   ] as const)
-    log.tell(why, monotonic(ms), events);
+    log.report(why, monotonic(ms), events);
   expect(lines).toEqual([
     ["warn", "node.unready", { why: "no leader", lastsMs: 5_000 }],
     ["info", "node.ready", { lastsMs: 8_000 }],

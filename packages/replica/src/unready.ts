@@ -15,11 +15,11 @@ const REMIND_MS = 600_000;
 const NEXT_AFTER_MS = 15_000;
 
 /** The advice for the operator of a single-node cluster whose data is corrupt. */
-export const ALONE =
+export const SINGLE_NODE_ADVICE =
   "no other node can repair it: restore a backup into an empty directory with kqueuey restore, or start a new cluster in one";
 
 /** The part of a replica that the readiness check reads. */
-export interface UnreadyReplica extends Pick<Replica, "role"> {
+export interface ReadinessReplica extends Pick<Replica, "role"> {
   readonly raft: { status(): ReadinessStatus } & Pick<Raft, "recordedMatches">;
   readonly machine: Pick<QueueMachine, "secret">;
 }
@@ -30,7 +30,7 @@ type ReadinessStatus = Pick<
 >;
 
 /** The node-level inputs of the readiness check. */
-export interface Surroundings {
+export interface ReadinessDeps {
   /** This process's boot number. */
   readonly boot: number;
   /** True if the cluster has no other node. */
@@ -41,14 +41,14 @@ export interface Surroundings {
 }
 
 /** Returns why the node is not ready, or undefined if it is. No other node should be stopped until it is ready. */
-export function whyUnready(replica: UnreadyReplica, node: Surroundings): string | undefined {
+export function whyUnready(replica: ReadinessReplica, node: ReadinessDeps): string | undefined {
   const { raft, machine, role } = replica;
   const { leader } = role;
   const status = raft.status();
   const isNaming = leader === status.id || (leader !== 0 && node.isNaming(leader));
   const why = whyNotCounted(status, raft.recordedMatches(), isNaming ? node.boot : undefined);
   if (status.probation) {
-    return node.isAlone ? `in probation: the data is corrupt, and ${ALONE}` : why;
+    return node.isAlone ? `in probation: the data is corrupt, and ${SINGLE_NODE_ADVICE}` : why;
   }
   if (leader === 0) return whyNoLeader(status, (id) => node.report(id));
   return machine.secret === undefined ? "catching up" : why;
@@ -80,13 +80,13 @@ function whyNoLeader(status: ReadinessStatus, report: (id: NodeId) => NodeReport
 }
 
 /** Logs why a node is not ready, with a rate limit, and when it is ready again. */
-export class UnreadyWatch {
+export class ReadinessLog {
   #sinceMs: number | undefined;
   #logged: { readonly why: string; readonly atMs: number } | undefined;
 
   /** Records the current reason, if any, and logs an event if one is due. */
-  tell(why: string | undefined, nowMs: MonotonicMs, events: Pick<NodeEvents, "log">): void {
-    const line = this.look(why, nowMs);
+  report(why: string | undefined, nowMs: MonotonicMs, events: Pick<NodeEvents, "log">): void {
+    const line = this.nextEvent(why, nowMs);
     if (line === undefined) return;
     const { event, lastsMs } = line;
     if (why === undefined) events.log("info", event, { lastsMs });
@@ -94,7 +94,7 @@ export class UnreadyWatch {
   }
 
   /** Records the current reason, if any, and returns the event that is due. */
-  look(
+  nextEvent(
     why: string | undefined,
     nowMs: MonotonicMs,
   ): { readonly event: "node.unready" | "node.ready"; readonly lastsMs: number } | undefined {

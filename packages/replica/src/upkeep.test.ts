@@ -4,8 +4,8 @@ import { encodePurgeQueue, NO_REQUEST_ID, type QueueMachine, queueId } from "@kq
 import { bootstrapMembership } from "@kqueuey/raft";
 import type { CheckpointMeta, StoreDone, StoreFailure } from "@kqueuey/storage";
 import { beforeEach, expect, test } from "vitest";
-import { creationOf, encoded, HandLog, sendOf } from "./testing/hand-log.ts";
-import { Upkeep } from "./upkeep.ts";
+import { creationOf, encoded, ManualLog, sendOf } from "./testing/hand-log.ts";
+import { CheckpointScheduler } from "./upkeep.ts";
 import { decodeGroupMeta } from "./wire/group-meta.ts";
 
 const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];
@@ -14,7 +14,7 @@ const FAILED: StoreFailure = { code: "io", message: "disk error" };
 
 /** Builds a state after three entries, which create a queue, send a message and purge the queue. */
 function purgedMachine(): QueueMachine {
-  const log = new HandLog();
+  const log = new ManualLog();
   log.write(creationOf(QUEUE, "orders"));
   log.write(sendOf(QUEUE, ["one"]));
   const purge = { requestId: NO_REQUEST_ID, queueId: QUEUE, intervalMs: undefined };
@@ -35,7 +35,7 @@ class Bench {
   covered: number | undefined;
   firstIndex = 1;
   meta: Pick<CheckpointMeta, "index" | "term" | "membership"> | undefined;
-  readonly upkeep = new Upkeep(
+  readonly scheduler = new CheckpointScheduler(
     { checkpointEveryBytes: 100 },
     {
       store: {
@@ -75,7 +75,7 @@ class Bench {
 
   /** Runs the maintenance and returns its actions. */
   run(nowMs = 0): string[] {
-    this.upkeep.run(monotonic(nowMs), {
+    this.scheduler.run(monotonic(nowMs), {
       machine: this.machine,
       appliedTerm: term(4),
       isLeader: this.isLeader,
@@ -93,7 +93,7 @@ beforeEach(() => {
 });
 
 test("maintenance is due every 200 ms", () => {
-  const isDue = (ms: number): boolean => bench.upkeep.isDue(monotonic(ms));
+  const isDue = (ms: number): boolean => bench.scheduler.isDue(monotonic(ms));
   expect(isDue(0)).toBe(true);
   bench.run();
   expect([isDue(199), isDue(200)]).toEqual([false, true]);
@@ -166,7 +166,7 @@ test("a checkpoint starts when the store reports that it would free log space", 
 
 test("a snapshot request is served by the first checkpoint that covers its index", () => {
   const snapshots = (): string[] => bench.run().filter((line) => /^(snapshot|began)/.test(line));
-  for (const from of [2, 3, 4]) bench.upkeep.snapshot(logIndex(from), () => undefined);
+  for (const from of [2, 3, 4]) bench.scheduler.snapshot(logIndex(from), () => undefined);
   bench.covered = 2;
   expect(snapshots()).toEqual(["snapshot from 2", "began"]);
   bench.covered = 3;

@@ -12,7 +12,7 @@ import type {
   StoreDone,
   StoreFailure,
 } from "@kqueuey/storage";
-import type { KeptRequests } from "./kept-requests.ts";
+import type { DedupStore } from "./kept-requests.ts";
 import { encodeGroupMeta } from "./wire/group-meta.ts";
 
 const RUN_INTERVAL_MS = 200;
@@ -22,7 +22,7 @@ const SWEEP_PAGES = 64;
 const STUCK_AFTER_MS = 5_000;
 
 /** The replica's current state and the checkpoint callbacks for one maintenance run. */
-export interface UpkeepContext {
+export interface MaintenanceContext {
   readonly machine: QueueMachine;
   readonly appliedTerm: Term;
   readonly isLeader: boolean;
@@ -34,7 +34,7 @@ export interface UpkeepContext {
 }
 
 /** The components that the scheduler maintains. */
-export interface UpkeepParts {
+export interface CheckpointSchedulerDeps {
   readonly store: Pick<
     GroupStore,
     | "bodiesDied"
@@ -50,15 +50,15 @@ export interface UpkeepParts {
       readonly peers: readonly Pick<PeerStatus, "id" | "active" | "match">[];
     };
   };
-  readonly keptRequests: Pick<KeptRequests, "keep">;
+  readonly keptRequests: Pick<DedupStore, "keep">;
 }
 
 /** Decides when to checkpoint and how much of the log to keep. */
-export class Upkeep {
+export class CheckpointScheduler {
   readonly #checkpointEveryBytes: number;
-  readonly #store: UpkeepParts["store"];
-  readonly #raft: UpkeepParts["raft"];
-  readonly #dedupStore: UpkeepParts["keptRequests"];
+  readonly #store: CheckpointSchedulerDeps["store"];
+  readonly #raft: CheckpointSchedulerDeps["raft"];
+  readonly #dedupStore: CheckpointSchedulerDeps["keptRequests"];
   #nextRunMs = 0;
   /** The match index of each full follower, and when it last changed. */
   #full = new Map<NodeId, { readonly match: LogIndex; readonly sinceMs: MonotonicMs }>();
@@ -66,7 +66,7 @@ export class Upkeep {
   /** The pending snapshot requests, each with the lowest index that it must cover. */
   #snapshotRequests: { readonly from: LogIndex; readonly done: StoreDone<SnapshotSender> }[] = [];
 
-  constructor(limits: { readonly checkpointEveryBytes: number }, deps: UpkeepParts) {
+  constructor(limits: { readonly checkpointEveryBytes: number }, deps: CheckpointSchedulerDeps) {
     this.#checkpointEveryBytes = limits.checkpointEveryBytes;
     this.#store = deps.store;
     this.#raft = deps.raft;
@@ -83,7 +83,7 @@ export class Upkeep {
   }
 
   /** Runs the maintenance. Call it when `isDue` is true and no snapshot is being installed. */
-  run(nowMs: MonotonicMs, context: UpkeepContext): void {
+  run(nowMs: MonotonicMs, context: MaintenanceContext): void {
     this.#nextRunMs = nowMs + RUN_INTERVAL_MS;
     context.machine.sweep(SWEEP_PAGES);
     context.machine.drainReleasedBodies((entry, count) => this.#store.bodiesDied(entry, count));
@@ -105,7 +105,7 @@ export class Upkeep {
   }
 
   /** Starts a checkpoint of the current state. */
-  #checkpoint(context: Pick<UpkeepContext, "machine" | "appliedTerm" | "done">): boolean {
+  #checkpoint(context: Pick<MaintenanceContext, "machine" | "appliedTerm" | "done">): boolean {
     const index = context.machine.appliedIndex;
     const membership = encodeGroupMeta({
       membership: this.#raft.membershipAt(index),
@@ -129,7 +129,7 @@ export class Upkeep {
     return this.#snapshotRequests.some(({ from }) => from <= applied);
   }
 
-  #compactLog(context: UpkeepContext, nowMs: MonotonicMs): void {
+  #compactLog(context: MaintenanceContext, nowMs: MonotonicMs): void {
     const status = this.#raft.status();
     let needed: number = status.applied + 1;
     let lacked: LogIndex | undefined;

@@ -81,8 +81,8 @@ function step(random: Prng, { nowMs, grows }: { nowMs: number; grows: boolean },
   } else {
     const coming = model.coming.get(queue) ?? 0;
     model.coming.set(queue, coming === 0 ? 3 : 0);
-    if (coming === 0) waiters.expect(queue, 3);
-    else waiters.arrived(queue, 3);
+    if (coming === 0) waiters.expectSend(queue, 3);
+    else waiters.sendFinished(queue, 3);
   }
 }
 

@@ -35,13 +35,13 @@ describe("Waiters", () => {
     waiters.wait(a);
     waiters.wait(b);
     expect(waiters.isAwaited(queue)).toBe(true);
-    waiters.expect(queue, 3);
+    waiters.expectSend(queue, 3);
     expect(waiters.coming(queue)).toBe(3);
     waiters.cancel(a);
     expect(waiters.isAwaited(queue)).toBe(true);
     expect(waiters.letGo(queue, 3)).toBe(b);
     expect(waiters.isAwaited(queue)).toBe(false);
-    waiters.arrived(queue, 3);
+    waiters.sendFinished(queue, 3);
     expect(waiters.coming(queue)).toBe(0);
   });
 
@@ -161,8 +161,8 @@ test.each<[string, (waiters: Waiters, queue: QueueId) => void]>([
   [
     "whose sends have finished",
     (waiters, of) => {
-      waiters.expect(of, 1);
-      waiters.arrived(of, 1);
+      waiters.expectSend(of, 1);
+      waiters.sendFinished(of, 1);
     },
   ],
   [

@@ -82,12 +82,12 @@ export class Waiters {
   }
 
   /** Records a proposed send of `count` messages. */
-  expect(queue: QueueId, count: number): void {
+  expectSend(queue: QueueId, count: number): void {
     this.#of(queue).coming += count;
   }
 
   /** Records that a proposed send was applied or lost. */
-  arrived(queue: QueueId, count: number): void {
+  sendFinished(queue: QueueId, count: number): void {
     const waiters = this.#of(queue);
     waiters.coming -= count;
     assert(waiters.coming >= 0, "more messages arrived than were expected");
@@ -107,12 +107,12 @@ export class Waiters {
     if (waiters === undefined || available <= waiters.promised) return undefined;
     const next = this.#shift(waiters);
     if (next === undefined) return undefined;
-    this.promise(next, available);
+    this.reserve(next, available);
     return next;
   }
 
   /** Marks a receive as proposed and reserves its share of the `available` messages, at least one. */
-  promise(waiter: Waiter, available: number): void {
+  reserve(waiter: Waiter, available: number): void {
     const waiters = this.#of(waiter.queue);
     waiter.state = "proposed";
     waiter.promised = Math.max(1, Math.min(waiter.maxMessages, available - waiters.promised));

@@ -19,10 +19,10 @@ import {
 } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
 import type { EngineReply } from "./engine-request.ts";
-import { GivenUp } from "./given-up.ts";
+import { DiscardedMessages } from "./given-up.ts";
 import { LostBodies } from "./lost-bodies.ts";
 import { PausedQueues } from "./paused-queues.ts";
-import { Receives } from "./receives.ts";
+import { ReceiveHandler } from "./receives.ts";
 import { creationOf, encoded, entryOf, sendOf } from "./testing/hand-log.ts";
 import type { Ticket } from "./ticket.ts";
 
@@ -36,28 +36,28 @@ class Counted {
   readonly replies: EngineReply[] = [];
   readonly tickets: Ticket[] = [];
   /** The number of accesses to the state machine. */
-  looks = 0;
+  machineAccesses = 0;
   proposals = 0;
   readonly #machine = new QueueMachine({ group: groupId(0) });
   readonly #proposed: { command: Uint8Array; settled: (outcome: Outcome) => void }[] = [];
-  readonly #receives: Receives;
+  readonly #receives: ReceiveHandler;
   #index = 0;
   #nowMs = 0;
 
   constructor() {
-    this.#receives = new Receives(POLLS, {
+    this.#receives = new ReceiveHandler(POLLS, {
       paused: new PausedQueues(),
       released: () => undefined,
       ledSince: () => 0,
       lost: new LostBodies({
         store: { lostBodies: () => [] },
-        givenUp: new GivenUp([], () => undefined),
+        givenUp: new DiscardedMessages([], () => undefined),
         machine: () => this.#machine,
         ledSince: () => 0,
         propose: () => undefined,
       }),
       machine: () => {
-        this.looks += 1;
+        this.machineAccesses += 1;
         return this.#machine;
       },
       readAnswer: (refs, done) => {
@@ -115,7 +115,7 @@ class Counted {
   }
 
   /** Ends the lease of the first message with an extend to zero or a release. */
-  giveBack(kind: "extend" | "release"): void {
+  endLease(kind: "extend" | "release"): void {
     const leases = [{ sequence: sequence(1), token: fencingToken(1), ms: 0 }];
     const command = { requestId: NO_REQUEST_ID, queueId: QUIET, leases };
     this.apply(encoded(kind === "extend" ? encodeExtend : encodeRelease, command));
@@ -138,7 +138,7 @@ class Counted {
         outcome = found;
       },
     });
-    for (const queue of this.#machine.drainWoken()) this.#receives.woke(queue);
+    for (const queue of this.#machine.drainWoken()) this.#receives.markWoken(queue);
     return outcome;
   }
 }
@@ -149,7 +149,7 @@ beforeEach(() => {
   bench = new Counted();
   for (let at = 0; at < POLLS; at++) bench.poll(QUIET);
   expect(bench.replies).toEqual([]);
-  bench.looks = 0;
+  bench.machineAccesses = 0;
   bench.proposals = 0;
 });
 
@@ -160,7 +160,7 @@ function counts(): readonly number[] {
 describe("ten thousand long polls", () => {
   test("waiting polls cost nothing while all queues are idle", () => {
     for (let tick = 0; tick < 1_900; tick++) bench.pass(10);
-    expect([bench.looks, bench.proposals, bench.replies.length]).toEqual([0, 0, 0]);
+    expect([bench.machineAccesses, bench.proposals, bench.replies.length]).toEqual([0, 0, 0]);
   });
 
   test("waiting polls cost nothing when another queue is busy", () => {
@@ -170,7 +170,7 @@ describe("ten thousand long polls", () => {
     }
     expect([bench.proposals, bench.replies.length]).toEqual([0, 0]);
     // The cost depends on how often the other queue wakes, not on the number of waiting polls.
-    expect(bench.looks).toBeLessThanOrEqual(200);
+    expect(bench.machineAccesses).toBeLessThanOrEqual(200);
   });
 
   test("one message causes one proposal and goes to the first waiting poll", () => {
@@ -179,7 +179,7 @@ describe("ten thousand long polls", () => {
     bench.commit();
     expect(bench.proposals).toBe(1);
     expect(counts()).toEqual([1]);
-    expect(bench.looks).toBeLessThan(20);
+    expect(bench.machineAccesses).toBeLessThan(20);
   });
 
   test("a waiting poll wakes when a message's delay expires", () => {
@@ -212,7 +212,7 @@ describe("ten thousand long polls", () => {
       bench.send(QUIET);
       bench.pass(1);
       bench.commit();
-      bench.giveBack(kind);
+      bench.endLease(kind);
       bench.pass(1);
       bench.commit();
       expect(counts()).toEqual([1, 1]);
@@ -221,7 +221,7 @@ describe("ten thousand long polls", () => {
 
   test("cancelled polls are granted nothing and cause no proposals", () => {
     for (const ticket of bench.tickets) bench.cancel(ticket);
-    bench.looks = 0;
+    bench.machineAccesses = 0;
     bench.send(QUIET);
     bench.pass(1);
     bench.commit();

@@ -1,10 +1,10 @@
 /** Tests slow-disk detection and its warning. */
 import { monotonic } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { SlowDiskLog, WriteWatch } from "./write-watch.ts";
+import { SlowDiskLog, WriteMonitor } from "./write-watch.ts";
 
 test("a disk is reported as slow once per limit while no write completes", () => {
-  const monitor = new WriteWatch();
+  const monitor = new WriteMonitor();
   const isSlow = (ms: number): boolean => monitor.isSlow(monotonic(ms), 100);
   expect([monitor.isIdle, isSlow(1_000)]).toEqual([true, false]);
   monitor.began(monotonic(0));
@@ -30,7 +30,7 @@ test("the slow-disk warning is logged at most once a minute", () => {
   const lines: string[] = [];
   const events = { log: (level: string, event: string) => lines.push(`${level} ${event}`) };
   const counts = [0, 59_999, 60_000, 119_999].map((ms) => {
-    log.tell(monotonic(ms), events);
+    log.warn(monotonic(ms), events);
     return lines.length;
   });
   expect(counts).toEqual([1, 1, 2, 2]);

@@ -6,7 +6,7 @@ import type { NodeEvents } from "./node-config.ts";
 const WARN_INTERVAL_MS = 60_000;
 
 /** Counts the writes in flight and measures the time since the last progress. */
-export class WriteWatch {
+export class WriteMonitor {
   #inFlight = 0;
   #beganMs: MonotonicMs | undefined;
 
@@ -36,7 +36,7 @@ export class WriteWatch {
 export class SlowDiskLog {
   #nextMs = 0;
 
-  tell(nowMs: MonotonicMs, events: Pick<NodeEvents, "log">): void {
+  warn(nowMs: MonotonicMs, events: Pick<NodeEvents, "log">): void {
     if (nowMs < this.#nextMs) return;
     this.#nextMs = nowMs + WARN_INTERVAL_MS;
     const why =

@@ -37,7 +37,7 @@ const STEP_MS = 10;
 const WALL_START_MS = 1_700_000_000_000;
 
 /** One node, whose disk outlives its process. */
-export class DeskNode {
+export class EngineNode {
   readonly id: NodeId;
   disk = new MemoryDisk();
   /** The events reported to the host, one line each. */
@@ -48,7 +48,7 @@ export class DeskNode {
   /** While true, no disk request completes. */
   isDiskStuck = false;
 
-  constructor(id: NodeId, make: (node: DeskNode) => NodeEngine) {
+  constructor(id: NodeId, make: (node: EngineNode) => NodeEngine) {
     this.id = id;
     this.engine = make(this);
   }
@@ -60,14 +60,14 @@ export class DeskNode {
 }
 
 interface Frame {
-  readonly from: DeskNode;
-  readonly to: DeskNode;
+  readonly from: EngineNode;
+  readonly to: EngineNode;
   readonly channel: Channel;
   readonly bytes: Uint8Array;
 }
 
-export class DeskCluster {
-  readonly nodes: readonly DeskNode[];
+export class EngineCluster {
+  readonly nodes: readonly EngineNode[];
   readonly #config: Partial<NodeConfig>;
   readonly #frames: Frame[] = [];
   #nowMs = 1_000;
@@ -76,7 +76,7 @@ export class DeskCluster {
   constructor(size: number, config: Partial<NodeConfig> = {}) {
     this.#config = config;
     const ids = Array.from({ length: size }, (_, at) => nodeId(at + 1));
-    this.nodes = ids.map((id) => new DeskNode(id, (node) => this.#engineOf(node, ids)));
+    this.nodes = ids.map((id) => new EngineNode(id, (node) => this.#engineOf(node, ids)));
   }
 
   get now(): MonotonicMs {
@@ -88,12 +88,12 @@ export class DeskCluster {
   }
 
   /** The current leader, if there is one. */
-  get leader(): DeskNode | undefined {
+  get leader(): EngineNode | undefined {
     return this.nodes.find(({ isUp, engine }) => isUp && engine.replica(GROUP)?.isLeader === true);
   }
 
   /** Starts a process on the node's disk and connects it to the running nodes. */
-  start(node: DeskNode): void {
+  start(node: EngineNode): void {
     node.disk.crash();
     node.engine = this.#engineOf(
       node,
@@ -109,7 +109,7 @@ export class DeskCluster {
   }
 
   /** Stops the node's process, or disconnects it from the others. */
-  end(node: DeskNode): void {
+  kill(node: EngineNode): void {
     node.isUp = false;
     for (const other of this.nodes) if (other.isUp) other.engine.onPeerDown(node.id, "main");
   }
@@ -125,7 +125,7 @@ export class DeskCluster {
   }
 
   /** Sends a request to a node and returns the reply, if one arrives within ten seconds. */
-  ask(node: DeskNode, request: EngineRequest): EngineReply | undefined {
+  call(node: EngineNode, request: EngineRequest): EngineReply | undefined {
     let reply: EngineReply | undefined;
     node.engine.call(GROUP, request, (response) => {
       reply = response;
@@ -151,7 +151,7 @@ export class DeskCluster {
     }
   }
 
-  #engineOf(node: DeskNode, ids: readonly NodeId[]): NodeEngine {
+  #engineOf(node: EngineNode, ids: readonly NodeId[]): NodeEngine {
     this.#seed += 1;
     const random = new Prng(this.#seed);
     const config: NodeConfig = {
@@ -210,18 +210,18 @@ export class DeskCluster {
 
 /** Bootstraps a three-node cluster with one queue, and returns it with its leader and followers. */
 export function runningCluster(config: Partial<NodeConfig> = {}): {
-  readonly cluster: DeskCluster;
-  readonly leader: DeskNode;
-  readonly followers: readonly [DeskNode, DeskNode];
+  readonly cluster: EngineCluster;
+  readonly leader: EngineNode;
+  readonly followers: readonly [EngineNode, EngineNode];
 } {
-  const cluster = new DeskCluster(3, config);
+  const cluster = new EngineCluster(3, config);
   const { nodes } = cluster;
   for (const node of nodes) cluster.start(node);
   cluster.pass(10_000, () => nodes.every(({ engine }) => engine.unreadyReason() === undefined));
   const { leader } = cluster;
   const [one, two] = nodes.filter((node) => node !== leader);
   if (leader === undefined || one === undefined || two === undefined) throw new Error("no leader");
-  const created = cluster.ask(one, createOf(QUEUE, "orders"));
+  const created = cluster.call(one, createOf(QUEUE, "orders"));
   if (created?.kind !== "outcome" || created.outcome.kind !== "done") throw new Error("no queue");
   for (const node of nodes) node.log.length = 0;
   return { cluster, leader, followers: [one, two] };

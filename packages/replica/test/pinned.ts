@@ -49,7 +49,7 @@ export function pin<T>(name: string, { encode, decode }: Codec<T>, pinned: Pinne
 }
 
 /** Asserts that a message is rejected if its byte at offset `at` is replaced by `byte`. */
-export function expectRefused<T>(
+export function expectRejected<T>(
   { encode, decode }: Codec<T>,
   message: T,
   at: number,

@@ -15,17 +15,17 @@ import {
 } from "@kqueuey/queue";
 import { LOST_BODY, type StoreFailure } from "@kqueuey/storage";
 import type { EngineReply } from "../src/engine-request.ts";
-import { GivenUp } from "../src/given-up.ts";
+import { DiscardedMessages } from "../src/given-up.ts";
 import { LostBodies } from "../src/lost-bodies.ts";
 import { PausedQueues } from "../src/paused-queues.ts";
-import type { Pending } from "../src/proposals.ts";
-import { Receives } from "../src/receives.ts";
+import type { PendingCommand } from "../src/proposals.ts";
+import { ReceiveHandler } from "../src/receives.ts";
 import { creationOf, encoded, entryOf, sendOf } from "../src/testing/hand-log.ts";
 import type { Ticket } from "../src/ticket.ts";
 
 export const QUEUE: QueueId = queueId(1);
 /** The default request id, which makes consecutive receives retries of one request. */
-export const TRY_AGAIN = {
+export const RETRIED_ID = {
   kind: "hash",
   hash: new Uint8Array(16).fill(7),
 } as const satisfies RequestId;
@@ -35,12 +35,12 @@ export const FAILED: StoreFailure = { code: "io", message: "disk error" };
 type Read = (how: "read" | "lost" | "failed" | "dropped") => void;
 
 /** A receive handler on a queue with one message. Its proposals stay pending until the test commits them. */
-export class PlayedReceives {
+export class ReceiveHarness {
   readonly machine: QueueMachine = new QueueMachine({ group: groupId(0) });
-  readonly receives: Receives;
+  readonly receives: ReceiveHandler;
   /** The kinds of the proposed commands. */
   readonly proposed: string[] = [];
-  readonly #waiting: { command: Uint8Array; pending: Pending | undefined }[] = [];
+  readonly #waiting: { command: Uint8Array; pending: PendingCommand | undefined }[] = [];
   readonly #reads: Read[] = [];
   /** The obsolescence check of the most recent body read. */
   isVoid = (): boolean => true;
@@ -49,16 +49,16 @@ export class PlayedReceives {
   released = 0;
   readonly failures: StoreFailure[] = [];
   /** The tasks deferred to the engine's next run. If undefined, they run immediately. */
-  turn: (() => void)[] | undefined;
+  deferred: (() => void)[] | undefined;
   #index = 0;
   #nowMs = 1_000;
 
   constructor() {
-    this.receives = new Receives(10, {
+    this.receives = new ReceiveHandler(10, {
       paused: this.paused,
       lost: new LostBodies({
         store: { lostBodies: () => [] },
-        givenUp: new GivenUp([], () => undefined),
+        givenUp: new DiscardedMessages([], () => undefined),
         machine: () => this.machine,
         ledSince: () => 0,
         propose: () => undefined,
@@ -78,8 +78,8 @@ export class PlayedReceives {
       },
       propose: (command, _operations, pending) => this.#propose(command, pending),
       later: (task) => {
-        if (this.turn === undefined) task();
-        else this.turn.push(task);
+        if (this.deferred === undefined) task();
+        else this.deferred.push(task);
       },
       failed: (failure) => this.failures.push(failure),
     });
@@ -90,7 +90,7 @@ export class PlayedReceives {
   /** Proposes a send of one message, in the same way as the replica does. */
   send(outcomes: (Outcome | "lost")[], delayMs?: number): void {
     const command = sendOf(QUEUE, [""], { delayMs });
-    const pending = this.receives.expect(QUEUE, command, {
+    const pending = this.receives.expectSend(QUEUE, command, {
       settled: (outcome) => outcomes.push(outcome),
       lost: () => outcomes.push("lost"),
     });
@@ -98,7 +98,7 @@ export class PlayedReceives {
     this.receives.wake(monotonic(0));
   }
 
-  ask(
+  receive(
     replies: EngineReply[],
     how: {
       readonly requestId?: RequestId;
@@ -108,7 +108,7 @@ export class PlayedReceives {
       readonly attemptKey?: Uint8Array;
     } = {},
   ): Ticket {
-    const { requestId = TRY_AGAIN, waitMs = 0, queue = QUEUE, limit = 1, attemptKey } = how;
+    const { requestId = RETRIED_ID, waitMs = 0, queue = QUEUE, limit = 1, attemptKey } = how;
     const about = { requestId, queueId: queue, limit, maxBytes: 1_000, attemptKey };
     const command = encoded(encodeReceive, about);
     const ticket: Ticket = {
@@ -176,7 +176,7 @@ export class PlayedReceives {
     return this.machine.describe(QUEUE)?.inFlight ?? 0;
   }
 
-  #propose(command: Uint8Array, pending: Pending | undefined): void {
+  #propose(command: Uint8Array, pending: PendingCommand | undefined): void {
     const valid = validateCommand(command);
     this.proposed.push(valid.ok ? valid.kind : "malformed");
     this.#waiting.push({ command: command.slice(), pending });

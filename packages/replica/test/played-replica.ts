@@ -15,12 +15,12 @@ import {
 import { type Identity, type RaftConfig, type RaftMessage, raftConfig } from "@kqueuey/raft";
 import { type NodeStorage, openNodeStorage } from "@kqueuey/storage";
 import { MemoryDisk } from "@kqueuey/storage/testing";
-import { AnswerRoom } from "../src/answer-room.ts";
+import { ResponseBudget } from "../src/answer-room.ts";
 import { BODY_FRAMING } from "../src/body-framing.ts";
-import { foundingMembers } from "../src/bootstrap.ts";
+import { initialMembership } from "../src/bootstrap.ts";
 import type { EngineReply, EngineRequest } from "../src/engine-request.ts";
-import { loadMachine, type OpeningResult, openReplica } from "../src/opening.ts";
-import type { ReplicaLimits, ReplicaOutside } from "../src/outside.ts";
+import { loadMachine, type OpenReplicaResult, openReplica } from "../src/opening.ts";
+import type { ReplicaDeps, ReplicaLimits } from "../src/outside.ts";
 import { PausedQueues } from "../src/paused-queues.ts";
 import { Replica } from "../src/replica.ts";
 import type { Ticket } from "../src/ticket.ts";
@@ -41,7 +41,7 @@ interface Settings {
   readonly segmentBytes?: number;
 }
 
-export class PlayedReplica {
+export class ReplicaHarness {
   readonly disk: MemoryDisk;
   readonly storage: NodeStorage;
   readonly replica: Replica;
@@ -89,7 +89,7 @@ export class PlayedReplica {
     disk.run();
     this.storage = must(storage, "the directory opens");
     const store = this.storage.group(GROUP);
-    let opened: OpeningResult | undefined;
+    let opened: OpenReplicaResult | undefined;
     openReplica(
       {
         store,
@@ -97,7 +97,7 @@ export class PlayedReplica {
         random: ports.random,
         boot: this.storage.boot,
         probation: false,
-        founders: foundingMembers(ids),
+        founders: initialMembership(ids),
         namesMembers: true,
         anchors: ports,
         nowMs: () => this.now,
@@ -158,21 +158,21 @@ export class PlayedReplica {
   }
 
   /** Delivers a Raft message from a peer. */
-  hear(message: RaftMessage, times: Partial<Times> = {}): void {
+  deliver(message: RaftMessage, times: Partial<Times> = {}): void {
     const { clusterTime, reckoned } = times;
     this.replica.onMessage(message, { clusterTime, reckoned }, this.now);
     this.run();
   }
 
   /** Delivers `count` committed no-op entries of term 1 from node 2 as the leader. */
-  hearEntries(count: number, now: Term = term(1)): void {
+  deliverEntries(count: number, now: Term = term(1)): void {
     const about = { term: term(1), kind: "noop", data: new Uint8Array(0) } as const;
     const entries = Array.from({ length: count }, (_, at) => ({
       ...about,
       index: logIndex(at + 1),
     }));
     const at = { prevIndex: logIndex(0), prevTerm: term(0), commit: logIndex(count) };
-    this.hear({
+    this.deliver({
       kind: "append-request",
       from: nodeId(2),
       to: nodeId(1),
@@ -183,11 +183,11 @@ export class PlayedReplica {
   }
 
   /** Lets `peers` grant every vote and acknowledge every message until the replica sends no more. */
-  agree(peers: readonly NodeId[] = this.others, times: Partial<Times> = {}): void {
+  acknowledge(peers: readonly NodeId[] = this.others, times: Partial<Times> = {}): void {
     while (this.sent.length > 0) {
       for (const { message } of this.sent.splice(0)) {
         const response = peers.includes(message.to) ? this.#acknowledgementOf(message) : undefined;
-        if (response !== undefined) this.hear(response, times);
+        if (response !== undefined) this.deliver(response, times);
       }
     }
   }
@@ -195,16 +195,16 @@ export class PlayedReplica {
   /** Makes the replica leader with the votes of `peers`. */
   lead(peers: readonly NodeId[] = this.others): void {
     const isLeading = (): boolean => {
-      this.agree(peers);
+      this.acknowledge(peers);
       return this.replica.isLeader;
     };
     if (!this.pass(5_000, isLeading)) throw new Error("expected the replica to be elected");
   }
 
   /** Advances the clock while `peers` acknowledge everything. */
-  passAgreed(ms: number, peers: readonly NodeId[] = this.others): void {
+  passAcknowledged(ms: number, peers: readonly NodeId[] = this.others): void {
     this.pass(ms, () => {
-      this.agree(peers);
+      this.acknowledge(peers);
       return false;
     });
   }
@@ -215,7 +215,7 @@ export class PlayedReplica {
   }
 
   /** Submits a request and returns its ticket and the array that collects its replies. */
-  ask(request: EngineRequest): { readonly replies: readonly EngineReply[]; ticket: Ticket } {
+  submit(request: EngineRequest): { readonly replies: readonly EngineReply[]; ticket: Ticket } {
     const replies: EngineReply[] = [];
     const reply = (response: EngineReply): void => void replies.push(response);
     const ticket: Ticket = { reply, cancelled: false, origin: 0, receive: 0 };
@@ -245,11 +245,11 @@ export class PlayedReplica {
     }
   }
 
-  #outside(): ReplicaOutside {
+  #outside(): ReplicaDeps {
     const later = (task: () => void): void => void this.#deferred.push(task);
     const store = this.storage.group(GROUP);
     return {
-      readAnswer: new AnswerRoom().reader(store),
+      readAnswer: new ResponseBudget().reader(store),
       paused: new PausedQueues(),
       released: () => undefined,
       others: () => this.others,

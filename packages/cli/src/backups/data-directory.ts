@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { KQueueyError } from "@kqueuey/contract";
-import { checkDirectory, type InspectedQueue, rejectionText } from "@kqueuey/server";
+import { checkDirectory, rejectionText, type VerifiedQueue } from "@kqueuey/server";
 import { CommandExit, print } from "../cluster/cluster-command.ts";
 import { whenAborted } from "../commands/node/serve.ts";
 import type { CliContext } from "../environment.ts";
@@ -63,14 +63,14 @@ export async function verifyDataDirectory(
 
 function intactLine(
   path: string,
-  { node, queues }: { readonly node: number; readonly queues: readonly InspectedQueue[] },
+  { node, queues }: { readonly node: number; readonly queues: readonly VerifiedQueue[] },
 ): string {
   const messages = queues.reduce((sum, queue) => sum + queue.messages, 0);
   const contents = `${formatMessages(messages)} in ${pluralize(queues.length, "queue")}`;
   return `${path} is intact: node ${node} has ${contents} as of its last log entry`;
 }
 
-function corruptionLines(path: string, queues: readonly InspectedQueue[]): readonly string[] {
+function corruptionLines(path: string, queues: readonly VerifiedQueue[]): readonly string[] {
   return [
     `${path} has corrupt message bodies:`,
     ...queues.map(

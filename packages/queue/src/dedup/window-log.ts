@@ -68,14 +68,14 @@ class WindowChunk extends TrackedUnit {
 }
 
 /** The parts of the machine that a window log or group table needs to manage its checkpoint units. */
-export interface WindowHost {
+export interface UnitDeps {
   readonly units: UnitTracker;
   takeUnit(): number;
 }
 
 /** Keyed records that expire after `FIFO_WINDOW_MS`. */
 export class WindowLog implements KeyOwner {
-  readonly #deps: WindowHost;
+  readonly #deps: UnitDeps;
   readonly #content: number;
   readonly #queueId: number;
   readonly #index: KeyIndex = new KeyIndex(this);
@@ -85,7 +85,7 @@ export class WindowLog implements KeyOwner {
   #bytes = 0;
   readonly #key: Key = new Uint32Array(KEY_WORDS);
 
-  constructor(deps: WindowHost, content: number, queueId: number) {
+  constructor(deps: UnitDeps, content: number, queueId: number) {
     this.#deps = deps;
     this.#content = content;
     this.#queueId = queueId;

@@ -8,7 +8,7 @@
  * them; they use the ready bitmaps of their pages, as in any other queue.
  */
 import { Heap } from "@kqueuey/base";
-import type { WindowHost } from "../dedup/window-log.ts";
+import type { UnitDeps } from "../dedup/window-log.ts";
 import { STATE, TREE_WORDS } from "../pages/page.ts";
 import { NO_REFERENCE, type PagePool, slotOf } from "../pages/page-pool.ts";
 import type { Unit } from "../snapshot/units.ts";
@@ -27,7 +27,7 @@ const IN_FLIGHT_NODE: number = GROUP_WORDS + 7;
 const TENANT_WORDS: number = GROUP_WORDS + 11;
 
 /** The parts of the machine that `FairState` needs. */
-export interface FairHost extends WindowHost {
+export interface FairDeps extends UnitDeps {
   readonly pool: PagePool;
 }
 
@@ -45,7 +45,7 @@ export class FairState {
   /** The tenants that the current receive skips. */
   #excluded: readonly number[] = [];
 
-  constructor(deps: FairHost, queueId: number) {
+  constructor(deps: FairDeps, queueId: number) {
     const tenants = new GroupTable(deps, queueId, TENANT_WORDS);
     this.tenants = tenants;
     const messages = new MessageNodes(deps.pool);

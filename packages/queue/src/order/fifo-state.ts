@@ -8,7 +8,7 @@
  * ready, a group joins the end of the round with a ticket number that is never reused.
  */
 
-import { FIFO_UNIT, type WindowHost, WindowLog } from "../dedup/window-log.ts";
+import { FIFO_UNIT, type UnitDeps, WindowLog } from "../dedup/window-log.ts";
 import type { Unit } from "../snapshot/units.ts";
 import { GroupTable } from "./group-table.ts";
 import { ReadyHeads } from "./ready-heads.ts";
@@ -23,7 +23,7 @@ export class FifoState {
   readonly deduplications: WindowLog;
   readonly attempts: WindowLog;
 
-  constructor(deps: WindowHost, queueId: number) {
+  constructor(deps: UnitDeps, queueId: number) {
     this.groups = new GroupTable(deps, queueId);
     this.deduplications = new WindowLog(deps, FIFO_UNIT.deduplications, queueId);
     this.attempts = new WindowLog(deps, FIFO_UNIT.attempts, queueId);

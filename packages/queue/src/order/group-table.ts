@@ -15,7 +15,7 @@
  */
 import { assert, type ByteReader, type ByteWriter, must } from "@kqueuey/base";
 import { KEY_WORDS, type Key, KeyIndex, type KeyOwner } from "../dedup/key-index.ts";
-import { encodeFifoUnit, FIFO_UNIT, type WindowHost } from "../dedup/window-log.ts";
+import { encodeFifoUnit, FIFO_UNIT, type UnitDeps } from "../dedup/window-log.ts";
 import { FIFO_GROUPS_MAX } from "../limits.ts";
 import { NO_REFERENCE } from "../pages/page-pool.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../snapshot/units.ts";
@@ -93,7 +93,7 @@ class GroupChunk implements Unit {
 
 /** The message groups of one queue, addressable by number or by key. */
 export class GroupTable implements KeyOwner {
-  readonly #deps: WindowHost;
+  readonly #deps: UnitDeps;
   readonly #queueId: number;
   readonly #stride: number;
   readonly #chunks: (GroupChunk | undefined)[] = [];
@@ -106,7 +106,7 @@ export class GroupTable implements KeyOwner {
   #roundLast = 0;
   #inRound = 0;
 
-  constructor(deps: WindowHost, queueId: number, stride: number = GROUP_WORDS) {
+  constructor(deps: UnitDeps, queueId: number, stride: number = GROUP_WORDS) {
     this.#deps = deps;
     this.#queueId = queueId;
     this.#stride = stride;

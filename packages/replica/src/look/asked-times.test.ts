@@ -2,10 +2,10 @@
 import { monotonic } from "@kqueuey/base";
 import { type QueueId, queueId } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
-import { AskedTimes } from "./asked-times.ts";
+import { LastReceiveTimes } from "./asked-times.ts";
 
 describe("LastReceiveTimes", () => {
-  let times = new AskedTimes();
+  let times = new LastReceiveTimes();
   /** The existing queues. */
   let alive: readonly QueueId[] = [];
   let scans = 0;
@@ -16,11 +16,11 @@ describe("LastReceiveTimes", () => {
     },
   };
   const receive = (id: number, nowMs: number): void =>
-    times.note(queueId(id), monotonic(nowMs), machine);
+    times.record(queueId(id), monotonic(nowMs), machine);
   const isKnown = (id: number): boolean => times.of(queueId(id)) !== undefined;
 
   beforeEach(() => {
-    times = new AskedTimes();
+    times = new LastReceiveTimes();
     alive = Array.from({ length: 3_000 }, (_, at) => queueId(at + 1));
     scans = 0;
   });

@@ -8,10 +8,10 @@ import type { QueueId, QueueMachine } from "@kqueuey/queue";
 const PRUNE_EVERY = 1_000;
 
 /** The time of the last receive on this leader, by queue. */
-export class AskedTimes {
+export class LastReceiveTimes {
   readonly #times = new Map<QueueId, MonotonicMs>();
 
-  note(queue: QueueId, nowMs: MonotonicMs, machine: Pick<QueueMachine, "queueIds">): void {
+  record(queue: QueueId, nowMs: MonotonicMs, machine: Pick<QueueMachine, "queueIds">): void {
     const known = this.#times.size;
     this.#times.set(queue, nowMs);
     if (this.#times.size === known || known % PRUNE_EVERY !== 0) return;

@@ -1,11 +1,11 @@
 /** Tests the filtering, sorting and pagination of queue statistics. */
 import { type QueueStats, queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
-import { type FigureSources, listFigures } from "./figures.ts";
-import type { FigureSort, LookAnswer, LookQuestion } from "./look.ts";
+import { listQueueStats, type QueueStatsSources } from "./figures.ts";
+import type { InspectQuery, InspectResult, QueueStatsSortKey } from "./look.ts";
 
-type Query = Extract<LookQuestion, { kind: "figures" }>;
-type Result = Extract<LookAnswer, { kind: "figures" }>;
+type Query = Extract<InspectQuery, { kind: "figures" }>;
+type Result = Extract<InspectResult, { kind: "figures" }>;
 
 const ALL: Query = {
   kind: "figures",
@@ -18,10 +18,10 @@ const ALL: Query = {
 };
 
 /** Fake queues whose statistics are distinct multiples of their ids. */
-class Queues implements FigureSources {
+class Queues implements QueueStatsSources {
   readonly all: readonly QueueStats[];
   /** The number of rate calculations. */
-  asked = 0;
+  rateCalculations = 0;
 
   constructor(...names: readonly string[]) {
     this.all = names.map((name, at) => {
@@ -32,8 +32,8 @@ class Queues implements FigureSources {
     });
   }
 
-  ratesOf = (queues: readonly QueueStats[]): ReturnType<FigureSources["ratesOf"]> => {
-    this.asked += 1;
+  ratesOf = (queues: readonly QueueStats[]): ReturnType<QueueStatsSources["ratesOf"]> => {
+    this.rateCalculations += 1;
     const ids = queues.reduce((sum, { id }) => sum + id, 0);
     return { sent: 2 * ids, received: 3 * ids, deleted: 4 * ids };
   };
@@ -45,7 +45,7 @@ class Queues implements FigureSources {
   waiting = (queue: number): number => 5 * queue;
 
   list(query: Partial<Query>): Result {
-    const result = listFigures(this, { ...ALL, ...query });
+    const result = listQueueStats(this, { ...ALL, ...query });
     if (result.kind !== "figures") throw new Error(`unexpected result kind ${result.kind}`);
     return result;
   }
@@ -85,14 +85,18 @@ describe("listQueueStats", () => {
     expect(queues.list({ search: "mail", limit: 0 })).toMatchObject({ found: 1, queueCount: 3 });
   });
 
-  test.each<FigureSort>(["available", "in_flight", "delayed", "sent", "received", "deleted"])(
-    "queues are sorted by %s in either direction",
-    (sort) => {
-      const queues = new Queues("b", "c", "a");
-      expect(queues.names({ sort })).toEqual(["b", "c", "a"]);
-      expect(queues.names({ sort, descending: true })).toEqual(["a", "c", "b"]);
-    },
-  );
+  test.each<QueueStatsSortKey>([
+    "available",
+    "in_flight",
+    "delayed",
+    "sent",
+    "received",
+    "deleted",
+  ])("queues are sorted by %s in either direction", (sort) => {
+    const queues = new Queues("b", "c", "a");
+    expect(queues.names({ sort })).toEqual(["b", "c", "a"]);
+    expect(queues.names({ sort, descending: true })).toEqual(["a", "c", "b"]);
+  });
 
   test("queues are sorted by name, or by age with the oldest message last", () => {
     const queues = new Queues("c", "a", "b");
@@ -119,6 +123,6 @@ describe("listQueueStats", () => {
     const queues = new Queues(...Array.from({ length: 100 }, (_, at) => `q${(at * 37) % 100}`));
     queues.list({ sort: "sent", limit: 1 });
     // For the sort, the page and the total.
-    expect(queues.asked).toBe(100 + 1 + 1);
+    expect(queues.rateCalculations).toBe(100 + 1 + 1);
   });
 });

@@ -3,12 +3,12 @@
  * builds the full statistics only for the requested page.
  */
 import type { QueueId, QueueStats } from "@kqueuey/queue";
-import { firstOf } from "./first-of.ts";
-import type { FigureSort, LookAnswer, LookQuestion, SeenQueue } from "./look.ts";
+import { partialSort } from "./first-of.ts";
+import type { InspectQuery, InspectResult, QueueStatsRow, QueueStatsSortKey } from "./look.ts";
 import type { Rates } from "./queue-rates.ts";
 
 /** The data from which queue statistics are built. */
-export interface FigureSources {
+export interface QueueStatsSources {
   readonly all: readonly QueueStats[];
   /** Returns the combined rates of these queues. */
   ratesOf(queues: readonly QueueStats[]): Rates;
@@ -17,10 +17,10 @@ export interface FigureSources {
 }
 
 /** Returns one page of queue statistics and the totals of all queues. */
-export function listFigures(
-  sources: FigureSources,
-  query: Extract<LookQuestion, { kind: "figures" }>,
-): LookAnswer {
+export function listQueueStats(
+  sources: QueueStatsSources,
+  query: Extract<InspectQuery, { kind: "figures" }>,
+): InspectResult {
   const { all } = sources;
   const { search, sort, descending, offset, limit } = query;
   const wanted = search.toLowerCase();
@@ -30,7 +30,7 @@ export function listFigures(
   );
   const compare = comparatorFor(sort, sources);
   const end = offset + limit;
-  const first = firstOf(
+  const first = partialSort(
     found,
     end,
     (a, b) => (descending ? compare(b, a) : compare(a, b)) || byName(a, b),
@@ -44,7 +44,7 @@ export function listFigures(
   };
 }
 
-function statsOf(queue: QueueStats, sources: FigureSources): SeenQueue {
+function statsOf(queue: QueueStats, sources: QueueStatsSources): QueueStatsRow {
   const { id, name, deadLetterQueue, available, inFlight, delayed } = queue;
   const { sent, received, deleted } = sources.ratesOf([queue]);
   return {
@@ -70,8 +70,8 @@ function byName(a: QueueStats, b: QueueStats): number {
  * Returns the ascending comparator for `sort`. By age, empty queues come first, then those with the newest messages.
  */
 function comparatorFor(
-  sort: FigureSort,
-  { ratesOf, oldestSecond }: FigureSources,
+  sort: QueueStatsSortKey,
+  { ratesOf, oldestSecond }: QueueStatsSources,
 ): (a: QueueStats, b: QueueStats) => number {
   switch (sort) {
     case "name":
@@ -108,7 +108,7 @@ function memoized(compute: (queue: QueueStats) => number): (queue: QueueStats) =
   };
 }
 
-function totalOf(sources: FigureSources): Extract<LookAnswer, { kind: "figures" }>["total"] {
+function totalOf(sources: QueueStatsSources): Extract<InspectResult, { kind: "figures" }>["total"] {
   let [available, inFlight, delayed, waiting] = [0, 0, 0, 0];
   let oldest = Number.POSITIVE_INFINITY;
   for (const queue of sources.all) {

@@ -4,7 +4,7 @@
  * Returns the first `count` items in the order of `compare`. Most items are compared only once, with the last item that
  * is currently selected.
  */
-export function firstOf<T>(
+export function partialSort<T>(
   all: readonly T[],
   count: number,
   compare: (a: T, b: T) => number,

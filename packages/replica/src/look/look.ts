@@ -9,7 +9,7 @@ import type {
 } from "@kqueuey/queue";
 
 /** A query about queues or messages that does not receive any message. */
-export type LookQuestion =
+export type InspectQuery =
   | {
       readonly kind: "peek";
       readonly queueId: QueueId;
@@ -31,14 +31,14 @@ export type LookQuestion =
       readonly search: string;
       /** The exact names of the queues to include. An empty list includes all queues. */
       readonly names: readonly string[];
-      readonly sort: FigureSort;
+      readonly sort: QueueStatsSortKey;
       readonly descending: boolean;
       readonly offset: number;
       readonly limit: number;
     };
 
 /** The sort keys of the queue statistics. Their positions are the wire codes. */
-export const FIGURE_SORTS = [
+export const QUEUE_STATS_SORTS = [
   "name",
   "available",
   "in_flight",
@@ -49,10 +49,10 @@ export const FIGURE_SORTS = [
   "deleted",
 ] as const;
 /** A sort key of the queue statistics. */
-export type FigureSort = (typeof FIGURE_SORTS)[number];
+export type QueueStatsSortKey = (typeof QUEUE_STATS_SORTS)[number];
 
 /** A message's index state and its body record, truncated as requested. */
-export interface SeenMessage {
+export interface InspectedMessage {
   readonly view: Omit<MessageView, "entry" | "offset">;
   /** The record with its body truncated, or undefined if the body is lost on all replicas. */
   readonly record: Uint8Array | undefined;
@@ -61,7 +61,7 @@ export interface SeenMessage {
 }
 
 /** The statistics of one queue. */
-export type SeenQueue = Omit<QueueStats, "taken" | "granted" | "gone"> & {
+export type QueueStatsRow = Omit<QueueStats, "taken" | "granted" | "gone"> & {
   /** When the oldest remaining message was sent, in seconds of cluster time. Undefined if the queue is empty. */
   readonly oldestSecond: number | undefined;
   /** The rates, in thousandths of a message per second. */
@@ -73,19 +73,19 @@ export type SeenQueue = Omit<QueueStats, "taken" | "granted" | "gone"> & {
 };
 
 /** The result of an inspection query. */
-export type LookAnswer =
+export type InspectResult =
   | { readonly kind: "no-queue" }
   | {
       readonly kind: "peeked";
-      readonly messages: readonly SeenMessage[];
+      readonly messages: readonly InspectedMessage[];
       readonly nextAfter: Sequence | undefined;
     }
   | {
       readonly kind: "explained";
       readonly why: Omit<ExplainView, "message" | "blocker">;
       /** The message without its body, or undefined if it no longer exists. */
-      readonly message: SeenMessage | undefined;
-      readonly blocker: SeenMessage["view"] | undefined;
+      readonly message: InspectedMessage | undefined;
+      readonly blocker: InspectedMessage["view"] | undefined;
       /** The number of receives waiting on the queue. */
       readonly waiting: number;
       /** The time since this leader got the queue's last receive, or undefined if it got none. */
@@ -93,9 +93,9 @@ export type LookAnswer =
     }
   | {
       readonly kind: "figures";
-      readonly queues: readonly SeenQueue[];
+      readonly queues: readonly QueueStatsRow[];
       readonly found: number;
       /** The totals of all queues, regardless of the filter. */
-      readonly total: Omit<SeenQueue, "id" | "name" | "deadLetterQueue">;
+      readonly total: Omit<QueueStatsRow, "id" | "name" | "deadLetterQueue">;
       readonly queueCount: number;
     };

@@ -12,9 +12,9 @@ import {
 import { LOST_BODY } from "@kqueuey/storage";
 import { beforeEach, describe, expect, test } from "vitest";
 import type { EngineReply } from "../engine-request.ts";
-import { creationOf, encoded, HandLog, sendOf } from "../testing/hand-log.ts";
-import type { LookAnswer, LookQuestion } from "./look.ts";
-import { Looks } from "./looks.ts";
+import { creationOf, encoded, ManualLog, sendOf } from "../testing/hand-log.ts";
+import type { InspectQuery, InspectResult } from "./look.ts";
+import { Inspector } from "./looks.ts";
 
 const QUEUE = queueId(1);
 const MISSING_QUEUE = queueId(7);
@@ -32,14 +32,14 @@ function recordOf(body: string): Uint8Array {
 
 /** A leader whose queue has two messages and three waiting receives, the last of which arrived at 400 ms. */
 class Leader {
-  readonly log = new HandLog();
-  readonly looks: Looks;
+  readonly log = new ManualLog();
+  readonly looks: Inspector;
   /** The records that the disk returns, or undefined if the read fails. */
   records: readonly Uint8Array[] | undefined = BODIES.map(recordOf);
   askedMs: number | undefined = 400;
 
   constructor() {
-    this.looks = new Looks({
+    this.looks = new Inspector({
       machine: () => this.log.machine,
       receives: {
         readBodies: (refs, done) => done(this.records?.slice(0, refs.length)),
@@ -52,28 +52,28 @@ class Leader {
   }
 
   /** Runs a query and returns its result, or the reply itself if it failed. */
-  answer(request: LookQuestion): LookAnswer | EngineReply {
+  query(request: InspectQuery): InspectResult | EngineReply {
     const replies: EngineReply[] = [];
-    this.looks.answer(request, (reply) => replies.push(reply));
+    this.looks.execute(request, (reply) => replies.push(reply));
     expect(replies).toHaveLength(1);
     const reply = must(replies[0], "a reply");
     return reply.kind === "looked" ? reply.answer : reply;
   }
 
-  peek(bodyBytes: number, queue = QUEUE): LookAnswer | EngineReply {
+  peek(bodyBytes: number, queue = QUEUE): InspectResult | EngineReply {
     const about = { order: "all", after: 0, limit: 10 } as const;
-    return this.answer({ kind: "peek", queueId: queue, ...about, bodyBytes });
+    return this.query({ kind: "peek", queueId: queue, ...about, bodyBytes });
   }
 
-  explain(at: number, queue = QUEUE): LookAnswer | EngineReply {
+  explain(at: number, queue = QUEUE): InspectResult | EngineReply {
     const id = messageIdBytes(messageId(SECRET, QUEUE, sequence(at)));
-    return this.answer({ kind: "explain", queueId: queue, id: must(id, "an id") });
+    return this.query({ kind: "explain", queueId: queue, id: must(id, "an id") });
   }
 
   /** The send rate, in thousandths of a message per second. */
   get sent(): number {
     const about = { search: "", names: [], sort: "name", descending: false } as const;
-    const query = this.answer({ kind: "figures", ...about, offset: 0, limit: 1 });
+    const query = this.query({ kind: "figures", ...about, offset: 0, limit: 1 });
     return query.kind === "figures" ? query.total.sent : -1;
   }
 
@@ -160,7 +160,7 @@ describe("Inspector", () => {
 
   test("queue statistics include the waiting receives and the time of the oldest message", () => {
     const about = { search: "", names: [], sort: "name", descending: false } as const;
-    const figures = leader.answer({ kind: "figures", ...about, offset: 0, limit: 1 });
+    const figures = leader.query({ kind: "figures", ...about, offset: 0, limit: 1 });
     const queues = [{ name: "orders", available: 2, waiting: 3, oldestSecond: 1 }];
     expect(figures).toMatchObject({ queues, total: { waiting: 3, oldestSecond: 1 } });
   });

@@ -5,41 +5,41 @@ import type { MonotonicMs } from "@kqueuey/base";
 import { type MessageView, type QueueMachine, readBodyRecord } from "@kqueuey/queue";
 import { LOST_BODY } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../engine-request.ts";
-import type { Receives } from "../receives.ts";
-import { type FigureSources, listFigures } from "./figures.ts";
-import type { LookAnswer, LookQuestion, SeenMessage } from "./look.ts";
-import { QueueRates, STILL } from "./queue-rates.ts";
+import type { ReceiveHandler } from "../receives.ts";
+import { listQueueStats, type QueueStatsSources } from "./figures.ts";
+import type { InspectedMessage, InspectQuery, InspectResult } from "./look.ts";
+import { QueueRates, ZERO_RATES } from "./queue-rates.ts";
 
 type Reply = (reply: EngineReply) => void;
 
 /** The collaborators of {@link Inspector}. */
-export interface LooksOutside {
+export interface InspectorDeps {
   machine(): QueueMachine;
-  readonly receives: Pick<Receives, "readBodies" | "waitingFor" | "askedMs">;
+  readonly receives: Pick<ReceiveHandler, "readBodies" | "waitingFor" | "askedMs">;
 }
 
 /** Executes peek, explain and queue statistics queries. */
-export class Looks {
-  readonly #outside: LooksOutside;
+export class Inspector {
+  readonly #outside: InspectorDeps;
   readonly #rates = new QueueRates();
   #nowMs: MonotonicMs | undefined;
 
-  constructor(outside: LooksOutside) {
+  constructor(outside: InspectorDeps) {
     this.#outside = outside;
   }
 
   /** Samples the queues' counters if a sample is due. The leader calls it for every request. */
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    if (this.#rates.isDue(nowMs)) this.#rates.note(nowMs, this.#outside.machine().stats());
+    if (this.#rates.isDue(nowMs)) this.#rates.sample(nowMs, this.#outside.machine().stats());
   }
 
   clear(): void {
     this.#rates.clear();
   }
 
-  answer(query: LookQuestion, reply: Reply): void {
-    const respond = (execute: LookAnswer): void => reply({ kind: "looked", answer: execute });
+  execute(query: InspectQuery, reply: Reply): void {
+    const respond = (execute: InspectResult): void => reply({ kind: "looked", answer: execute });
     switch (query.kind) {
       case "peek":
         this.#peek(query, respond, reply);
@@ -54,8 +54,8 @@ export class Looks {
   }
 
   #peek(
-    query: Extract<LookQuestion, { kind: "peek" }>,
-    respond: (execute: LookAnswer) => void,
+    query: Extract<InspectQuery, { kind: "peek" }>,
+    respond: (execute: InspectResult) => void,
     reply: Reply,
   ): void {
     const { queueId, bodyBytes, ...options } = query;
@@ -71,8 +71,8 @@ export class Looks {
   }
 
   #explain(
-    { queueId, id }: Extract<LookQuestion, { kind: "explain" }>,
-    respond: (execute: LookAnswer) => void,
+    { queueId, id }: Extract<InspectQuery, { kind: "explain" }>,
+    respond: (execute: InspectResult) => void,
     reply: Reply,
   ): void {
     const { receives } = this.#outside;
@@ -97,24 +97,24 @@ export class Looks {
     );
   }
 
-  #queueStats(query: Extract<LookQuestion, { kind: "figures" }>): LookAnswer {
+  #queueStats(query: Extract<InspectQuery, { kind: "figures" }>): InspectResult {
     const machine = this.#outside.machine();
     const { receives } = this.#outside;
-    const sources: FigureSources = {
+    const sources: QueueStatsSources = {
       all: machine.stats(),
       ratesOf: (queues) =>
-        this.#nowMs === undefined ? STILL : this.#rates.of(queues, this.#nowMs),
+        this.#nowMs === undefined ? ZERO_RATES : this.#rates.of(queues, this.#nowMs),
       oldestSecond: (queue) => machine.oldestSecond(queue),
       waiting: (queue) => receives.waitingFor(queue),
     };
-    return listFigures(sources, query);
+    return listQueueStats(sources, query);
   }
 
   /** Reads the messages' bodies and truncates them. The bytes are copied because the records are shared. */
   #readMessages(
     views: readonly MessageView[],
     { bodyBytes, reply }: { readonly bodyBytes: number; readonly reply: Reply },
-    done: (messages: readonly SeenMessage[]) => void,
+    done: (messages: readonly InspectedMessage[]) => void,
   ): void {
     this.#outside.receives.readBodies(views, (records) => {
       if (records === undefined) {
@@ -128,7 +128,7 @@ export class Looks {
   }
 }
 
-function withoutBodyRef({ entry: _, offset: __, ...view }: MessageView): SeenMessage["view"] {
+function withoutBodyRef({ entry: _, offset: __, ...view }: MessageView): InspectedMessage["view"] {
   return view;
 }
 
@@ -136,7 +136,7 @@ function toInspectedMessage(
   message: MessageView,
   record: Uint8Array,
   bodyBytes: number,
-): SeenMessage {
+): InspectedMessage {
   const view = withoutBodyRef(message);
   const read = record === LOST_BODY ? undefined : readBodyRecord(record);
   if (read === undefined) return { view, record: undefined, bodyLength: 0 };

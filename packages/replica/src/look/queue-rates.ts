@@ -23,7 +23,7 @@ export interface Rates {
 }
 
 /** The rates of an idle queue. */
-export const STILL: Rates = { sent: 0, received: 0, deleted: 0 };
+export const ZERO_RATES: Rates = { sent: 0, received: 0, deleted: 0 };
 const ZERO_COUNTERS: Counters = { taken: 0, granted: 0, gone: 0 };
 
 /** The last two samples of all queues' counters. */
@@ -36,7 +36,7 @@ export class QueueRates {
     return this.#last === undefined || nowMs - this.#last.atMs >= SAMPLE_INTERVAL_MS;
   }
 
-  note(nowMs: MonotonicMs, queues: readonly QueueStats[]): void {
+  sample(nowMs: MonotonicMs, queues: readonly QueueStats[]): void {
     this.#before = this.#last;
     const counters = new Map(queues.map((queue) => [queue.id, queue]));
     this.#last = { atMs: nowMs, counters };
@@ -46,7 +46,7 @@ export class QueueRates {
   of(queues: readonly QueueStats[], nowMs: MonotonicMs): Rates {
     const sample = this.#before ?? this.#last;
     const elapsedMs = nowMs - (sample?.atMs ?? nowMs);
-    if (sample === undefined || elapsedMs <= 0) return STILL;
+    if (sample === undefined || elapsedMs <= 0) return ZERO_RATES;
     let [taken, granted, gone] = [0, 0, 0];
     for (const queue of queues) {
       const before = sample.counters.get(queue.id) ?? ZERO_COUNTERS;

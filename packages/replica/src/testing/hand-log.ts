@@ -26,7 +26,7 @@ import {
 } from "@kqueuey/queue";
 
 /** A log to which a test writes entries directly. Each entry is applied immediately. */
-export class HandLog {
+export class ManualLog {
   readonly machine: QueueMachine;
   /** The cluster time of the next entry. */
   nowMs = 1_000;

@@ -14,22 +14,22 @@ import { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { ArchivedGeneration } from "@kqueuey/queue";
 
 /** Identifies an archived generation. */
-export type AgeName = Pick<ArchivedGeneration, "of" | "startedAt">;
+export type GenerationId = Pick<ArchivedGeneration, "of" | "startedAt">;
 
 /** Describes an archived generation without its records. */
-export interface AgeOutline extends AgeName {
+export interface GenerationSummary extends GenerationId {
   readonly endedAt: number;
   readonly chunks: number;
 }
 
 /** A message of the deduplication sync. */
-export type AgeMessage =
+export type DedupMessage =
   | { readonly kind: "which" }
-  | { readonly kind: "ages"; readonly ages: readonly AgeOutline[] }
-  | { readonly kind: "want"; readonly age: AgeName; readonly chunk: number }
+  | { readonly kind: "ages"; readonly ages: readonly GenerationSummary[] }
+  | { readonly kind: "want"; readonly age: GenerationId; readonly chunk: number }
   | {
       readonly kind: "chunk";
-      readonly age: AgeName;
+      readonly age: GenerationId;
       readonly chunk: number;
       readonly records: Uint8Array;
     };
@@ -41,7 +41,7 @@ const CHUNK = 4;
 const KINDS: readonly (ArchivedGeneration["of"] | undefined)[] = [undefined, "calls", "keys"];
 
 /** Encodes a deduplication sync message. */
-export function encodeAgeMessage(message: AgeMessage): Uint8Array {
+export function encodeDedupMessage(message: DedupMessage): Uint8Array {
   const writer = new ByteWriter();
   switch (message.kind) {
     case "which":
@@ -67,13 +67,13 @@ export function encodeAgeMessage(message: AgeMessage): Uint8Array {
 }
 
 /** Decodes a message, which shares memory with `bytes`. Returns undefined if they are malformed. */
-export function decodeAgeMessage(bytes: Uint8Array): AgeMessage | undefined {
+export function decodeDedupMessage(bytes: Uint8Array): DedupMessage | undefined {
   const reader = new ByteReader(bytes);
   switch (reader.u8()) {
     case LIST:
       return reader.ok && reader.remaining === 0 ? { kind: "which" } : undefined;
     case GENERATIONS: {
-      const ages: AgeOutline[] = [];
+      const ages: GenerationSummary[] = [];
       while (reader.remaining > 0 && reader.ok) {
         const id = readId(reader);
         const endedAt = reader.u48();
@@ -100,12 +100,12 @@ export function decodeAgeMessage(bytes: Uint8Array): AgeMessage | undefined {
   }
 }
 
-function writeId(writer: ByteWriter, { of, startedAt }: AgeName): void {
+function writeId(writer: ByteWriter, { of, startedAt }: GenerationId): void {
   writer.u8(KINDS.indexOf(of));
   writer.u48(startedAt);
 }
 
-function readId(reader: ByteReader): AgeName | undefined {
+function readId(reader: ByteReader): GenerationId | undefined {
   const of = KINDS[reader.u8()];
   const startedAt = reader.u48();
   return of === undefined ? undefined : { of, startedAt };

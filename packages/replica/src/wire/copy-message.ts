@@ -11,7 +11,7 @@ import { ByteReader, ByteWriter, logIndex } from "@kqueuey/base";
 import type { RepairResponse, RepairTarget } from "@kqueuey/storage";
 
 /** A repair request or its response. */
-export type CopyMessage =
+export type RepairMessage =
   | { readonly kind: "ask"; readonly serial: number; readonly wanted: RepairTarget }
   | { readonly kind: "answer"; readonly serial: number; readonly lent: RepairResponse };
 
@@ -22,7 +22,7 @@ const NONE = 4;
 const LOST = 5;
 
 /** Encodes a repair message. */
-export function encodeCopyMessage(message: CopyMessage): Uint8Array {
+export function encodeRepairMessage(message: RepairMessage): Uint8Array {
   const writer = new ByteWriter();
   if (message.kind === "answer") {
     const { lent } = message;
@@ -45,7 +45,7 @@ export function encodeCopyMessage(message: CopyMessage): Uint8Array {
 }
 
 /** Decodes a message, which shares memory with `bytes`. Returns undefined if they are malformed. */
-export function decodeCopyMessage(bytes: Uint8Array): CopyMessage | undefined {
+export function decodeRepairMessage(bytes: Uint8Array): RepairMessage | undefined {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();
   const serial = reader.u53();
@@ -53,7 +53,7 @@ export function decodeCopyMessage(bytes: Uint8Array): CopyMessage | undefined {
     const data = reader.raw(reader.remaining);
     return reader.ok ? { kind: "answer", serial, lent: data } : undefined;
   }
-  let message: CopyMessage | undefined;
+  let message: RepairMessage | undefined;
   if (kind === NONE) message = { kind: "answer", serial, lent: undefined };
   else if (kind === LOST) message = { kind: "answer", serial, lent: "lost" };
   else if (kind === ENTRY || kind === BODY) {

@@ -11,10 +11,10 @@ const [two, three] = [nodeId(2), nodeId(3)];
 test("a peer supports the features it reported until its connection closes", () => {
   const features = new PeerFeatures(() => undefined);
   expect(features.understands(two, "repair")).toBe(false);
-  features.told(two, ["repair", "of a later version"]);
+  features.record(two, ["repair", "of a later version"]);
   expect(features.understands(two, "repair")).toBe(true);
   expect(features.allUnderstand([two, three], "repair")).toBe(false);
-  features.told(three, ["repair"]);
+  features.record(three, ["repair"]);
   expect(features.allUnderstand([two, three], "repair")).toBe(true);
   features.forget(two);
   expect(features.understands(two, "repair")).toBe(false);
@@ -24,10 +24,10 @@ test("a peer supports the features it reported until its connection closes", () 
 test("an unknown message kind from a peer is reported once per connection", () => {
   const lines: string[] = [];
   const features = new PeerFeatures((peer, what) => lines.push(`${peer} ${what}`));
-  for (const peer of [two, two, three]) features.unread(peer, "frames of kind 10");
+  for (const peer of [two, two, three]) features.reportUnknown(peer, "frames of kind 10");
   expect(lines).toEqual(["2 frames of kind 10", "3 frames of kind 10"]);
   features.forget(two);
-  for (const peer of [two, three]) features.unread(peer, "frames of kind 10");
+  for (const peer of [two, three]) features.reportUnknown(peer, "frames of kind 10");
   expect(lines).toHaveLength(3);
 });
 

@@ -15,16 +15,16 @@ export const CONDITIONS = "conditions";
 export const CALL_IDS = "call-ids";
 
 /** The node serves repair requests. See repair-message.ts. */
-export const COPIES = "copies";
+export const PEER_REPAIR = "copies";
 
 /** The node serves inspection queries. See inspect.ts. */
-export const LOOKS = "looks";
+export const INSPECT_QUERIES = "looks";
 
 /** As leader, the node logs each boot as soon as it counts it. See voter-readiness.ts. */
-export const NAMED_STARTS = "named-starts";
+export const LOGGED_BOOTS = "named-starts";
 
 /** The node serves archived deduplication records. See dedup-message.ts. */
-export const REQUEST_AGES = "request-ages";
+export const DEDUP_SYNC = "request-ages";
 
 /** The node follows membership changes in the log and learns the members' addresses. See address-book.ts. */
 export const MEMBERS = "members";
@@ -42,12 +42,12 @@ export const WIDE_WINDOW = "wide-window";
 export const FEATURES: readonly string[] = [
   CALL_IDS,
   CONDITIONS,
-  COPIES,
+  PEER_REPAIR,
   LEVEL_2,
   MEMBERS,
-  LOOKS,
-  NAMED_STARTS,
-  REQUEST_AGES,
+  INSPECT_QUERIES,
+  LOGGED_BOOTS,
+  DEDUP_SYNC,
   WIDE_WINDOW,
 ];
 
@@ -66,7 +66,7 @@ export class PeerFeatures {
   }
 
   /** Records a peer's features, which may include unknown ones from a newer version. */
-  told(peer: NodeId, names: readonly string[]): void {
+  record(peer: NodeId, names: readonly string[]): void {
     this.#features.set(peer, new Set(names));
   }
 
@@ -87,7 +87,7 @@ export class PeerFeatures {
   }
 
   /** Warns, once per connection and kind, that a peer sent a message of an unknown kind. */
-  unread(peer: NodeId, what: string): void {
+  reportUnknown(peer: NodeId, what: string): void {
     const key = `${peer} ${what}`;
     if (this.#warned.has(key)) return;
     this.#warned.add(key);

@@ -5,10 +5,10 @@
 import { clusterTime, groupId, incarnation, logIndex, nodeId, term, toHex } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import { type Codec, expectRefused, type Pinned, pin } from "../../test/pinned.ts";
+import { type Codec, expectRejected, type Pinned, pin } from "../../test/pinned.ts";
 import type { EngineRequest } from "../engine-request.ts";
-import { type AgeMessage, decodeAgeMessage, encodeAgeMessage } from "./age-message.ts";
-import { type CopyMessage, decodeCopyMessage, encodeCopyMessage } from "./copy-message.ts";
+import { type DedupMessage, decodeDedupMessage, encodeDedupMessage } from "./age-message.ts";
+import { decodeRepairMessage, encodeRepairMessage, type RepairMessage } from "./copy-message.ts";
 import { controlFrame, decodeFrame, type Frame, type RaftPacket, raftFrame } from "./frame.ts";
 import { decodeGroupMeta, encodeGroupMeta, type GroupMeta, newerGroupMeta } from "./group-meta.ts";
 import { decodeRequest, encodeRequest } from "./request.ts";
@@ -132,7 +132,7 @@ const SNAPSHOTS: Pinned<SnapshotMessage> = [
   ["05070707070707070707070707070707", { kind: "gone", id: id16 }],
 ];
 
-const REPAIR_MESSAGES: Pinned<CopyMessage> = [
+const REPAIR_MESSAGES: Pinned<RepairMessage> = [
   [
     "01010000000000000002000000000000",
     { kind: "ask", serial: 1, wanted: { kind: "entry", entry: logIndex(2), length: 3, crc: 4 } },
@@ -148,7 +148,7 @@ const REPAIR_MESSAGES: Pinned<CopyMessage> = [
 
 const CALLS = { of: "calls", startedAt: 60_000 } as const;
 const KEYS = { of: "keys", startedAt: 60_001 } as const;
-const DEDUP_MESSAGES: Pinned<AgeMessage> = [
+const DEDUP_MESSAGES: Pinned<DedupMessage> = [
   ["01", { kind: "which" }],
   [
     "020160ea000000000900000000000300",
@@ -180,8 +180,8 @@ const META: GroupMeta = {
 };
 
 const SNAPSHOT = { encode: encodeSnapshotMessage, decode: decodeSnapshotMessage };
-const REPAIR = { encode: encodeCopyMessage, decode: decodeCopyMessage };
-const DEDUP = { encode: encodeAgeMessage, decode: decodeAgeMessage };
+const REPAIR = { encode: encodeRepairMessage, decode: decodeRepairMessage };
+const DEDUP = { encode: encodeDedupMessage, decode: decodeDedupMessage };
 const GROUP_META = { encode: encodeGroupMeta, decode: decodeGroupMeta };
 
 pin("a frame", FRAME, FRAMES);
@@ -197,15 +197,15 @@ test("a message with an invalid enum value is rejected", () => {
   const peek = { queueId: queueId(1), order: "all", after: 0, limit: 1, bodyBytes: 0 } as const;
   const status = { term: term(7), applied: logIndex(8), clientUrl: "u" };
   const entry = { kind: "entry", entry: logIndex(2), length: 3, crc: 4 } as const;
-  expectRefused(FRAME, { kind: "greet", state: "new", term: term(4) }, 1);
-  expectRefused(FRAME, { kind: "status", role: "leader", ...status }, 1);
-  expectRefused(request, { kind: "look", question: { kind: "peek", ...peek } }, 8);
-  expectRefused(request, { kind: "look", question: { kind: "figures", ...stats, limit: 1 } }, 5);
-  expectRefused(DEDUP, { kind: "ages", ages: [{ ...CALLS, endedAt: 9, chunks: 3 }] }, 1);
-  expectRefused(DEDUP, { kind: "want", age: CALLS, chunk: 1 }, 1, 0);
-  expectRefused(DEDUP, { kind: "chunk", age: CALLS, chunk: 1, records: data }, 1);
-  expectRefused(REPAIR, { kind: "ask", serial: 1, wanted: entry }, 0, 6);
-  expectRefused(GROUP_META, META, 21);
+  expectRejected(FRAME, { kind: "greet", state: "new", term: term(4) }, 1);
+  expectRejected(FRAME, { kind: "status", role: "leader", ...status }, 1);
+  expectRejected(request, { kind: "look", question: { kind: "peek", ...peek } }, 8);
+  expectRejected(request, { kind: "look", question: { kind: "figures", ...stats, limit: 1 } }, 5);
+  expectRejected(DEDUP, { kind: "ages", ages: [{ ...CALLS, endedAt: 9, chunks: 3 }] }, 1);
+  expectRejected(DEDUP, { kind: "want", age: CALLS, chunk: 1 }, 1, 0);
+  expectRejected(DEDUP, { kind: "chunk", age: CALLS, chunk: 1, records: data }, 1);
+  expectRejected(REPAIR, { kind: "ask", serial: 1, wanted: entry }, 0, 6);
+  expectRejected(GROUP_META, META, 21);
 });
 
 test("a features frame with more than 1,000 names is rejected", () => {

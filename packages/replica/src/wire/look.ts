@@ -10,11 +10,11 @@ import {
   sequence,
 } from "@kqueuey/queue";
 import {
-  FIGURE_SORTS,
-  type LookAnswer,
-  type LookQuestion,
-  type SeenMessage,
-  type SeenQueue,
+  type InspectedMessage,
+  type InspectQuery,
+  type InspectResult,
+  QUEUE_STATS_SORTS,
+  type QueueStatsRow,
 } from "../look/look.ts";
 
 const PEEK = 1;
@@ -22,7 +22,7 @@ const EXPLAIN = 2;
 const STATS = 3;
 
 /** Encodes an inspection query. */
-export function encodeQuestion(writer: ByteWriter, query: LookQuestion): void {
+export function encodeInspectQuery(writer: ByteWriter, query: InspectQuery): void {
   switch (query.kind) {
     case "peek":
       writer.u8(PEEK);
@@ -42,7 +42,7 @@ export function encodeQuestion(writer: ByteWriter, query: LookQuestion): void {
       writer.text(query.search);
       writer.u16(query.names.length);
       for (const name of query.names) writer.text(name);
-      writer.u8(FIGURE_SORTS.indexOf(query.sort));
+      writer.u8(QUEUE_STATS_SORTS.indexOf(query.sort));
       writer.u8(query.descending ? 1 : 0);
       writer.u32(query.offset);
       writer.u16(query.limit);
@@ -51,12 +51,12 @@ export function encodeQuestion(writer: ByteWriter, query: LookQuestion): void {
 }
 
 /** Decodes a query. Returns undefined if the bytes are malformed. */
-export function decodeQuestion(reader: ByteReader): LookQuestion | undefined {
+export function decodeInspectQuery(reader: ByteReader): InspectQuery | undefined {
   const query = readQuery(reader);
   return reader.ok && reader.remaining === 0 ? query : undefined;
 }
 
-function readQuery(reader: ByteReader): LookQuestion | undefined {
+function readQuery(reader: ByteReader): InspectQuery | undefined {
   switch (reader.u8()) {
     case PEEK: {
       const id = readId(reader);
@@ -75,7 +75,7 @@ function readQuery(reader: ByteReader): LookQuestion | undefined {
     case STATS: {
       const search = reader.text();
       const names = readList(reader, (each) => each.text());
-      const sort = FIGURE_SORTS[reader.u8()];
+      const sort = QUEUE_STATS_SORTS[reader.u8()];
       const descending = reader.u8() === 1;
       const offset = reader.u32();
       const limit = reader.u16();
@@ -90,7 +90,7 @@ function readQuery(reader: ByteReader): LookQuestion | undefined {
 const NO_QUEUE = 0;
 
 /** Encodes the result of an inspection query. */
-export function encodeAnswer(writer: ByteWriter, result: LookAnswer): void {
+export function encodeInspectResult(writer: ByteWriter, result: InspectResult): void {
   switch (result.kind) {
     case "no-queue":
       writer.u8(NO_QUEUE);
@@ -132,7 +132,7 @@ export function encodeAnswer(writer: ByteWriter, result: LookAnswer): void {
 }
 
 /** Decodes a result. Returns undefined if the bytes are malformed. The caller checks for trailing bytes. */
-export function decodeAnswer(reader: ByteReader): LookAnswer | undefined {
+export function decodeInspectResult(reader: ByteReader): InspectResult | undefined {
   const kind = reader.u8();
   switch (kind) {
     case NO_QUEUE:
@@ -149,7 +149,7 @@ export function decodeAnswer(reader: ByteReader): LookAnswer | undefined {
       const found = reader.u32();
       const queueCount = reader.u32();
       const total = readStats(reader);
-      const queues = readList(reader, (each): SeenQueue | undefined => {
+      const queues = readList(reader, (each): QueueStatsRow | undefined => {
         const id = readId(each);
         const name = each.text();
         const deadLetterQueue = readId(each) ?? 0;
@@ -162,7 +162,7 @@ export function decodeAnswer(reader: ByteReader): LookAnswer | undefined {
   }
 }
 
-function readExplained(reader: ByteReader): LookAnswer | undefined {
+function readExplained(reader: ByteReader): InspectResult | undefined {
   const deadLetterId = reader.u48();
   const ahead = reader.u48();
   const flags = reader.u8();
@@ -205,21 +205,21 @@ function readList<T>(
   return values;
 }
 
-function writeMessage(writer: ByteWriter, message: SeenMessage): void {
+function writeMessage(writer: ByteWriter, message: InspectedMessage): void {
   writeView(writer, message.view);
   writer.u32(message.bodyLength);
   writer.u8(message.record === undefined ? 0 : 1);
   if (message.record !== undefined) writer.blob(message.record);
 }
 
-function readMessage(reader: ByteReader): SeenMessage | undefined {
+function readMessage(reader: ByteReader): InspectedMessage | undefined {
   const view = readView(reader);
   const bodyLength = reader.u32();
   const record = reader.u8() === 0 ? undefined : reader.blob().slice();
   return view && { view, record, bodyLength };
 }
 
-function writeView(writer: ByteWriter, view: SeenMessage["view"]): void {
+function writeView(writer: ByteWriter, view: InspectedMessage["view"]): void {
   writer.u48(view.sequence);
   writer.u8(MESSAGE_STATES.indexOf(view.state));
   writer.u32(view.receiveCount);
@@ -231,7 +231,7 @@ function writeView(writer: ByteWriter, view: SeenMessage["view"]): void {
   writer.text(view.failure);
 }
 
-function readView(reader: ByteReader): SeenMessage["view"] | undefined {
+function readView(reader: ByteReader): InspectedMessage["view"] | undefined {
   const at = reader.u48();
   const state = MESSAGE_STATES[reader.u8()];
   const receiveCount = reader.u32();
@@ -257,7 +257,7 @@ function readView(reader: ByteReader): SeenMessage["view"] | undefined {
   };
 }
 
-type Stats = Extract<LookAnswer, { kind: "figures" }>["total"];
+type Stats = Extract<InspectResult, { kind: "figures" }>["total"];
 
 function writeStats(writer: ByteWriter, stats: Stats): void {
   writer.u48(stats.available);

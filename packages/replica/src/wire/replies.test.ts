@@ -10,9 +10,9 @@ import {
   sessionId,
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import { type Codec, expectRefused, type Pinned, pin } from "../../test/pinned.ts";
+import { type Codec, expectRejected, type Pinned, pin } from "../../test/pinned.ts";
 import type { EngineReply } from "../engine-request.ts";
-import type { LookAnswer, SeenMessage } from "../look/look.ts";
+import type { InspectedMessage, InspectResult } from "../look/look.ts";
 import { decodeReply, encodeReply } from "./reply.ts";
 
 const id16 = new Uint8Array(16).fill(7);
@@ -107,7 +107,7 @@ const VIEW: QueueView = {
   availableQuiet: 20,
 };
 
-const SEEN: SeenMessage = {
+const SEEN: InspectedMessage = {
   view: {
     sequence: sequence(1),
     state: "moving",
@@ -126,7 +126,7 @@ const PLAIN = { ...SEEN.view, untilMs: undefined, sourceQueue: undefined, failur
 const COUNTS = { available: 1, inFlight: 2, delayed: 3, sent: 4, received: 5, deleted: 6 };
 const UNKNOWN = { deadLetterQueue: undefined, ahead: 0, isAheadInGroups: false };
 
-const INSPECT_RESULTS: Pinned<LookAnswer> = [
+const INSPECT_RESULTS: Pinned<InspectResult> = [
   ["00", { kind: "no-queue" }],
   ["010000000000000000", { kind: "peeked", messages: [], nextAfter: undefined }],
   [
@@ -296,13 +296,13 @@ test("a reply with an invalid enum value is rejected", () => {
   const tasks = [{ ...TASK, ...done, status: "running" as const }];
   const answer = { kind: "peeked", messages: [SEEN], nextAfter: undefined } as const;
   const entry = { ...ENTRY, state: "active", creation: undefined } as const;
-  expectRefused(REPLY, { kind: "outcome", outcome: { kind: "refused", reason: "malformed" } }, 2);
-  expectRefused(REPLY, { kind: "outcome", outcome }, 14);
-  expectRefused(REPLY, { kind: "tasks", tasks }, 19);
-  expectRefused(REPLY, { kind: "tasks", tasks }, 20);
-  expectRefused(REPLY, { kind: "found", entry }, 21);
-  expectRefused(REPLY, { kind: "failed", code: "THROTTLED", message: "" }, 2, 0x58);
-  expectRefused(REPLY, { kind: "looked", answer }, 16);
+  expectRejected(REPLY, { kind: "outcome", outcome: { kind: "refused", reason: "malformed" } }, 2);
+  expectRejected(REPLY, { kind: "outcome", outcome }, 14);
+  expectRejected(REPLY, { kind: "tasks", tasks }, 19);
+  expectRejected(REPLY, { kind: "tasks", tasks }, 20);
+  expectRejected(REPLY, { kind: "found", entry }, 21);
+  expectRejected(REPLY, { kind: "failed", code: "THROTTLED", message: "" }, 2, 0x58);
+  expectRejected(REPLY, { kind: "looked", answer }, 16);
 });
 
 test("a reply with too many messages, tasks or tags is rejected", () => {

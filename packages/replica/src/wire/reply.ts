@@ -6,7 +6,7 @@ import type { CatalogueEntry, CatalogueState } from "@kqueuey/queue";
 import { queueId } from "@kqueuey/queue";
 import type { EngineReply } from "../engine-request.ts";
 import { decodeGranted, encodeGranted } from "./grant.ts";
-import { decodeAnswer, encodeAnswer } from "./look.ts";
+import { decodeInspectResult, encodeInspectResult } from "./look.ts";
 import { decodeTasks, encodeTasks } from "./move-tasks.ts";
 import { decodeOutcome, encodeOutcome } from "./outcome.ts";
 import { decodeView, encodeView } from "./view.ts";
@@ -56,7 +56,7 @@ export function encodeReply(reply: EngineReply): Uint8Array {
       break;
     case "looked":
       writer.u8(INSPECTED);
-      encodeAnswer(writer, reply.answer);
+      encodeInspectResult(writer, reply.answer);
       break;
     case "failed":
       writer.u8(FAILED);
@@ -107,7 +107,7 @@ function decodeSmall(kind: number, reader: ByteReader): EngineReply | undefined 
       return { kind: "listed", names };
     }
     case INSPECTED: {
-      const answer = decodeAnswer(reader);
+      const answer = decodeInspectResult(reader);
       return answer === undefined ? undefined : { kind: "looked", answer };
     }
     case FAILED: {

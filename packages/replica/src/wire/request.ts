@@ -2,7 +2,7 @@
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import type { EngineRequest } from "../engine-request.ts";
-import { decodeQuestion, encodeQuestion } from "./look.ts";
+import { decodeInspectQuery, encodeInspectQuery } from "./look.ts";
 
 const COMMAND = 1;
 const RECEIVE = 2;
@@ -45,7 +45,7 @@ export function encodeRequest(request: EngineRequest): Uint8Array {
       break;
     case "look":
       writer.u8(INSPECT);
-      encodeQuestion(writer, request.question);
+      encodeInspectQuery(writer, request.question);
       break;
   }
   return writer.take();
@@ -86,7 +86,7 @@ export function decodeRequest(bytes: Uint8Array, terms?: number): EngineRequest 
       return { kind: "list", prefix, after, limit };
     }
     case INSPECT: {
-      const question = decodeQuestion(reader);
+      const question = decodeInspectQuery(reader);
       return question === undefined ? undefined : { kind: "look", question };
     }
     default:

@@ -16,8 +16,8 @@ import { DEFAULT_ATTRIBUTES, encodeBodyRecord, queueId, sequence } from "@kqueue
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { EngineReply, EngineRequest } from "../engine-request.ts";
-import type { LookAnswer, SeenMessage } from "../look/look.ts";
-import { type AgeMessage, decodeAgeMessage, encodeAgeMessage } from "./age-message.ts";
+import type { InspectedMessage, InspectResult } from "../look/look.ts";
+import { type DedupMessage, decodeDedupMessage, encodeDedupMessage } from "./age-message.ts";
 import { controlFrame, decodeFrame, type Frame, raftFrame } from "./frame.ts";
 import { decodeGroupMeta, encodeGroupMeta } from "./group-meta.ts";
 import { decodeReply, encodeReply } from "./reply.ts";
@@ -67,7 +67,7 @@ const requests: EngineRequest[] = [
   },
 ];
 
-const seen: SeenMessage = {
+const seen: InspectedMessage = {
   view: {
     sequence: sequence(4),
     state: "in-flight",
@@ -92,7 +92,7 @@ const stats = {
   deleted: 6,
   waiting: 7,
 };
-const results: LookAnswer[] = [
+const results: InspectResult[] = [
   { kind: "no-queue" },
   { kind: "peeked", messages: [seen, { ...seen, record: undefined }], nextAfter: sequence(4) },
   {
@@ -310,14 +310,14 @@ describe("the wire formats", () => {
 
   test("deduplication sync messages survive a round trip", () => {
     const age = { of: "keys", startedAt: 60_000 } as const;
-    const messages: AgeMessage[] = [
+    const messages: DedupMessage[] = [
       { kind: "which" },
       { kind: "ages", ages: [{ ...age, endedAt: 120_000, chunks: 3 }] },
       { kind: "want", age, chunk: 2 },
       { kind: "chunk", age, chunk: 2, records: Uint8Array.of(1, 2) },
     ];
     for (const message of messages) {
-      expect(decodeAgeMessage(encodeAgeMessage(message))).toEqual(message);
+      expect(decodeDedupMessage(encodeDedupMessage(message))).toEqual(message);
     }
   });
 
@@ -328,7 +328,7 @@ describe("the wire formats", () => {
         decodeRequest(garbage);
         decodeReply(new ByteReader(garbage));
         decodeSnapshotMessage(garbage);
-        decodeAgeMessage(garbage);
+        decodeDedupMessage(garbage);
         decodeGroupMeta(garbage);
       }),
       { numRuns: 2_000 },

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { describeNewer, type WallTimeMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { type Inspected, Inspection, type Salvage } from "@kqueuey/replica";
+import { DirectoryVerifier, type Salvage, type VerifyResult } from "@kqueuey/replica";
 import type { OpenRejection, SnapshotSender, StoreDone } from "@kqueuey/storage";
 import { nodeClock } from "../host/clock.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
@@ -17,16 +17,16 @@ const TICK_MS = 5;
 export async function checkDirectory(
   directory: string,
   progress: (part: number) => void,
-): Promise<Inspected> {
+): Promise<VerifyResult> {
   await assertUnused(directory, "stop the node first, or query it with kqueuey cluster status");
-  const found = await new Promise<Inspected>((resolve) => {
+  const found = await new Promise<VerifyResult>((resolve) => {
     const ports = {
       disk: new OverlayDisk(directory),
       crc32: nodeCrc32,
       digest: (bytes: Uint8Array) => createHash("sha256").update(bytes).digest(),
       random: nodeRandom,
     };
-    const inspection = new Inspection(ports, progress, (result) => {
+    const inspection = new DirectoryVerifier(ports, progress, (result) => {
       clearInterval(ticking);
       resolve(result);
     });
@@ -48,7 +48,7 @@ export async function* salvageBackup(salvage: Salvage): AsyncGenerator<Uint8Arra
   try {
     // If the time of the last write is unknown, assume that no time has passed since.
     const madeAtMs = (await lastWriteOf(salvage)) ?? nodeClock.nowMs();
-    const snapshot = await promised<SnapshotSender>((done) => salvage.copy(done));
+    const snapshot = await promised<SnapshotSender>((done) => salvage.createSnapshot(done));
     yield encodeBackupHead(snapshot.manifest, madeAtMs);
     for (let number = 0; number < snapshot.chunkCount; number++) {
       const chunk = await promised<Uint8Array>((done) => snapshot.readChunk(number, done));

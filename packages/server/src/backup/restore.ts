@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { groupId, nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { encodeAge, pathOfAge, Restoration } from "@kqueuey/replica";
+import { DirectoryRestorer, encodeGeneration, generationPath } from "@kqueuey/replica";
 import { type StoreFailure, writeWholeFile } from "@kqueuey/storage";
 import { clusterIdBytes } from "../config/cluster-id.ts";
 import type { ServerConfig } from "../config/spec.ts";
@@ -57,7 +57,7 @@ async function fill(
   const reader = new BackupReader(source);
   const head = await reader.head();
   const disk = new NodeDisk(storageDirectory);
-  const restoration = new Restoration(
+  const restoration = new DirectoryRestorer(
     {
       clusterId: clusterIdBytes(config),
       nodeId: nodeId(config.nodeId),
@@ -90,8 +90,8 @@ async function fill(
     for await (const frame of reader.keys()) keys.add(frame);
     await settled((done) => restoration.finish(done));
     for (const generation of keys.generations) {
-      const bytes = Buffer.concat(encodeAge(generation, nodeCrc32));
-      const path = pathOfAge(groupId(0), generation);
+      const bytes = Buffer.concat(encodeGeneration(generation, nodeCrc32));
+      const path = generationPath(groupId(0), generation);
       await settled((done) => writeWholeFile(disk, { path, bytes }, done));
     }
     markRestored(storageDirectory);

@@ -3,7 +3,7 @@
  */
 import { clusterTime, encodeUtf8, monotonic, must, wallTime } from "@kqueuey/base";
 import { queueId, sequence } from "@kqueuey/queue";
-import type { LookAnswer } from "@kqueuey/replica";
+import type { InspectResult } from "@kqueuey/replica";
 import { expect, test, vi } from "vitest";
 import { EngineSpy } from "../../test/engine-spy.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
@@ -168,7 +168,9 @@ test("queue statistics can be sorted, searched and paged, and include per-second
 });
 
 /** Starts one node whose engine replies to every inspect request with the given response. */
-async function withInspectResponse(answer: (nowMs: number) => LookAnswer): Promise<MemoryCluster> {
+async function withInspectResponse(
+  answer: (nowMs: number) => InspectResult,
+): Promise<MemoryCluster> {
   const cluster = new MemoryCluster();
   const { broker, node } = cluster;
   await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });

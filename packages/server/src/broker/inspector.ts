@@ -7,11 +7,11 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { PeekOrder } from "@kqueuey/queue";
 import { messageId, messageIdBytes, readBodyRecord } from "@kqueuey/queue";
 import {
-  FIGURE_SORTS,
-  type LookAnswer,
-  type LookQuestion,
-  type SeenMessage,
-  type SeenQueue,
+  type InspectedMessage,
+  type InspectQuery,
+  type InspectResult,
+  QUEUE_STATS_SORTS,
+  type QueueStatsRow,
 } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "./engine-call.ts";
@@ -41,7 +41,7 @@ const ORDERS: Readonly<Record<PeekedState, PeekOrder>> = {
 };
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-type ResponseOf<Kind extends LookAnswer["kind"]> = Extract<LookAnswer, { kind: Kind }>;
+type ResponseOf<Kind extends InspectResult["kind"]> = Extract<InspectResult, { kind: Kind }>;
 
 /** The clocks that `Inspector` reads. */
 export interface InspectorPorts {
@@ -108,9 +108,9 @@ export class Inspector implements InspectApi {
   }
 
   async listQueueFigures(context: CallContext, query: QueueStatsQuery): Promise<QueueStatsPage> {
-    const sort = FIGURE_SORTS.find((each) => each === query.sort);
+    const sort = QUEUE_STATS_SORTS.find((each) => each === query.sort);
     if (sort === undefined) {
-      const text = `sort is "${query.sort}"; it must be one of ${FIGURE_SORTS.join(", ")}`;
+      const text = `sort is "${query.sort}"; it must be one of ${QUEUE_STATS_SORTS.join(", ")}`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
     const question = { ...query, kind: "figures", sort, names: query.queues } as const;
@@ -118,7 +118,7 @@ export class Inspector implements InspectApi {
     if (response.kind !== "figures") throw unexpectedResponse(response, "");
     const nowMs = this.#clusterNow(CATALOGUE) ?? 0;
     const statsOf = (
-      seen: Omit<SeenQueue, "id" | "name" | "deadLetterQueue">,
+      seen: Omit<QueueStatsRow, "id" | "name" | "deadLetterQueue">,
     ): Omit<QueueStats, "queue"> => ({
       available: seen.available,
       inFlight: seen.inFlight,
@@ -150,8 +150,8 @@ export class Inspector implements InspectApi {
   async #query(
     context: CallContext,
     { group }: Pick<QueueLocation, "group">,
-    question: LookQuestion,
-  ): Promise<LookAnswer> {
+    question: InspectQuery,
+  ): Promise<InspectResult> {
     const request = { kind: "look", question, caller: context.signal } as const;
     const reply = await callEngine(this.#calls.engine, group, request);
     if (reply.kind !== "looked") throw unexpectedReply(reply);
@@ -173,7 +173,7 @@ export class Inspector implements InspectApi {
   async #toPeekedMessage(
     context: CallContext,
     { group }: QueueLocation,
-    { view, record, bodyLength }: SeenMessage,
+    { view, record, bodyLength }: InspectedMessage,
   ): Promise<PeekedMessage> {
     const read = record === undefined ? undefined : readBodyRecord(record);
     const { directory } = this.#calls;
@@ -201,7 +201,7 @@ export class Inspector implements InspectApi {
   /** Returns a message's id, its state and the time left in that state. */
   #summarize(
     group: GroupId,
-    view: SeenMessage["view"],
+    view: InspectedMessage["view"],
   ): Pick<PeekedMessage, "messageId" | "state" | "remainingMs"> {
     const { bytes: secret } = this.#calls.secret.get();
     const nowMs = this.#clusterNow(group);
@@ -219,7 +219,10 @@ export class Inspector implements InspectApi {
   }
 }
 
-function unexpectedResponse(response: ResponseOf<LookAnswer["kind"]>, queue: string): KQueueyError {
+function unexpectedResponse(
+  response: ResponseOf<InspectResult["kind"]>,
+  queue: string,
+): KQueueyError {
   if (response.kind === "no-queue") return queueNotFound(queue);
   return new KQueueyError("INTERNAL", `unexpected inspect response of kind "${response.kind}"`);
 }

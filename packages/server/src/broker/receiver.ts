@@ -5,7 +5,7 @@ import { ByteWriter } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { GrantedOutcome } from "@kqueuey/queue";
 import { encodeReceive } from "@kqueuey/queue";
-import { type Granted, giveBackCommand, receiveTerms } from "@kqueuey/replica";
+import { type Granted, receivePrecondition, undoGrantCommand } from "@kqueuey/replica";
 import type { CallContext, Delivery, ReceiveOptions } from "./broker.ts";
 import type { CallSignal } from "./call-signal.ts";
 import { makeDelivery } from "./delivery.ts";
@@ -98,7 +98,7 @@ export class Receiver {
     const attributes =
       this.#calls.directory.localAttributes(location) ??
       (await this.#calls.directory.attributesAtLeader(queue, location, signal));
-    return { waitMs: attributes.receiveWaitMs, terms: receiveTerms(attributes) };
+    return { waitMs: attributes.receiveWaitMs, terms: receivePrecondition(attributes) };
   }
 
   /**
@@ -119,7 +119,7 @@ export class Receiver {
         // The queue's receive wait time has changed.
         if (reply.view === undefined) throw queueNotFound(queue);
         waitMs = reply.view.attributes.receiveWaitMs;
-        terms = receiveTerms(reply.view.attributes);
+        terms = receivePrecondition(reply.view.attributes);
         continue;
       }
       if (reply.kind !== "outcome" || reply.outcome.kind !== "refused")
@@ -141,7 +141,7 @@ export class Receiver {
 
   /** Best effort: if this node cannot reach the leader, the leases simply expire. */
   #undo(group: GroupId, grant: GrantedOutcome): void {
-    const command = giveBackCommand(grant);
+    const command = undoGrantCommand(grant);
     this.#calls.engine.call(group, { kind: "command", command }, () => undefined);
   }
 }

@@ -16,7 +16,7 @@ import {
   messageIdRun,
   sequence,
 } from "@kqueuey/queue";
-import { sendTerms } from "@kqueuey/replica";
+import { sendPrecondition } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "./broker.ts";
 import { unpackBodies } from "./broker.ts";
 import { CommandWriterPool } from "./command-writer-pool.ts";
@@ -109,7 +109,7 @@ export class Sender {
       };
       const writer = this.#writers.take(64 + bodies.bytes.length + lengths.length * 64);
       encodePackedSend(writer, command, this.#ports.crc32);
-      const conditional = { command: writer.view(), terms: sendTerms(attributes) };
+      const conditional = { command: writer.view(), terms: sendPrecondition(attributes) };
       const outcome = await this.#calls
         .conditionalCommand(context, { group: location.group, queue }, conditional)
         .finally(() => this.#writers.recycle(writer));
@@ -183,7 +183,7 @@ export class Sender {
       }
       const command = this.#encode(sent, isRejected ? messages : accepted, attributes);
       const to = { group: sent.location.group, queue: sent.queue };
-      const terms = sendTerms(attributes);
+      const terms = sendPrecondition(attributes);
       const outcome = await this.#calls.conditionalCommand(sent.context, to, { command, terms });
       if (outcome.kind === "sent") {
         // An earlier attempt, validated against different attributes, may have stored more or fewer messages.

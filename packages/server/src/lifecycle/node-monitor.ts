@@ -76,7 +76,7 @@ export class NodeMonitor {
     const delayMs = driver.takeLoopDelayMs();
     if (delayMs <= electionTimeoutMs / 2) return;
     logger.warn("loop.delayed", { delayMs: Math.round(delayMs) });
-    engine.handOver("loop-delay");
+    engine.stepDown("loop-delay");
   }
 
   #checkClock(): void {

@@ -20,11 +20,11 @@ test("a node is told that it was removed only after the removal is committed", a
   // Both followers crash, so the leader appends the membership change but cannot commit it.
   follower.crash();
   other.crash();
-  leader.engine.inTurn(() => {
+  leader.engine.schedule(() => {
     leader.engine.replica(CATALOGUE)?.raft.changeMembership([{ kind: "remove", id }]);
   });
   cluster.advance(20);
-  expect(leader.engine.roster.judge(id, incarnation(1))).toBe("removed-node");
+  expect(leader.engine.addressBook.checkPeer(id, incarnation(1))).toBe("removed-node");
   expect(admitPeer(leader.engine, id, incarnation(1))).toBe("welcome");
   cluster.restart(other);
   cluster.advance(5_000);

@@ -49,7 +49,7 @@ export function peersOf(members: readonly MemberAddress[], self: number): readon
  * given only once the removal is committed. An entry that exists only in this node's log could still be truncated.
  */
 export function admitPeer(engine: NodeEngine, from: NodeId, admission: Incarnation): Admission {
-  const verdict = engine.roster.judge(from, admission);
+  const verdict = engine.addressBook.checkPeer(from, admission);
   const raft = engine.replica(CATALOGUE)?.raft;
   if (verdict !== "removed-node" || raft === undefined) return verdict;
   const { members, outgoing } = raft.membershipAt(raft.status().commit).membership;

@@ -12,13 +12,13 @@ export const DRAINED = "drained/";
 /** Watches this node's drain setting. */
 export class DrainController {
   readonly #nodeId: number;
-  readonly #engine: Pick<NodeEngine, "inTurn" | "replica">;
+  readonly #engine: Pick<NodeEngine, "schedule" | "replica">;
   readonly #settings: ClusterSettings;
 
   constructor(
     nodeId: number,
     deps: {
-      readonly engine: Pick<NodeEngine, "inTurn" | "replica">;
+      readonly engine: Pick<NodeEngine, "schedule" | "replica">;
       readonly settings: ClusterSettings;
     },
   ) {
@@ -38,7 +38,7 @@ export class DrainController {
    */
   check(): void {
     if (!this.isDrained || this.#engine.replica(CATALOGUE)?.isLeader !== true) return;
-    this.#engine.inTurn(() => {
+    this.#engine.schedule(() => {
       const raft = this.#engine.replica(CATALOGUE)?.raft;
       const candidates = (raft?.status().peers ?? []).filter(
         ({ id, active, role }) => active && role === "voter" && !this.#isNodeDrained(id),

@@ -16,9 +16,9 @@ const RETRYABLE_REASONS: ReadonlySet<string> = new Set([
 
 /** A promise-based interface to Raft membership changes on the leader. */
 export class MemberChanges {
-  readonly #engine: Pick<NodeEngine, "inTurn" | "replica">;
+  readonly #engine: Pick<NodeEngine, "schedule" | "replica">;
 
-  constructor(engine: Pick<NodeEngine, "inTurn" | "replica">) {
+  constructor(engine: Pick<NodeEngine, "schedule" | "replica">) {
     this.#engine = engine;
   }
 
@@ -91,7 +91,7 @@ export class MemberChanges {
     action: (raft: NonNullable<ReturnType<NodeEngine["replica"]>>["raft"]) => T,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.#engine.inTurn(() => {
+      this.#engine.schedule(() => {
         const raft = this.#engine.replica(CATALOGUE)?.raft;
         if (raft === undefined) reject(new KQueueyError("UNAVAILABLE", "this node is starting"));
         else resolve(action(raft));

@@ -196,7 +196,7 @@ export class Members {
       const why = `node ${taken} already uses the peer address ${peerAddress}`;
       throw new KQueueyError("INVALID_ARGUMENT", `${why}: give this one its own --peer-listen`);
     }
-    engine.roster.introduce({ id, address: peerAddress });
+    engine.addressBook.introduce({ id, address: peerAddress });
     this.#introduced.set(id, peerAddress);
     await this.#admit(id, invitation);
     if (invitation.replaces !== undefined) await this.#clearSettings(invitation.replaces);

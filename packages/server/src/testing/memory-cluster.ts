@@ -146,7 +146,7 @@ export class MemoryCluster {
   changeLeader(): void {
     const before = this.leader;
     const untilMs = this.time.nowMs + ELECTION_MS_MAX;
-    before.engine.handOver("loop-delay");
+    before.engine.stepDown("loop-delay");
     while (this.nodes.every((node) => node === before || !node.leads)) {
       assert(this.time.nowMs < untilMs, "another node became the leader");
       this.step(untilMs);

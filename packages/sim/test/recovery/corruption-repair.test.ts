@@ -94,7 +94,7 @@ test("a message that is corrupt on all nodes blocks nothing, is listed as lost a
   expect(lost).toMatchObject([{ queue: "q-5", messageId: expect.any(String) }]);
   // Discard on every node, so that the next leader knows about it too.
   for (const id of fixture.cluster.ids)
-    fixture.cluster.replica(id)?.giveUpLost(lost, () => undefined);
+    fixture.cluster.replica(id)?.discardLost(lost, () => undefined);
   fixture.cluster.replica(leader)?.raft.stepDownFor("shutdown");
   fixture.cluster.world.runFor(60_000);
   expect(fixture.drain()).toEqual([]);
@@ -117,7 +117,7 @@ test("a lost message that is discarded before any receive reaches it stays disca
     cluster.awaitLeader(10_000);
   };
   restart();
-  for (const id of cluster.ids) cluster.replica(id)?.giveUpLost(lost, () => undefined);
+  for (const id of cluster.ids) cluster.replica(id)?.discardLost(lost, () => undefined);
   restart();
   cluster.world.runFor(60_000);
   expect(fixture.drain()).toEqual([]);

@@ -1,6 +1,6 @@
 /** Tests restoring a backup of a running cluster into a new cluster of any size. */
 import { assert, monotonic, must, type NodeId } from "@kqueuey/base";
-import { Restoration } from "@kqueuey/replica";
+import { DirectoryRestorer } from "@kqueuey/replica";
 import type { SnapshotSender, StoreResult } from "@kqueuey/storage";
 import { expect, test } from "vitest";
 import { NodeClocks, TRUE_CLOCK } from "../../src/cluster/clocks.ts";
@@ -25,7 +25,7 @@ function runInEngine<T>(
   request: (done: (result: T) => void) => void,
 ): T {
   let result: T | undefined;
-  must(cluster.process(node), "a running node").engine.inTurn(() => {
+  must(cluster.process(node), "a running node").engine.schedule(() => {
     request((given) => {
       result = given;
     });
@@ -57,7 +57,7 @@ function backupOf(cluster: SimCluster, node: NodeId): Backup {
 /** Restores the backup on a stopped node. Returns "done" or the error message. */
 function restore(cluster: SimCluster, nodeId: NodeId, backup: Backup): string {
   const disk = cluster.disk(nodeId);
-  const restoration = new Restoration(
+  const restoration = new DirectoryRestorer(
     {
       clusterId: new Uint8Array(16).fill(7),
       nodeId,

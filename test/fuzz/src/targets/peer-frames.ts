@@ -17,8 +17,8 @@ import {
   encodeMembershipAt,
 } from "@kqueuey/raft";
 import {
-  decodeAgeMessage,
-  encodeAgeMessage,
+  decodeDedupMessage,
+  encodeDedupMessage,
 } from "../../../../packages/replica/src/wire/age-message.ts";
 import {
   controlFrame,
@@ -75,7 +75,7 @@ const CODECS: readonly Codec[] = [
   codec("request", decodeRequest, encodeRequest),
   codec("reply", (bytes) => decodeReply(new ByteReader(bytes)), encodeReply),
   codec("snapshot message", decodeSnapshotMessage, encodeSnapshotMessage),
-  codec("age message", decodeAgeMessage, encodeAgeMessage),
+  codec("age message", decodeDedupMessage, encodeDedupMessage),
   codec("checkpoint's facts", decodeGroupMeta, encodeGroupMeta),
   codec("membership", decodeMembership, encodeMembership),
   codec("membership at an index", decodeMembershipAt, encodeMembershipAt),

@@ -145,7 +145,7 @@ async function writeBackup(
     response.end();
   } finally {
     clearInterval(keepAlive);
-    engine.inTurn(() => snapshot.release());
+    engine.schedule(() => snapshot.release());
   }
 }
 
@@ -194,7 +194,7 @@ function inTurn<T>(engine: NodeEngine, request: (done: StoreDone<T>) => void): P
       if (result.ok) resolve(result.value);
       else reject(new Error(result.failure.message));
     };
-    engine.inTurn(() => request(done));
+    engine.schedule(() => request(done));
   });
 }
 

@@ -14,7 +14,7 @@ function setUp() {
   const replica: ReturnType<LostMessageSource> = {
     isLeader: true,
     lost: { count: 1, list: () => [MESSAGE] },
-    giveUpLost: (refs, done) => {
+    discardLost: (refs, done) => {
       givenUp.push(...refs);
       done(refs.every(({ offset }) => offset !== FULL));
     },

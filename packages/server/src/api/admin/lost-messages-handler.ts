@@ -15,10 +15,12 @@ const MESSAGES_MAX = 1_000;
  */
 const OFFSET_MAX = 0xffff_ffff;
 
-type LostRefs = Parameters<Replica["giveUpLost"]>[0];
+type LostRefs = Parameters<Replica["discardLost"]>[0];
 
 /** Returns this node's replica, or undefined while the replica is still opening. */
-export type LostMessageSource = () => Pick<Replica, "isLeader" | "lost" | "giveUpLost"> | undefined;
+export type LostMessageSource = () =>
+  | Pick<Replica, "isLeader" | "lost" | "discardLost">
+  | undefined;
 
 /** Creates the handler for `/lostz`. */
 export function createLostHandler(getReplica: LostMessageSource): PlainHandler {
@@ -42,7 +44,7 @@ function list({ isLeader, lost }: Pick<Replica, "isLeader" | "lost">): PlainResp
 }
 
 async function discard(
-  replica: Pick<Replica, "giveUpLost">,
+  replica: Pick<Replica, "discardLost">,
   request: PlainRequest,
 ): Promise<PlainResponse> {
   if (!isJson(request)) {
@@ -53,7 +55,7 @@ async function discard(
     const form = '{"messages":[{"entry":1,"offset":0}]}';
     return json(400, { message: `expected ${form} with 1 to ${MESSAGES_MAX} messages` });
   }
-  const isPersisted = await new Promise<boolean>((resolve) => replica.giveUpLost(refs, resolve));
+  const isPersisted = await new Promise<boolean>((resolve) => replica.discardLost(refs, resolve));
   if (isPersisted) return json(200, { givenUp: refs.length });
   const message =
     "the messages are discarded only until this node restarts: the list could not be written to disk";

@@ -26,7 +26,7 @@ export async function* backupStreamOf(
 
 function taken<T>(cluster: MemoryCluster, request: (done: StoreDone<T>) => void): T {
   let taken: T | undefined;
-  cluster.node.engine.inTurn(() =>
+  cluster.node.engine.schedule(() =>
     request((result) => {
       if (result.ok) taken = result.value;
     }),
