@@ -12,25 +12,29 @@ export type {
   Failure,
   Granted,
   ServedCall,
-} from "./engine-request.ts";
-export { isFreshGrant } from "./fresh-grant.ts";
-export { undoGrantCommand } from "./give-back.ts";
-export { DirectoryVerifier, type VerifiedQueue, type VerifyResult } from "./inspection.ts";
-export { encodeGeneration, generationPath } from "./kept-requests.ts";
-export type { InspectedMessage, InspectQuery, InspectResult, QueueStatsRow } from "./look/look.ts";
-export { QUEUE_STATS_SORTS, type QueueStatsSortKey } from "./look/look.ts";
-
+} from "./api/engine-request.ts";
+export type {
+  InspectedMessage,
+  InspectQuery,
+  InspectResult,
+  QueueStatsRow,
+} from "./api/inspect-query.ts";
+export { QUEUE_STATS_SORTS, type QueueStatsSortKey } from "./api/inspect-query.ts";
+export type { NodeConfig, NodeEvents } from "./api/node-config.ts";
+export type { Channel, EnginePorts, Net, Urgency } from "./api/ports.ts";
+export type { ReplicaLimits } from "./api/replica-deps.ts";
+export { encodeGeneration, generationPath } from "./dedup/dedup-store.ts";
+export type { NodeReport } from "./health/peer-status.ts";
+export { receivePrecondition, sendPrecondition } from "./leader/attribute-precondition.ts";
+export { type Admission, REMOVED } from "./membership/address-book.ts";
 export { NodeEngine } from "./node.ts";
-export type { NodeConfig, NodeEvents } from "./node-config.ts";
-export type { ReplicaLimits } from "./outside.ts";
-export type { PausedQueues } from "./paused-queues.ts";
-export type { NodeReport } from "./peers.ts";
-export type { Channel, EnginePorts, Net, Urgency } from "./ports.ts";
+export { DirectoryRestorer, type DirectoryRestorerOptions } from "./offline/restore.ts";
+export type { Salvage } from "./offline/salvage.ts";
+export { DirectoryVerifier, type VerifiedQueue, type VerifyResult } from "./offline/verify.ts";
+export { isFreshGrant } from "./receives/fresh-grant.ts";
+export type { PausedQueues } from "./receives/paused-queues.ts";
+export { undoGrantCommand } from "./receives/undo-grant.ts";
 export type { Replica } from "./replica.ts";
-export { DirectoryRestorer, type DirectoryRestorerOptions } from "./restoration.ts";
-export { type Admission, REMOVED } from "./roster.ts";
-export type { RequestHandle } from "./router.ts";
-export type { Salvage } from "./salvage.ts";
-export { receivePrecondition, sendPrecondition } from "./terms.ts";
+export type { RequestHandle } from "./routing/router.ts";
 export { FEATURES, LEVEL_2 } from "./wire/features.ts";
 export type { NodeRole } from "./wire/frame.ts";

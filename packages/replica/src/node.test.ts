@@ -11,10 +11,10 @@ import {
   receiveOf,
   runningCluster,
   sendOf,
-} from "../test/desk-cluster.ts";
-import type { EngineReply } from "./engine-request.ts";
-import type { NodeConfig } from "./node-config.ts";
-import { encoded, sendOf as textsOf } from "./testing/hand-log.ts";
+} from "../test/engine-cluster.ts";
+import type { EngineReply } from "./api/engine-request.ts";
+import type { NodeConfig } from "./api/node-config.ts";
+import { encoded, sendOf as textsOf } from "./testing/manual-log.ts";
 import { LEVEL_2 } from "./wire/features.ts";
 
 const MIB = 1_048_576;

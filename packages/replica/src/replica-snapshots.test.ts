@@ -3,11 +3,11 @@ import { crc32 } from "node:zlib";
 import { logIndex, nodeId, term } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
-import { createOf, receiveOf, sendOf } from "../test/desk-cluster.ts";
-import { ReplicaHarness } from "../test/played-replica.ts";
-import type { EngineReply, EngineRequest } from "./engine-request.ts";
-import { sendOf as textOf } from "./testing/hand-log.ts";
-import { encodeDedupMessage } from "./wire/age-message.ts";
+import { createOf, receiveOf, sendOf } from "../test/engine-cluster.ts";
+import { ReplicaHarness } from "../test/replica-harness.ts";
+import type { EngineReply, EngineRequest } from "./api/engine-request.ts";
+import { sendOf as textOf } from "./testing/manual-log.ts";
+import { encodeDedupMessage } from "./wire/dedup-message.ts";
 import type { SnapshotMessage } from "./wire/snapshot-message.ts";
 
 const QUEUE = queueId(1);

@@ -13,10 +13,10 @@ import {
 import { encodeDeleteQueue, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
 import type { RaftMessage } from "@kqueuey/raft";
 import { describe, expect, test, vi } from "vitest";
-import { createOf, GROUP, receiveOf, sendOf } from "../test/desk-cluster.ts";
-import { ReplicaHarness } from "../test/played-replica.ts";
-import type { EngineReply, EngineRequest } from "./engine-request.ts";
-import { encoded, entryOf } from "./testing/hand-log.ts";
+import { createOf, GROUP, receiveOf, sendOf } from "../test/engine-cluster.ts";
+import { ReplicaHarness } from "../test/replica-harness.ts";
+import type { EngineReply, EngineRequest } from "./api/engine-request.ts";
+import { encoded, entryOf } from "./testing/manual-log.ts";
 
 const QUEUE = queueId(1);
 const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];

@@ -28,33 +28,33 @@ import type {
   StoreDone,
   StoreFailure,
 } from "@kqueuey/storage";
-import { DedupSync } from "./age-exchange.ts";
-import { AnchorWriter } from "./anchor-keeper.ts";
-import { Applier } from "./applying.ts";
-import { ClusterClock } from "./cluster-clock.ts";
-import type { EngineRequest } from "./engine-request.ts";
-import { FullDiskPolicy } from "./full-disks.ts";
-import { LeaderTasks } from "./leader-duties.ts";
-import { LostBodies } from "./lost-bodies.ts";
-import type { RecoveredReplica } from "./opening.ts";
-import type { ReplicaDeps, ReplicaLimits } from "./outside.ts";
-import type { PendingCommand } from "./proposals.ts";
-import { Proposals } from "./proposals.ts";
-import { PendingReads } from "./reads.ts";
-import { ReceiveHandler } from "./receives.ts";
-import { DedupWindow } from "./request-window.ts";
-import { RequestAdmission } from "./requests.ts";
-import { IncomingSnapshot } from "./snapshot-receiving.ts";
-import { OutgoingSnapshots } from "./snapshot-sending.ts";
-import { LoggedBoots, otherVoters } from "./standing.ts";
-import { ConsistencyChecker } from "./state-watch.ts";
-import type { Ticket } from "./ticket.ts";
-import { CheckpointScheduler } from "./upkeep.ts";
+import type { EngineRequest } from "./api/engine-request.ts";
+import type { ReplicaDeps, ReplicaLimits } from "./api/replica-deps.ts";
+import type { Ticket } from "./api/ticket.ts";
+import { Applier } from "./apply/applier.ts";
+import { ConsistencyChecker } from "./apply/consistency-checker.ts";
+import { AnchorWriter } from "./clock/anchor-writer.ts";
+import { ClusterClock } from "./clock/cluster-clock.ts";
+import { DedupSync } from "./dedup/dedup-sync.ts";
+import { DedupWindow } from "./dedup/dedup-window.ts";
+import { FullDiskPolicy } from "./health/full-disk-policy.ts";
+import { LoggedBoots, otherVoters } from "./health/voter-readiness.ts";
+import { WriteMonitor } from "./health/write-monitor.ts";
+import { RequestAdmission } from "./leader/admission.ts";
+import { LeaderTasks } from "./leader/leader-tasks.ts";
+import { PendingReads } from "./leader/pending-reads.ts";
+import type { PendingCommand } from "./leader/proposals.ts";
+import { Proposals } from "./leader/proposals.ts";
+import { ReceiveHandler } from "./receives/receive-handler.ts";
+import { LostBodies } from "./repair/lost-bodies.ts";
+import { CheckpointScheduler } from "./snapshot/checkpoint-scheduler.ts";
+import { IncomingSnapshot } from "./snapshot/incoming-snapshot.ts";
+import { OutgoingSnapshots } from "./snapshot/outgoing-snapshots.ts";
+import type { RecoveredReplica } from "./startup/open-replica.ts";
 import { LEVEL_2 } from "./wire/features.ts";
 import type { RaftPacket } from "./wire/frame.ts";
 import { decodeGroupMeta } from "./wire/group-meta.ts";
 import type { SnapshotMessage } from "./wire/snapshot-message.ts";
-import { WriteMonitor } from "./write-watch.ts";
 
 /** The messages that a follower sends once it knows its leader. */
 const FOLLOWER_RESPONSES: ReadonlySet<RaftMessage["kind"]> = new Set([

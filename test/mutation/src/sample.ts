@@ -24,7 +24,7 @@ export const KNOWN: readonly Named[] = [
     replacement: ";",
   },
   {
-    file: "packages/replica/src/state-watch.ts",
+    file: "packages/replica/src/apply/consistency-checker.ts",
     text: 'if (role !== "voter") continue;',
     found: "!==",
     replacement: "===",

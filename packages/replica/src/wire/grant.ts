@@ -11,7 +11,7 @@ import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { clusterTime, duration } from "@kqueuey/base";
 import type { GrantedOutcome } from "@kqueuey/queue";
 import { bodyRecordLength, queueId } from "@kqueuey/queue";
-import type { Granted } from "../engine-request.ts";
+import type { Granted } from "../api/engine-request.ts";
 
 const REPLAYED = 1;
 const ORIGINS = 2;

@@ -5,12 +5,12 @@
 import { clusterTime, groupId, incarnation, logIndex, nodeId, term, toHex } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import { type Codec, expectRejected, type Pinned, pin } from "../../test/pinned.ts";
-import type { EngineRequest } from "../engine-request.ts";
-import { type DedupMessage, decodeDedupMessage, encodeDedupMessage } from "./age-message.ts";
-import { decodeRepairMessage, encodeRepairMessage, type RepairMessage } from "./copy-message.ts";
+import { type Codec, expectRejected, type Pinned, pin } from "../../test/pinned-encodings.ts";
+import type { EngineRequest } from "../api/engine-request.ts";
+import { type DedupMessage, decodeDedupMessage, encodeDedupMessage } from "./dedup-message.ts";
 import { controlFrame, decodeFrame, type Frame, type RaftPacket, raftFrame } from "./frame.ts";
 import { decodeGroupMeta, encodeGroupMeta, type GroupMeta, newerGroupMeta } from "./group-meta.ts";
+import { decodeRepairMessage, encodeRepairMessage, type RepairMessage } from "./repair-message.ts";
 import { decodeRequest, encodeRequest } from "./request.ts";
 import {
   decodeSnapshotMessage,

@@ -10,9 +10,9 @@ import {
   sessionId,
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import { type Codec, expectRejected, type Pinned, pin } from "../../test/pinned.ts";
-import type { EngineReply } from "../engine-request.ts";
-import type { InspectedMessage, InspectResult } from "../look/look.ts";
+import { type Codec, expectRejected, type Pinned, pin } from "../../test/pinned-encodings.ts";
+import type { EngineReply } from "../api/engine-request.ts";
+import type { InspectedMessage, InspectResult } from "../api/inspect-query.ts";
 import { decodeReply, encodeReply } from "./reply.ts";
 
 const id16 = new Uint8Array(16).fill(7);

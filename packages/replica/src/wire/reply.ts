@@ -4,12 +4,12 @@ import { ByteWriter, groupId, nodeId } from "@kqueuey/base";
 import { isErrorCode } from "@kqueuey/contract";
 import type { CatalogueEntry, CatalogueState } from "@kqueuey/queue";
 import { queueId } from "@kqueuey/queue";
-import type { EngineReply } from "../engine-request.ts";
+import type { EngineReply } from "../api/engine-request.ts";
 import { decodeGranted, encodeGranted } from "./grant.ts";
-import { decodeInspectResult, encodeInspectResult } from "./look.ts";
+import { decodeInspectResult, encodeInspectResult } from "./inspect.ts";
 import { decodeTasks, encodeTasks } from "./move-tasks.ts";
 import { decodeOutcome, encodeOutcome } from "./outcome.ts";
-import { decodeView, encodeView } from "./view.ts";
+import { decodeView, encodeView } from "./queue-view.ts";
 
 const OUTCOME = 1;
 const GRANTED = 2;

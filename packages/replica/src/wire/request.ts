@@ -1,8 +1,8 @@
 /** The wire format of forwarded requests. See frame.ts for the envelope. */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
-import type { EngineRequest } from "../engine-request.ts";
-import { decodeInspectQuery, encodeInspectQuery } from "./look.ts";
+import type { EngineRequest } from "../api/engine-request.ts";
+import { decodeInspectQuery, encodeInspectQuery } from "./inspect.ts";
 
 const COMMAND = 1;
 const RECEIVE = 2;

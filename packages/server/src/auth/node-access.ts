@@ -1,6 +1,6 @@
 /** Assembles a node's access control from its key file, the cluster's keys, the queue policies and the audit log. */
 import type { NodeEngine } from "@kqueuey/replica";
-import type { ClusterSettings } from "../broker/cluster-settings.ts";
+import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { formatAddress } from "../config/parse.ts";
 import { readSealingKeys } from "../config/sealing-keys.ts";
 import type { ServerConfig } from "../config/spec.ts";

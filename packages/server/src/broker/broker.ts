@@ -4,10 +4,10 @@
  * any call, because the implementation forwards it to the leader.
  */
 import type { KQueueyError } from "@kqueuey/contract";
-import type { LastBackup } from "../backup/last-backup.ts";
-import type { NodeInfo } from "../members/node-info.ts";
+import type { NodeInfo } from "../host/node-info.ts";
 import type { CallContext } from "./call-context.ts";
 import type { InspectApi } from "./inspect-api.ts";
+import type { LastBackup } from "./settings/last-backup.ts";
 
 export type { CallContext } from "./call-context.ts";
 

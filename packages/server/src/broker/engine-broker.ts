@@ -4,8 +4,7 @@
  */
 import { SETTING_PREFIX } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
-import { lastBackup } from "../backup/last-backup.ts";
-import { parseNodeInfo } from "../members/node-info.ts";
+import { parseNodeInfo } from "../host/node-info.ts";
 import type {
   Broker,
   CallContext,
@@ -22,17 +21,18 @@ import type {
   ReceiveOptions,
   SendResult,
 } from "./broker.ts";
-import type { ClusterSettings } from "./cluster-settings.ts";
 import { callEngine, unexpectedReply } from "./engine-call.ts";
 import { Inspector } from "./inspector.ts";
-import { MoveTasks } from "./move-tasks.ts";
-import { QueueAdmin } from "./queue-admin.ts";
+import { ReceiptActions } from "./messages/receipt-actions.ts";
+import { Receiver, type ReceiverPorts } from "./messages/receiver.ts";
+import { Sender, type SenderPorts } from "./messages/sender.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
-import { QueuePauses } from "./queue-pauses.ts";
-import { ReceiptActions } from "./receipt-actions.ts";
-import { Receiver, type ReceiverPorts } from "./receiver.ts";
-import { Sender, type SenderPorts } from "./sender.ts";
+import { MoveTasks } from "./queues/move-tasks.ts";
+import { QueueAdmin } from "./queues/queue-admin.ts";
+import { QueuePauses } from "./queues/queue-pauses.ts";
+import type { ClusterSettings } from "./settings/cluster-settings.ts";
+import { lastBackup } from "./settings/last-backup.ts";
 import { zoneOf } from "./settings/zone-settings.ts";
 
 /** Dependencies of `EngineBroker`. */

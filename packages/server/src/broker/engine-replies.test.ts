@@ -7,8 +7,8 @@ import { expect, test } from "vitest";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { CallAborter } from "./call-signal.ts";
-import { memorySettings } from "./cluster-settings.ts";
 import { EngineBroker } from "./engine-broker.ts";
+import { memorySettings } from "./settings/cluster-settings.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 const PLAIN = { attributes: {}, extra: {}, tags: {} };

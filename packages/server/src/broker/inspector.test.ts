@@ -12,7 +12,7 @@ import { CallAborter } from "./call-signal.ts";
 import { Inspector } from "./inspector.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
-import { QueuePauses } from "./queue-pauses.ts";
+import { QueuePauses } from "./queues/queue-pauses.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 const ALL = { state: "all", after: 0, limit: 100, bodyBytes: 1_000 } as const;

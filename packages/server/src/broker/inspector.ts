@@ -29,7 +29,7 @@ import type {
 } from "./inspect-api.ts";
 import type { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE, type QueueLocation } from "./queue-directory.ts";
-import type { QueuePauses } from "./queue-pauses.ts";
+import type { QueuePauses } from "./queues/queue-pauses.ts";
 
 const ORDERS: Readonly<Record<PeekedState, PeekOrder>> = {
   next: "next",

@@ -8,13 +8,13 @@ import { nodeCrc32 } from "../host/crc32.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { CallContext, Delivery } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
-import { memorySettings } from "./cluster-settings.ts";
-import { QueueAdmin } from "./queue-admin.ts";
+import { ReceiptActions } from "./messages/receipt-actions.ts";
+import { Sender } from "./messages/sender.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
-import { QueuePauses } from "./queue-pauses.ts";
-import { ReceiptActions } from "./receipt-actions.ts";
-import { Sender } from "./sender.ts";
+import { QueueAdmin } from "./queues/queue-admin.ts";
+import { QueuePauses } from "./queues/queue-pauses.ts";
+import { memorySettings } from "./settings/cluster-settings.ts";
 
 const call: CallContext = { principal: "tester", signal: new CallAborter() };
 const PLAIN = { attributes: {}, extra: {}, tags: {} };

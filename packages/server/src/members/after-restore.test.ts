@@ -3,7 +3,7 @@ import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { memorySettings } from "../broker/cluster-settings.ts";
+import { memorySettings } from "../broker/settings/cluster-settings.ts";
 import { createLogger } from "../observe/log.ts";
 import { clearRestoredMemberRecords, markRestored } from "./after-restore.ts";
 

@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { REMOVED } from "@kqueuey/replica";
-import type { ClusterSettings } from "../broker/cluster-settings.ts";
+import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { readSmallFile, removeSmallFile, writeSmallFile } from "../host/small-files.ts";
 import type { Logger } from "../observe/log.ts";
 import { DRAINED } from "./drain-controller.ts";

@@ -3,8 +3,8 @@
  * load balancers route clients elsewhere.
  */
 import type { NodeEngine } from "@kqueuey/replica";
-import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
+import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 
 /** The prefix of the settings that mark a node id as drained. */
 export const DRAINED = "drained/";

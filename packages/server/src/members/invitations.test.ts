@@ -1,6 +1,6 @@
 /** Tests creating, redeeming and expiring invitations. */
 import { expect, test } from "vitest";
-import { type ClusterSettings, memorySettings } from "../broker/cluster-settings.ts";
+import { type ClusterSettings, memorySettings } from "../broker/settings/cluster-settings.ts";
 import { Invitations } from "./invitations.ts";
 import { decodeToken, encodeToken } from "./join-token.ts";
 

@@ -5,7 +5,7 @@
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
 import * as z from "zod";
-import type { ClusterSettings } from "../broker/cluster-settings.ts";
+import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { decodeToken, encodeToken } from "./join-token.ts";
 
 /** The prefix of the settings that hold invitations, followed by the invitation id. */

@@ -3,8 +3,8 @@
  * registers its own zone. This needs feature level 2, because older versions would list the setting as a queue.
  */
 import type { NodeEngine } from "@kqueuey/replica";
-import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
+import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { deleteZone, putZone, zoneOf } from "../broker/settings/zone-settings.ts";
 import type { Logger } from "../observe/log.ts";
 

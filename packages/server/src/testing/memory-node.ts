@@ -5,10 +5,10 @@ import type { KQueueyError } from "@kqueuey/contract";
 import { type EnginePorts, type NodeConfig, NodeEngine, type NodeEvents } from "@kqueuey/replica";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { Broker } from "../broker/broker.ts";
-import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import { EngineBroker, type EngineBrokerDeps } from "../broker/engine-broker.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
-import { ReplicatedSettings } from "../broker/replicated-settings.ts";
+import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
+import { ReplicatedSettings } from "../broker/settings/replicated-settings.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
 
 const MIB = 1_048_576;

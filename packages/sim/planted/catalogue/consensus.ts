@@ -153,11 +153,11 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "an-empty-replica-votes-as-a-founder",
+    name: "empty-replica-skips-probation",
     promise: "a node with lost state is not trusted",
     patches: [
       {
-        file: "replica/src/start-up.ts",
+        file: "replica/src/startup/startup.ts",
         find: 'waiting to be admitted again",\n      });\n      this.#load(storage, true);',
         replace: 'waiting to be admitted again",\n      });\n      this.#load(storage, false);',
       },
@@ -173,7 +173,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-removed-id-votes",
+    name: "count-votes-of-removed-nodes",
     promise: "all guarantees hold during a membership change",
     patches: [
       {
@@ -248,7 +248,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "believe-yesterdays-disk",
+    name: "trust-a-stale-disk",
     promise: "a node with stale state is not trusted",
     patches: [
       {
@@ -287,7 +287,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "an-old-append-cuts-off-newer-entries",
+    name: "stale-append-truncates-newer-entries",
     promise: "an acknowledged entry is durable on a majority",
     patches: [
       {

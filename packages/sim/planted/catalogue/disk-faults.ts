@@ -5,7 +5,7 @@ import { faultFree } from "../tuning.ts";
 /** The planted bugs in the handling of disk faults. */
 export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
   {
-    name: "a-damaged-body-is-passed-on",
+    name: "deliver-a-corrupt-body",
     promise: "only messages that were sent are delivered",
     patches: [
       {
@@ -20,11 +20,11 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     seedsMax: 1,
   },
   {
-    name: "an-answer-to-the-last-process-is-believed",
+    name: "accept-a-repair-response-from-before-restart",
     promise: "only messages that were sent are delivered",
     patches: [
       {
-        file: "replica/src/copies.ts",
+        file: "replica/src/repair/peer-repair.ts",
         find: "this.#serial = outside.random.nextU32() * SERIALS_OF_A_PROCESS;",
         replace: "this.#serial = 0;",
       },
@@ -39,7 +39,7 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     promise: "a full disk accepts sends again once space is freed",
     patches: [
       {
-        file: "replica/src/upkeep.ts",
+        file: "replica/src/snapshot/checkpoint-scheduler.ts",
         find: "this.#store.isWorthACheckpoint(applied);",
         replace: "false;",
       },
@@ -50,11 +50,11 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     seedsMax: 1,
   },
   {
-    name: "a-full-leader-leads-on",
+    name: "full-leader-keeps-leadership",
     promise: "a full disk accepts sends again once space is freed",
     patches: [
       {
-        file: "replica/src/full-disks.ts",
+        file: "replica/src/health/full-disk-policy.ts",
         find: "raft.transferLeadership(successor.id);",
         replace: "",
       },
@@ -65,11 +65,11 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     seedsMax: 1,
   },
   {
-    name: "sends-take-the-last-room-of-a-majority",
+    name: "sends-exhaust-the-disks-of-a-majority",
     promise: "a full disk accepts sends again once space is freed",
     patches: [
       {
-        file: "replica/src/full-disks.ts",
+        file: "replica/src/health/full-disk-policy.ts",
         find: "return !isAnyFull || roomy.length + 1 >= needed;",
         replace: "return true;",
       },
@@ -80,11 +80,11 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     seedsMax: 1,
   },
   {
-    name: "a-full-follower-takes-what-has-no-room",
+    name: "full-follower-accepts-oversized-data",
     promise: "a full disk accepts sends again once space is freed",
     patches: [
       {
-        file: "replica/src/full-disks.ts",
+        file: "replica/src/health/full-disk-policy.ts",
         find: "if (bytes <= room) {",
         replace: "if (bytes >= 0) {",
       },
@@ -95,7 +95,7 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     seedsMax: 1,
   },
   {
-    name: "a-directory-of-other-members-is-taken",
+    name: "accept-a-directory-of-other-members",
     promise: "a data directory cannot start a second cluster",
     patches: [
       {
@@ -111,11 +111,11 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     seedsMax: 1,
   },
   {
-    name: "a-leader-with-another-state-goes-on",
+    name: "diverged-leader-keeps-running",
     promise: "all replicas have the same state",
     patches: [
       {
-        file: "replica/src/state-watch.ts",
+        file: "replica/src/apply/consistency-checker.ts",
         find: 'if (agreed !== own) this.#stop(index, "that of a majority");',
         replace: 'if (agreed !== own && leader !== id) this.#stop(index, "that of a majority");',
       },
@@ -126,16 +126,16 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     seedsMax: 1,
   },
   {
-    name: "ready-before-it-counts",
+    name: "ready-before-counted-as-a-voter",
     promise: "an acknowledged send is never lost",
     patches: [
       {
-        file: "replica/src/standing.ts",
+        file: "replica/src/health/voter-readiness.ts",
         find: "return vector.some((record) => {",
         replace: "return vector.length < 0 && vector.some((record) => {",
       },
       {
-        file: "replica/src/standing.ts",
+        file: "replica/src/health/voter-readiness.ts",
         find: "if (boot === undefined) return undefined;",
         replace: "if (boot !== 0) return undefined;",
       },

@@ -25,7 +25,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "pair-heard-time-with-an-earlier-clock",
+    name: "pair-leader-time-with-a-stale-clock",
     promise: "a lease expires early by at most the drift between two clocks",
     patches: [
       {
@@ -66,7 +66,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     promise: "every entry is applied once, in order, on every replica",
     patches: [
       {
-        file: "replica/src/opening.ts",
+        file: "replica/src/startup/open-replica.ts",
         find: "applied: logIndex(meta?.index ?? recovered.base.index),",
         replace: "applied: logIndex(Math.max(recovered.base.index, (meta?.index ?? 0) - 1)),",
       },
@@ -133,7 +133,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "answer-a-send-before-it-is-committed",
+    name: "acknowledge-a-send-before-commit",
     promise: "an acknowledged entry is durable on a majority",
     patches: [
       {
@@ -151,11 +151,11 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "answer-a-lease-that-ran-out-during-a-pause",
+    name: "deliver-a-lease-that-expired-in-a-pause",
     promise: "no consumer receives an expired lease",
     patches: [
       {
-        file: "replica/src/fresh-grant.ts",
+        file: "replica/src/receives/fresh-grant.ts",
         find: "return earliest - now >= grant.leaseMs / 2;",
         replace: "return earliest - now > -1_000_000_000;",
       },
@@ -169,11 +169,11 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     gate: true,
   },
   {
-    name: "the-level-rises-over-an-older-node",
+    name: "raise-feature-level-with-an-older-member",
     promise: "nothing is written that a member cannot read",
     patches: [
       {
-        file: "replica/src/requests.ts",
+        file: "replica/src/leader/admission.ts",
         find: 'if (kind === "raiseLevel") return this.#outside.isLevelCommon();',
         replace: 'if (kind === "raiseLevel") return true;',
       },

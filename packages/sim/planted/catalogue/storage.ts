@@ -74,7 +74,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "cut-a-damaged-middle-group-as-if-torn",
+    name: "truncate-mid-wal-corruption-as-torn",
     promise: "corruption is reported and never silently truncated",
     patches: [
       {
@@ -89,7 +89,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     seedsMax: 10,
   },
   {
-    name: "forget-while-starting-that-it-forgot",
+    name: "state-loss-not-persisted-at-startup",
     promise: "a node with lost state is not trusted",
     patches: [
       {
@@ -188,7 +188,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     while (this.#config.reused?.has(path)) path = this.#config.reused.get(path);`,
       },
       {
-        file: "replica/src/body-framing.ts",
+        file: "replica/src/startup/body-framing.ts",
         find: "verify: isWholeBodyRecord,",
         replace: "verify: () => true,",
       },
@@ -201,7 +201,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     seedsMax: 20,
   },
   {
-    name: "take-a-group-of-an-older-epoch",
+    name: "recover-a-write-group-of-an-older-epoch",
     promise: "recovery ignores stale data in a recycled segment",
     patches: [
       {
@@ -244,7 +244,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     seedsMax: 10,
   },
   {
-    name: "a-living-body-is-not-copied",
+    name: "compaction-skips-a-live-body",
     promise: "an acknowledged send is never lost",
     patches: [
       {

@@ -5,11 +5,11 @@ import { faultFree, withFaults, withLoad, withRates } from "../tuning.ts";
 /** The planted bugs in time and retries. */
 export const TIME_BUGS: readonly PlantedBug[] = [
   {
-    name: "a-lease-is-given-back-by-who-lost-its-client",
+    name: "undo-a-grant-delivered-by-another-node",
     promise: "a message has at most one active lease",
     patches: [
       {
-        file: "replica/src/grant-ownership.ts",
+        file: "replica/src/receives/grant-ownership.ts",
         find: "if (grantedAt === undefined) return false;",
         replace: "return true;",
       },
@@ -30,11 +30,11 @@ export const TIME_BUGS: readonly PlantedBug[] = [
     seedsMax: 10,
   },
   {
-    name: "time-stands-still-while-no-node-runs",
+    name: "cluster-time-stops-during-an-outage",
     promise: "an outage does not postpone deadlines",
     patches: [
       {
-        file: "replica/src/cluster-clock.ts",
+        file: "replica/src/clock/cluster-clock.ts",
         find: "const passedMs = Math.max(0, now.wallMs - anchor.wallMs);",
         replace: "const passedMs = 0;",
       },
@@ -46,11 +46,11 @@ export const TIME_BUGS: readonly PlantedBug[] = [
     gate: true,
   },
   {
-    name: "one-wrong-clock-is-believed",
+    name: "trust-a-single-wrong-clock",
     promise: "a message has at most one active lease",
     patches: [
       {
-        file: "replica/src/cluster-clock.ts",
+        file: "replica/src/clock/cluster-clock.ts",
         find: "all[majoritySize(all.length) - 1]",
         replace: "all[0]",
       },
@@ -61,7 +61,7 @@ export const TIME_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-call-is-known-by-its-id-alone",
+    name: "deduplicate-by-request-id-alone",
     promise: "an acknowledged send is never lost",
     patches: [
       {

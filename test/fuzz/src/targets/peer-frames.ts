@@ -19,7 +19,7 @@ import {
 import {
   decodeDedupMessage,
   encodeDedupMessage,
-} from "../../../../packages/replica/src/wire/age-message.ts";
+} from "../../../../packages/replica/src/wire/dedup-message.ts";
 import {
   controlFrame,
   decodeFrame,

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { ClusterKeys } from "../../auth/keys/cluster-keys.ts";
 import { KeyAdmin } from "../../auth/keys/key-admin.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
-import { memorySettings } from "../../broker/cluster-settings.ts";
+import { memorySettings } from "../../broker/settings/cluster-settings.ts";
 import { createAccessHandler } from "./access-handler.ts";
 
 function setUp() {

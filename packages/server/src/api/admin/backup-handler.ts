@@ -14,9 +14,9 @@ import type { NodeEngine } from "@kqueuey/replica";
 import type { SnapshotSender, StoreDone, StoreResult } from "@kqueuey/storage";
 import { encodeBackupHead, encodeChunkLength } from "../../backup/backup-file.ts";
 import { bytesOfKeys, encodeKeys, keysKnownAt } from "../../backup/dedup-frames.ts";
-import { recordBackup } from "../../backup/last-backup.ts";
-import type { ClusterSettings } from "../../broker/cluster-settings.ts";
 import { CATALOGUE } from "../../broker/queue-directory.ts";
+import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
+import { recordBackup } from "../../broker/settings/last-backup.ts";
 import { nodeClock } from "../../host/clock.ts";
 import type { NodeHandler, NodeResponse } from "../../http/node-types.ts";
 

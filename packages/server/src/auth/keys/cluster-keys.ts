@@ -4,7 +4,7 @@
  * sealing-key.ts).
  */
 import { KQueueyError } from "@kqueuey/contract";
-import type { ClusterSettings } from "../../broker/cluster-settings.ts";
+import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
 import { Rights } from "../key-rights.ts";
 import { KEY_PREFIX, type KeyRecord, readKeyRecord } from "./key-record.ts";
 import { type KeySource, type LoadedKey, loadSecret } from "./loaded-key.ts";

@@ -1,6 +1,6 @@
 /** Tests the lifecycle of the cluster's access keys and the encryption of their secrets. */
 import { expect, test } from "vitest";
-import { type ClusterSettings, memorySettings } from "../../broker/cluster-settings.ts";
+import { type ClusterSettings, memorySettings } from "../../broker/settings/cluster-settings.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { ClusterKeys } from "./cluster-keys.ts";
 import { KeyAdmin } from "./key-admin.ts";

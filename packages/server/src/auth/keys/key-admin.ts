@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { isAccessKeyId, KQueueyError } from "@kqueuey/contract";
-import type { ClusterSettings } from "../../broker/cluster-settings.ts";
+import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
 import { ALL, checkRights } from "../../config/rights-syntax.ts";
 import { checkLimits, type KeyLimits } from "../limits/rate-limiter.ts";
 import type { ClusterKeys } from "./cluster-keys.ts";

@@ -1,5 +1,5 @@
 /** Reads and writes the replicated settings that hold each node's zone (its failure domain). */
-import type { ClusterSettings } from "../cluster-settings.ts";
+import type { ClusterSettings } from "./cluster-settings.ts";
 
 /** The prefix of the setting names. The node id follows it. */
 const ZONES = "zones/";

@@ -1,0 +1,68 @@
+/** The configuration of a node engine, and the events that it reports to its host. */
+import type { GroupId, NodeId } from "@kqueuey/base";
+import type { QueueMachine } from "@kqueuey/queue";
+import type { Entry, RaftConfig, SoftState } from "@kqueuey/raft";
+import type { GroupStoreLimits, MemberAddress, OpenRejection, SyncMode } from "@kqueuey/storage";
+import type { ServedCall } from "./engine-request.ts";
+import type { ReplicaLimits } from "./replica-deps.ts";
+
+/** The settings of one node. */
+export interface NodeConfig {
+  readonly id: NodeId;
+  /** The 16-byte cluster id. */
+  readonly clusterId: Uint8Array;
+  /** The initial members, including this node. After a membership change, the data directory takes precedence. */
+  readonly founders: readonly NodeId[];
+  /** The initial members' addresses. If given, they are stored, and opening with different members fails. */
+  readonly addresses?: readonly MemberAddress[];
+  /** True if the cluster already exists without this node, which joins it if its data directory is empty. */
+  readonly joins?: boolean;
+  readonly groups: readonly GroupId[];
+  /** Overrides the features that this node advertises, for tests of mixed-version clusters. */
+  readonly features?: readonly string[];
+  /** Allows bootstrapping from an empty directory when a majority is empty and the other nodes do not respond. */
+  readonly bootstrap: boolean;
+  readonly raft: Partial<Omit<RaftConfig, "id">>;
+  readonly limits: ReplicaLimits;
+  readonly store: Partial<GroupStoreLimits>;
+  readonly walSegmentBytes: number;
+  /** Returns how WAL writes are made durable. It is called when the data directory is opened. */
+  walSyncMode(): SyncMode;
+  /** How long a call waits for the leader's response. */
+  readonly requestTimeoutMs: number;
+  /** The maximum number of calls in flight. */
+  readonly callsMax: number;
+  /** Returns the client URL that this node advertises to its peers. */
+  clientUrl(): string;
+  /** Returns the names of this node's current conditions, for its peers to display. They must not contain commas. */
+  conditions?(): readonly string[];
+  /** Returns opaque node information for operators. It must be short, because it is sent twice a second. */
+  about?(): string;
+}
+
+/** The callbacks through which the engine notifies its host. */
+export interface NodeEvents {
+  /** The engine has stopped on a fatal error, and the process must exit. */
+  fatal(reason: string): void;
+  /**
+   * The data directory cannot be used, and the process must exit. Data in a newer format may be found only after the
+   * node has started.
+   */
+  refused(refusal: OpenRejection): void;
+  /** Reports the members and their addresses, ordered by id, at startup and after each change. */
+  members?(members: readonly MemberAddress[]): void;
+  /** Writes an event to the log output. */
+  log(
+    level: "info" | "warn" | "error",
+    event: string,
+    fields: Readonly<Record<string, string | number>>,
+  ): void;
+  /** Reports the completion of a request that another node forwarded. */
+  served?(call: ServedCall): void;
+  /** Reports a change of a group's role, leader or term. */
+  roleChanged(group: GroupId, state: SoftState): void;
+  /** Reports that a checkpoint started, or that it ended, successfully or not. */
+  checkpointing?(group: GroupId, running: boolean): void;
+  /** Reports an applied entry, for auditing. `machine` is the state after it and must not be modified. */
+  applied?(group: GroupId, entry: Entry, machine: QueueMachine): void;
+}

@@ -1,0 +1,65 @@
+/** The limits of a replica, and the callbacks through which it performs its effects. */
+import type { ClusterTimeMs, LogIndex, NewerFormat, NodeId } from "@kqueuey/base";
+import type { QueueMachine } from "@kqueuey/queue";
+import type { Entry, RaftMessage, SoftState } from "@kqueuey/raft";
+import type { CheckpointMeta } from "@kqueuey/storage";
+import type { ClockAnchor } from "../clock/clock-anchor.ts";
+import type { DedupSyncDeps } from "../dedup/dedup-sync.ts";
+import type { PausedQueues } from "../receives/paused-queues.ts";
+import type { BudgetedRead } from "../receives/response-budget.ts";
+import type { SnapshotMessage } from "../wire/snapshot-message.ts";
+
+/** The limits of one replica. */
+export interface ReplicaLimits {
+  /** The maximum number of long polls waiting on the leader. */
+  readonly waitingPollsMax: number;
+  /** The maximum bytes of accepted commands that are not yet applied. Beyond it, callers are throttled. */
+  readonly proposedBytesMax: number;
+  /** A checkpoint is due when this many bytes of entries have been written since the last one. */
+  readonly checkpointEveryBytes: number;
+  /** If a write takes longer than this, the leader transfers leadership, provided that its followers are faster. */
+  readonly slowSyncMs: number;
+}
+
+/** The collaborators and callbacks that the node engine supplies to a replica. */
+export interface ReplicaDeps extends DedupSyncDeps {
+  /** Reads the bodies for a response, waiting while the response budget is exhausted. */
+  readonly readAnswer: BudgetedRead;
+  readonly paused: PausedQueues;
+  /** Returns bodies to the response budget. */
+  released(records: readonly Uint8Array[]): void;
+  /** Sends a Raft message with the leader's cluster time or with a follower's catch-up estimate. */
+  sendRaft(
+    message: RaftMessage,
+    clusterTime: ClusterTimeMs | undefined,
+    reckoned: ClusterTimeMs | undefined,
+  ): void;
+  sendSnapshot(to: NodeId, message: SnapshotMessage): void;
+  sendHash(index: LogIndex, hash: string): void;
+  /**
+   * Schedules `task` for the engine's next run. I/O completions use it so that they never run replica code directly.
+   */
+  later(task: () => void): void;
+  /** Replaces the stored clock anchor. `done` receives true if the write is durable. */
+  keepAnchor(anchor: ClockAnchor, done: (ok: boolean) => void): void;
+  /** Reports that a write is taking longer than `slowSyncMs`. */
+  slowDisk(): void;
+  /** Returns true if the WAL cannot grow. The remaining space is reserved for commands that free space. */
+  isStorageFull(): boolean;
+  /** The peers that report a full disk. */
+  readonly fullPeers: ReadonlySet<NodeId>;
+  /** Returns cryptographically random bytes. */
+  randomBytes(count: number): Uint8Array;
+  /** Reports a change of role, leader or term. */
+  roleChanged(state: SoftState): void;
+  /** Reports that a checkpoint started, or that it ended, successfully or not. */
+  checkpointing(running: boolean): void;
+  /** Reports an applied entry. */
+  applied(entry: Entry, machine: QueueMachine): void;
+  /** Reports a fatal error, on which the process exits. */
+  fatal(reason: string): void;
+  /** Reports an entry in a newer format, on which the process exits. */
+  newer(newer: NewerFormat): void;
+  /** Reports an installed snapshot. The callee loads it into a new state machine and calls `replaceMachine`. */
+  reload(meta: CheckpointMeta): void;
+}

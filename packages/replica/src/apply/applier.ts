@@ -1,0 +1,173 @@
+/**
+ * Applies committed entries to the queue state machine in order, and passes each command's outcome to its waiting
+ * caller. The work per event-loop iteration is bounded.
+ */
+import type { LogIndex, MonotonicMs, Term } from "@kqueuey/base";
+import type { Outcome, QueueMachine } from "@kqueuey/queue";
+import { newerEntry, readMatchVector } from "@kqueuey/queue";
+import type { Entry, Raft, Ready } from "@kqueuey/raft";
+import type { GroupStore, StoreFailure } from "@kqueuey/storage";
+import type { ReplicaDeps } from "../api/replica-deps.ts";
+import type { ClusterClock } from "../clock/cluster-clock.ts";
+import type { PendingCommand, Proposals } from "../leader/proposals.ts";
+import type { RecoveredReplica } from "../startup/open-replica.ts";
+import { CommittedEntries } from "./committed-entries.ts";
+import { type ConsistencyChecker, HASH_EVERY_ENTRIES } from "./consistency-checker.ts";
+
+/**
+ * The limits for one event-loop iteration; the last entry may exceed them. They let a node respond to its peers however
+ * large the backlog is, and keep the leader's work on client responses to a few milliseconds.
+ */
+const BYTES_MAX = 1024 * 1024;
+const OPERATIONS_MAX = 1_024;
+
+/** The components of the replica that are notified of each applied entry. */
+interface EntryObservers {
+  readonly proposals: Pick<Proposals, "take">;
+  readonly clock: Pick<ClusterClock, "raiseFloor" | "hearSettled">;
+  readonly watch: Pick<ConsistencyChecker, "reached">;
+}
+
+interface ApplierState extends Pick<RecoveredReplica, "machine" | "appliedTerm"> {
+  readonly store: Pick<GroupStore, "readEntries" | "bodiesBorn" | "bodiesDied">;
+  readonly raft: Pick<Raft, "applied" | "noteVector">;
+}
+
+/** The callbacks of {@link Applier}. */
+export interface ApplierDeps extends Pick<ReplicaDeps, "applied" | "newer" | "later"> {
+  failed(failure: StoreFailure): void;
+}
+
+/** Owns the queue state machine and applies committed entries to it. */
+export class Applier {
+  /** True during a snapshot installation. Nothing is applied, because the snapshot supersedes all pending entries. */
+  isInstalling = false;
+  readonly #store: ApplierState["store"];
+  readonly #raft: ApplierState["raft"];
+  readonly #observers: EntryObservers;
+  readonly #outside: ApplierDeps;
+  readonly #committed: CommittedEntries;
+  readonly #outcomes: { readonly pending: PendingCommand; readonly outcome: Outcome }[] = [];
+  #machine: QueueMachine;
+  #lastTerm: Term;
+  /** True once an entry in a newer format was found, which stops applying permanently. */
+  #isHalted = false;
+  /** The time, index limit and counters of the current event-loop iteration. */
+  #nowMs: MonotonicMs;
+  #upTo = 0;
+  #bytes = 0;
+  #operations = 0;
+
+  constructor(
+    parts: ApplierState,
+    observers: EntryObservers,
+    outside: ApplierDeps,
+    nowMs: MonotonicMs,
+  ) {
+    this.#store = parts.store;
+    this.#raft = parts.raft;
+    this.#machine = parts.machine;
+    this.#lastTerm = parts.appliedTerm;
+    this.#observers = observers;
+    this.#outside = outside;
+    this.#nowMs = nowMs;
+    this.#committed = new CommittedEntries({
+      store: parts.store,
+      later: (task) => outside.later(task),
+      failed: (what) => outside.failed(what),
+    });
+  }
+
+  get machine(): QueueMachine {
+    return this.#machine;
+  }
+
+  /** The term of the last applied entry. */
+  get lastTerm(): Term {
+    return this.#lastTerm;
+  }
+
+  /** Switches to the state machine of an installed snapshot, carrying over the archived deduplication records. */
+  replaceMachine(machine: QueueMachine, lastTerm: Term): void {
+    for (const age of this.#machine.archivedGenerations()) machine.restoreGeneration(age);
+    this.#machine = machine;
+    this.#lastTerm = lastTerm;
+    this.#committed.clear();
+    this.isInstalling = false;
+  }
+
+  add(committed: NonNullable<Ready["committed"]>): void {
+    this.#committed.add(committed);
+  }
+
+  /** Starts an event-loop iteration, in which no entry after `upTo` is applied. */
+  beginTurn(nowMs: MonotonicMs, upTo: number): void {
+    this.#nowMs = nowMs;
+    this.#upTo = upTo;
+    this.#bytes = 0;
+    this.#operations = 0;
+  }
+
+  /** True if more entries may be applied in this iteration. */
+  get mayGoOn(): boolean {
+    return !this.#isHalted && this.#bytes < BYTES_MAX && this.#operations < OPERATIONS_MAX;
+  }
+
+  /**
+   * Applies the available entries within the limits. Returns the last applied index, or undefined if there was none.
+   */
+  run(): LogIndex | undefined {
+    let last: LogIndex | undefined;
+    while (!this.isInstalling && this.mayGoOn && this.#machine.appliedIndex < this.#upTo) {
+      const entry = this.#committed.next();
+      if (entry === undefined || !this.#isReadable(entry)) break;
+      this.#apply(entry);
+      last = entry.index;
+    }
+    if (last === undefined) return undefined;
+    this.#machine.drainAddedBodies((entry, count) => this.#store.bodiesBorn(entry, count));
+    for (const { pending, outcome } of this.#outcomes.splice(0)) pending.settled(outcome);
+    this.#machine.drainReleasedBodies((entry, count) => this.#store.bodiesDied(entry, count));
+    this.#raft.applied(last);
+    return last;
+  }
+
+  /** Returns false, and stops applying, if the entry was written in a newer format. */
+  #isReadable(entry: Entry): boolean {
+    const newer = entry.kind === "commands" ? newerEntry(entry.index, entry.data) : undefined;
+    if (newer === undefined) return true;
+    this.#isHalted = true;
+    this.#outside.newer(newer);
+    return false;
+  }
+
+  #apply(entry: Entry): void {
+    const { proposals, watch } = this.#observers;
+    const pending = proposals.take(entry.index, entry.term);
+    if (entry.kind === "commands") this.#applyCommands(entry, pending);
+    else this.#machine.skip(entry.index);
+    this.#lastTerm = entry.term;
+    this.#bytes += entry.data.length;
+    this.#outside.applied(entry, this.#machine);
+    if (entry.index % HASH_EVERY_ENTRIES === 0)
+      watch.reached(entry.index, this.#machine.chainHash, this.#nowMs);
+  }
+
+  #applyCommands(entry: Entry, pending: readonly (PendingCommand | undefined)[] | undefined): void {
+    const sink =
+      pending === undefined
+        ? undefined
+        : {
+            outcome: (ordinal: number, outcome: Outcome): void => {
+              const each = pending[ordinal];
+              if (each !== undefined) this.#outcomes.push({ pending: each, outcome });
+            },
+          };
+    this.#operations += this.#machine.apply(entry.index, entry.data, sink);
+    const { clock } = this.#observers;
+    const vector = readMatchVector(entry.data);
+    if (vector !== undefined) this.#raft.recordMatchVector(entry, vector);
+    clock.raiseFloor(this.#machine.now);
+    clock.hearSettled(entry.term);
+  }
+}

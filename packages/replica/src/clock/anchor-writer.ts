@@ -1,0 +1,39 @@
+/**
+ * Persists the cluster clock's anchor when it changes. It writes at most once a second, but immediately after the wall
+ * clock was stepped, because all nodes could lose power within that second.
+ */
+import type { MonotonicMs, WallTimeMs } from "@kqueuey/base";
+import type { ReplicaDeps } from "../api/replica-deps.ts";
+import type { ClusterClock } from "./cluster-clock.ts";
+
+const WRITE_INTERVAL_MS = 1_000;
+
+/** Schedules anchor writes, with one write in flight at a time. */
+export class AnchorWriter {
+  readonly #clock: ClusterClock;
+  readonly #outside: Pick<ReplicaDeps, "keepAnchor" | "later">;
+  #nextMs = 0;
+  #nowMs = 0;
+  #isWriting = false;
+
+  constructor(clock: ClusterClock, outside: Pick<ReplicaDeps, "keepAnchor" | "later">) {
+    this.#clock = clock;
+    this.#outside = outside;
+  }
+
+  tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    this.#nowMs = nowMs;
+    if (this.#isWriting) return;
+    const isDue = nowMs >= this.#nextMs;
+    const anchor = this.#clock.nextAnchor(nowMs, wallMs, isDue ? "any" : "wall-clock-set");
+    if (anchor === undefined) return;
+    this.#isWriting = true;
+    this.#outside.keepAnchor(anchor, (ok) =>
+      this.#outside.later(() => {
+        this.#isWriting = false;
+        this.#nextMs = this.#nowMs + WRITE_INTERVAL_MS;
+        if (!ok) this.#clock.anchorFailed();
+      }),
+    );
+  }
+}

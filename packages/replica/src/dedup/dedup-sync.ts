@@ -1,0 +1,155 @@
+/**
+ * Fetches missing deduplication records from peers. Checkpoints and snapshots do not contain the archived generations
+ * of request ids and deduplication keys, so a replica queries each peer once after startup and once after installing a
+ * snapshot. Only one chunk is in flight at a time.
+ */
+import type { MonotonicMs, NodeId } from "@kqueuey/base";
+import type { QueueMachine } from "@kqueuey/queue";
+import type { DedupMessage, GenerationId, GenerationSummary } from "../wire/dedup-message.ts";
+import { decodeDedupMessage } from "../wire/dedup-message.ts";
+import { DEDUP_SYNC } from "../wire/features.ts";
+
+/** The retry interval, because a request or its response may be lost. */
+const RETRY_MS = 1_000;
+/** After this many retries without a response, the fetches from that peer are abandoned. */
+const RETRIES_MAX = 5;
+
+/** The collaborators of {@link DedupSync}. */
+export interface DedupSyncDeps {
+  /** Returns the nodes that host the group's other replicas. */
+  others(): readonly NodeId[];
+  /** Returns true if the peer supports the named feature of `wire/features.ts`. */
+  understands(peer: NodeId, feature: string): boolean;
+  sendAges(to: NodeId, message: DedupMessage): void;
+}
+
+/** An archived generation that is being fetched. */
+interface Fetch {
+  readonly from: NodeId;
+  readonly age: GenerationSummary;
+  readonly chunks: Uint8Array[];
+  retries: number;
+}
+
+/** Fetches the archived generations that this replica lacks, and serves those that it has. */
+export class DedupSync {
+  readonly #machine: () => QueueMachine;
+  readonly #outside: DedupSyncDeps;
+  /** The peers that have sent their list of generations. */
+  readonly #listed = new Set<NodeId>();
+  #fetches: Fetch[] = [];
+  #retryAtMs = 0;
+
+  constructor(machine: () => QueueMachine, outside: DedupSyncDeps) {
+    this.#machine = machine;
+    this.#outside = outside;
+  }
+
+  /** Queries all peers again after a snapshot replaced the state, because a snapshot has no archived generations. */
+  beginAnew(): void {
+    this.#listed.clear();
+  }
+
+  tick(nowMs: MonotonicMs): void {
+    if (nowMs < this.#retryAtMs) return;
+    this.#retryAtMs = nowMs + RETRY_MS;
+    const [fetch] = this.#fetches;
+    if (fetch !== undefined) {
+      fetch.retries += 1;
+      if (fetch.retries > RETRIES_MAX) this.#abandon(fetch.from);
+      this.#requestChunk();
+      return;
+    }
+    for (const peer of this.#outside.others()) {
+      if (this.#listed.has(peer) || !this.#outside.understands(peer, DEDUP_SYNC)) continue;
+      this.#outside.sendAges(peer, { kind: "which" });
+    }
+  }
+
+  onMessage(from: NodeId, bytes: Uint8Array): void {
+    const message = decodeDedupMessage(bytes);
+    switch (message?.kind) {
+      case "which":
+        this.#outside.sendAges(from, { kind: "ages", ages: this.#localGenerations() });
+        return;
+      case "ages":
+        this.#listed.add(from);
+        this.#queueMissing(from, message.ages);
+        return;
+      case "want":
+        this.#sendChunk(from, message);
+        return;
+      case "chunk":
+        this.#receiveChunk(from, message);
+        return;
+      case undefined:
+        return;
+    }
+  }
+
+  #abandon(silent: NodeId): void {
+    this.#fetches = this.#fetches.filter(({ from }) => from !== silent);
+    this.#queryOthers(silent);
+  }
+
+  /** Queries the other peers again after `peer` failed to deliver, because they may have the same generations. */
+  #queryOthers(peer: NodeId): void {
+    this.#listed.clear();
+    this.#listed.add(peer);
+  }
+
+  #localGenerations(): GenerationSummary[] {
+    return Array.from(this.#machine().archivedGenerations(), ({ chunks, ...age }) => ({
+      ...age,
+      chunks: chunks.length,
+    }));
+  }
+
+  #queueMissing(from: NodeId, ages: readonly GenerationSummary[]): void {
+    const known = [...this.#localGenerations(), ...this.#fetches.map(({ age }) => age)];
+    const names = new Set(known.map(keyOf));
+    const missing = ages.filter((age) => age.chunks > 0 && !names.has(keyOf(age)));
+    const isIdle = this.#fetches.length === 0;
+    for (const age of missing) this.#fetches.push({ from, age, chunks: [], retries: 0 });
+    if (isIdle) this.#requestChunk();
+  }
+
+  #requestChunk(): void {
+    const [fetch] = this.#fetches;
+    if (fetch === undefined) return;
+    const { age, from, chunks } = fetch;
+    this.#outside.sendAges(from, { kind: "want", age, chunk: chunks.length });
+  }
+
+  #sendChunk(to: NodeId, { age, chunk }: Extract<DedupMessage, { kind: "want" }>): void {
+    let records = new Uint8Array(0);
+    for (const known of this.#machine().archivedGenerations()) {
+      if (keyOf(known) === keyOf(age)) records = new Uint8Array(known.chunks[chunk] ?? records);
+    }
+    this.#outside.sendAges(to, { kind: "chunk", age, chunk, records });
+  }
+
+  #receiveChunk(
+    from: NodeId,
+    { age, chunk, records }: Extract<DedupMessage, { kind: "chunk" }>,
+  ): void {
+    const [fetch] = this.#fetches;
+    const isExpected =
+      fetch?.from === from && keyOf(fetch.age) === keyOf(age) && fetch.chunks.length === chunk;
+    if (!isExpected) return;
+    fetch.retries = 0;
+    // Copy the records, because the frame's buffer is reused.
+    fetch.chunks.push(records.slice());
+    const isGone = records.length === 0;
+    if (isGone || fetch.chunks.length === fetch.age.chunks) {
+      this.#fetches.shift();
+      if (isGone) this.#queryOthers(from);
+      else this.#machine().restoreGeneration({ ...fetch.age, chunks: fetch.chunks });
+    }
+    this.#requestChunk();
+  }
+}
+
+function keyOf({ of, startedAt }: GenerationId): string {
+  return `${of}-${startedAt}`;
+}

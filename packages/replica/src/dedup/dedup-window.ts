@@ -1,0 +1,40 @@
+/**
+ * Chooses the size of the request id deduplication window for the entries that this leader writes. A version without
+ * `WIDE_WINDOW` remembers a quarter as many ids and would execute a retry that the other replicas deduplicate. Entries
+ * therefore specify the narrow window while any member is such a version or has not reported its features.
+ */
+import type { NodeId } from "@kqueuey/base";
+import { WIDE_WINDOW } from "../wire/features.ts";
+
+/** The interval between checks of the members' features. */
+const CHECK_INTERVAL_MS = 100;
+
+/** Provides the members and their features. */
+export interface DedupWindowDeps {
+  members(): readonly { readonly id: NodeId }[];
+  understands(peer: NodeId, feature: string): boolean;
+}
+
+/** Tracks whether all members support the wide deduplication window. */
+export class DedupWindow {
+  readonly #outside: DedupWindowDeps;
+  #isNarrow = true;
+  #nextCheckMs = 0;
+
+  constructor(outside: DedupWindowDeps) {
+    this.#outside = outside;
+  }
+
+  /** Returns true if an entry written now must use the narrow window. */
+  isNarrow(nowMs: number): boolean {
+    if (nowMs < this.#nextCheckMs) return this.#isNarrow;
+    this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
+    this.#isNarrow = !this.allSupport(WIDE_WINDOW);
+    return this.#isNarrow;
+  }
+
+  /** Returns true if all members currently report the named feature. */
+  allSupport(feature: string): boolean {
+    return this.#outside.members().every(({ id }) => this.#outside.understands(id, feature));
+  }
+}

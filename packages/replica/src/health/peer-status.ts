@@ -1,0 +1,144 @@
+/** Tracks the status that each peer last reported, for operators and load balancers. No guarantee depends on it. */
+import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
+import { logIndex, term } from "@kqueuey/base";
+import type { RaftStatus } from "@kqueuey/raft";
+import type { NodeRole } from "../wire/frame.ts";
+import { RoundTripTimes } from "./round-trip-times.ts";
+
+/** The interval at which every node sends its status to its peers. */
+export const STATUS_EVERY_MS = 500;
+/** The condition of a node whose WAL has no free space. */
+export const DISK_FULL = "disk.full";
+/** A node that has not reported for this long is unhealthy. */
+const HEALTHY_WITHIN_MS = 2_000;
+
+/** The latest known status of one node. */
+export interface NodeReport {
+  readonly id: NodeId;
+  readonly role: NodeRole;
+  readonly term: Term;
+  readonly applied: LogIndex;
+  readonly clientUrl: string;
+  readonly healthy: boolean;
+  /** The names of the node's conditions, or undefined if it does not report them. */
+  readonly conditions: readonly string[] | undefined;
+  /** The round-trip time to the node. Only the leader measures it. */
+  readonly roundTripMs?: number | undefined;
+  /** Opaque information for operators from the node's host, or an empty string. */
+  readonly about: string;
+}
+
+interface ReportedStatus {
+  readonly role: NodeRole;
+  readonly term: Term;
+  readonly applied: LogIndex;
+  readonly clientUrl: string;
+  readonly atMs: MonotonicMs;
+}
+
+/** The last reported status of every peer. */
+export class PeerStatusTracker {
+  readonly trips: RoundTripTimes = new RoundTripTimes();
+  readonly #statuses = new Map<NodeId, ReportedStatus>();
+  readonly #conditions = new Map<NodeId, readonly string[]>();
+  readonly #full = new Set<NodeId>();
+  readonly #about = new Map<NodeId, string>();
+  /** The peers that have sent a status on the current connection. */
+  readonly #reported = new Set<NodeId>();
+  /** The peers whose replica is open on the current connection. Before that, they do not respond to heartbeats. */
+  readonly #open = new Set<NodeId>();
+  /** The last term for which lost entries were reported. */
+  #lostEntriesTerm = 0;
+
+  /** Records a peer's status frame. */
+  onStatus(from: NodeId, status: Omit<ReportedStatus, "atMs">, nowMs: MonotonicMs): void {
+    this.#statuses.set(from, { atMs: nowMs, ...status });
+    this.#reported.add(from);
+    if (status.role !== "unknown") this.#open.add(from);
+  }
+
+  /** A live view of the peers whose disks are full. */
+  get full(): ReadonlySet<NodeId> {
+    return this.#full;
+  }
+
+  onConditions(from: NodeId, names: readonly string[]): void {
+    if (names.includes(DISK_FULL)) this.#full.add(from);
+    else this.#full.delete(from);
+    this.#conditions.set(from, names);
+  }
+
+  onAbout(from: NodeId, text: string): void {
+    this.#about.set(from, text);
+  }
+
+  onHeartbeatSent(to: NodeId, nowMs: MonotonicMs): void {
+    if (this.#open.has(to)) this.trips.sent(to, nowMs);
+  }
+
+  /** Forgets the peer's per-connection state, because its next process may be a version that does not report it. */
+  onDown(peer: NodeId): void {
+    this.#reported.delete(peer);
+    this.#open.delete(peer);
+    this.#conditions.delete(peer);
+    this.#full.delete(peer);
+    this.trips.forget(peer);
+    this.#about.delete(peer);
+  }
+
+  /**
+   * On the leader, detects a peer that has applied more entries than the leader's log contains, and returns the fields
+   * to log, once per term. Applied entries were acknowledged, so every later leader has them unless the majority that
+   * elected it ran on stale or empty disks.
+   */
+  findLostEntries({
+    role,
+    term: at,
+    lastIndex: last,
+  }: Pick<RaftStatus, "role" | "term" | "lastIndex">):
+    | Readonly<Record<string, string | number>>
+    | undefined {
+    if (role !== "leader" || at === this.#lostEntriesTerm) return undefined;
+    for (const [peer, { applied, term: peerTerm }] of this.#statuses) {
+      // A paused leader may see its peers' progress before it learns that it was deposed.
+      if (applied <= last || peerTerm > at) continue;
+      this.#lostEntriesTerm = at;
+      const next = `acknowledged entries ${last + 1} to ${applied} are missing on this leader, but node ${peer} has them: to keep them, stop all nodes now and back up its data directory`;
+      return { peer, applied, last, next };
+    }
+    return undefined;
+  }
+
+  /** Returns true if the peer is healthy and has sent its status, which always follows its features. */
+  isKnown(id: NodeId, nowMs: MonotonicMs): boolean {
+    return this.#reported.has(id) && this.report(id, nowMs).healthy;
+  }
+
+  /** Returns the latest known status of a peer. */
+  report(id: NodeId, nowMs: MonotonicMs): NodeReport {
+    const status = this.#statuses.get(id);
+    if (status === undefined) {
+      const nothing = { term: term(0), applied: logIndex(0), clientUrl: "" };
+      const unreported = { conditions: undefined, about: "" };
+      return { id, role: "unknown", ...nothing, healthy: false, ...unreported };
+    }
+    const healthy = nowMs - status.atMs <= HEALTHY_WITHIN_MS;
+    const { role, term: at, applied, clientUrl } = status;
+    const conditions = healthy ? this.#conditions.get(id) : undefined;
+    const roundTripMs = this.trips.minMs(id);
+    const about = this.#about.get(id) ?? "";
+    const known = { term: at, applied, clientUrl, healthy, conditions, roundTripMs, about };
+    return { id, role: healthy ? role : "unknown", ...known };
+  }
+}
+
+/** Returns the role that a node reports for itself. */
+export function roleOf(
+  status: Pick<RaftStatus, "id" | "probation" | "role" | "membership">,
+): NodeRole {
+  if (status.probation) return "probation";
+  if (status.role === "leader") return "leader";
+  const member = status.membership.members.find(({ id }) => id === status.id);
+  if (member?.role !== "voter") return "learner";
+  return status.role === "follower" ? "follower" : "candidate";
+}

@@ -1,0 +1,86 @@
+/** Tests the status, features and conditions that a node sends to its peers. */
+import { logIndex, type NodeId, nodeId, term } from "@kqueuey/base";
+import { expect, test } from "vitest";
+import type { NodeConfig } from "../api/node-config.ts";
+import { CONDITIONS, FEATURES, PeerFeatures } from "../wire/features.ts";
+import { decodeFrame, type Frame } from "../wire/frame.ts";
+import { StatusReporter } from "./status-reporter.ts";
+
+const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];
+const MEMBERS = [{ id: one, address: "a:1" }];
+
+function bench(
+  more: Partial<NodeConfig>,
+  disk = { isFull: false },
+): {
+  readonly self: StatusReporter;
+  readonly sent: (readonly [NodeId, Frame | undefined])[];
+} {
+  const features = new PeerFeatures(() => undefined);
+  features.record(two, [CONDITIONS]);
+  const sent: (readonly [NodeId, Frame | undefined])[] = [];
+  const send = (to: NodeId, _channel: string, frame: readonly Uint8Array[]): boolean => {
+    sent.push([to, decodeFrame(new Uint8Array(Buffer.concat(frame)))]);
+    return true;
+  };
+  const self = new StatusReporter(
+    { id: one, clientUrl: () => "url", ...more },
+    {
+      net: { send },
+      features,
+      status: () => undefined,
+      isDead: () => false,
+      isStorageFull: () => disk.isFull,
+      members: () => MEMBERS,
+    },
+  );
+  return { self, sent };
+}
+
+test("a node sends features and status to every peer, and conditions only to peers that support them", () => {
+  const { self, sent } = bench({ conditions: () => ["disk.full"], about: () => "a disk" });
+  self.sendTo([two, three]);
+  const features = { kind: "features", names: FEATURES, members: MEMBERS, about: "a disk" };
+  const at = { term: term(0), applied: logIndex(0), clientUrl: "url" };
+  const status = { kind: "status", role: "unknown", ...at };
+  expect(sent).toEqual([
+    [two, features],
+    [two, status],
+    [two, { kind: "conditions", names: ["disk.full"] }],
+    [three, features],
+    [three, status],
+  ]);
+  expect(self.build()).toEqual({
+    id: one,
+    role: "unknown",
+    ...at,
+    healthy: true,
+    conditions: ["disk.full"],
+    about: "a disk",
+  });
+});
+
+test("a node whose host reports no conditions sends only features and status", () => {
+  const { self, sent } = bench({ features: ["old"] });
+  self.sendTo([two]);
+  expect(sent.map(([, frame]) => frame)).toMatchObject([
+    { kind: "features", names: ["old"], about: "" },
+    { kind: "status" },
+  ]);
+});
+
+test("a change in disk fullness is reported immediately, regardless of the host's conditions", () => {
+  const disk = { isFull: true };
+  let hostConditions = ["clock.set"];
+  const { self, sent } = bench({ conditions: () => hostConditions }, disk);
+  const urgentReport = (): unknown => {
+    if (!self.hasUrgentChange) return undefined;
+    self.sendTo([two]);
+    return sent.at(-1)?.[1];
+  };
+  expect(urgentReport()).toEqual({ kind: "conditions", names: ["disk.full", "clock.set"] });
+  expect(urgentReport()).toBeUndefined();
+  hostConditions = ["clock.set", "disk.full"];
+  disk.isFull = false;
+  expect(urgentReport()).toEqual({ kind: "conditions", names: ["clock.set"] });
+});

@@ -1,0 +1,82 @@
+/** Builds this node's own status, both for operators and for the report that it sends to its peers twice a second. */
+import { logIndex, type NodeId, term } from "@kqueuey/base";
+import type { RaftStatus } from "@kqueuey/raft";
+import type { MemberAddress } from "@kqueuey/storage";
+import type { NodeConfig } from "../api/node-config.ts";
+import type { Net } from "../api/ports.ts";
+import { CONDITIONS, FEATURES, type PeerFeatures } from "../wire/features.ts";
+import { controlFrame } from "../wire/frame.ts";
+import { DISK_FULL, type NodeReport, roleOf } from "./peer-status.ts";
+
+/** The collaborators of {@link StatusReporter}. */
+export interface StatusReporterDeps {
+  readonly net: Net;
+  readonly features: PeerFeatures;
+  /** Returns the Raft status of group 0, once it is open. */
+  status(): RaftStatus | undefined;
+  isDead(): boolean;
+  isStorageFull(): boolean;
+  /** Returns the addresses of all known members. */
+  members(): readonly MemberAddress[];
+}
+
+type ReportConfig = Pick<NodeConfig, "id" | "clientUrl" | "conditions" | "features" | "about">;
+
+/** Sends this node's features, status and conditions to its peers. */
+export class StatusReporter {
+  readonly #config: ReportConfig;
+  readonly #deps: StatusReporterDeps;
+  /** Whether the last report said that the disk is full. Undefined if it has never been full. */
+  #reportedFull: boolean | undefined;
+
+  constructor(config: ReportConfig, deps: StatusReporterDeps) {
+    this.#config = config;
+    this.#deps = deps;
+  }
+
+  build(): NodeReport {
+    const status = this.#deps.status();
+    return {
+      id: this.#config.id,
+      role: status === undefined ? "unknown" : roleOf(status),
+      term: status?.term ?? term(0),
+      applied: status?.applied ?? logIndex(0),
+      clientUrl: this.#config.clientUrl(),
+      healthy: !this.#deps.isDead(),
+      conditions: this.#conditions(),
+      about: this.#config.about?.() ?? "",
+    };
+  }
+
+  /** True if the disk has filled up or freed up since the last report. Under load, the leader must learn it at once. */
+  get hasUrgentChange(): boolean {
+    return this.#deps.isStorageFull() !== (this.#reportedFull ?? false);
+  }
+
+  /** Returns the host's conditions with `disk.full` corrected, because the engine notices that before the host does. */
+  #conditions(): readonly string[] | undefined {
+    const names = this.#config.conditions?.();
+    if (this.#reportedFull === undefined) return names;
+    const others = names?.filter((name) => name !== DISK_FULL) ?? [];
+    return this.#reportedFull ? [DISK_FULL, ...others] : others;
+  }
+
+  sendTo(peers: readonly NodeId[]): void {
+    if (this.hasUrgentChange) this.#reportedFull = this.#deps.isStorageFull();
+    const { net, features: known } = this.#deps;
+    const { role, term: at, applied, clientUrl, conditions: names, about } = this.build();
+    const frame = controlFrame({ kind: "status", role, term: at, applied, clientUrl });
+    const features = controlFrame({
+      kind: "features",
+      names: this.#config.features ?? FEATURES,
+      members: this.#deps.members(),
+      about,
+    });
+    for (const peer of peers) {
+      net.send(peer, "main", features);
+      net.send(peer, "main", frame);
+      if (names === undefined || !known.understands(peer, CONDITIONS)) continue;
+      net.send(peer, "main", controlFrame({ kind: "conditions", names }));
+    }
+  }
+}

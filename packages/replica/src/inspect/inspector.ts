@@ -1,0 +1,146 @@
+/**
+ * Serves inspection queries on the leader from its index. Bodies are read within the same budget as those of receives.
+ */
+import type { MonotonicMs } from "@kqueuey/base";
+import { type MessageView, type QueueMachine, readBodyRecord } from "@kqueuey/queue";
+import { LOST_BODY } from "@kqueuey/storage";
+import { type EngineReply, failure } from "../api/engine-request.ts";
+import type { InspectedMessage, InspectQuery, InspectResult } from "../api/inspect-query.ts";
+import type { ReceiveHandler } from "../receives/receive-handler.ts";
+import { QueueRates, ZERO_RATES } from "./queue-rates.ts";
+import { listQueueStats, type QueueStatsSources } from "./queue-stats.ts";
+
+type Reply = (reply: EngineReply) => void;
+
+/** The collaborators of {@link Inspector}. */
+export interface InspectorDeps {
+  machine(): QueueMachine;
+  readonly receives: Pick<ReceiveHandler, "readBodies" | "waitingFor" | "askedMs">;
+}
+
+/** Executes peek, explain and queue statistics queries. */
+export class Inspector {
+  readonly #outside: InspectorDeps;
+  readonly #rates = new QueueRates();
+  #nowMs: MonotonicMs | undefined;
+
+  constructor(outside: InspectorDeps) {
+    this.#outside = outside;
+  }
+
+  /** Samples the queues' counters if a sample is due. The leader calls it for every request. */
+  tick(nowMs: MonotonicMs): void {
+    this.#nowMs = nowMs;
+    if (this.#rates.isDue(nowMs)) this.#rates.sample(nowMs, this.#outside.machine().stats());
+  }
+
+  clear(): void {
+    this.#rates.clear();
+  }
+
+  execute(query: InspectQuery, reply: Reply): void {
+    const respond = (execute: InspectResult): void => reply({ kind: "looked", answer: execute });
+    switch (query.kind) {
+      case "peek":
+        this.#peek(query, respond, reply);
+        return;
+      case "explain":
+        this.#explain(query, respond, reply);
+        return;
+      case "figures":
+        respond(this.#queueStats(query));
+        return;
+    }
+  }
+
+  #peek(
+    query: Extract<InspectQuery, { kind: "peek" }>,
+    respond: (execute: InspectResult) => void,
+    reply: Reply,
+  ): void {
+    const { queueId, bodyBytes, ...options } = query;
+    const peeked = this.#outside.machine().peek(queueId, options);
+    if (peeked === undefined) {
+      respond({ kind: "no-queue" });
+      return;
+    }
+    const { messages: views, nextAfter } = peeked;
+    this.#readMessages(views, { bodyBytes, reply }, (messages) =>
+      respond({ kind: "peeked", messages, nextAfter }),
+    );
+  }
+
+  #explain(
+    { queueId, id }: Extract<InspectQuery, { kind: "explain" }>,
+    respond: (execute: InspectResult) => void,
+    reply: Reply,
+  ): void {
+    const { receives } = this.#outside;
+    const explained = this.#outside.machine().explain(queueId, id);
+    if (explained === undefined) {
+      respond({ kind: "no-queue" });
+      return;
+    }
+    const { message: view, blocker, ...why } = explained;
+    const receivedMs = receives.askedMs(queueId);
+    const askedAgoMs =
+      receivedMs === undefined || this.#nowMs === undefined ? undefined : this.#nowMs - receivedMs;
+    this.#readMessages(view === undefined ? [] : [view], { bodyBytes: 0, reply }, ([message]) =>
+      respond({
+        kind: "explained",
+        why,
+        message,
+        blocker: blocker && withoutBodyRef(blocker),
+        waiting: receives.waitingFor(queueId),
+        askedAgoMs,
+      }),
+    );
+  }
+
+  #queueStats(query: Extract<InspectQuery, { kind: "figures" }>): InspectResult {
+    const machine = this.#outside.machine();
+    const { receives } = this.#outside;
+    const sources: QueueStatsSources = {
+      all: machine.stats(),
+      ratesOf: (queues) =>
+        this.#nowMs === undefined ? ZERO_RATES : this.#rates.of(queues, this.#nowMs),
+      oldestSecond: (queue) => machine.oldestSecond(queue),
+      waiting: (queue) => receives.waitingFor(queue),
+    };
+    return listQueueStats(sources, query);
+  }
+
+  /** Reads the messages' bodies and truncates them. The bytes are copied because the records are shared. */
+  #readMessages(
+    views: readonly MessageView[],
+    { bodyBytes, reply }: { readonly bodyBytes: number; readonly reply: Reply },
+    done: (messages: readonly InspectedMessage[]) => void,
+  ): void {
+    this.#outside.receives.readBodies(views, (records) => {
+      if (records === undefined) {
+        reply(
+          failure("UNAVAILABLE", "the leader could not read the message bodies: retry the request"),
+        );
+        return;
+      }
+      done(views.map((view, at) => toInspectedMessage(view, records[at] ?? LOST_BODY, bodyBytes)));
+    });
+  }
+}
+
+function withoutBodyRef({ entry: _, offset: __, ...view }: MessageView): InspectedMessage["view"] {
+  return view;
+}
+
+function toInspectedMessage(
+  message: MessageView,
+  record: Uint8Array,
+  bodyBytes: number,
+): InspectedMessage {
+  const view = withoutBodyRef(message);
+  const read = record === LOST_BODY ? undefined : readBodyRecord(record);
+  if (read === undefined) return { view, record: undefined, bodyLength: 0 };
+  const bodyLength = read.body.length;
+  const cut = record.length - Math.max(0, bodyLength - bodyBytes);
+  return { view, record: record.slice(0, cut), bodyLength };
+}

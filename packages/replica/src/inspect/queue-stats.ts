@@ -1,0 +1,129 @@
+/**
+ * Lists the statistics of all queues. The leader filters, sorts and paginates them, because there may be thousands, and
+ * builds the full statistics only for the requested page.
+ */
+import type { QueueId, QueueStats } from "@kqueuey/queue";
+import type {
+  InspectQuery,
+  InspectResult,
+  QueueStatsRow,
+  QueueStatsSortKey,
+} from "../api/inspect-query.ts";
+import { partialSort } from "./partial-sort.ts";
+import type { Rates } from "./queue-rates.ts";
+
+/** The data from which queue statistics are built. */
+export interface QueueStatsSources {
+  readonly all: readonly QueueStats[];
+  /** Returns the combined rates of these queues. */
+  ratesOf(queues: readonly QueueStats[]): Rates;
+  oldestSecond(queue: QueueId): number | undefined;
+  waiting(queue: QueueId): number;
+}
+
+/** Returns one page of queue statistics and the totals of all queues. */
+export function listQueueStats(
+  sources: QueueStatsSources,
+  query: Extract<InspectQuery, { kind: "figures" }>,
+): InspectResult {
+  const { all } = sources;
+  const { search, sort, descending, offset, limit } = query;
+  const wanted = search.toLowerCase();
+  const names = new Set(query.names);
+  const found = all.filter(
+    ({ name }) => name.toLowerCase().includes(wanted) && (names.size === 0 || names.has(name)),
+  );
+  const compare = comparatorFor(sort, sources);
+  const end = offset + limit;
+  const first = partialSort(
+    found,
+    end,
+    (a, b) => (descending ? compare(b, a) : compare(a, b)) || byName(a, b),
+  );
+  return {
+    kind: "figures",
+    queues: first.slice(offset, end).map((queue) => statsOf(queue, sources)),
+    found: found.length,
+    total: totalOf(sources),
+    queueCount: all.length,
+  };
+}
+
+function statsOf(queue: QueueStats, sources: QueueStatsSources): QueueStatsRow {
+  const { id, name, deadLetterQueue, available, inFlight, delayed } = queue;
+  const { sent, received, deleted } = sources.ratesOf([queue]);
+  return {
+    id,
+    name,
+    deadLetterQueue,
+    available,
+    inFlight,
+    delayed,
+    waiting: sources.waiting(id),
+    oldestSecond: sources.oldestSecond(id),
+    sent,
+    received,
+    deleted,
+  };
+}
+
+function byName(a: QueueStats, b: QueueStats): number {
+  return a.name < b.name ? -1 : 1;
+}
+
+/**
+ * Returns the ascending comparator for `sort`. By age, empty queues come first, then those with the newest messages.
+ */
+function comparatorFor(
+  sort: QueueStatsSortKey,
+  { ratesOf, oldestSecond }: QueueStatsSources,
+): (a: QueueStats, b: QueueStats) => number {
+  switch (sort) {
+    case "name":
+      return byName;
+    case "oldest": {
+      const secondOf = memoized(({ id }) => oldestSecond(id) ?? Number.MAX_VALUE);
+      return (a, b) => secondOf(b) - secondOf(a);
+    }
+    case "available":
+      return (a, b) => a.available - b.available;
+    case "in_flight":
+      return (a, b) => a.inFlight - b.inFlight;
+    case "delayed":
+      return (a, b) => a.delayed - b.delayed;
+    case "sent":
+    case "received":
+    case "deleted": {
+      const rateOf = memoized((queue) => ratesOf([queue])[sort]);
+      return (a, b) => rateOf(a) - rateOf(b);
+    }
+  }
+}
+
+/** Memoizes a sort key, because sorting requests each one many times. */
+function memoized(compute: (queue: QueueStats) => number): (queue: QueueStats) => number {
+  const known = new Map<QueueId, number>();
+  return (queue) => {
+    let value = known.get(queue.id);
+    if (value === undefined) {
+      value = compute(queue);
+      known.set(queue.id, value);
+    }
+    return value;
+  };
+}
+
+function totalOf(sources: QueueStatsSources): Extract<InspectResult, { kind: "figures" }>["total"] {
+  let [available, inFlight, delayed, waiting] = [0, 0, 0, 0];
+  let oldest = Number.POSITIVE_INFINITY;
+  for (const queue of sources.all) {
+    available += queue.available;
+    inFlight += queue.inFlight;
+    delayed += queue.delayed;
+    waiting += sources.waiting(queue.id);
+    oldest = Math.min(oldest, sources.oldestSecond(queue.id) ?? oldest);
+  }
+  const { sent, received, deleted } = sources.ratesOf(sources.all);
+  const oldestSecond = Number.isFinite(oldest) ? oldest : undefined;
+  return { available, inFlight, delayed, waiting, oldestSecond, sent, received, deleted };
+}

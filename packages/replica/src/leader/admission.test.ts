@@ -1,0 +1,355 @@
+/** Tests how the leader validates, throttles and dispatches commands, receives and reads. */
+import { ByteWriter, monotonic, nodeId, term } from "@kqueuey/base";
+import {
+  DEFAULT_ATTRIBUTES,
+  encodeFail,
+  encodePurgeQueue,
+  encodeRaiseLevel,
+  encodeReceive,
+  encodeUndelivered,
+  fencingToken,
+  NO_REQUEST_ID,
+  type Outcome,
+  queueId,
+  type RequestId,
+  sequence,
+} from "@kqueuey/queue";
+import type { ReadIndexResult, SoftState } from "@kqueuey/raft";
+import { beforeEach, describe, expect, test } from "vitest";
+import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import type { Ticket } from "../api/ticket.ts";
+import type { ReceiveRequest } from "../receives/receive-handler.ts";
+import { creationOf, ManualLog, sendOf } from "../testing/manual-log.ts";
+import { RequestAdmission } from "./admission.ts";
+import { receivePrecondition, sendPrecondition } from "./attribute-precondition.ts";
+import type { PendingRead } from "./pending-reads.ts";
+import type { PendingCommand } from "./proposals.ts";
+
+const QUEUE = queueId(1);
+const NAMED: RequestId = { kind: "hash", hash: new Uint8Array(16).fill(7) };
+const DONE: Outcome = { kind: "done", changed: true, replayed: false };
+const PROPOSED_BYTES_MAX = 1_000;
+
+function commandOf(encode: (writer: ByteWriter) => void): Uint8Array {
+  const writer = new ByteWriter();
+  encode(writer);
+  return writer.take();
+}
+
+const SEND = sendOf(QUEUE, ["one"]);
+const PURGE = commandOf((writer) =>
+  encodePurgeQueue(writer, { requestId: NO_REQUEST_ID, queueId: QUEUE, intervalMs: undefined }),
+);
+const RECEIVE = commandOf((writer) =>
+  encodeReceive(writer, { requestId: NO_REQUEST_ID, queueId: QUEUE, limit: 2, maxBytes: 1_000 }),
+);
+const LEASE = { sequence: sequence(1), token: fencingToken(1) };
+
+function undelivered(requestId: RequestId): Uint8Array {
+  return commandOf((writer) =>
+    encodeUndelivered(writer, { requestId, queueId: QUEUE, leases: [LEASE] }),
+  );
+}
+
+interface Submitted {
+  readonly replies: readonly EngineReply[];
+  readonly ticket: Ticket;
+}
+
+/** A leader's admission control with a fake log, fake reads and fake receives. */
+class Bench {
+  readonly log = new ManualLog();
+  readonly proposed: PendingCommand[] = [];
+  readonly reads = new Map<number, PendingRead>();
+  readonly receives: ReceiveRequest[] = [];
+  /** The number of sends that were announced to the waiting receives. */
+  expected = 0;
+  role: SoftState = { role: "leader", leader: nodeId(1), term: term(1) };
+  isSettled = true;
+  isFull = false;
+  isLevelCommon = false;
+  mayGiveBack = false;
+  proposedBytes = 0;
+  read: ReadIndexResult = { ok: true };
+  readonly requests: RequestAdmission;
+
+  constructor() {
+    this.log.write(creationOf(QUEUE, "orders"));
+    this.requests = new RequestAdmission(
+      { proposedBytesMax: PROPOSED_BYTES_MAX },
+      {
+        raft: { readIndex: () => this.read },
+        reads: {
+          add: (read) => {
+            this.reads.set(this.reads.size, read);
+            return this.reads.size - 1;
+          },
+          remove: (context) => this.reads.delete(context),
+        },
+        receives: {
+          submit: (_ticket, request) => this.receives.push(request),
+          expectSend: (_queue, _send, pending) => {
+            this.expected += 1;
+            return pending;
+          },
+          mayGiveBack: () => this.mayGiveBack,
+          readBodies: (_refs, done) => done([]),
+          waitingFor: () => 0,
+          askedMs: () => undefined,
+        },
+        role: () => this.role,
+        isSettled: () => this.isSettled,
+        machine: () => this.log.machine,
+        proposedBytes: () => this.proposedBytes,
+        propose: (_command, _operations, pending) => {
+          if (pending !== undefined) this.proposed.push(pending);
+        },
+        isStorageFull: () => this.isFull,
+        isLevelCommon: () => this.isLevelCommon,
+      },
+    );
+  }
+
+  /** Submits a request and returns its ticket and the array that collects its replies. */
+  submit(request: EngineRequest, nowMs = 5): Submitted {
+    const replies: EngineReply[] = [];
+    const reply = (response: EngineReply): void => void replies.push(response);
+    const ticket: Ticket = { reply, cancelled: false, origin: 0, receive: 0 };
+    this.requests.submit(ticket, request, monotonic(nowMs));
+    return { replies, ticket };
+  }
+
+  /** Submits a request and returns the error code, rejection reason or kind of its synchronous reply. */
+  immediateReply(request: EngineRequest): string | undefined {
+    const [reply] = this.submit(request).replies;
+    if (reply?.kind === "failed") return reply.code;
+    if (reply?.kind === "outcome" && reply.outcome.kind === "refused") return reply.outcome.reason;
+    return reply?.kind;
+  }
+
+  command(command: Uint8Array): string | undefined {
+    return this.immediateReply({ kind: "command", command });
+  }
+}
+
+let bench = new Bench();
+beforeEach(() => {
+  bench = new Bench();
+});
+
+describe("a leader that is not ready yet", () => {
+  const describeQueue = { kind: "describe", queueId: QUEUE } as const;
+  beforeEach(() => {
+    bench.isSettled = false;
+  });
+
+  test("early requests are processed in order once the leader is ready, except for cancelled ones", () => {
+    const [first, gone, last] = [SEND, PURGE, PURGE].map((command) =>
+      bench.submit({ kind: "command", command }),
+    );
+    if (gone !== undefined) gone.ticket.cancelled = true;
+    bench.isSettled = true;
+    bench.requests.admit(monotonic(9));
+    expect(bench.proposed).toHaveLength(2);
+    for (const pending of bench.proposed) pending.settled(DONE);
+    expect([first, gone, last].map((submitted) => submitted?.replies.length)).toEqual([1, 0, 1]);
+    bench.requests.admit(monotonic(9));
+    expect(bench.proposed).toHaveLength(2);
+  });
+
+  test("early requests are throttled beyond proposedBytesMax", () => {
+    const command = {
+      kind: "command",
+      command: new Uint8Array(PROPOSED_BYTES_MAX - 3 * 200),
+    } as const;
+    const fill = (): void => {
+      const told = [command, describeQueue, describeQueue, describeQueue].map((request) =>
+        bench.immediateReply(request),
+      );
+      expect(told).toEqual([undefined, undefined, undefined, "THROTTLED"]);
+    };
+    fill();
+    bench.isSettled = true;
+    bench.requests.admit(monotonic(9));
+    bench.isSettled = false;
+    fill();
+    bench.requests.loseAll(0);
+    fill();
+  });
+
+  test("early requests are redirected when another node becomes leader", () => {
+    const { replies } = bench.submit(describeQueue);
+    bench.requests.loseAll(nodeId(2));
+    bench.requests.loseAll(nodeId(3));
+    expect(replies).toMatchObject([{ kind: "not-leader", leader: 2 }]);
+    bench.role = { role: "follower", leader: nodeId(3), term: term(2) };
+    expect(bench.submit(describeQueue).replies).toMatchObject([{ kind: "not-leader", leader: 3 }]);
+  });
+});
+
+describe("a command", () => {
+  test("a command is proposed and its caller gets the outcome, or a redirect if it is lost", () => {
+    const { replies } = bench.submit({ kind: "command", command: PURGE });
+    expect([replies.length, bench.expected]).toEqual([0, 0]);
+    bench.proposed[0]?.settled(DONE);
+    expect(replies).toMatchObject([{ kind: "outcome", outcome: DONE }]);
+    const { replies: lost } = bench.submit({ kind: "command", command: SEND });
+    expect(bench.expected).toBe(1);
+    bench.role = { role: "follower", leader: nodeId(2), term: term(2) };
+    bench.proposed[1]?.lost();
+    expect(lost).toMatchObject([{ kind: "not-leader", leader: 2 }]);
+  });
+
+  test("a command request is rejected unless it holds exactly one complete command other than a receive", () => {
+    const two = new Uint8Array([...PURGE, ...PURGE]);
+    for (const command of [new Uint8Array(0), PURGE.slice(1), two, RECEIVE]) {
+      expect(bench.command(command)).toBe("MALFORMED_REQUEST");
+    }
+    expect(bench.proposed).toHaveLength(0);
+  });
+
+  test("a command that some member does not support is rejected", () => {
+    const fail = commandOf((writer) => {
+      const leases = [{ ...LEASE, ms: 0, failure: "why" }];
+      encodeFail(writer, { requestId: NAMED, queueId: QUEUE, leases });
+    });
+    const raise = commandOf((writer) => encodeRaiseLevel(writer, { requestId: NAMED, level: 2 }));
+    expect([bench.command(fail), bench.command(raise)]).toEqual(["wrong-state", "wrong-state"]);
+    bench.isLevelCommon = true;
+    expect([bench.command(fail), bench.command(raise)]).toEqual(["wrong-state", undefined]);
+    bench.log.write(raise);
+    expect(bench.command(fail)).toBeUndefined();
+  });
+
+  test("an undo is accepted from a client, and from a node only if the grant may still be undone", () => {
+    expect(bench.command(undelivered(NO_REQUEST_ID))).toBe("wrong-state");
+    expect(bench.command(undelivered(NAMED))).toBeUndefined();
+    bench.mayGiveBack = true;
+    expect(bench.command(undelivered(NO_REQUEST_ID))).toBeUndefined();
+  });
+
+  test("a command is throttled while too many bytes are in flight", () => {
+    bench.proposedBytes = PROPOSED_BYTES_MAX - PURGE.length;
+    expect(bench.command(PURGE)).toBeUndefined();
+    bench.proposedBytes += 1;
+    expect(bench.command(PURGE)).toBe("THROTTLED");
+  });
+
+  test("a node's undo is never throttled", () => {
+    bench.mayGiveBack = true;
+    bench.proposedBytes = PROPOSED_BYTES_MAX;
+    expect(bench.command(undelivered(NO_REQUEST_ID))).toBeUndefined();
+    expect(bench.command(undelivered(NAMED))).toBe("THROTTLED");
+  });
+
+  test("a send on a full disk gets STORAGE_FULL only when no other send is in flight", () => {
+    bench.submit({ kind: "command", command: SEND });
+    bench.submit({ kind: "command", command: SEND });
+    bench.isFull = true;
+    expect([bench.command(SEND), bench.command(PURGE)]).toEqual(["THROTTLED", undefined]);
+    bench.proposed[0]?.settled(DONE);
+    expect(bench.command(SEND)).toBe("THROTTLED");
+    bench.proposed[1]?.lost();
+    expect(bench.command(SEND)).toBe("STORAGE_FULL");
+    bench.proposed[2]?.settled(DONE);
+    expect(bench.command(SEND)).toBe("STORAGE_FULL");
+  });
+});
+
+describe("a receive", () => {
+  const ask = (command: Uint8Array): string | undefined =>
+    bench.immediateReply({ kind: "receive", command, waitMs: 7 });
+
+  test("a valid receive is passed to the receive handler", () => {
+    expect(ask(RECEIVE)).toBeUndefined();
+    const submitted = { queue: QUEUE, maxMessages: 2, waitMs: 7, nowMs: 5 };
+    expect(bench.receives).toEqual([{ command: RECEIVE, ...submitted }]);
+  });
+
+  test("a malformed or throttled receive is not passed to the receive handler", () => {
+    for (const command of [new Uint8Array(0), new Uint8Array([...RECEIVE, 0]), PURGE]) {
+      expect(ask(command)).toBe("MALFORMED_REQUEST");
+    }
+    bench.proposedBytes = PROPOSED_BYTES_MAX;
+    expect(ask(RECEIVE)).toBe("THROTTLED");
+    expect(bench.receives).toHaveLength(0);
+  });
+});
+
+describe("a read", () => {
+  const READS: readonly (readonly [EngineRequest, object])[] = [
+    [{ kind: "describe", queueId: QUEUE }, { view: { name: "orders" } }],
+    [{ kind: "moveTasks", queueId: QUEUE }, { tasks: [] }],
+    [
+      { kind: "find", name: "nobody" },
+      { kind: "found", entry: undefined },
+    ],
+    [
+      { kind: "list", prefix: "", after: "", limit: 9 },
+      { kind: "listed", names: [] },
+    ],
+    [
+      {
+        kind: "look",
+        question: { kind: "explain", queueId: queueId(9), id: new Uint8Array(16) },
+      },
+      { kind: "looked", answer: { kind: "no-queue" } },
+    ],
+  ];
+
+  test.each(READS)("%o is served once leadership is confirmed", (request, answer) => {
+    const { replies } = bench.submit(request);
+    expect(replies).toHaveLength(0);
+    bench.reads.get(0)?.serve();
+    expect(replies).toMatchObject([answer]);
+  });
+
+  test("the send rate restarts from zero with each period of leadership", () => {
+    const about = { search: "", names: [], sort: "name", descending: false } as const;
+    const question = { kind: "figures", ...about, offset: 0, limit: 1 } as const;
+    const sentAt = (nowMs: number): unknown => {
+      const { replies } = bench.submit({ kind: "look", question }, nowMs);
+      for (const read of bench.reads.values()) read.serve();
+      bench.reads.clear();
+      return replies;
+    };
+    const rate = (sent: number): object => [{ answer: { total: { sent } } }];
+    expect(sentAt(0)).toMatchObject(rate(0));
+    bench.log.write(SEND);
+    expect(sentAt(1_000)).toMatchObject(rate(1_000));
+    bench.requests.loseAll(nodeId(2));
+    expect(sentAt(2_000)).toMatchObject(rate(0));
+  });
+
+  test("a read is redirected without leadership and throttled when too many are waiting", () => {
+    const request = { kind: "find", name: "orders" } as const;
+    const { replies } = bench.submit(request);
+    bench.reads.get(0)?.lost();
+    expect(replies).toMatchObject([{ kind: "not-leader", leader: 1 }]);
+    bench.reads.clear();
+    bench.read = { ok: false, reason: "full" };
+    expect(bench.immediateReply(request)).toBe("THROTTLED");
+    bench.read = { ok: false, reason: "not-leader" };
+    expect([bench.immediateReply(request), bench.reads.size]).toEqual(["not-leader", 0]);
+  });
+});
+
+test("a request validated against stale attributes is not executed and gets the current attributes", () => {
+  const sends = sendPrecondition(DEFAULT_ATTRIBUTES);
+  const receives = receivePrecondition(DEFAULT_ATTRIBUTES);
+  const submitted: readonly EngineRequest[] = [
+    { kind: "command", command: SEND, terms: sends },
+    { kind: "receive", command: RECEIVE, waitMs: 0, terms: receives },
+    { kind: "command", command: SEND, terms: sends + 1 },
+    { kind: "receive", command: RECEIVE, waitMs: 0, terms: receives + 1 },
+  ];
+  const replies = submitted.map((request) => bench.submit(request).replies);
+  expect([bench.proposed.length, bench.receives.length, bench.reads.size]).toEqual([1, 1, 2]);
+  for (const read of bench.reads.values()) read.serve();
+  expect(replies.map(([reply]) => reply?.kind)).toEqual([
+    undefined,
+    undefined,
+    "described",
+    "described",
+  ]);
+});

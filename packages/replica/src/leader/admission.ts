@@ -1,0 +1,280 @@
+/**
+ * Admission control on the leader. Each request is validated, rejected if too much is in flight or the disks are full,
+ * and then proposed to the log or queued as a linearizable read.
+ */
+import type { MonotonicMs, NodeId } from "@kqueuey/base";
+import { assert } from "@kqueuey/base";
+import type { CommandKind, QueueId, QueueMachine } from "@kqueuey/queue";
+import { leasesOf, requestIdBytes, SENDS, validateCommand } from "@kqueuey/queue";
+import type { Raft, SoftState } from "@kqueuey/raft";
+import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import { failure } from "../api/engine-request.ts";
+import type { Ticket } from "../api/ticket.ts";
+import { Inspector, type InspectorDeps } from "../inspect/inspector.ts";
+import type { ReceiveHandler } from "../receives/receive-handler.ts";
+import { violatesPrecondition } from "./attribute-precondition.ts";
+import type { PendingReads } from "./pending-reads.ts";
+import type { PendingCommand } from "./proposals.ts";
+
+/** The collaborators of {@link RequestAdmission}. */
+export interface RequestAdmissionDeps {
+  readonly raft: Pick<Raft, "readIndex">;
+  readonly receives: Pick<ReceiveHandler, "submit" | "expectSend" | "mayGiveBack"> &
+    InspectorDeps["receives"];
+  readonly reads: Pick<PendingReads, "add" | "remove">;
+  role(): SoftState;
+  /** Returns true once the leader has applied all earlier terms and synchronized its clock. */
+  isSettled(): boolean;
+  machine(): QueueMachine;
+  /** Returns the bytes of accepted commands that are not yet applied. */
+  proposedBytes(): number;
+  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
+  /** Returns true if this node's disk is full, or so many disks that no quorum has free space. */
+  isStorageFull(): boolean;
+  /** Returns true if all members support the newest feature level. */
+  isLevelCommon(): boolean;
+}
+
+const STORAGE_FULL = failure(
+  "STORAGE_FULL",
+  "the disk is full on the leader or on a node needed for a quorum: drain queues, free disk space or add capacity",
+);
+/** The approximate memory that a waiting request uses in addition to its command. */
+const REQUEST_BYTES = 200;
+/** The feature level from which all members support the `fail` command, which records why processing failed. */
+const LEVEL_OF_FAIL = 2;
+
+/** A read-only request. */
+type Read = Exclude<EngineRequest, { kind: "command" | "receive" | "look" }>;
+
+/** Validates, throttles and dispatches the requests that reach a leader. */
+export class RequestAdmission {
+  readonly #proposedBytesMax: number;
+  readonly #outside: RequestAdmissionDeps;
+  readonly #inspector: Inspector;
+  /** The requests that arrived before this leader was ready. */
+  #early: { readonly ticket: Ticket; readonly request: EngineRequest }[] = [];
+  #earlyBytes = 0;
+  /** The number of proposed sends whose outcome is not yet known. */
+  #sendsInFlight = 0;
+
+  constructor(limits: { readonly proposedBytesMax: number }, outside: RequestAdmissionDeps) {
+    this.#proposedBytesMax = limits.proposedBytesMax;
+    this.#outside = outside;
+    this.#inspector = new Inspector(outside);
+  }
+
+  /** Submits a request. The ticket gets one reply, possibly synchronously. */
+  submit(ticket: Ticket, request: EngineRequest, nowMs: MonotonicMs): void {
+    const { role, leader } = this.#outside.role();
+    if (role !== "leader") {
+      ticket.reply({ kind: "not-leader", leader });
+      return;
+    }
+    if (!this.#outside.isSettled()) {
+      this.#holdUntilReady(ticket, request);
+      return;
+    }
+    this.#inspector.tick(nowMs);
+    switch (request.kind) {
+      case "command":
+        this.#submitCommand(ticket, request);
+        return;
+      case "receive":
+        this.#submitReceive(ticket, request, nowMs);
+        return;
+      case "describe":
+      case "moveTasks":
+      case "find":
+      case "list":
+        this.#submitRead(ticket, () => ticket.reply(this.#read(request)));
+        return;
+      case "look":
+        this.#submitRead(ticket, () =>
+          this.#inspector.execute(request.question, (reply) => ticket.reply(reply)),
+        );
+        return;
+    }
+  }
+
+  #holdUntilReady(ticket: Ticket, request: EngineRequest): void {
+    const bytes = REQUEST_BYTES + ("command" in request ? request.command.length : 0);
+    if (this.#earlyBytes + bytes > this.#proposedBytesMax) {
+      ticket.reply(
+        failure("THROTTLED", "the leader was just elected and is not ready yet: retry shortly"),
+      );
+      return;
+    }
+    this.#earlyBytes += bytes;
+    this.#early.push({ ticket, request });
+  }
+
+  /** Processes the early requests in order, once the leader is ready. */
+  admit(nowMs: MonotonicMs): void {
+    const early = this.#early;
+    this.#early = [];
+    this.#earlyBytes = 0;
+    for (const { ticket, request } of early) {
+      if (!ticket.cancelled) this.submit(ticket, request, nowMs);
+    }
+  }
+
+  /** Redirects the early requests to the next leader after a step-down. */
+  loseAll(leader: NodeId | 0): void {
+    this.#earlyBytes = 0;
+    this.#inspector.clear();
+    for (const { ticket } of this.#early.splice(0)) ticket.reply({ kind: "not-leader", leader });
+  }
+
+  #submitCommand(ticket: Ticket, request: Extract<EngineRequest, { kind: "command" }>): void {
+    const { command } = request;
+    const valid = validateCommand(command);
+    if (!valid.ok || valid.length !== command.length || valid.kind === "receive") {
+      ticket.reply(
+        failure(
+          "MALFORMED_REQUEST",
+          valid.ok
+            ? "the request must contain exactly one command other than a receive"
+            : valid.error,
+        ),
+      );
+      return;
+    }
+    const { operations, queueId } = valid;
+    const isRejected = valid.kind === "undelivered" && !this.#mayGiveBack(queueId, command);
+    if (isRejected || !this.#isSupportedByAll(valid.kind)) {
+      // The caller tolerates this: it falls back to an older command, or the leases last until their deadlines.
+      ticket.reply({ kind: "outcome", outcome: { kind: "refused", reason: "wrong-state" } });
+      return;
+    }
+    const earlierOutcome = this.#outside
+      .machine()
+      .archivedOutcome(command, { kind: valid.kind, queueId });
+    if (earlierOutcome !== undefined) {
+      ticket.reply({ kind: "outcome", outcome: earlierOutcome });
+      return;
+    }
+    // A node sends an undo only once, so it is exempt from throttling. Otherwise the messages would stay leased.
+    const isNodeUndo = valid.kind === "undelivered" && requestIdBytes(command) === undefined;
+    if (!isNodeUndo && this.#throttled(ticket, command.length)) return;
+    if (this.#failsPrecondition(ticket, queueId, request)) return;
+    // A retry stores nothing. It gets the outcome of the first attempt.
+    const stores = SENDS.has(valid.kind) && !this.#outside.machine().isKnownRequest(command);
+    if (stores && this.#outside.isStorageFull()) {
+      // An earlier attempt of this send may still be in flight, so a definite rejection must wait until none are.
+      const isDefinite = this.#sendsInFlight === 0;
+      ticket.reply(
+        isDefinite
+          ? STORAGE_FULL
+          : failure("THROTTLED", "the cluster's disks are almost full: retry shortly"),
+      );
+      return;
+    }
+    if (stores) this.#sendsInFlight += 1;
+    const pending: PendingCommand = {
+      settled: (outcome) => {
+        if (stores) this.#sendsInFlight -= 1;
+        assert(outcome.kind !== "granted", "only a receive can result in a grant");
+        ticket.reply({ kind: "outcome", outcome });
+      },
+      lost: () => {
+        if (stores) this.#sendsInFlight -= 1;
+        ticket.reply({ kind: "not-leader", leader: this.#outside.role().leader });
+      },
+    };
+    const isAwaited = stores && queueId !== 0;
+    this.#outside.propose(
+      command,
+      operations,
+      isAwaited ? this.#outside.receives.expectSend(queueId, command, pending) : pending,
+    );
+  }
+
+  /** Returns true if every member supports this kind of command. */
+  #isSupportedByAll(kind: CommandKind): boolean {
+    if (kind === "raiseLevel") return this.#outside.isLevelCommon();
+    return kind !== "fail" || this.#outside.machine().level >= LEVEL_OF_FAIL;
+  }
+
+  /**
+   * Returns true if an `undelivered` command is allowed. A client, which sends a request id, may undo the leases that
+   * it holds. A node cannot know whether another attempt delivered its grant, so the leader checks that.
+   */
+  #mayGiveBack(queueId: QueueId | 0, command: Uint8Array): boolean {
+    if (requestIdBytes(command) !== undefined) return true;
+    return queueId !== 0 && this.#outside.receives.mayGiveBack(queueId, leasesOf(command));
+  }
+
+  #submitReceive(
+    ticket: Ticket,
+    request: Extract<EngineRequest, { kind: "receive" }>,
+    nowMs: MonotonicMs,
+  ): void {
+    const { command, waitMs } = request;
+    const valid = validateCommand(command);
+    const isReceive = valid.ok && valid.kind === "receive" && valid.length === command.length;
+    if (!isReceive || valid.queueId === 0) {
+      const why = valid.ok
+        ? "the request must contain exactly one receive command for a queue"
+        : valid.error;
+      ticket.reply(failure("MALFORMED_REQUEST", why));
+      return;
+    }
+    if (this.#throttled(ticket, command.length)) return;
+    if (this.#failsPrecondition(ticket, valid.queueId, request)) return;
+    this.#outside.receives.submit(ticket, {
+      command,
+      queue: valid.queueId,
+      maxMessages: valid.operations,
+      waitMs,
+      nowMs,
+    });
+  }
+
+  /** Returns true if the caller validated against stale attributes, in which case it is sent the current ones. */
+  #failsPrecondition(
+    ticket: Ticket,
+    queueId: QueueId | 0,
+    request: Extract<EngineRequest, { kind: "command" | "receive" }>,
+  ): boolean {
+    if (queueId === 0 || !violatesPrecondition(this.#outside.machine(), queueId, request))
+      return false;
+    const read = { kind: "describe", queueId } as const;
+    this.#submitRead(ticket, () => ticket.reply(this.#read(read)));
+    return true;
+  }
+
+  /** Calls `serve` once leadership is confirmed and all entries committed before this call are applied. */
+  #submitRead(ticket: Ticket, serve: () => void): void {
+    const context = this.#outside.reads.add({
+      serve,
+      lost: () => ticket.reply({ kind: "not-leader", leader: this.#outside.role().leader }),
+    });
+    const result = this.#outside.raft.readIndex(context);
+    if (result.ok) return;
+    this.#outside.reads.remove(context);
+    if (result.reason === "full")
+      ticket.reply(failure("THROTTLED", "too many reads are waiting: retry shortly"));
+    else ticket.reply({ kind: "not-leader", leader: this.#outside.role().leader });
+  }
+
+  #read(request: Read): EngineReply {
+    const machine = this.#outside.machine();
+    switch (request.kind) {
+      case "describe":
+        return { kind: "described", view: machine.describe(request.queueId) };
+      case "moveTasks":
+        return { kind: "tasks", tasks: machine.moveTasks(request.queueId) };
+      case "find":
+        return { kind: "found", entry: machine.findQueue(request.name) };
+      case "list":
+        return { kind: "listed", names: machine.list(request).map((each) => each.name) };
+    }
+  }
+
+  #throttled(ticket: Ticket, bytes: number): boolean {
+    if (this.#outside.proposedBytes() + bytes <= this.#proposedBytesMax) return false;
+    ticket.reply(failure("THROTTLED", "the leader has too many commands in flight: retry shortly"));
+    return true;
+  }
+}

@@ -1,0 +1,288 @@
+/** Tests restoring a cluster from a backup, or from the salvaged data directory of one node. */
+import { monotonic, nodeId, type WallTimeMs, wallTime } from "@kqueuey/base";
+import { queueId } from "@kqueuey/queue";
+import type { SnapshotSender, StoreFailure } from "@kqueuey/storage";
+import { MemoryDisk, openFilesOf } from "@kqueuey/storage/testing";
+import { beforeEach, expect, test } from "vitest";
+import {
+  CLUSTER,
+  createOf,
+  EngineCluster,
+  type EngineNode,
+  GROUP,
+  receiveOf,
+  sendOf,
+  storagePortsOf,
+} from "../../test/engine-cluster.ts";
+import { DirectoryRestorer } from "./restore.ts";
+import { DirectoryVerifier, type VerifyResult } from "./verify.ts";
+
+const QUEUE = queueId(1);
+const HOUR_MS = 3_600_000;
+
+interface Backup {
+  readonly manifest: Uint8Array;
+  readonly pieces: readonly Uint8Array[];
+}
+
+/** Calls `tick` and runs the disk until `found` returns a value. */
+function waitFor<T>(disk: MemoryDisk, tick: (ms: number) => void, found: () => T | undefined): T {
+  for (let ms = 0; ms < 60_000; ms += 10) {
+    disk.run();
+    tick(ms);
+    const value = found();
+    if (value !== undefined) return value;
+  }
+  throw new Error("no result within a minute");
+}
+
+function readBackup(disk: MemoryDisk, sender: SnapshotSender, tick: (ms: number) => void): Backup {
+  const pieces = Array.from({ length: sender.chunkCount }, (_, number) => {
+    let piece: Uint8Array | undefined;
+    sender.readChunk(number, (read) => {
+      if (read.ok) piece = read.value.slice();
+    });
+    return waitFor(disk, tick, () => piece);
+  });
+  sender.release();
+  return { manifest: sender.manifest, pieces };
+}
+
+/** Restores a backup into a node's directory step by step, and returns any failure. */
+class RestoreRun {
+  readonly restorer: DirectoryRestorer;
+  /** The number of completions of `begin` and `finish`. */
+  completions = 0;
+  readonly #disk: MemoryDisk;
+  #failure: StoreFailure | "none" | undefined;
+
+  constructor(disk: MemoryDisk, node: number, manifest: Uint8Array, madeAtMs: WallTimeMs) {
+    this.#disk = disk;
+    const members = [1, 2, 3].map(nodeId);
+    const options = { clusterId: CLUSTER, nodeId: nodeId(node), members, manifest, madeAtMs };
+    this.restorer = new DirectoryRestorer(options, storagePortsOf(disk));
+  }
+
+  do(step: "begin" | "finish"): StoreFailure | undefined {
+    this.#failure = undefined;
+    this.restorer[step]((failure) => {
+      this.completions += 1;
+      this.#failure = failure ?? "none";
+    });
+    const ended = this.#wait(() => this.#failure);
+    return ended === "none" ? undefined : ended;
+  }
+
+  accept(number: number, piece: Uint8Array): boolean {
+    let accepted: boolean | undefined;
+    this.restorer.accept(number, piece, (result) => {
+      accepted = result.ok && result.value.accepted;
+    });
+    return this.#wait(() => accepted);
+  }
+
+  #wait<T>(found: () => T | undefined): T {
+    return waitFor(this.#disk, (ms) => this.restorer.tick(monotonic(ms)), found);
+  }
+}
+
+/** Starts a three-node cluster that was restored from a backup taken `agoMs` ago. */
+function clusterFrom(backup: Backup, agoMs: number): EngineCluster {
+  const cluster = new EngineCluster(3);
+  const madeAtMs = wallTime(cluster.wall - agoMs);
+  for (const node of cluster.nodes) {
+    const restore = new RestoreRun(node.disk, node.id, backup.manifest, madeAtMs);
+    expect(restore.do("begin")).toBeUndefined();
+    for (const [number, piece] of backup.pieces.entries()) {
+      expect(restore.accept(number, piece.with(0, (piece[0] ?? 0) ^ 1))).toBe(false);
+      expect(restore.accept(number, piece)).toBe(true);
+    }
+    expect(restore.do("finish")).toBeUndefined();
+    cluster.start(node);
+  }
+  const isReady = (): boolean =>
+    cluster.nodes.every(({ engine }) => engine.unreadyReason() === undefined);
+  expect(cluster.pass(20_000, isReady)).toBe(true);
+  return cluster;
+}
+
+let before = new EngineCluster(1);
+let [node] = before.nodes as [EngineNode];
+/** The last fencing token granted before the backup. */
+let lastToken = 0;
+
+beforeEach(() => {
+  before = new EngineCluster(1);
+  [node] = before.nodes as [EngineNode];
+  before.start(node);
+  before.pass(3_000);
+  before.call(node, createOf(QUEUE, "orders"));
+  for (let i = 0; i < 3; i++) before.call(node, sendOf(QUEUE, 1_000));
+  const granted = before.call(node, receiveOf(QUEUE));
+  if (granted?.kind === "granted") lastToken = granted.grant.grantFirst + 2;
+  before.call(node, sendOf(QUEUE, 1_000));
+});
+
+function expectAllOf(cluster: EngineCluster): void {
+  for (const { log } of cluster.nodes) {
+    expect(log.filter((line) => /cluster.founded|probation|^fatal/.test(line))).toEqual([]);
+  }
+  const granted = cluster.call(cluster.nodes[1] as EngineNode, receiveOf(QUEUE));
+  if (granted?.kind !== "granted") throw new Error("expected a grant");
+  expect(granted.grant.count).toBe(4);
+  expect(granted.records.map(({ length }) => length > 1_000)).toEqual([true, true, true, true]);
+  // Receipts from the original cluster must be invalid in the restored one.
+  expect(granted.grant.grantFirst).toBeGreaterThan(lastToken + 1_000);
+}
+
+/** Takes a snapshot of a running node. */
+function senderOf({ engine }: EngineNode): SnapshotSender {
+  let sender: SnapshotSender | undefined;
+  engine.schedule(() =>
+    engine.replica(GROUP)?.snapshot((made) => {
+      if (made.ok) sender = made.value;
+    }),
+  );
+  expect(before.pass(10_000, () => sender !== undefined)).toBe(true);
+  if (sender === undefined) throw new Error("expected a snapshot");
+  return sender;
+}
+
+test("a restored cluster has the backup's messages, and its time includes the age of the backup", () => {
+  const sender = senderOf(node);
+  const then = node.engine.clusterNow(GROUP, before.now) ?? 0;
+  const backup = readBackup(node.disk, sender, () => before.pass(10));
+  const after = clusterFrom(backup, HOUR_MS);
+  expectAllOf(after);
+  const passed = (after.leader?.engine.clusterNow(GROUP, after.now) ?? 0) - then;
+  expect(passed).toBeGreaterThan(HOUR_MS - 1_000);
+  expect(passed).toBeLessThan(HOUR_MS + 60_000);
+});
+
+test("a cluster restored from a salvaged directory has the entries after its last checkpoint", () => {
+  before.kill(node);
+  node.disk.crash();
+  let found: VerifyResult | undefined;
+  const verifier = new DirectoryVerifier(
+    storagePortsOf(node.disk),
+    () => undefined,
+    (read) => {
+      found = read;
+    },
+  );
+  verifier.begin();
+  const read = waitFor(
+    node.disk,
+    (ms) => verifier.tick(monotonic(ms)),
+    () => found,
+  );
+  if (read.kind !== "read") throw new Error(`${read.kind}`);
+  expect(read.queues).toEqual([{ name: "orders", messages: 4, damaged: 0 }]);
+  const { salvage } = read;
+  expect(salvage.last.index).toBeGreaterThan(6);
+  let at: number | undefined;
+  salvage.writtenAt((ms) => {
+    at = ms;
+  });
+  let sender: SnapshotSender | undefined;
+  salvage.createSnapshot((made) => {
+    if (made.ok) sender = made.value;
+  });
+  const tick = (ms: number): void => salvage.tick(monotonic(ms));
+  const backup = readBackup(
+    node.disk,
+    waitFor(node.disk, tick, () => sender),
+    tick,
+  );
+  expect(Math.abs((at ?? 0) - before.wall)).toBeLessThan(5_000);
+  expectAllOf(clusterFrom(backup, 0));
+});
+
+test.each(["write", "sync", "rename"] as const)(
+  "a restore fails if the disk fails to %s",
+  (failing) => {
+    const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
+    const disk = new MemoryDisk();
+    const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
+    expect(restore.do("begin")).toBeUndefined();
+    for (const [number, piece] of backup.pieces.entries()) restore.accept(number, piece);
+    disk.fault = (request) => (request === failing ? { code: "io", message: "broken" } : undefined);
+    expect(restore.do("finish")).toMatchObject({ code: "io" });
+  },
+);
+
+test("a restore reports one failure, whichever disk request of its last step fails first", () => {
+  const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
+  /** Runs a restore whose disk fails after `taken` requests. Returns the failure and whether any request failed. */
+  const finished = (taken: number): readonly [StoreFailure | undefined, boolean] => {
+    const disk = new MemoryDisk();
+    const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
+    restore.do("begin");
+    for (const [number, piece] of backup.pieces.entries()) restore.accept(number, piece);
+    let requests = 0;
+    disk.fault = (request) =>
+      request !== "close" && ++requests > taken ? { code: "io", message: "broken" } : undefined;
+    const failure = restore.do("finish");
+    disk.run();
+    expect(restore.completions).toBe(2);
+    return [failure, requests > taken];
+  };
+  let taken = 0;
+  for (; finished(taken)[1]; taken++)
+    expect(finished(taken)[0], `${taken}`).toMatchObject({ code: "io" });
+  expect([finished(taken)[0], taken > 20]).toEqual([undefined, true]);
+});
+
+test("a restore fails if the disk has no space for the checkpoint", () => {
+  const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
+  const disk = new MemoryDisk();
+  const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
+  restore.do("begin");
+  for (const [number, piece] of backup.pieces.entries()) restore.accept(number, piece);
+  disk.fault = (request, path) =>
+    request === "write" && path.includes("pages")
+      ? { code: "no-space", message: "full" }
+      : undefined;
+  expect(restore.do("finish")).toMatchObject({ code: "no-space" });
+});
+
+test("a restore fails if the clock anchor cannot be written", () => {
+  const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
+  const disk = new MemoryDisk();
+  const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
+  expect(restore.do("begin")).toBeUndefined();
+  for (const [number, piece] of backup.pieces.entries()) restore.accept(number, piece);
+  disk.fault = (_request, path) =>
+    path.startsWith("clock-") ? { code: "no-space", message: "the disk is full" } : undefined;
+  expect(restore.do("finish")).toMatchObject({ message: expect.stringContaining("time") });
+});
+
+test("a restore onto a full disk reports the lack of space rather than a non-empty directory", () => {
+  const disk = new MemoryDisk();
+  const restore = new RestoreRun(disk, 1, new Uint8Array(0), before.wall);
+  const fault = { code: "no-space", message: "the disk is full" } as const;
+  disk.fault = (request) => (request === "write" ? fault : undefined);
+  const failure = { code: "no-space", message: expect.stringContaining(fault.message) };
+  expect(restore.do("begin")).toEqual(failure);
+});
+
+test.each([
+  ["the same node's data", 1],
+  ["another node's data", 2],
+])("a restore leaves a directory that contains %s unchanged", (_, id) => {
+  before.kill(node);
+  node.disk.crash();
+  const openFiles = openFilesOf(node.disk);
+  const restore = new RestoreRun(node.disk, id, new Uint8Array(0), before.wall);
+  expect(restore.do("begin")?.message).toContain("not empty");
+  node.disk.run();
+  expect(openFiles()).toEqual([]);
+  before.start(node);
+  before.pass(3_000);
+  expect(node.engine.replica(GROUP)?.machine.describe(QUEUE)?.name).toBe("orders");
+});
+
+test("a restore with an invalid manifest fails", () => {
+  const restore = new RestoreRun(new MemoryDisk(), 1, new Uint8Array(9), before.wall);
+  expect(restore.do("begin")).toBeDefined();
+});

@@ -1,0 +1,210 @@
+/**
+ * Verifies the data directory of a stopped node: its checkpoint, the log after it, and every message body. It opens the
+ * directory exactly as a starting node does, so it finds the same problems. The host supplies a disk on which writes do
+ * not change the directory.
+ */
+import { groupId, logIndex, type MonotonicMs, must, nodeId } from "@kqueuey/base";
+import {
+  ENTRY_BYTES_MAX,
+  newerEntry,
+  type QueueId,
+  type QueueMachine,
+  SETTING_PREFIX,
+} from "@kqueuey/queue";
+import {
+  decodeNodeMeta,
+  type GroupStore,
+  LOST_BODY,
+  type NodeMeta,
+  type NodeStorage,
+  newerFailure,
+  type OpenRejection,
+  openNodeStorage,
+  readWholeFile,
+  type StoragePorts,
+  type StoreFailure,
+} from "@kqueuey/storage";
+import { BODY_FRAMING } from "../startup/body-framing.ts";
+import { loadMachine } from "../startup/open-replica.ts";
+import { type BodyBatch, bodyBatches } from "./body-batches.ts";
+import { Salvage } from "./salvage.ts";
+
+const GROUP = groupId(0);
+
+/** The message counts of one queue in a verified directory. */
+export interface VerifiedQueue {
+  readonly name: string;
+  readonly messages: number;
+  /** The number of those messages whose bodies are corrupt on this disk. */
+  readonly damaged: number;
+}
+
+/** The result of verifying a data directory. */
+export type VerifyResult =
+  | {
+      readonly kind: "read";
+      readonly node: number;
+      readonly queues: readonly VerifiedQueue[];
+      readonly salvage: Salvage;
+    }
+  /** The directory could not be opened. */
+  | { readonly kind: "refused"; readonly refusal: OpenRejection }
+  /** The data is corrupt or unreadable, so the node could not start from it. */
+  | { readonly kind: "failed"; readonly node: number; readonly failure: StoreFailure };
+
+/** One verification run over a data directory. */
+export class DirectoryVerifier {
+  readonly #ports: StoragePorts;
+  readonly #done: (found: VerifyResult) => void;
+  readonly #progress: (part: number) => void;
+  #storage: NodeStorage | undefined;
+  #nodeId = 0;
+  #isDone = false;
+
+  /** `done` is called once. `progress` receives the verified fraction of the log, from 0 to 1. */
+  constructor(
+    ports: StoragePorts,
+    progress: (part: number) => void,
+    done: (found: VerifyResult) => void,
+  ) {
+    this.#ports = ports;
+    this.#progress = progress;
+    this.#done = done;
+  }
+
+  /** Drives the storage layer. Call it about every 10 ms until the verification is done. */
+  tick(nowMs: MonotonicMs): void {
+    this.#storage?.tick(nowMs);
+  }
+
+  begin(): void {
+    const { disk, crc32 } = this.#ports;
+    readWholeFile(disk, "node.meta", (read) => {
+      const found =
+        read.ok && read.value !== undefined ? decodeNodeMeta(read.value, crc32) : undefined;
+      if (found === undefined) {
+        const message = "node.meta is missing or unreadable";
+        this.#end({ kind: "refused", refusal: { kind: "damaged-identity", message } });
+      } else if ("kind" in found) this.#end({ kind: "refused", refusal: found });
+      else this.#open(found);
+    });
+  }
+
+  #open({ clusterId, nodeId }: NodeMeta): void {
+    this.#nodeId = nodeId;
+    const config = {
+      clusterId,
+      nodeId,
+      groups: [GROUP],
+      framing: BODY_FRAMING,
+      onFailure: (failure: StoreFailure) => this.#fail(failure),
+    };
+    openNodeStorage(config, this.#ports, (opened) => {
+      if (!opened.ok) {
+        this.#end({ kind: "refused", refusal: opened.rejection });
+        return;
+      }
+      this.#storage = opened.storage;
+      const store = opened.storage.group(GROUP);
+      const damage = opened.storage.corruption ?? store.recovered.corruption;
+      if (damage !== undefined) this.#fail(damage);
+      else {
+        loadMachine(store, (loaded) => {
+          if ("machine" in loaded) this.#apply(store, loaded.machine);
+          else this.#fail(loaded);
+        });
+      }
+    });
+  }
+
+  /** Applies all log entries after the checkpoint. */
+  #apply(store: GroupStore, machine: QueueMachine): void {
+    const from = logIndex(machine.appliedIndex + 1);
+    const upTo = store.recovered.last.index;
+    if (from > upTo) {
+      this.#verifyBodies(store, machine);
+      return;
+    }
+    store.readEntries({ from, upTo, bytesMax: ENTRY_BYTES_MAX }, (read) => {
+      if (!read.ok || read.value === "compacted") {
+        const message = `the log starts after entry ${from}, which is the next entry to apply`;
+        this.#fail(read.ok ? { code: "io", message } : read.failure);
+        return;
+      }
+      for (const entry of read.value) {
+        const { index, kind, data } = entry;
+        const newer = kind === "commands" ? newerEntry(index, data) : undefined;
+        if (newer !== undefined) {
+          this.#fail(newerFailure(newer));
+          return;
+        }
+        if (kind === "commands") machine.apply(index, data, undefined);
+        else machine.skip(index);
+      }
+      machine.drainAddedBodies((entry, count) => store.bodiesBorn(entry, count));
+      machine.drainReleasedBodies((entry, count) => store.bodiesDied(entry, count));
+      this.#apply(store, machine);
+    });
+  }
+
+  /** Reads and verifies every message body. */
+  #verifyBodies(store: GroupStore, machine: QueueMachine): void {
+    const damaged: CorruptCounts = new Map();
+    const batches = bodyBatches(machine, store.recovered.last.index, this.#progress);
+    // A cached read completes synchronously and re-enters this function. Let the loop continue, to avoid recursion.
+    let isReading = false;
+    let isLooping = false;
+    const readNext = (): void => {
+      isReading = false;
+      if (isLooping) return;
+      isLooping = true;
+      while (!isReading && !this.#isDone) {
+        const next = batches.next();
+        if (next.done === true) {
+          this.#finish(store, machine, damaged);
+          return;
+        }
+        const { queueId } = next.value;
+        isReading = true;
+        this.#readBatch(store, next.value, (lost) => {
+          damaged.set(queueId, (damaged.get(queueId) ?? 0) + lost);
+          readNext();
+        });
+      }
+      isLooping = false;
+    };
+    readNext();
+  }
+
+  #readBatch(store: GroupStore, { refs }: BodyBatch, done: (lost: number) => void): void {
+    store.readBodies(refs, (read) => {
+      if (read.ok) done(read.value.filter((record) => record === LOST_BODY).length);
+      else this.#fail(read.failure);
+    });
+  }
+
+  #finish(store: GroupStore, machine: QueueMachine, damaged: CorruptCounts): void {
+    const storage = must(this.#storage, "the storage is open");
+    const queues = machine.queueIds().map((id): VerifiedQueue => {
+      const queue = must(machine.describe(id), "an existing queue");
+      const messages = queue.available + queue.inFlight + queue.delayed + queue.outbox;
+      return { name: queue.name, messages, damaged: damaged.get(id) ?? 0 };
+    });
+    const own = queues.filter(({ name }) => !name.startsWith(SETTING_PREFIX));
+    const parts = { storage, store, machine, nodeId: nodeId(this.#nodeId) };
+    const salvage = new Salvage(parts, this.#ports);
+    this.#end({ kind: "read", node: this.#nodeId, queues: own, salvage });
+  }
+
+  #fail(failure: StoreFailure): void {
+    this.#end({ kind: "failed", node: this.#nodeId, failure });
+  }
+
+  #end(found: VerifyResult): void {
+    if (this.#isDone) return;
+    this.#isDone = true;
+    this.#done(found);
+  }
+}
+
+type CorruptCounts = Map<QueueId, number>;

@@ -1,0 +1,482 @@
+/**
+ * Handles receives on the leader. A receive waits until messages are available or about to be stored, goes through the
+ * log, has its bodies read, and gets its response. If the caller has gone by then, the grant is undone.
+ */
+import type { LogIndex, MonotonicMs, NodeId } from "@kqueuey/base";
+import { clusterTime, duration, logIndex, monotonic, TransientMap } from "@kqueuey/base";
+import type { GrantedOutcome, Outcome, QueueId, QueueMachine } from "@kqueuey/queue";
+import {
+  attemptKeyBytes,
+  countUndelayedMessages,
+  fencingToken,
+  requestIdBytes,
+  sequence,
+} from "@kqueuey/queue";
+import type { BodyRef, StoreFailure } from "@kqueuey/storage";
+import { type EngineReply, failure, type Granted } from "../api/engine-request.ts";
+import type { Ticket } from "../api/ticket.ts";
+import { LastReceiveTimes } from "../inspect/last-receive-times.ts";
+import type { PendingCommand } from "../leader/proposals.ts";
+import type { LostBodies } from "../repair/lost-bodies.ts";
+import { GrantOwnership } from "./grant-ownership.ts";
+import type { PausedQueues } from "./paused-queues.ts";
+import type { BudgetedRead } from "./response-budget.ts";
+import { undoGrantCommand } from "./undo-grant.ts";
+import { type Waiter, Waiters } from "./waiters.ts";
+
+/** The collaborators of {@link ReceiveHandler}. */
+export interface ReceiveHandlerDeps {
+  machine(): QueueMachine;
+  readonly readAnswer: BudgetedRead;
+  readonly paused: Pick<PausedQueues, "has" | "takeResumed">;
+  /** Returns bodies that are no longer needed to the response budget. */
+  released(records: readonly Uint8Array[]): void;
+  /** Returns the cluster time since which only this node has made grants. */
+  ledSince(): number;
+  readonly lost: Pick<LostBodies, "sift">;
+  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
+  later(task: () => void): void;
+  failed(failure: StoreFailure): void;
+}
+
+/** A validated receive command and its parameters. */
+export interface ReceiveRequest {
+  readonly command: Uint8Array;
+  readonly queue: QueueId;
+  readonly maxMessages: number;
+  readonly waitMs: number;
+  readonly nowMs: MonotonicMs;
+}
+
+interface Receive {
+  /** The ticket of the request's latest attempt. */
+  ticket: Ticket;
+  readonly command: Uint8Array;
+  readonly maxMessages: number;
+  /** Identifies all attempts of one request. Undefined if the command has no request id or attempt key. */
+  readonly requestKey: string | undefined;
+  /** The wait deadline of the latest attempt. */
+  untilMs: MonotonicMs;
+  waiter: Waiter;
+}
+
+/** The receives in progress on a leader. */
+export class ReceiveHandler {
+  readonly #outside: ReceiveHandlerDeps;
+  readonly #waiters: Waiters;
+  readonly #bySerial = new TransientMap<number, Receive>();
+  readonly #byRequest = new TransientMap<string, Receive>();
+  readonly #woken = new Set<QueueId>();
+  /** The grants whose undo proposal was lost. They are retried on the next tick. */
+  #undoRetries: GrantedOutcome[] = [];
+  readonly #ownership = new GrantOwnership();
+  readonly #lastReceives = new LastReceiveTimes();
+  #serial = 0;
+  #nowMs: MonotonicMs = monotonic(0);
+
+  constructor(waitingMax: number, outside: ReceiveHandlerDeps) {
+    this.#waiters = new Waiters(waitingMax);
+    this.#outside = outside;
+  }
+
+  /** The number of receives that are waiting for messages. */
+  get waiting(): number {
+    return this.#waiters.waiting;
+  }
+
+  /** Returns the number of receives that are waiting on a queue. */
+  waitingFor(queue: QueueId): number {
+    return this.#waiters.waitingFor(queue);
+  }
+
+  /** Returns when the queue's last receive arrived, or undefined if none did since this node became leader. */
+  askedMs(queue: QueueId): MonotonicMs | undefined {
+    return this.#lastReceives.of(queue);
+  }
+
+  /** Reads bodies for an inspection, within the response budget. `done` receives undefined if the read fails. */
+  readBodies(
+    refs: readonly BodyRef[],
+    done: (records: readonly Uint8Array[] | undefined) => void,
+  ): void {
+    this.#outside.readAnswer(
+      refs,
+      (result) =>
+        this.#outside.later(() => {
+          done(result.ok ? result.value : undefined);
+          if (result.ok) this.#outside.released(result.value);
+          else this.#outside.failed(result.failure);
+        }),
+      { isVoid: () => false, dropped: () => done(undefined) },
+    );
+  }
+
+  submit(ticket: Ticket, request: ReceiveRequest): void {
+    this.#nowMs = request.nowMs;
+    // Messages that arrived since the last iteration belong to the waiting receives, which normally get them in one
+    // batch in the next iteration. Serve those now, so that a short poll sees only what they leave.
+    if (request.waitMs === 0) this.wake(request.nowMs);
+    const machine = this.#outside.machine();
+    const { queue, maxMessages } = request;
+    this.#lastReceives.record(queue, request.nowMs, machine);
+    const attempt = attemptKeyBytes(request.command);
+    const requestKey = requestKeyOf(request.command, { queue, attempt });
+    const deadlineMs = monotonic(request.nowMs + request.waitMs);
+    if (this.#attachRetry(requestKey, ticket, deadlineMs)) return;
+    this.#serial += 1;
+    const waiter: Waiter = {
+      queue,
+      // On a FIFO queue, a receive reserves one message group, regardless of the group's size.
+      maxMessages: machine.attributes(queue)?.fifo === undefined ? maxMessages : 1,
+      deadlineMs,
+      serial: this.#serial,
+      state: "waiting",
+      promised: 0,
+    };
+    const { command } = request;
+    const untilMs = deadlineMs;
+    const receive: Receive = { ticket, command, maxMessages, requestKey, untilMs, waiter };
+    // A short poll does not wait for a send that is still being written.
+    const coming = request.waitMs > 0 ? this.#waiters.coming(queue) : 0;
+    const isUnclaimed = !this.#outside.paused.has(queue) && !this.#isDueToWaiters(queue);
+    const available = isUnclaimed ? machine.receivable(queue) + coming : 0;
+    const isKnown = machine.isKnownRequest(command);
+    const before = isKnown ? machine.grantOfRequest(command) : undefined;
+    if (before !== undefined) this.#ownership.share(queue, before, machine);
+    const isRetry = isKnown || (attempt !== undefined && machine.isKnownAttempt(queue, attempt));
+    // A retry goes through the log even if nothing is available, because the messages granted to it are in flight.
+    if (available > this.#waiters.promised(queue) || isRetry) {
+      this.#register(receive);
+      this.#waiters.reserve(waiter, available);
+      this.#propose(receive);
+    } else if (machine.describe(queue) === undefined) {
+      ticket.reply(notFound());
+    } else if (request.waitMs === 0) {
+      ticket.reply(emptyGrant(queue));
+    } else if (this.#waiters.full) {
+      ticket.reply(failure("THROTTLED", "too many receives are waiting: retry shortly"));
+    } else {
+      this.#register(receive);
+      this.#waiters.wait(waiter);
+    }
+  }
+
+  /**
+   * Attaches a retry to its receive if that is still in progress, so that one request has one response. If both
+   * attempts were in the log, the first could be undone, because its caller has gone, after the second had returned the
+   * same leases. An attempt that is only waiting for messages is ended instead, since the retry may have a different
+   * wait time. Returns true if the retry was attached.
+   */
+  #attachRetry(requestKey: string | undefined, ticket: Ticket, untilMs: MonotonicMs): boolean {
+    const receive = requestKey === undefined ? undefined : this.#byRequest.get(requestKey);
+    if (receive === undefined) return false;
+    const { ticket: earlier, waiter } = receive;
+    if (this.#waiters.cancel(waiter)) {
+      this.#reply(waiter, emptyGrant(waiter.queue));
+      return false;
+    }
+    receive.untilMs = untilMs;
+    earlier.receive = 0;
+    receive.ticket = ticket;
+    ticket.receive = waiter.serial;
+    if (!earlier.cancelled) {
+      earlier.reply(emptyGrant(waiter.queue));
+    }
+    return true;
+  }
+
+  /**
+   * Announces a send that is about to be proposed. Receives that wait for its messages are added to the same entry, so
+   * one write both stores and grants them. Receives that arrive during that write are proposed immediately. Returns the
+   * callbacks to use instead of `pending`.
+   */
+  expectSend(queue: QueueId, send: Uint8Array, pending: PendingCommand): PendingCommand {
+    const machine = this.#outside.machine();
+    // If unreserved messages are already available, no receive will wait for these.
+    const isEmpty = machine.receivable(queue) <= this.#waiters.promised(queue);
+    if (!isEmpty && !this.#waiters.isAwaited(queue)) return pending;
+    const attributes = machine.attributes(queue);
+    const count = attributes === undefined ? 0 : countUndelayedMessages(send, attributes.delayMs);
+    if (count === 0) return pending;
+    this.#waiters.expectSend(queue, count);
+    this.#woken.add(queue);
+    return {
+      settled: (outcome) => {
+        this.#waiters.sendFinished(queue, count);
+        pending.settled(outcome);
+      },
+      lost: () => {
+        this.#waiters.sendFinished(queue, count);
+        pending.lost();
+      },
+    };
+  }
+
+  /** Marks a queue for `wake`, because messages became available, reservations ended or the queue was deleted. */
+  markWoken(queue: QueueId): void {
+    this.#woken.add(queue);
+  }
+
+  /** Proposes the waiting receives for which messages are available, and fails those whose queue was deleted. */
+  wake(nowMs: MonotonicMs): void {
+    this.#nowMs = nowMs;
+    this.#takeResumed();
+    if (this.#woken.size === 0) return;
+    const machine = this.#outside.machine();
+    for (const queue of this.#woken) {
+      // Delete it first, because the steps below may mark the queue again.
+      this.#woken.delete(queue);
+      if (this.#waiters.isAwaited(queue) && machine.attributes(queue) === undefined) {
+        for (const waiter of this.#waiters.takeAllOf(queue)) this.#reply(waiter, notFound());
+      }
+      while (!this.#outside.paused.has(queue)) {
+        const available = machine.receivable(queue) + this.#waiters.coming(queue);
+        const waiter = this.#waiters.letGo(queue, available);
+        if (waiter === undefined) break;
+        const receive = this.#bySerial.get(waiter.serial);
+        if (receive !== undefined) this.#propose(receive);
+      }
+    }
+  }
+
+  #takeResumed(): void {
+    for (const queue of this.#outside.paused.takeResumed()) this.#woken.add(queue);
+  }
+
+  /** Returns true if the queue's messages are due to the waiting receives, which get them in the next iteration. */
+  #isDueToWaiters(queue: QueueId): boolean {
+    this.#takeResumed();
+    return this.#woken.has(queue) && this.#waiters.isAwaited(queue);
+  }
+
+  tick(nowMs: MonotonicMs): void {
+    this.#nowMs = nowMs;
+    for (const grant of this.#undoRetries.splice(0)) this.undo(grant);
+    for (;;) {
+      const waiter = this.#waiters.takeExpired(nowMs);
+      if (waiter === undefined) return;
+      this.#reply(waiter, emptyGrant(waiter.queue));
+    }
+  }
+
+  /** Drops a waiting receive whose caller has gone. */
+  cancel(ticket: Ticket): void {
+    const receive = this.#bySerial.get(ticket.receive);
+    if (receive !== undefined && this.#waiters.cancel(receive.waiter)) this.#unregister(receive);
+  }
+
+  /** Ends every waiting receive with an empty response. */
+  endAll(): void {
+    for (const waiter of this.#waiters.takeAll()) this.#reply(waiter, emptyGrant(waiter.queue));
+  }
+
+  /** Redirects all waiting receives to the next leader after a step-down. */
+  loseAll(leader: NodeId | 0): void {
+    for (const waiter of this.#waiters.takeAll()) {
+      const receive = this.#bySerial.get(waiter.serial);
+      if (receive === undefined) continue;
+      this.#unregister(receive);
+      receive.ticket.reply({ kind: "not-leader", leader });
+    }
+    this.#woken.clear();
+    this.#undoRetries = [];
+    this.#ownership.clear();
+    this.#lastReceives.clear();
+  }
+
+  #register(receive: Receive): void {
+    this.#bySerial.set(receive.waiter.serial, receive);
+    receive.ticket.receive = receive.waiter.serial;
+    if (receive.requestKey !== undefined) this.#byRequest.set(receive.requestKey, receive);
+  }
+
+  #unregister(receive: Receive): void {
+    this.#bySerial.delete(receive.waiter.serial);
+    receive.ticket.receive = 0;
+    if (receive.requestKey !== undefined) this.#byRequest.delete(receive.requestKey);
+  }
+
+  /** Replies to a receive that has been removed from its wait queue. */
+  #reply(waiter: Waiter, reply: EngineReply): void {
+    const receive = this.#bySerial.get(waiter.serial);
+    if (receive === undefined) return;
+    this.#unregister(receive);
+    receive.ticket.reply(reply);
+  }
+
+  #propose(receive: Receive): void {
+    this.#outside.propose(receive.command, receive.maxMessages, {
+      settled: (outcome) => this.#onApplied(receive, outcome),
+      lost: () => {
+        this.#waiters.settle(receive.waiter);
+        // This node may remain leader, in which case the reserved messages are available to other receives.
+        this.#woken.add(receive.waiter.queue);
+        this.#unregister(receive);
+        receive.ticket.reply({ kind: "not-leader", leader: 0 });
+      },
+    });
+  }
+
+  #onApplied(receive: Receive, outcome: Outcome): void {
+    const { waiter } = receive;
+    this.#waiters.settle(waiter);
+    this.#woken.add(waiter.queue);
+    if (outcome.kind !== "granted") {
+      this.#unregister(receive);
+      receive.ticket.reply({ kind: "outcome", outcome });
+      return;
+    }
+    if (outcome.count > 0) {
+      this.#deliver(receive, outcome);
+      return;
+    }
+    const { ticket, untilMs } = receive;
+    if (!ticket.cancelled && !outcome.replayed && untilMs > this.#nowMs) {
+      receive.waiter = { ...waiter, deadlineMs: untilMs };
+      this.#waiters.putBack(receive.waiter);
+    } else {
+      this.#unregister(receive);
+      receive.ticket.reply({ kind: "granted", grant: outcome, records: [], checked: true });
+    }
+  }
+
+  /** Reads the bodies and replies. The receive stays registered until then, so that a retry can attach to it. */
+  #deliver(receive: Receive, grant: GrantedOutcome): void {
+    if (receive.ticket.cancelled) {
+      this.#unregister(receive);
+      this.undo(grant);
+      return;
+    }
+    const refs: BodyRef[] = [];
+    for (let i = 0; i < grant.count; i++) {
+      const entry: LogIndex = logIndex(grant.entries[i] ?? 0);
+      refs.push({ entry, offset: grant.offsets[i] ?? 0 });
+    }
+    const grantedMs = this.#nowMs;
+    let returned = false;
+    const read = (result: Parameters<Parameters<BudgetedRead>[1]>[0]): void => {
+      const respond = (): void => {
+        this.#unregister(receive);
+        const { ticket } = receive;
+        if (!result.ok) {
+          this.undo(grant);
+          ticket.reply(
+            failure(
+              "UNAVAILABLE",
+              "the leader could not read the message bodies: retry the request",
+            ),
+          );
+          this.#outside.failed(result.failure);
+        } else if (ticket.cancelled) {
+          this.#outside.released(result.value);
+          this.undo(grant);
+        } else {
+          // The read may take seconds if corrupt bodies have to be repaired from peers.
+          const passedMs = this.#nowMs - grantedMs;
+          const reply = this.#outside.lost.sift(grant, result.value, passedMs);
+          // If lost bodies were removed, the reply has a new array, so the caller cannot release the original one.
+          if (reply.records !== result.value) this.#outside.released(result.value);
+          ticket.reply(reply);
+        }
+      };
+      // The store completes a cached read synchronously. A disk read completes outside a run and must be deferred.
+      if (returned) this.#outside.later(respond);
+      else respond();
+    };
+    this.#outside.readAnswer(refs, read, {
+      isVoid: () => receive.ticket.cancelled || !this.#isHeld(grant),
+      dropped: () => {
+        this.#unregister(receive);
+        this.undo(grant);
+        if (receive.ticket.cancelled) return;
+        receive.ticket.reply(
+          failure(
+            "UNAVAILABLE",
+            "the lease expired while waiting for memory behind larger responses: retry the request",
+          ),
+        );
+      },
+    });
+    returned = true;
+  }
+
+  /** Returns true if all messages of a grant still exist and are leased under its tokens. */
+  #isHeld({ queueId, sequences, tokens }: GrantedOutcome): boolean {
+    const machine = this.#outside.machine();
+    return sequences.every((number, i) => {
+      const token = fencingToken(tokens[i] ?? 0);
+      return machine.grantedAt(queueId, sequence(number), token) !== undefined;
+    });
+  }
+
+  /** Returns true if these undelivered leases may still be undone. See grant-ownership.ts. */
+  mayGiveBack(queue: QueueId, leases: Pick<GrantedOutcome, "sequences" | "tokens">): boolean {
+    const at = { machine: this.#outside.machine(), ledSince: this.#outside.ledSince() };
+    return leases.sequences.every((number, i) => {
+      const lease = { sequence: sequence(number), token: fencingToken(leases.tokens[i] ?? 0) };
+      return this.#ownership.mayUndo(queue, lease, at);
+    });
+  }
+
+  /**
+   * Undoes an undelivered grant, which makes its messages available and restores their receive counts. A replayed grant
+   * is never undone, because an earlier attempt may have delivered it to the client. If none did, its leases expire at
+   * their deadlines.
+   */
+  undo(grant: GrantedOutcome): void {
+    if (grant.replayed || !this.mayGiveBack(grant.queueId, grant)) return;
+    this.#outside.propose(undoGrantCommand(grant), grant.count, {
+      settled: () => undefined,
+      lost: () => this.#undoRetries.push(grant),
+    });
+  }
+}
+
+/** Returns a map key from the attempt key or else the request id, or undefined if the command has neither. */
+function requestKeyOf(
+  command: Uint8Array,
+  of: { readonly queue: QueueId; readonly attempt: Uint8Array | undefined },
+): string | undefined {
+  const { queue, attempt } = of;
+  if (attempt !== undefined) return `attempt ${queue} ${textOf(attempt)}`;
+  const id = requestIdBytes(command);
+  return id === undefined ? undefined : textOf(id);
+}
+
+/** Packs bytes into a string, two per character. */
+function textOf(bytes: Uint8Array): string {
+  let text = "";
+  for (let at = 0; at < bytes.length; at += 2) {
+    text += String.fromCharCode((bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8));
+  }
+  return text;
+}
+
+function notFound(): EngineReply {
+  return { kind: "outcome", outcome: { kind: "refused", reason: "queue-not-found" } };
+}
+
+/** Builds an empty response. */
+function emptyGrant(queue: QueueId): Granted {
+  const grant: GrantedOutcome = {
+    kind: "granted",
+    queueId: queue,
+    replayed: false,
+    grantFirst: 0,
+    grantCount: 0,
+    count: 0,
+    leaseMs: duration(0),
+    nowMs: clusterTime(0),
+    sequences: new Float64Array(0),
+    entries: new Float64Array(0),
+    offsets: new Uint32Array(0),
+    tokens: new Float64Array(0),
+    deadlines: new Float64Array(0),
+    receiveCounts: new Uint32Array(0),
+    firstReceived: new Float64Array(0),
+    originQueues: undefined,
+    originSequences: undefined,
+    sourceQueues: undefined,
+  };
+  return { kind: "granted", grant, records: [], checked: true };
+}

@@ -1,0 +1,326 @@
+/** Tests how the leader withholds, undoes and discards the leases of messages whose bodies are lost. */
+import { clusterTime, duration, logIndex, monotonic } from "@kqueuey/base";
+import {
+  encodeInitCluster,
+  encodeTombstone,
+  fencingToken,
+  type GrantedOutcome,
+  messageId,
+  NO_REQUEST_ID,
+  queueId,
+  sequence,
+  validateCommand,
+} from "@kqueuey/queue";
+import { type BodyRef, LOST_BODY } from "@kqueuey/storage";
+import { beforeEach, describe, expect, test } from "vitest";
+import type { PendingCommand } from "../leader/proposals.ts";
+import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
+import { DiscardedMessages } from "./discarded-messages.ts";
+import { LostBodies } from "./lost-bodies.ts";
+
+const QUEUE = queueId(1);
+const BODY = Uint8Array.of(1);
+
+/** A leader whose queue has four messages, some of whose bodies may be lost. */
+class Leader {
+  readonly log = new ManualLog();
+  lost: readonly BodyRef[] = [];
+  /** The kinds of the proposed commands, in order. */
+  readonly ended: string[] = [];
+  readonly #commands: Uint8Array[] = [];
+  /** The callbacks of the last proposal. */
+  pending: PendingCommand | undefined;
+  /** The number of times that the store was polled for lost bodies. */
+  polls = 0;
+  /** While true, all proposals are lost. */
+  isTransferring = false;
+  /** The cluster time since which only this node has made grants. */
+  ledSince = 0;
+  readonly givenUp = new DiscardedMessages([], (_refs, done) => done(true));
+  readonly bodies = new LostBodies({
+    store: {
+      lostBodies: () => {
+        this.polls += 1;
+        return this.lost;
+      },
+    },
+    givenUp: this.givenUp,
+    machine: () => this.log.machine,
+    ledSince: () => this.ledSince,
+    propose: (command, operations, pending) => {
+      expect(operations).toBe(1);
+      if (this.isTransferring) {
+        pending?.lost();
+        return;
+      }
+      const valid = validateCommand(command);
+      this.ended.push(valid.ok ? valid.kind : "malformed");
+      this.#commands.push(command);
+      this.pending = pending;
+    },
+  });
+
+  constructor() {
+    const secret = new Uint8Array(32);
+    this.log.write(encoded(encodeInitCluster, { requestId: NO_REQUEST_ID, secret }));
+    this.log.write(creationOf(QUEUE, "orders"), sendOf(QUEUE, ["a", "b"]));
+    this.log.write(sendOf(QUEUE, ["c", "d"]));
+  }
+
+  /** Receives all messages with the bodies at `lostAt` lost, and returns the positions of the delivered ones. */
+  receive(...lostAt: readonly number[]): number[] {
+    const grant = this.log.receive(QUEUE, 4);
+    this.lost = lostAt.map((at) => refOf(grant, at));
+    const records = Array.from(grant.sequences, (_, at) =>
+      lostAt.includes(at) ? LOST_BODY : BODY,
+    );
+    const given = this.bodies.sift(grant, records);
+    expect(given.records).toEqual(Array.from(given.grant.sequences, () => BODY));
+    return [...given.grant.sequences].map((each) => each - 1);
+  }
+
+  /** Applies the proposals and returns the numbers of all and of leased messages. */
+  commit(): [messages: number, leased: number] {
+    this.log.write(...this.#commands.splice(0));
+    const { available = 0, inFlight = 0 } = this.log.machine.describe(QUEUE) ?? {};
+    return [available + inFlight, inFlight];
+  }
+}
+
+function refOf(grant: GrantedOutcome, at: number): BodyRef {
+  return { entry: logIndex(grant.entries[at] ?? 0), offset: grant.offsets[at] ?? 0 };
+}
+
+describe("LostBodies", () => {
+  let leader = new Leader();
+  beforeEach(() => {
+    leader = new Leader();
+  });
+  /** The queue's visibility timeout. */
+  const LEASE_MS = 30_000;
+
+  test("a lost message is not delivered, and its lease is undone before it expires", () => {
+    expect(leader.receive(0, 2)).toEqual([1, 3]);
+    leader.bodies.tick(monotonic(0));
+    leader.bodies.tick(monotonic(0.8 * LEASE_MS - 501));
+    expect(leader.ended).toEqual([]);
+    leader.bodies.tick(monotonic(0.8 * LEASE_MS));
+    expect(leader.ended).toEqual(["undelivered", "undelivered"]);
+    expect(leader.commit()).toEqual([4, 2]);
+    leader.bodies.tick(monotonic(LEASE_MS));
+    expect(leader.ended).toHaveLength(2);
+  });
+
+  test("undoing a held lease is retried after 500 ms if the proposal is lost", () => {
+    leader.receive(1);
+    leader.isTransferring = true;
+    leader.bodies.tick(monotonic(0.8 * LEASE_MS));
+    leader.isTransferring = false;
+    leader.bodies.tick(monotonic(0.8 * LEASE_MS + 499));
+    expect(leader.ended).toEqual([]);
+    leader.bodies.tick(monotonic(0.8 * LEASE_MS + 500));
+    expect(leader.ended).toEqual(["undelivered"]);
+  });
+
+  test("polling stops once a lease is undone, unless a receive was granted the message again", () => {
+    const pollsLater = (isGrantedAgain: boolean): number => {
+      const it = new Leader();
+      it.receive(1);
+      it.bodies.tick(monotonic(0.8 * LEASE_MS));
+      it.commit();
+      if (isGrantedAgain) it.receive(0);
+      it.pending?.settled({ kind: "done", changed: true, replayed: false });
+      it.polls = 0;
+      it.bodies.tick(monotonic(LEASE_MS));
+      return it.polls;
+    };
+    expect([pollsLater(false), pollsLater(true)]).toEqual([0, 1]);
+  });
+
+  test("a held lease is undone within 500 ms after the body is found", () => {
+    leader.receive(1);
+    leader.bodies.tick(monotonic(0));
+    leader.lost = [];
+    leader.bodies.tick(monotonic(499));
+    expect(leader.ended).toEqual([]);
+    leader.bodies.tick(monotonic(500));
+    expect(leader.ended).toEqual(["undelivered"]);
+  });
+
+  test("the hold time of a lease counts from the receive that found the loss", () => {
+    leader.bodies.tick(monotonic(10_000));
+    leader.receive(1);
+    leader.bodies.tick(monotonic(10_000 + 0.8 * LEASE_MS - 1));
+    expect(leader.ended).toEqual([]);
+    leader.bodies.tick(monotonic(10_000 + 0.8 * LEASE_MS + 499));
+    expect(leader.ended).toEqual(["undelivered"]);
+  });
+
+  test("a one-second lease is undone before it expires", () => {
+    const grant = leader.log.receive(QUEUE, 1);
+    leader.lost = [refOf(grant, 0)];
+    leader.bodies.sift({ ...grant, leaseMs: duration(1_000) }, [LOST_BODY]);
+    leader.bodies.tick(monotonic(500));
+    expect(leader.ended).toEqual([]);
+    leader.bodies.tick(monotonic(800));
+    expect(leader.ended).toEqual(["undelivered"]);
+  });
+
+  test("the time spent reading a body counts towards the hold time", () => {
+    const grant = leader.log.receive(QUEUE, 1);
+    leader.lost = [refOf(grant, 0)];
+    leader.bodies.sift(grant, [LOST_BODY], 10_000);
+    leader.bodies.tick(monotonic(0.8 * LEASE_MS - 10_001));
+    expect(leader.ended).toEqual([]);
+    leader.bodies.tick(monotonic(0.8 * LEASE_MS - 10_000));
+    expect(leader.ended).toEqual(["undelivered"]);
+  });
+
+  test("a retried receive that can read the body takes over the held lease", () => {
+    const grant = leader.log.receive(QUEUE, 2);
+    leader.bodies.sift(grant, [BODY, LOST_BODY]);
+    const again = leader.bodies.sift(grant, [BODY, BODY]);
+    expect(again).toEqual({ kind: "granted", grant, records: [BODY, BODY], checked: true });
+    expect(again.grant, "an intact grant is returned unchanged").toBe(grant);
+    leader.bodies.tick(monotonic(60_000));
+    expect(leader.ended).toEqual([]);
+  });
+
+  test("a lease from a replayed grant is not undone, because the client may have it", () => {
+    const grant = leader.log.receive(QUEUE, 2);
+    const again = leader.bodies.sift({ ...grant, replayed: true }, [BODY, LOST_BODY]);
+    expect(again.grant.count).toBe(1);
+    leader.bodies.tick(monotonic(0.8 * LEASE_MS));
+    expect(leader.ended).toEqual([]);
+  });
+
+  test("a lease is not undone if another node may have been leader since the grant", () => {
+    leader.ledSince = Number.POSITIVE_INFINITY;
+    leader.receive(1);
+    leader.bodies.tick(monotonic(0.8 * LEASE_MS));
+    expect(leader.ended).toEqual([]);
+  });
+
+  test("a retried receive does not get a lease that is already being undone", () => {
+    const grant = leader.log.receive(QUEUE, 2);
+    leader.bodies.sift(grant, [BODY, LOST_BODY]);
+    leader.bodies.tick(monotonic(500));
+    expect(leader.ended).toEqual(["undelivered"]);
+    const again = leader.bodies.sift({ ...grant, replayed: true }, [BODY, BODY]);
+    expect([...again.grant.sequences]).toEqual([1]);
+    expect(again.records).toEqual([BODY]);
+  });
+
+  test("held leases are not undone after a step-down", () => {
+    leader.receive(1);
+    leader.bodies.clear();
+    leader.bodies.tick(monotonic(60_000));
+    expect(leader.ended).toEqual([]);
+  });
+
+  test("discarding a held message tombstones it immediately and records the discard", () => {
+    leader.receive(1);
+    const notHeld = { entry: logIndex(3), offset: 0 };
+    const results: boolean[] = [];
+    leader.bodies.discard([...leader.lost, notHeld], true, (ok) => results.push(ok));
+    expect(results).toEqual([true]);
+    expect(leader.ended).toEqual(["tombstone"]);
+    expect(leader.commit()).toEqual([3, 3]);
+    expect([...leader.lost, notHeld].every((ref) => leader.givenUp.has(ref))).toBe(true);
+    leader.bodies.tick(monotonic(60_000));
+    expect(leader.ended).toEqual(["tombstone"]);
+  });
+
+  test("a message discarded on a follower is tombstoned when that node leads and a receive finds it", () => {
+    leader.receive(1);
+    leader.bodies.discard(leader.lost, false, () => undefined);
+    expect(leader.ended).toEqual([]);
+    leader.bodies.clear();
+    leader.log.nowMs += LEASE_MS;
+    leader.log.write();
+    expect(leader.receive(1)).toEqual([0, 2, 3]);
+    expect(leader.ended).toEqual(["tombstone"]);
+    expect(leader.commit()).toEqual([3, 3]);
+  });
+
+  test("lost messages are listed with queue name and id until they are deleted", () => {
+    leader.receive(0, 2, 3);
+    const { secret } = leader.log.machine;
+    if (secret === undefined) throw new Error("expected the cluster to have a secret");
+    const named = (at: number) => ({
+      ...leader.lost[[0, 2, 3].indexOf(at)],
+      queue: "orders",
+      messageId: messageId(secret, QUEUE, sequence(at + 1)),
+    });
+    expect(leader.bodies.count).toBe(3);
+    expect(leader.bodies.list(10)).toEqual([named(0), named(2), named(3)]);
+    expect(leader.bodies.list(2)).toEqual([named(0), named(2)]);
+    const leases = [{ sequence: sequence(3), token: fencingToken(3) }];
+    const about = { requestId: NO_REQUEST_ID, queueId: QUEUE };
+    leader.log.write(encoded(encodeTombstone, { ...about, leases }));
+    expect(leader.bodies.list(10)).toEqual([named(0), named(3)]);
+  });
+
+  test("no lost messages are listed before the cluster has a secret", () => {
+    const log = new ManualLog();
+    log.write(creationOf(QUEUE, "orders"), sendOf(QUEUE, ["a"]));
+    const grant = log.receive(QUEUE, 1);
+    const bodies = new LostBodies({
+      store: { lostBodies: () => [refOf(grant, 0)] },
+      givenUp: leader.givenUp,
+      machine: () => log.machine,
+      ledSince: () => 0,
+      propose: () => undefined,
+    });
+    expect(bodies.list(1)).toEqual([]);
+  });
+});
+
+test("removing a lost message from a grant keeps all fields of the other messages", () => {
+  const leader = new Leader();
+  const wide = (first: number): Float64Array => Float64Array.of(first, first + 1, first + 2);
+  const narrow = (first: number): Uint32Array => Uint32Array.of(first, first + 1, first + 2);
+  const grant: GrantedOutcome = {
+    kind: "granted",
+    queueId: QUEUE,
+    replayed: false,
+    grantFirst: 40,
+    grantCount: 3,
+    count: 3,
+    leaseMs: duration(1_000),
+    nowMs: clusterTime(5),
+    sequences: wide(10),
+    entries: wide(20),
+    offsets: narrow(30),
+    tokens: wide(40),
+    deadlines: wide(50),
+    receiveCounts: narrow(60),
+    firstReceived: wide(70),
+    originQueues: wide(80),
+    originSequences: wide(90),
+    sourceQueues: wide(100),
+    failures: ["x", "y", "z"],
+  };
+  const given = leader.bodies.sift(grant, [BODY, LOST_BODY, BODY]);
+  expect(given.checked, "the store verified the records").toBe(true);
+  expect(given.grant).toEqual({
+    ...grant,
+    count: 2,
+    sequences: Float64Array.of(10, 12),
+    entries: Float64Array.of(20, 22),
+    offsets: Uint32Array.of(30, 32),
+    tokens: Float64Array.of(40, 42),
+    deadlines: Float64Array.of(50, 52),
+    receiveCounts: Uint32Array.of(60, 62),
+    firstReceived: Float64Array.of(70, 72),
+    originQueues: Float64Array.of(80, 82),
+    originSequences: Float64Array.of(90, 92),
+    sourceQueues: Float64Array.of(100, 102),
+    failures: ["x", "z"],
+  });
+  const plain = { ...grant, originQueues: undefined, failures: undefined };
+  expect(leader.bodies.sift(plain, [BODY, LOST_BODY, BODY]).grant).toMatchObject({
+    originQueues: undefined,
+    failures: undefined,
+  });
+});

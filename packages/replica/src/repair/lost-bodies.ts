@@ -1,0 +1,214 @@
+/**
+ * Handles messages whose bodies are lost on every reachable replica. When a receive is granted such a message, the
+ * leader keeps the lease itself and delivers the rest. It undoes the lease before it expires, so that the message
+ * neither gains a receive count nor moves to a dead-letter queue. A message whose body is found again is redelivered.
+ * One that an operator discards is tombstoned under the held lease, a command that every version supports.
+ */
+import type { LogIndex, MonotonicMs } from "@kqueuey/base";
+import { ByteWriter, logIndex, must } from "@kqueuey/base";
+import type { FencingToken, GrantedOutcome, QueueId, QueueMachine, Sequence } from "@kqueuey/queue";
+import {
+  encodeTombstone,
+  encodeUndelivered,
+  fencingToken,
+  messageId,
+  NO_REQUEST_ID,
+  sequence,
+} from "@kqueuey/queue";
+import type { BodyRef, GroupStore } from "@kqueuey/storage";
+import { LOST_BODY } from "@kqueuey/storage";
+import type { Granted } from "../api/engine-request.ts";
+import type { PendingCommand } from "../leader/proposals.ts";
+import { type DiscardedMessages, keyOf } from "./discarded-messages.ts";
+
+const POLL_INTERVAL_MS = 500;
+/** The fraction of a lease after which it is undone. */
+const HOLD_FRACTION = 0.8;
+
+/** The collaborators of {@link LostBodies}. */
+export interface LostBodiesDeps {
+  readonly store: Pick<GroupStore, "lostBodies">;
+  /** The discarded messages. Any leader that is granted one while its body is lost tombstones it. */
+  readonly givenUp: DiscardedMessages;
+  machine(): Pick<QueueMachine, "visitLiveBodies" | "describe" | "secret">;
+  /** Returns the cluster time since which only this node has made grants, or infinity unless it is the leader. */
+  ledSince(): number;
+  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
+}
+
+/** A message whose body is lost, and the body's location in the log. */
+export interface LostMessage extends BodyRef {
+  readonly queue: string;
+  readonly messageId: string;
+}
+
+interface HeldLease extends BodyRef {
+  readonly queueId: QueueId;
+  readonly sequence: Sequence;
+  readonly token: FencingToken;
+  untilMs: number;
+  /** True while the command that undoes the lease is in flight. */
+  isReturning: boolean;
+}
+
+/** Lists lost messages and, on the leader, holds their leases. */
+export class LostBodies {
+  readonly #outside: LostBodiesDeps;
+  readonly #held = new Map<string, HeldLease>();
+  #nowMs = 0;
+  #nextPollMs = 0;
+
+  constructor(outside: LostBodiesDeps) {
+    this.#outside = outside;
+  }
+
+  tick(nowMs: MonotonicMs): void {
+    this.#nowMs = nowMs;
+    if (this.#held.size === 0) return;
+    const lost = this.#pollLost(nowMs);
+    for (const [key, held] of this.#held) {
+      // Check the deadline on every tick, because a short lease may expire before the next poll.
+      const isLost = lost?.has(key) ?? true;
+      if (held.isReturning || (isLost && nowMs < held.untilMs)) continue;
+      held.isReturning = true;
+      this.#endLease(held, encodeUndelivered, {
+        settled: () => {
+          if (this.#held.get(key) === held) this.#held.delete(key);
+        },
+        // If the proposal is lost, hold the lease a little longer and retry.
+        lost: () => {
+          held.isReturning = false;
+          held.untilMs = this.#nowMs + POLL_INTERVAL_MS;
+        },
+      });
+    }
+  }
+
+  /** Returns the keys of the currently lost bodies, or undefined if the next poll is not due. */
+  #pollLost(nowMs: MonotonicMs): ReadonlySet<string> | undefined {
+    if (nowMs < this.#nextPollMs) return undefined;
+    this.#nextPollMs = nowMs + POLL_INTERVAL_MS;
+    return new Set(this.#outside.store.lostBodies().map(keyOf));
+  }
+
+  /** Forgets all held leases after a step-down. Their messages become available when the leases expire. */
+  clear(): void {
+    this.#held.clear();
+  }
+
+  /** Removes the messages with lost bodies from a grant that is `passedMs` old, and holds their leases. */
+  sift(grant: GrantedOutcome, records: readonly Uint8Array[], passedMs = 0): Granted {
+    const withheld = new Set<number>();
+    for (let at = 0; at < records.length; at++) {
+      if (records[at] === LOST_BODY) {
+        this.#hold(grant, at, passedMs);
+        withheld.add(at);
+      } else if (this.#held.size > 0 && !this.#releaseToClient(grant, at)) withheld.add(at);
+    }
+    if (withheld.size === 0) return { kind: "granted", grant, records, checked: true };
+    return {
+      kind: "granted",
+      grant: without(grant, (at) => withheld.has(at)),
+      records: records.filter((_, at) => !withheld.has(at)),
+      checked: true,
+    };
+  }
+
+  /** Passes a held lease to a retried receive that could read the body. Returns false if the lease is being undone. */
+  #releaseToClient(grant: GrantedOutcome, at: number): boolean {
+    const key = keyOf(refOf(grant, at));
+    const held = this.#held.get(key);
+    if (held?.isReturning === true && held.token === grant.tokens[at]) return false;
+    this.#held.delete(key);
+    return true;
+  }
+
+  get count(): number {
+    return this.#outside.store.lostBodies().length;
+  }
+
+  /** Returns up to `limit` lost messages with their queue names and message ids. */
+  list(limit: number): readonly LostMessage[] {
+    const machine = this.#outside.machine();
+    const { secret } = machine;
+    const lost = this.#outside.store.lostBodies().slice(0, limit);
+    const wanted = new Set(lost.map(keyOf));
+    const entries = new Set(lost.map(({ entry }) => entry));
+    if (secret === undefined) return [];
+    const messages: LostMessage[] = [];
+    const visit = (entry: LogIndex, offset: number, queueId: QueueId, at: Sequence): void => {
+      if (!wanted.delete(keyOf({ entry, offset }))) return;
+      const queue = machine.describe(queueId)?.name ?? "";
+      messages.push({ entry, offset, queue, messageId: messageId(secret, queueId, at) });
+    };
+    for (const entry of entries) machine.visitLiveBodies({ from: entry, upTo: entry }, visit);
+    return messages;
+  }
+
+  /**
+   * Discards lost messages at an operator's request. The leader tombstones each one immediately if it holds its lease,
+   * and otherwise when a receive is granted it. Every node records the request because the leader may change. A message
+   * whose body is found before then is still delivered. `done` receives true once the request is durable.
+   */
+  discard(refs: readonly BodyRef[], isLeader: boolean, done: (ok: boolean) => void): void {
+    for (const ref of refs) {
+      const key = keyOf(ref);
+      const held = isLeader ? this.#held.get(key) : undefined;
+      if (held !== undefined) {
+        this.#held.delete(key);
+        this.#endLease(held, encodeTombstone);
+      }
+    }
+    // Always record the discard, because the tombstone may be lost in a leader change.
+    this.#outside.givenUp.add(refs, done);
+  }
+
+  #hold(grant: GrantedOutcome, at: number, passedMs: number): void {
+    // Another node may have been leader since the grant, and may have delivered the message to the client.
+    if (grant.nowMs < this.#outside.ledSince()) return;
+    const ref = refOf(grant, at);
+    const held: HeldLease = {
+      ...ref,
+      queueId: grant.queueId,
+      sequence: sequence(must(grant.sequences[at], "a sequence")),
+      token: fencingToken(must(grant.tokens[at], "a token")),
+      untilMs: this.#nowMs + grant.leaseMs * HOLD_FRACTION - passedMs,
+      isReturning: false,
+    };
+    if (this.#outside.givenUp.has(ref)) this.#endLease(held, encodeTombstone);
+    // A replayed grant may have reached the client earlier. If not, the lease is held already or will expire.
+    else if (!grant.replayed) this.#held.set(keyOf(ref), held);
+  }
+
+  #endLease(held: HeldLease, encode: typeof encodeTombstone, pending?: PendingCommand): void {
+    const { queueId, sequence: at, token } = held;
+    const writer = new ByteWriter();
+    encode(writer, { requestId: NO_REQUEST_ID, queueId, leases: [{ sequence: at, token }] });
+    this.#outside.propose(writer.take(), 1, pending);
+  }
+}
+
+function refOf({ entries, offsets }: GrantedOutcome, at: number): BodyRef {
+  return { entry: logIndex(must(entries[at], "an entry")), offset: must(offsets[at], "an offset") };
+}
+
+/** Returns the grant without the messages at the positions for which `isLost` is true. */
+function without(grant: GrantedOutcome, isLost: (at: number) => boolean): GrantedOutcome {
+  const stays = (_: unknown, at: number): boolean => !isLost(at);
+  const sequences = grant.sequences.filter(stays);
+  return {
+    ...grant,
+    count: sequences.length,
+    sequences,
+    entries: grant.entries.filter(stays),
+    offsets: grant.offsets.filter(stays),
+    tokens: grant.tokens.filter(stays),
+    deadlines: grant.deadlines.filter(stays),
+    receiveCounts: grant.receiveCounts.filter(stays),
+    firstReceived: grant.firstReceived.filter(stays),
+    originQueues: grant.originQueues?.filter(stays),
+    originSequences: grant.originSequences?.filter(stays),
+    sourceQueues: grant.sourceQueues?.filter(stays),
+    failures: grant.failures?.filter(stays),
+  };
+}

@@ -1,0 +1,238 @@
+/**
+ * Repairs corrupt log entries and message bodies from other replicas. A request goes to all peers at once and is
+ * repeated to those that have not responded. The first response that passes verification is used.
+ */
+import type { GroupId, LogIndex, MonotonicMs, NodeId, Random } from "@kqueuey/base";
+import { monotonic } from "@kqueuey/base";
+import { majoritySize } from "@kqueuey/raft";
+import type { RepairPeers, RepairRequest, RepairSource } from "@kqueuey/storage";
+import type { RepairMessage } from "../wire/repair-message.ts";
+
+/** How long to wait for a silent peer, unless the node cannot run without the data. */
+const TIMEOUT_MS = 3_000;
+/** A request for required data never times out. The wait is logged at growing intervals, up to this one. */
+const TIMEOUT_MS_MAX = 60_000;
+/** The retry interval, because a message may be lost or the peer may still be starting. */
+const RETRY_MS = 500;
+/** The minimum interval between log messages about repairs. */
+const LOG_INTERVAL_MS = 1_000;
+/** Each process starts its request serials at a random multiple of this. All serials stay below 2^53. */
+const SERIALS_PER_PROCESS = 2 ** 20;
+
+/** The collaborators of {@link PeerRepair}. */
+export interface PeerRepairDeps {
+  readonly random: Random;
+  peers(): readonly NodeId[];
+  /** Returns whether the peer supports repair requests, or undefined if the peer has not reported its features. */
+  understands(peer: NodeId): boolean | undefined;
+  /** Returns true if this replica would have the entry, or a later state, had its acknowledgement ever counted. */
+  remembers(group: GroupId, entry: LogIndex): boolean;
+  send(to: NodeId, group: GroupId, message: RepairMessage): void;
+  /** Schedules `task` for the engine's next run. */
+  later(task: () => void): void;
+  log(
+    level: "info" | "warn" | "error",
+    event: string,
+    fields: Readonly<Record<string, string | number>>,
+  ): void;
+}
+
+interface PendingRepair extends RepairRequest {
+  readonly group: GroupId;
+  /** The peers that have not responded yet. */
+  readonly open: Set<NodeId>;
+  /** The peers that lack the data and do not need it. */
+  readonly notNeededBy: Set<NodeId>;
+  /** The peers on which the data is also lost. */
+  readonly lost: Set<NodeId>;
+  readonly done: (bytes: Uint8Array | undefined) => void;
+  timeoutMs: number;
+  /** Set on the next tick, because the last tick may be long past if the process was paused. */
+  deadlineMs: number | undefined;
+  retryAtMs: number;
+}
+
+/** Sends this node's repair requests and serves those of its peers. */
+export class PeerRepair {
+  readonly #outside: PeerRepairDeps;
+  readonly #sources = new Map<GroupId, RepairSource>();
+  readonly #pending = new Map<number, PendingRepair>();
+  /** The peers that let a request time out. Later requests do not wait for them. */
+  readonly #silent = new Set<NodeId>();
+  /** The serial of the last request. */
+  #serial: number;
+  #nowMs: MonotonicMs = monotonic(0);
+  #repaired = 0;
+  #lost = 0;
+  #where = "";
+  #loggedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(outside: PeerRepairDeps) {
+    this.#outside = outside;
+    // A response to the previous process may still be in flight. Its bytes would verify but belong to another message.
+    this.#serial = outside.random.nextU32() * SERIALS_PER_PROCESS;
+  }
+
+  /** Returns the repair interface for one group's store. */
+  of(group: GroupId): RepairPeers {
+    return {
+      fetch: (ask, done) => this.#request(group, ask, done),
+      serveFrom: (source) => this.#sources.set(group, source),
+    };
+  }
+
+  tick(nowMs: MonotonicMs): void {
+    this.#nowMs = nowMs;
+    for (const [serial, repair] of this.#pending) {
+      repair.deadlineMs ??= nowMs + repair.timeoutMs;
+      if (nowMs >= repair.deadlineMs) this.#onTimeout(repair);
+      if (this.#failIfUnrepairable(serial, repair)) continue;
+      if (nowMs >= repair.retryAtMs) this.#send(serial, repair);
+    }
+    if (this.#repaired + this.#lost > 0 && nowMs - this.#loggedAtMs >= LOG_INTERVAL_MS)
+      this.#logSummary();
+  }
+
+  /** Explains to an operator which required data is also lost on other nodes, or returns undefined if none is. */
+  whyStuck(): string | undefined {
+    for (const repair of this.#pending.values()) {
+      if (repair.isRequired && repair.lost.size > 0) return this.#describe(repair);
+    }
+    return undefined;
+  }
+
+  /** Retries all open requests immediately, because `peer` has become available. */
+  peerAvailable(peer: NodeId): void {
+    this.#silent.delete(peer);
+    for (const repair of this.#pending.values()) {
+      repair.retryAtMs = this.#nowMs;
+      // Its disk may have been restored meanwhile.
+      if (repair.lost.has(peer)) repair.open.add(peer);
+    }
+  }
+
+  onMessage(from: NodeId, group: GroupId, message: RepairMessage): void {
+    this.#silent.delete(from);
+    if (message.kind === "answer") {
+      this.#onResponse(from, group, message);
+      return;
+    }
+    const { serial, wanted } = message;
+    // A node that has not read its log yet does not respond, and the peer retries.
+    this.#sources.get(group)?.(wanted, (found) => {
+      // A wiped node lacks everything. That must not count as "not needed", or the peer could discard the last copy.
+      const isLost = found === undefined && !this.#outside.remembers(group, wanted.entry);
+      const lent = isLost ? "lost" : found;
+      this.#outside.send(from, group, { kind: "answer", serial, lent });
+    });
+  }
+
+  #request(group: GroupId, ask: RepairRequest, done: PendingRepair["done"]): void {
+    this.#serial += 1;
+    const serial = this.#serial;
+    const repair: PendingRepair = {
+      ...ask,
+      group,
+      open: new Set(this.#outside.peers()),
+      notNeededBy: new Set(),
+      lost: new Set(),
+      done,
+      timeoutMs: TIMEOUT_MS,
+      deadlineMs: undefined,
+      retryAtMs: Number.POSITIVE_INFINITY,
+    };
+    this.#pending.set(serial, repair);
+    this.#outside.later(() => {
+      // The members in the data directory may have been reported in this event-loop iteration.
+      for (const peer of this.#outside.peers()) repair.open.add(peer);
+      this.#send(serial, repair);
+      // A tick may have ended the request already.
+      if (this.#pending.has(serial)) this.#failIfUnrepairable(serial, repair);
+    });
+  }
+
+  #send(serial: number, repair: PendingRepair): void {
+    repair.retryAtMs = this.#nowMs + RETRY_MS;
+    const { group, target } = repair;
+    for (const to of repair.open) {
+      if (this.#outside.understands(to) !== true) continue;
+      this.#outside.send(to, group, { kind: "ask", serial, wanted: target });
+    }
+  }
+
+  #onResponse(
+    from: NodeId,
+    group: GroupId,
+    { serial, lent }: Extract<RepairMessage, { kind: "answer" }>,
+  ): void {
+    const repair = this.#pending.get(serial);
+    if (repair?.group !== group) return;
+    repair.open.delete(from);
+    if (lent === undefined) repair.notNeededBy.add(from);
+    if (lent === "lost") repair.lost.add(from);
+    else repair.lost.delete(from);
+    if (lent instanceof Uint8Array && repair.isValid(lent)) this.#end(serial, repair, lent);
+    else this.#failIfUnrepairable(serial, repair);
+  }
+
+  /** Handles a timeout. For required data, it logs the wait and asks every peer again that may yet have the data. */
+  #onTimeout(repair: PendingRepair): void {
+    const { open, notNeededBy, target, where, isRequired } = repair;
+    for (const peer of open) {
+      this.#silent.add(peer);
+      // An older version cannot serve repairs, but it readmits a node that starts again with an empty log.
+      if (this.#outside.understands(peer) === false) notNeededBy.add(peer);
+    }
+    if (!isRequired) return;
+    repair.timeoutMs = Math.min(2 * repair.timeoutMs, TIMEOUT_MS_MAX);
+    repair.deadlineMs = this.#nowMs + repair.timeoutMs;
+    for (const peer of this.#outside.peers()) if (!notNeededBy.has(peer)) open.add(peer);
+    const isLost = repair.lost.size > 0;
+    const what = isLost
+      ? this.#describe(repair)
+      : `log entry ${wanted.entry} is corrupt and required: waiting for another node to supply it`;
+    const asked = [...open].join(", ");
+    this.#outside.log(isLost ? "error" : "warn", "storage.waiting", { what, where, asked });
+  }
+
+  #describe({ target, lost, notNeededBy }: PendingRepair): string {
+    const names = (ids: readonly NodeId[]): string =>
+      `node${ids.length === 1 ? "" : "s"} ${ids.join(", ")}`;
+    const others = this.#outside.peers();
+    const corrupt = others.filter((id) => lost.has(id));
+    const silent = others.filter((id) => !lost.has(id) && !notNeededBy.has(id));
+    const what = `log entry ${wanted.entry} is corrupt on this node and on ${names(corrupt)}`;
+    if (silent.length > 0) return `${what}: start ${names(silent)}, which may have an intact copy`;
+    const next =
+      "restore a copy of a node's data directory that contains it, or start a new cluster";
+    return `${what}: no node has an intact copy, and this node cannot run without it; ${next}`;
+  }
+
+  #failIfUnrepairable(serial: number, repair: PendingRepair): boolean {
+    const { open, notNeededBy, isRequired } = repair;
+    const others = this.#outside.peers().length;
+    const majority = Math.min(others, majoritySize(others + 1));
+    const isUnrepairable = isRequired
+      ? notNeededBy.size >= majority
+      : [...open].every((peer) => this.#silent.has(peer));
+    if (isUnrepairable) this.#end(serial, repair, undefined);
+    return isUnrepairable;
+  }
+
+  #end(serial: number, repair: PendingRepair, bytes: Uint8Array | undefined): void {
+    this.#pending.delete(serial);
+    this.#where = `${repair.where}, entry ${repair.target.entry}`;
+    if (bytes === undefined) this.#lost += 1;
+    else this.#repaired += 1;
+    repair.done(bytes);
+  }
+
+  #logSummary(): void {
+    this.#loggedAtMs = this.#nowMs;
+    const level = this.#lost > 0 ? "warn" : "info";
+    const counts = { mended: this.#repaired, missing: this.#lost, last: this.#where };
+    this.#outside.log(level, "storage.mended", counts);
+    this.#repaired = 0;
+    this.#lost = 0;
+  }
+}

@@ -1,0 +1,153 @@
+/** Tests that each kind of peer frame reaches the right component of the engine. */
+import { groupId, incarnation, logIndex, monotonic, nodeId, term } from "@kqueuey/base";
+import type { RaftMessage } from "@kqueuey/raft";
+import { beforeEach, describe, expect, test } from "vitest";
+import { PEER_REPAIR, PeerFeatures } from "../wire/features.ts";
+import type { Frame } from "../wire/frame.ts";
+import { encodeRaftMessage } from "../wire/raft-message.ts";
+import { encodeRepairMessage } from "../wire/repair-message.ts";
+import { encodeSnapshotMessage } from "../wire/snapshot-message.ts";
+import { FrameDispatcher } from "./frame-dispatcher.ts";
+
+const GROUP = groupId(0);
+const PEER = nodeId(2);
+const NOW = monotonic(70);
+/** A malformed message, and a message of a kind from a newer version. */
+const [GARBAGE, LATER] = [new Uint8Array(0), Uint8Array.of(200)];
+
+describe("FrameDispatcher", () => {
+  /** The calls that the handlers received. */
+  let calls: unknown[][] = [];
+  let dispatcher = dispatcherOf(() => undefined);
+  beforeEach(() => {
+    calls = [];
+    dispatcher = dispatcherOf((...what) => calls.push(what));
+  });
+  const dispatch = (frame: Frame, channel: "main" | "bulk" = "main"): unknown[][] => {
+    dispatcher.dispatch({ from: PEER, channel }, frame, NOW);
+    return calls.splice(0);
+  };
+
+  test.each<[Frame, unknown[]]>([
+    [
+      { kind: "request", serial: 4, group: GROUP, terms: undefined, request: GARBAGE },
+      ["request", PEER, 4],
+    ],
+    [{ kind: "reply", serial: 5, reply: LATER }, ["reply", PEER, 5, LATER]],
+    [{ kind: "cancel", serial: 6 }, ["cancel", PEER, 6]],
+    [{ kind: "greet", state: "fresh", term: term(0) }, ["greeted", PEER, "fresh"]],
+    [{ kind: "hash", group: GROUP, index: logIndex(9), hash: "ab" }, ["hash", GROUP, PEER, "ab"]],
+    [{ kind: "ages", group: GROUP, message: LATER }, ["ages", GROUP, PEER, LATER]],
+    [{ kind: "conditions", names: ["slow"] }, ["conditions", PEER, ["slow"]]],
+  ])("a frame is passed to its handler: %o", (frame, expected) => {
+    expect(dispatch(frame)).toEqual([expected]);
+  });
+
+  test("a status frame updates the peer's status and triggers the status callback", () => {
+    const status = { role: "leader", term: term(1), applied: logIndex(3), clientUrl: "" } as const;
+    expect(dispatch({ kind: "status", ...status })).toEqual([
+      ["status", PEER, "leader", NOW],
+      ["toldStatus"],
+    ]);
+  });
+
+  test("a snapshot frame is accepted only on the bulk channel", () => {
+    const message = encodeSnapshotMessage({ kind: "gone", id: new Uint8Array(16) });
+    const frame = { kind: "snapshot", group: GROUP, message } as const;
+    expect(dispatch(frame, "bulk")).toEqual([["snapshot", GROUP, PEER, "gone", NOW]]);
+    expect(dispatch(frame, "main")).toEqual([["newer", PEER, "snapshot messages", undefined]]);
+    expect(dispatch({ ...frame, message: LATER }, "bulk")).toEqual([
+      ["newer", PEER, "snapshot messages", 200],
+    ]);
+  });
+
+  test("a Raft frame is dispatched per group, and messages with a different sender are dropped", () => {
+    const identity = { incarnation: incarnation(1), boot: 1, bootLastIndex: logIndex(0) };
+    const about = { from: PEER, to: nodeId(1), term: term(1), round: 1 } as const;
+    const response: RaftMessage = { kind: "heartbeat-response", ...about, identity };
+    const heartbeat: RaftMessage = { kind: "heartbeat", ...about, commit: logIndex(0) };
+    const packet = (group: number, message: RaftMessage | Uint8Array) => ({
+      group: groupId(group),
+      clusterTime: undefined,
+      reckoned: undefined,
+      message: message instanceof Uint8Array ? message : Buffer.concat(encodeRaftMessage(message)),
+    });
+    const packets = [
+      packet(0, { ...response, from: nodeId(3) }),
+      packet(0, LATER),
+      packet(1, response),
+      packet(2, heartbeat),
+      packet(9, heartbeat),
+    ];
+    expect(dispatch({ kind: "raft", packets })).toEqual([
+      ["newer", PEER, "raft messages", 200],
+      ["answered", PEER, NOW],
+      ["raft", 1, "heartbeat-response", NOW],
+      ["raft", 2, "heartbeat", NOW],
+    ]);
+  });
+
+  test("a repair frame is dispatched if it decodes and dropped otherwise", () => {
+    const message = encodeRepairMessage({ kind: "answer", serial: 1, lent: undefined });
+    const frame = { kind: "copy", group: GROUP, message } as const;
+    expect(dispatch(frame)).toEqual([["copy", PEER, GROUP, "answer"]]);
+    expect(dispatch({ ...frame, message: GARBAGE })).toEqual([]);
+  });
+
+  test("a peer that first reports the repair feature triggers an immediate repair retry", () => {
+    const features = { kind: "features", members: [], about: "x" } as const;
+    const baseCalls = [
+      ["members", PEER],
+      ["about", PEER, "x"],
+    ];
+    expect(dispatch({ ...features, names: [] })).toEqual(baseCalls);
+    expect(dispatch({ ...features, names: [PEER_REPAIR] })).toEqual([
+      ...baseCalls,
+      ["welcome", PEER],
+    ]);
+    expect(dispatch({ ...features, names: [PEER_REPAIR] })).toEqual(baseCalls);
+  });
+
+  test("a frame for an unknown group is dropped", () => {
+    const message = encodeSnapshotMessage({ kind: "gone", id: new Uint8Array(16) });
+    const group = groupId(9);
+    expect(dispatch({ kind: "snapshot", group, message }, "bulk")).toEqual([]);
+    expect(dispatch({ kind: "ages", group, message })).toEqual([]);
+    expect(dispatch({ kind: "hash", group, index: logIndex(1), hash: "" })).toEqual([]);
+  });
+});
+
+/** Creates a dispatcher that hosts groups 0 to 8 and records every handler call. */
+function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
+  return new FrameDispatcher({
+    router: {
+      onRequest: (from, { serial }) => record("request", from, serial),
+      onReply: (from, serial, reply) => record("reply", from, serial, reply),
+      onCancel: (from, serial) => record("cancel", from, serial),
+    },
+    features: new PeerFeatures(() => undefined),
+    peers: {
+      onStatus: (from, { role }, nowMs) => record("status", from, role, nowMs),
+      onConditions: (from, names) => record("conditions", from, names),
+      onAbout: (from, text) => record("about", from, text),
+      trips: { responded: (from, nowMs) => record("answered", from, nowMs) },
+    },
+    roster: { recordAddresses: (from) => record("members", from) },
+    copies: () => ({
+      onMessage: (from, group, { kind }) => record("copy", from, group, kind),
+      peerAvailable: (peer) => record("welcome", peer),
+    }),
+    replica: (group) => {
+      if (group > 8) return undefined;
+      return {
+        onMessage: ({ kind }, _packet, nowMs) => record("raft", group, kind, nowMs),
+        onSnapshotMessage: (from, { kind }, nowMs) => record("snapshot", group, from, kind, nowMs),
+        onHash: (from, { hash }) => record("hash", group, from, hash),
+        ages: { onMessage: (from, message) => record("ages", group, from, message) },
+      };
+    },
+    greeted: (from, { state }) => record("greeted", from, state),
+    toldStatus: () => record("toldStatus"),
+    nameNewer: (from, of, kind) => record("newer", from, of, kind),
+  });
+}

@@ -1,0 +1,123 @@
+/** Dispatches each frame from a peer to the engine component that handles its kind. */
+import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
+import type { Channel } from "../api/ports.ts";
+import type { PeerStatusTracker } from "../health/peer-status.ts";
+import type { AddressBook } from "../membership/address-book.ts";
+import type { PeerRepair } from "../repair/peer-repair.ts";
+import type { Replica } from "../replica.ts";
+import { PEER_REPAIR, type PeerFeatures } from "../wire/features.ts";
+import type { Frame } from "../wire/frame.ts";
+import { decodeRaftMessage, newerRaftTag } from "../wire/raft-message.ts";
+import { decodeRepairMessage } from "../wire/repair-message.ts";
+import { decodeSnapshotMessage, newerSnapshotKind } from "../wire/snapshot-message.ts";
+import type { Router } from "./router.ts";
+
+/** The methods of a replica that handle messages from peers. */
+type GroupHandlers = Pick<Replica, "onMessage" | "onSnapshotMessage" | "onHash"> & {
+  readonly ages: Pick<Replica["ages"], "onMessage">;
+};
+
+/** The components to which frames are dispatched. */
+export interface FrameDispatcherDeps {
+  readonly router: Pick<Router, "onRequest" | "onReply" | "onCancel">;
+  readonly features: Pick<PeerFeatures, "record" | "understands">;
+  readonly peers: Pick<PeerStatusTracker, "onStatus" | "onConditions" | "onAbout"> & {
+    readonly trips: Pick<PeerStatusTracker["trips"], "responded">;
+  };
+  readonly roster: Pick<AddressBook, "recordAddresses">;
+  copies(): Pick<PeerRepair, "onMessage" | "peerAvailable">;
+  replica(group: GroupId): GroupHandlers | undefined;
+  greeted(from: NodeId, frame: Extract<Frame, { kind: "greet" }>): void;
+  /** Called after a peer reported its status. */
+  toldStatus(): void;
+  /** Reports an undecodable message. `kind` is set if it is from a newer version, and undefined if it is malformed. */
+  nameNewer(from: NodeId, of: string, kind: number | undefined): void;
+}
+
+/** Decodes the payload of a frame and passes it to its handler. */
+export class FrameDispatcher {
+  readonly #deps: FrameDispatcherDeps;
+
+  constructor(deps: FrameDispatcherDeps) {
+    this.#deps = deps;
+  }
+
+  dispatch(
+    source: { readonly from: NodeId; readonly channel: Channel },
+    frame: Frame,
+    nowMs: MonotonicMs,
+  ): void {
+    const { from } = source;
+    const { peers, replica, router } = this.#deps;
+    switch (frame.kind) {
+      case "raft":
+        this.#dispatchRaft(from, frame, nowMs);
+        return;
+      case "request":
+        router.onRequest(from, frame);
+        return;
+      case "reply":
+        router.onReply(from, frame.serial, frame.reply);
+        return;
+      case "cancel":
+        router.onCancel(from, frame.serial);
+        return;
+      case "greet":
+        this.#deps.greeted(from, frame);
+        return;
+      case "snapshot": {
+        const message =
+          source.channel === "bulk" ? decodeSnapshotMessage(frame.message) : undefined;
+        if (message !== undefined) replica(frame.group)?.onSnapshotMessage(from, message, nowMs);
+        else this.#deps.nameNewer(from, "snapshot messages", newerSnapshotKind(frame.message));
+        return;
+      }
+      case "copy": {
+        const message = decodeRepairMessage(frame.message);
+        if (message !== undefined) this.#deps.copies().onMessage(from, frame.group, message);
+        return;
+      }
+      case "ages":
+        replica(frame.group)?.ages.onMessage(from, frame.message);
+        return;
+      case "hash":
+        replica(frame.group)?.onHash(from, frame);
+        return;
+      case "status":
+        peers.onStatus(from, frame, nowMs);
+        this.#deps.toldStatus();
+        return;
+      case "features":
+        this.#dispatchFeatures(from, frame);
+        return;
+      case "conditions":
+        peers.onConditions(from, frame.names);
+        return;
+    }
+  }
+
+  #dispatchRaft(
+    from: NodeId,
+    { packets }: Extract<Frame, { kind: "raft" }>,
+    nowMs: MonotonicMs,
+  ): void {
+    for (const packet of packets) {
+      const message = decodeRaftMessage(packet.message);
+      if (message === undefined) {
+        this.#deps.nameNewer(from, "raft messages", newerRaftTag(packet.message));
+      }
+      if (message === undefined || message.from !== from) continue;
+      if (message.kind === "heartbeat-response") this.#deps.peers.trips.responded(from, nowMs);
+      this.#deps.replica(packet.group)?.onMessage(message, packet, nowMs);
+    }
+  }
+
+  #dispatchFeatures(from: NodeId, frame: Extract<Frame, { kind: "features" }>): void {
+    const { copies, features, peers, roster } = this.#deps;
+    const before = features.understands(from, PEER_REPAIR);
+    features.record(from, frame.names);
+    roster.recordAddresses(from, frame.members);
+    peers.onAbout(from, frame.about);
+    if (!before && features.understands(from, PEER_REPAIR)) copies().peerAvailable(from);
+  }
+}

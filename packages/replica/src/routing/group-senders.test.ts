@@ -1,0 +1,86 @@
+/** Tests which channel each kind of message between replicas uses. */
+import { type GroupId, groupId, logIndex, nodeId, Prng, term } from "@kqueuey/base";
+import { expect, test } from "vitest";
+import { decodeFrame } from "../wire/frame.ts";
+import { createGroupSenders, createPeerRepair } from "./group-senders.ts";
+
+const GROUP = groupId(3);
+const [two, three] = [nodeId(2), nodeId(3)];
+const ID = new Uint8Array(16);
+
+/** Creates a network that records each frame as `to channel kind group`. */
+function recorder() {
+  const sent: string[] = [];
+  const net = {
+    send: (to: number, channel: string, chunks: readonly Uint8Array[]): boolean => {
+      const frame = decodeFrame(Buffer.concat(chunks));
+      const groups: readonly (GroupId | undefined)[] =
+        frame?.kind === "raft"
+          ? frame.packets.map(({ group }) => group)
+          : [frame !== undefined && "group" in frame ? frame.group : undefined];
+      sent.push(`${to} ${channel} ${frame?.kind} ${groups.join()}`);
+      return true;
+    },
+  };
+  return { net, sent };
+}
+
+test("large messages use the bulk channel and all others use the main channel", () => {
+  const { net, sent } = recorder();
+  const beats: number[] = [];
+  const heartbeatSent = (to: number) => beats.push(to);
+  const senders = createGroupSenders(GROUP, net, { others: () => [two, three], heartbeatSent });
+  const about = { from: nodeId(1), to: two, term: term(1) };
+  senders.sendRaft({ kind: "timeout-now", ...about }, undefined, undefined);
+  expect(beats).toEqual([]);
+  const commit = logIndex(0);
+  senders.sendRaft({ kind: "heartbeat", ...about, commit, round: 1 }, undefined, undefined);
+  expect(beats).toEqual([2]);
+  senders.sendSnapshot(three, { kind: "gone", id: ID });
+  senders.sendHash(logIndex(1_024), "ab");
+  const age = { of: "calls", startedAt: 1 } as const;
+  senders.sendAges(two, { kind: "want", age, chunk: 0 });
+  senders.sendAges(two, { kind: "chunk", age, chunk: 0, records: ID });
+  expect(sent).toEqual([
+    "2 main raft 3",
+    "2 main raft 3",
+    "3 bulk snapshot 3",
+    "2 main hash 3",
+    "3 main hash 3",
+    "2 main ages 3",
+    "2 bulk ages 3",
+  ]);
+});
+
+test("a heartbeat that could not be sent is not timed", () => {
+  const beats: number[] = [];
+  const heartbeatSent = (to: number) => beats.push(to);
+  const senders = createGroupSenders(
+    GROUP,
+    { send: () => false },
+    { others: () => [two], heartbeatSent },
+  );
+  const about = { from: nodeId(1), to: two, term: term(1), commit: logIndex(0), round: 1 };
+  senders.sendRaft({ kind: "heartbeat", ...about }, undefined, undefined);
+  expect(beats).toEqual([]);
+});
+
+test("repair requests use the main channel and repair responses use the bulk channel", () => {
+  const { net, sent } = recorder();
+  const copies = createPeerRepair(
+    { net, random: new Prng(1) },
+    {
+      peers: () => [two],
+      understands: () => true,
+      remembers: () => true,
+      later: (task) => task(),
+      log: () => undefined,
+    },
+  );
+  const target = { kind: "body", entry: logIndex(1), offset: 0 } as const;
+  const group = copies.of(GROUP);
+  group.fetch({ target, where: "", isRequired: true, isValid: () => true }, () => undefined);
+  group.serveFrom((_, done) => done("lost"));
+  copies.onMessage(three, GROUP, { kind: "ask", serial: 1, wanted: target });
+  expect(sent).toEqual(["2 main copy 3", "3 bulk copy 3"]);
+});

@@ -1,0 +1,62 @@
+/** Encodes the messages between replicas as frames and sends each kind on the appropriate channel. */
+import type { GroupId, NodeId } from "@kqueuey/base";
+import type { EnginePorts } from "../api/ports.ts";
+import type { ReplicaDeps } from "../api/replica-deps.ts";
+import { PeerRepair, type PeerRepairDeps } from "../repair/peer-repair.ts";
+import { encodeDedupMessage } from "../wire/dedup-message.ts";
+import { controlFrame, raftFrame } from "../wire/frame.ts";
+import { encodeRaftMessage } from "../wire/raft-message.ts";
+import { encodeRepairMessage } from "../wire/repair-message.ts";
+import { encodeSnapshotMessage } from "../wire/snapshot-message.ts";
+
+type Net = EnginePorts["net"];
+
+/** Returns the send functions with which a replica reaches the group's replicas on other nodes. */
+export function createGroupSenders(
+  group: GroupId,
+  net: Net,
+  {
+    others,
+    heartbeatSent,
+  }: {
+    readonly others: () => readonly NodeId[];
+    readonly heartbeatSent: (to: NodeId) => void;
+  },
+): Pick<ReplicaDeps, "others" | "sendRaft" | "sendSnapshot" | "sendHash" | "sendAges"> {
+  return {
+    others,
+    sendRaft: (message, clusterTime, reckoned) => {
+      const packet = { group, clusterTime, reckoned, message: encodeRaftMessage(message) };
+      const isSent = net.send(message.to, "main", raftFrame([packet]));
+      // Responses are matched to heartbeats by count, so counting an unsent one would skew all later samples.
+      if (isSent && message.kind === "heartbeat") heartbeatSent(message.to);
+    },
+    sendSnapshot: (to, message) => {
+      const bytes = encodeSnapshotMessage(message);
+      net.send(to, "bulk", controlFrame({ kind: "snapshot", group, message: bytes }));
+    },
+    sendHash: (index, hash) => {
+      const frame = controlFrame({ kind: "hash", group, index, hash });
+      for (const peer of others()) net.send(peer, "main", frame);
+    },
+    sendAges: (to, message) => {
+      const frame = controlFrame({ kind: "ages", group, message: encodeDedupMessage(message) });
+      net.send(to, message.kind === "chunk" ? "bulk" : "main", frame);
+    },
+  };
+}
+
+/** Creates a `PeerRepair` that sends its messages over the network. */
+export function createPeerRepair(
+  { net, random }: Pick<EnginePorts, "net" | "random">,
+  outside: Omit<PeerRepairDeps, "random" | "send">,
+): PeerRepair {
+  return new PeerRepair({
+    random,
+    send: (to, group, message) => {
+      const frame = controlFrame({ kind: "copy", group, message: encodeRepairMessage(message) });
+      net.send(to, message.kind === "answer" ? "bulk" : "main", frame);
+    },
+    ...outside,
+  });
+}

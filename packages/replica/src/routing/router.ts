@@ -1,0 +1,502 @@
+/**
+ * Routes each request from this node's endpoints to the group's leader. A request is executed locally, forwarded over
+ * one hop, or held until there is a leader. Mutating requests carry ids, so retrying after a lost response is safe.
+ */
+import type { GroupId, MonotonicMs, NodeId, Random } from "@kqueuey/base";
+import { ByteReader, between, monotonic, RecentMap, TransientMap } from "@kqueuey/base";
+import type { EngineReply, ServedCall, TracedRequest } from "../api/engine-request.ts";
+import { failure } from "../api/engine-request.ts";
+import type { Urgency } from "../api/ports.ts";
+import type { Ticket } from "../api/ticket.ts";
+import { isUndoGrant, undoGrantCommand } from "../receives/undo-grant.ts";
+import type { Replica } from "../replica.ts";
+import { CALL_IDS, INSPECT_QUERIES } from "../wire/features.ts";
+import { controlFrame, type Frame } from "../wire/frame.ts";
+import { decodeReply, encodeReply } from "../wire/reply.ts";
+import { decodeRequest, encodeRequest } from "../wire/request.ts";
+import { ResponseBacklog } from "./response-backlog.ts";
+
+/** The range of the random delay before retrying a request that found no leader or the wrong one. */
+const RETRY_DELAY_MS = { from: 5, to: 25 };
+
+/** A peer reports its features within this time after connecting. */
+const FEATURES_WITHIN_MS = 1_000;
+
+/** A larger frame has low priority and may be rejected, so that it cannot block other frames. */
+const PROMPT_BYTES_MAX = 64 * 1_024;
+
+/** How many rejections are remembered. A duplicate of a rejected request must not be executed. */
+const REJECTIONS_MAX = 1_000;
+
+/** Each process starts its call serials at a random multiple of this. All serials stay below 2^53. */
+const SERIALS_PER_PROCESS = 2 ** 20;
+
+/** The part of a replica that the router uses. */
+export type RoutedReplica = Pick<Replica, "isLeader" | "role" | "submit" | "cancel" | "undo">;
+
+/** The collaborators of {@link Router}. */
+export interface RouterDeps {
+  readonly id: NodeId;
+  readonly random: Random;
+  replica(group: GroupId): RoutedReplica | undefined;
+  send(to: NodeId, frame: readonly Uint8Array[], urgency: Urgency): boolean;
+  /** Returns whether a peer supports the named feature, or undefined if it has not reported its features yet. */
+  understands(peer: NodeId, feature: string): boolean | undefined;
+  /** Reports the completion of a forwarded request that has a call id. */
+  served?(call: ServedCall): void;
+  /** Returns the bodies of a grant to the response budget after they were sent or are no longer needed. */
+  released(records: readonly Uint8Array[]): void;
+}
+
+/** Identifies a call so that its caller can cancel it. */
+export type RequestHandle = number;
+
+interface Call {
+  readonly serial: number;
+  readonly group: GroupId;
+  readonly request: TracedRequest;
+  /** When a receive stops waiting for messages. The call itself may take longer. */
+  waitUntilMs: number;
+  deadlineMs: number;
+  readonly done: (reply: EngineReply) => void;
+  state: CallState;
+  /** True if an earlier attempt ended without a definite outcome, so it may have been executed. */
+  mayHaveExecuted: boolean;
+}
+
+/** An abandoned receive, and the time until which a late response to it is still handled. */
+interface AbandonedReceive {
+  readonly serial: number;
+  readonly group: GroupId;
+  readonly untilMs: number;
+}
+
+/** A request that a peer forwarded to this node. `key` combines the peer's id and its serial. */
+interface Forwarded {
+  readonly key: string;
+  readonly requester: Requester;
+  readonly group: GroupId;
+  readonly ticket: Ticket;
+}
+
+/** The peer that forwarded a request, and its serial for it. */
+interface Requester {
+  readonly peer: NodeId;
+  readonly serial: number;
+}
+
+type CallState =
+  | { readonly kind: "waiting"; readonly untilMs: number }
+  | { readonly kind: "local"; readonly ticket: Ticket }
+  | { readonly kind: "forwarded"; readonly node: NodeId };
+
+/** Routes this node's calls and serves the requests that peers forward to it. */
+export class Router {
+  readonly #outside: RouterDeps;
+  readonly #timeoutMs: number;
+  readonly #callsMax: number;
+  readonly #calls = new TransientMap<number, Call>();
+  /** The calls that are waiting for a leader or for their retry delay. */
+  readonly #waiting = new Set<Call>();
+  /** The calls made since the last run started. */
+  #newCalls: Call[] = [];
+  /** The forwarded requests in progress, by peer and serial. */
+  readonly #forwarded = new TransientMap<string, Forwarded>();
+  /** The recent rejections of forwarded requests, by the same key. */
+  readonly #rejections = new RecentMap<string, EngineReply>(REJECTIONS_MAX);
+  readonly #backlog = new ResponseBacklog();
+  /** The requests whose response could not be sent, by the same key. The peer is told to retry when it reconnects. */
+  readonly #unsentReplies = new Map<string, Requester>();
+  /** The receives that were abandoned after being forwarded. A grant that still arrives for one is undone. */
+  readonly #abandoned = new TransientMap<number, AbandonedReceive>();
+  /** The serial of the last call. */
+  #serial: number;
+  #nowMs: MonotonicMs = monotonic(0);
+  #nextExpiryMs = 0;
+
+  /** A call fails with UNAVAILABLE after `timeoutMs`, in addition to any wait time of a receive. */
+  constructor(
+    limits: { readonly timeoutMs: number; readonly callsMax: number },
+    outside: RouterDeps,
+  ) {
+    this.#timeoutMs = limits.timeoutMs;
+    this.#callsMax = limits.callsMax;
+    this.#outside = outside;
+    // A response to the previous process may still be in flight, and must not match a call of this one.
+    this.#serial = outside.random.nextU32() * SERIALS_PER_PROCESS;
+  }
+
+  /** The number of calls in flight. */
+  get calls(): number {
+    return this.#calls.size;
+  }
+
+  /** Starts a call. Unless it is cancelled, `done` is called once, possibly synchronously. */
+  call(group: GroupId, request: TracedRequest, done: (reply: EngineReply) => void): RequestHandle {
+    this.#serial += 1;
+    const serial = this.#serial;
+    const isFull = this.#calls.size >= this.#callsMax;
+    if (isFull && !(request.kind === "command" && isUndoGrant(request.command))) {
+      done(failure("THROTTLED", "this node has too many calls in flight: retry shortly"));
+      return serial;
+    }
+    const waitMs = request.kind === "receive" ? request.waitMs : 0;
+    const call: Call = {
+      serial,
+      group,
+      request,
+      waitUntilMs: this.#nowMs + waitMs,
+      deadlineMs: this.#nowMs + waitMs + this.#timeoutMs,
+      done,
+      state: { kind: "waiting", untilMs: 0 },
+      mayHaveExecuted: false,
+    };
+    this.#calls.set(serial, call);
+    this.#newCalls.push(call);
+    this.#attempt(call);
+    return serial;
+  }
+
+  /** Cancels a call whose caller has gone. If it is a receive, its grant is undone. */
+  cancel(handle: RequestHandle): void {
+    const call = this.#calls.get(handle);
+    if (call === undefined) return;
+    this.#abandon(call, call.deadlineMs);
+  }
+
+  /**
+   * Starts an engine run. Calls made between runs were dated with the previous run's time, which is long past if the
+   * process was paused, so their deadlines are shifted to count from now.
+   */
+  beginTurn(nowMs: MonotonicMs): void {
+    const lateMs = nowMs - this.#nowMs;
+    this.#nowMs = nowMs;
+    for (const call of this.#newCalls) {
+      call.waitUntilMs += lateMs;
+      call.deadlineMs += lateMs;
+    }
+    this.#newCalls = [];
+  }
+
+  run(nowMs: MonotonicMs): void {
+    this.#nowMs = nowMs;
+    this.#backlog.run(({ peer, frame }) => this.#outside.send(peer, frame, "patient"));
+    for (const call of this.#waiting) {
+      if (call.state.kind === "waiting" && call.state.untilMs <= nowMs) this.#attempt(call);
+    }
+    if (nowMs < this.#nextExpiryMs) return;
+    this.#nextExpiryMs = nowMs + 50;
+    for (const call of this.#calls.values()) if (call.deadlineMs <= nowMs) this.#expire(call);
+    for (const call of this.#abandoned.values()) {
+      if (call.untilMs <= nowMs) this.#abandoned.delete(call.serial);
+    }
+  }
+
+  /** Handles a forwarded request. It is executed or rejected here, and never forwarded again. */
+  onRequest(from: NodeId, frame: Omit<Extract<Frame, { kind: "request" }>, "kind">): void {
+    const key = `${from}/${frame.serial}`;
+    // Ignore a duplicate. The first copy produces the response, and a second outcome could differ from it.
+    if (this.#forwarded.has(key)) return;
+    this.#unsentReplies.delete(key);
+    const { serial } = frame;
+    const requester: Requester = { peer: from, serial };
+    const rejection = this.#rejections.get(key);
+    if (rejection !== undefined) {
+      this.#reply(requester, rejection);
+      return;
+    }
+    const sinceMs = this.#nowMs;
+    const request = decodeRequest(frame.request, frame.terms);
+    const replica = this.#outside.replica(frame.group);
+    if (request === undefined) {
+      this.#reply(requester, failure("MALFORMED_REQUEST", "the forwarded request is malformed"));
+    } else if (replica === undefined || this.#forwarded.size >= this.#callsMax) {
+      this.#reply(requester, { kind: "not-leader", leader: 0 });
+    } else {
+      const ticket: Ticket = {
+        reply: (reply) => {
+          // The request is void if the connection broke meanwhile, and its serial may now belong to another request.
+          const isWanted = this.#forwarded.get(key)?.ticket === ticket;
+          const lost = (): void => {
+            if (reply.kind !== "granted") return;
+            this.#outside.released(reply.records);
+            replica.undo(reply.grant);
+          };
+          const { callId } = frame;
+          if (callId !== undefined && request !== undefined) {
+            const answer = reply.kind === "failed" ? reply.code : reply.kind;
+            const tookMs = this.#nowMs - sinceMs;
+            this.#outside.served?.({ callId, from, asked: request.kind, tookMs, answer });
+          }
+          if (isWanted) {
+            this.#forwarded.delete(key);
+            if (reply.kind === "failed") this.#rejections.set(key, reply);
+            this.#reply(requester, reply, lost);
+          } else lost();
+        },
+        cancelled: false,
+        origin: from,
+        receive: 0,
+      };
+      const { group } = frame;
+      this.#forwarded.set(key, { key, requester, group, ticket });
+      replica.submit(ticket, request);
+    }
+  }
+
+  onReply(from: NodeId, serial: number, bytes: Uint8Array): void {
+    const call = this.#calls.get(serial);
+    const reply = decodeReply(new ByteReader(bytes));
+    if (call === undefined) {
+      this.#onLateReply(serial, reply);
+      return;
+    }
+    if (call.state.kind === "waiting" && isResult(reply)) {
+      // The call was waiting to retry, but the earlier attempt succeeded after all.
+      this.#complete(call, reply);
+      return;
+    }
+    if (call.state.kind !== "forwarded" || call.state.node !== from) return;
+    this.#complete(call, reply ?? failure("UNAVAILABLE", `node ${from} sent a malformed response`));
+  }
+
+  onCancel(from: NodeId, serial: number): void {
+    const key = `${from}/${serial}`;
+    this.#backlog.drop(key);
+    const found = this.#forwarded.get(key);
+    if (found === undefined) return;
+    this.#forwarded.delete(key);
+    this.#outside.replica(found.group)?.cancel(found.ticket);
+  }
+
+  /** Tells a reconnected peer to retry the requests whose responses could not be sent. */
+  peerUp(peer: NodeId): void {
+    for (const [key, requester] of this.#unsentReplies) {
+      if (requester.peer !== peer) continue;
+      const frame = controlFrame({ kind: "reply", serial: requester.serial, reply: RETRY_REPLY });
+      // The connection may have closed again. The remaining requests wait for the next one.
+      if (!this.#outside.send(peer, frame, "prompt")) return;
+      this.#unsentReplies.delete(key);
+    }
+  }
+
+  /** Handles a closed connection: calls forwarded to the peer are retried, and its forwarded requests are cancelled. */
+  peerDown(peer: NodeId): void {
+    for (const call of this.#calls.values()) {
+      if (call.state.kind === "forwarded" && call.state.node === peer) this.#retryLater(call);
+    }
+    // Each direction has its own connection, so the peer may have noticed first and already sent new requests. It is
+    // told to retry once a connection to it works, however many break before then.
+    for (const { serial } of this.#backlog.dropAllFor(peer)) {
+      this.#unsentReplies.set(`${peer}/${serial}`, { peer, serial });
+    }
+    for (const { key, requester, group, ticket } of this.#forwarded.values()) {
+      if (ticket.origin !== peer) continue;
+      this.#forwarded.delete(key);
+      this.#outside.replica(group)?.cancel(ticket);
+      this.#unsentReplies.set(key, requester);
+    }
+  }
+
+  /** Retries all waiting calls immediately, because there may be a new leader. */
+  leaderChanged(): void {
+    for (const call of this.#waiting) call.state = { kind: "waiting", untilMs: 0 };
+  }
+
+  /**
+   * Retries forwarded long polls without a wait time. The request id is unchanged, so the retry gets any messages that
+   * were granted meanwhile.
+   */
+  endPolls(): void {
+    for (const call of this.#calls.values()) {
+      if (call.request.kind !== "receive" || call.waitUntilMs <= this.#nowMs) continue;
+      call.waitUntilMs = this.#nowMs;
+      if (call.state.kind !== "forwarded") continue;
+      this.#withdraw(call);
+      this.#retryLater(call);
+    }
+  }
+
+  /** Fails every call in flight, for a shutdown without a reachable leader. */
+  endCalls(): void {
+    for (const call of this.#calls.values()) {
+      this.#end(call, "this node is stopping and cannot reach a leader: retry on another node");
+    }
+  }
+
+  #attempt(call: Call): void {
+    const replica = this.#outside.replica(call.group);
+    const request = this.#withTimeLeft(call);
+    if (replica?.isLeader === true) {
+      const ticket: Ticket = {
+        reply: (reply) => this.#complete(call, reply),
+        cancelled: false,
+        origin: 0,
+        receive: 0,
+      };
+      this.#waiting.delete(call);
+      call.state = { kind: "local", ticket };
+      replica.submit(ticket, request);
+      return;
+    }
+    const leader = replica?.role.leader ?? 0;
+    if (leader !== 0 && leader !== this.#outside.id) {
+      const isSupported =
+        request.kind !== "look" || this.#outside.understands(leader, INSPECT_QUERIES);
+      if (isSupported !== true) {
+        if (isSupported === false) this.#waitForInspectSupport(call, leader);
+        else this.#retryLater(call);
+        return;
+      }
+      const frame = controlFrame({
+        kind: "request",
+        serial: call.serial,
+        group: call.group,
+        terms: "terms" in request ? request.terms : undefined,
+        callId:
+          this.#outside.understands(leader, CALL_IDS) === true ? request.caller?.callId : undefined,
+        request: encodeRequest(request),
+      });
+      if (this.#outside.send(leader, frame, urgencyOf(frame))) {
+        this.#waiting.delete(call);
+        call.state = { kind: "forwarded", node: leader };
+        return;
+      }
+    }
+    this.#retryLater(call);
+  }
+
+  /** Waits briefly for the leader to report the inspection feature. A leader that does not is an older version. */
+  #waitForInspectSupport(call: Call, leader: NodeId): void {
+    if (call.deadlineMs - this.#timeoutMs + FEATURES_WITHIN_MS > this.#nowMs) {
+      this.#retryLater(call);
+      return;
+    }
+    this.#forget(call);
+    const text = `the leader, node ${leader}, runs a version that cannot inspect queues: upgrade it`;
+    call.done(failure("UNSUPPORTED", text));
+  }
+
+  #withTimeLeft(call: Call): TracedRequest {
+    if (call.request.kind !== "receive") return call.request;
+    const waitMs = Math.max(0, Math.round(call.waitUntilMs - this.#nowMs));
+    return waitMs === call.request.waitMs ? call.request : { ...call.request, waitMs };
+  }
+
+  #retryLater(call: Call): void {
+    if (call.state.kind !== "waiting") call.mayHaveExecuted = true;
+    const pause = between(this.#outside.random, RETRY_DELAY_MS.from, RETRY_DELAY_MS.to);
+    call.state = { kind: "waiting", untilMs: this.#nowMs + pause };
+    this.#waiting.add(call);
+  }
+
+  #complete(call: Call, reply: EngineReply): void {
+    if (this.#calls.get(call.serial) !== call) return;
+    if (reply.kind === "not-leader") {
+      this.#retryLater(call);
+      return;
+    }
+    this.#forget(call);
+    call.done(call.mayHaveExecuted ? asUncertain(reply) : reply);
+  }
+
+  /** Handles a response to an abandoned call by undoing its grant, if it has one. */
+  #onLateReply(serial: number, reply: EngineReply | undefined): void {
+    const call = this.#abandoned.get(serial);
+    if (call === undefined) return;
+    this.#abandoned.delete(serial);
+    if (reply?.kind !== "granted" || reply.grant.count === 0 || reply.grant.replayed) return;
+    const command = undoGrantCommand(reply.grant);
+    this.call(call.group, { kind: "command", command }, () => undefined);
+  }
+
+  /**
+   * Sends a reply to a peer. Under backpressure, a large reply is buffered. If the backlog is full too, a THROTTLED
+   * failure, which always fits, is sent instead. `lost` is called if the reply itself is not sent.
+   */
+  #reply(to: Requester, reply: EngineReply, lost: () => void = () => undefined): void {
+    const { peer, serial } = to;
+    const frame = controlFrame({ kind: "reply", serial, reply: encodeReply(reply) });
+    // The outcome of a command must never be rejected for its size.
+    const urgency = reply.kind === "outcome" ? "prompt" : urgencyOf(frame);
+    const sent = (): void => {
+      if (reply.kind === "granted") this.#outside.released(reply.records);
+    };
+    const key = `${peer}/${serial}`;
+    if (this.#outside.send(peer, frame, urgency)) sent();
+    else if (urgency === "prompt" || !this.#backlog.add(key, { peer, serial, frame, sent, lost })) {
+      lost();
+      const rejection = controlFrame({ kind: "reply", serial, reply: encodeReply(BUSY) });
+      if (!this.#outside.send(peer, rejection, "prompt")) this.#unsentReplies.set(key, to);
+    }
+  }
+
+  #expire(call: Call): void {
+    const seconds = Math.round(this.#timeoutMs / 100) / 10;
+    this.#end(
+      call,
+      `no leader responded within ${seconds} s: an election is in progress or a majority of the nodes is down; retry the request`,
+    );
+  }
+
+  #end(call: Call, why: string): void {
+    this.#abandon(call, this.#nowMs + this.#timeoutMs);
+    call.done(failure("UNAVAILABLE", why));
+  }
+
+  /** Abandons a call. A late response to a receive is still handled until `untilMs`. */
+  #abandon(call: Call, untilMs: number): void {
+    const { serial, group } = call;
+    this.#forget(call);
+    this.#withdraw(call);
+    const isReplyDue = call.state.kind === "forwarded" || call.mayHaveExecuted;
+    if (isReplyDue && call.request.kind === "receive") {
+      this.#abandoned.set(serial, { serial, group, untilMs });
+    }
+  }
+
+  #withdraw(call: Call): void {
+    if (call.state.kind === "local") {
+      this.#outside.replica(call.group)?.cancel(call.state.ticket);
+    } else if (call.state.kind === "forwarded") {
+      const frame = controlFrame({ kind: "cancel", serial: call.serial });
+      this.#outside.send(call.state.node, frame, "prompt");
+    }
+  }
+
+  #forget(call: Call): void {
+    this.#calls.delete(call.serial);
+    this.#waiting.delete(call);
+  }
+}
+
+/** Encoded once, because a broken connection may leave thousands of requests without a response. */
+const RETRY_REPLY = encodeReply({ kind: "not-leader", leader: 0 });
+
+const BUSY: EngineReply = failure(
+  "THROTTLED",
+  "too many large messages are in flight between two nodes: retry shortly",
+);
+
+function urgencyOf(frame: readonly Uint8Array[]): Urgency {
+  let length = 0;
+  for (const chunk of frame) length += chunk.length;
+  return length > PROMPT_BYTES_MAX ? "patient" : "prompt";
+}
+
+/** Returns true if a reply is the result of an executed request rather than a failure or a redirect. */
+function isResult(reply: EngineReply | undefined): reply is EngineReply {
+  return reply !== undefined && reply.kind !== "failed" && reply.kind !== "not-leader";
+}
+
+/**
+ * Turns a rejection into UNAVAILABLE. A rejection claims that nothing was done, but an earlier attempt may have run.
+ */
+function asUncertain(reply: EngineReply): EngineReply {
+  if (reply.kind !== "failed") return reply;
+  if (reply.code === "UNAVAILABLE" || reply.code === "MALFORMED_REQUEST") return reply;
+  return failure(
+    "UNAVAILABLE",
+    `${reply.message}; an earlier attempt may have been executed: retry with the same request id`,
+  );
+}

@@ -1,0 +1,152 @@
+/**
+ * A replica's periodic maintenance: it takes checkpoints, compacts the log, and frees the memory of purged messages.
+ */
+import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
+import { logIndex } from "@kqueuey/base";
+import type { QueueMachine } from "@kqueuey/queue";
+import type { PeerStatus, Raft, RaftStatus } from "@kqueuey/raft";
+import type {
+  GroupStore,
+  GroupStoreStats,
+  SnapshotSender,
+  StoreDone,
+  StoreFailure,
+} from "@kqueuey/storage";
+import type { DedupStore } from "../dedup/dedup-store.ts";
+import { encodeGroupMeta } from "../wire/group-meta.ts";
+
+const RUN_INTERVAL_MS = 200;
+/** The number of pages of purged messages that are freed per run. */
+const SWEEP_PAGES = 64;
+/** A full follower that has accepted no entry for this long is assumed to have no space for the next one. */
+const STUCK_AFTER_MS = 5_000;
+
+/** The replica's current state and the checkpoint callbacks for one maintenance run. */
+export interface MaintenanceContext {
+  readonly machine: QueueMachine;
+  readonly appliedTerm: Term;
+  readonly isLeader: boolean;
+  /** The peers whose disks are full. */
+  readonly fullPeers: ReadonlySet<NodeId>;
+  readonly began: () => void;
+  /** Reports the end of a checkpoint, with undefined on success. It is called from an I/O completion. */
+  readonly done: (result: StoreFailure | undefined) => void;
+}
+
+/** The components that the scheduler maintains. */
+export interface CheckpointSchedulerDeps {
+  readonly store: Pick<
+    GroupStore,
+    | "bodiesDied"
+    | "checkpoint"
+    | "createSnapshot"
+    | "firstIndex"
+    | "isWorthACheckpoint"
+    | "latestCheckpoint"
+    | "setNeededFrom"
+  > & { stats(): Pick<GroupStoreStats, "checkpointRunning" | "uncheckpointedBytes"> };
+  readonly raft: Pick<Raft, "compact" | "membershipAt" | "recordedMatches"> & {
+    status(): Pick<RaftStatus, "id" | "applied"> & {
+      readonly peers: readonly Pick<PeerStatus, "id" | "active" | "match">[];
+    };
+  };
+  readonly keptRequests: Pick<DedupStore, "keep">;
+}
+
+/** Decides when to checkpoint and how much of the log to keep. */
+export class CheckpointScheduler {
+  readonly #checkpointEveryBytes: number;
+  readonly #store: CheckpointSchedulerDeps["store"];
+  readonly #raft: CheckpointSchedulerDeps["raft"];
+  readonly #dedupStore: CheckpointSchedulerDeps["keptRequests"];
+  #nextRunMs = 0;
+  /** The match index of each full follower, and when it last changed. */
+  #full = new Map<NodeId, { readonly match: LogIndex; readonly sinceMs: MonotonicMs }>();
+  #compactedTo: LogIndex = logIndex(0);
+  /** The pending snapshot requests, each with the lowest index that it must cover. */
+  #snapshotRequests: { readonly from: LogIndex; readonly done: StoreDone<SnapshotSender> }[] = [];
+
+  constructor(limits: { readonly checkpointEveryBytes: number }, deps: CheckpointSchedulerDeps) {
+    this.#checkpointEveryBytes = limits.checkpointEveryBytes;
+    this.#store = deps.store;
+    this.#raft = deps.raft;
+    this.#dedupStore = deps.keptRequests;
+  }
+
+  /** Requests a snapshot that covers at least index `from`. */
+  snapshot(from: LogIndex, done: StoreDone<SnapshotSender>): void {
+    this.#snapshotRequests.push({ from, done });
+  }
+
+  isDue(nowMs: MonotonicMs): boolean {
+    return nowMs >= this.#nextRunMs;
+  }
+
+  /** Runs the maintenance. Call it when `isDue` is true and no snapshot is being installed. */
+  run(nowMs: MonotonicMs, context: MaintenanceContext): void {
+    this.#nextRunMs = nowMs + RUN_INTERVAL_MS;
+    context.machine.sweep(SWEEP_PAGES);
+    context.machine.drainReleasedBodies((entry, count) => this.#store.bodiesDied(entry, count));
+    this.#compactLog(context, nowMs);
+    this.#dedupStore.keep(context.machine);
+    const stats = this.#store.stats();
+    if (stats.checkpointRunning) return;
+    const isRequested = this.#serveSnapshotRequests(context.machine.appliedIndex);
+    // The leader checkpoints last, so that its followers have finished theirs and can take over meanwhile.
+    const due = this.#checkpointEveryBytes * (context.isLeader ? 1.25 : 1);
+    const applied = context.machine.appliedIndex;
+    // Without a quorum, the log grows but the state does not, and repeating the same checkpoint would be useless.
+    const isNew = applied > (this.#store.latestCheckpoint()?.index ?? 0);
+    const isDue =
+      isRequested ||
+      (isNew && stats.uncheckpointedBytes >= due) ||
+      this.#store.isCheckpointWorthwhile(applied);
+    if (isDue && this.#checkpoint(context)) context.began();
+  }
+
+  /** Starts a checkpoint of the current state. */
+  #checkpoint(context: Pick<MaintenanceContext, "machine" | "appliedTerm" | "done">): boolean {
+    const index = context.machine.appliedIndex;
+    const membership = encodeGroupMeta({
+      membership: this.#raft.membershipAt(index),
+      recorded: this.#raft.recordedMatches(),
+    });
+    return this.#store.checkpoint(
+      context.machine,
+      { index, term: context.appliedTerm, membership },
+      (result) => context.done(result.ok ? undefined : result.failure),
+    );
+  }
+
+  /**
+   * Serves the snapshot requests that the latest checkpoint covers. Returns true if a new checkpoint would serve more.
+   */
+  #serveSnapshotRequests(applied: LogIndex): boolean {
+    const covered = this.#store.latestCheckpoint()?.index ?? -1;
+    const ready = this.#snapshotRequests.filter(({ from }) => from <= covered);
+    this.#snapshotRequests = this.#snapshotRequests.filter(({ from }) => from > covered);
+    for (const { from, done } of ready) this.#store.createSnapshot(done, from);
+    return this.#snapshotRequests.some(({ from }) => from <= applied);
+  }
+
+  #compactLog(context: MaintenanceContext, nowMs: MonotonicMs): void {
+    const status = this.#raft.status();
+    let needed: number = status.applied + 1;
+    let lacked: LogIndex | undefined;
+    const before = this.#full;
+    this.#full = new Map();
+    for (const { id, active, match } of context.isLeader ? status.peers : []) {
+      if (!active || id === status.id) continue;
+      const known = before.get(id);
+      const sinceMs = known?.match === match ? known.sinceMs : nowMs;
+      if (context.fullPeers.has(id)) this.#full.set(id, { match, sinceMs });
+      if (nowMs - sinceMs < STUCK_AFTER_MS) needed = Math.min(needed, match + 1);
+      else lacked = logIndex(Math.min(lacked ?? match + 1, match + 1));
+    }
+    this.#store.setNeededFrom(logIndex(needed), lacked);
+    const upTo = logIndex(Math.max(0, this.#store.firstIndex() - 1));
+    if (upTo <= this.#compactedTo || upTo > status.applied) return;
+    this.#compactedTo = upTo;
+    this.#raft.compact(upTo);
+  }
+}

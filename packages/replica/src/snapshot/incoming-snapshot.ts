@@ -1,0 +1,238 @@
+/**
+ * The follower's side of a snapshot transfer. It requests the missing chunks, a few at a time, and installs the
+ * snapshot when it has all of them. Received chunks survive a broken connection and a restart.
+ */
+import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
+import { equalBytes } from "@kqueuey/base";
+import type { CheckpointMeta, GroupStore, SnapshotInstaller, StoreFailure } from "@kqueuey/storage";
+import type { SnapshotMessage } from "../wire/snapshot-message.ts";
+
+/** The maximum number of outstanding chunk requests. */
+const WINDOW_CHUNKS = 4;
+/** A chunk that has not arrived within this time is requested again. */
+const CHUNK_TIMEOUT_MS = 2_000;
+/** After a transfer fails for lack of disk space, offers are ignored for this long. */
+const NO_SPACE_BACKOFF_MS = 2_000;
+
+/** The collaborators of {@link IncomingSnapshot}. */
+export interface IncomingSnapshotDeps {
+  readonly store: Pick<GroupStore, "beginInstall">;
+  send(to: NodeId, message: SnapshotMessage): void;
+  later(task: () => void): void;
+  /** Asks Raft for permission to replace the state. Returns false if Raft no longer needs the snapshot. */
+  begin(meta: CheckpointMeta): boolean;
+  /** Returns true if this node knows that all entries up to `index` are committed. */
+  isPast(index: LogIndex): boolean;
+  /** Reports that the installation failed after `begin`. */
+  aborted(): void;
+  /** Reports that the snapshot is now the group's durable state and must be loaded. */
+  installed(meta: CheckpointMeta): void;
+  failed(failure: StoreFailure): void;
+}
+
+interface Transfer {
+  readonly from: NodeId;
+  readonly manifest: Uint8Array;
+  readonly installer: SnapshotInstaller;
+  /** The time at which each outstanding chunk was requested. */
+  readonly requested: Map<number, MonotonicMs>;
+  /** The chunks that have arrived and are being written. */
+  readonly writing: Set<number>;
+  nextPiece: number;
+  installing: boolean;
+  /** True once the snapshot is durable, while its state is being loaded. */
+  isInstalled: boolean;
+}
+
+/** Receives and installs one snapshot at a time. */
+export class IncomingSnapshot {
+  readonly #outside: IncomingSnapshotDeps;
+  #transfer: Transfer | undefined;
+  #opening = false;
+  #nowMs = 0;
+  #backoffUntilMs = 0;
+
+  constructor(outside: IncomingSnapshotDeps) {
+    this.#outside = outside;
+  }
+
+  /** True from an offer until the state is replaced or the transfer is abandoned. */
+  get busy(): boolean {
+    return this.#opening || this.#transfer !== undefined;
+  }
+
+  /** Handles a snapshot message from the leader. `now.term` and `now.applied` filter out stale offers. */
+  onMessage(
+    from: NodeId,
+    message: SnapshotMessage,
+    now: { readonly ms: MonotonicMs; readonly term: Term; readonly applied: number },
+  ): void {
+    switch (message.kind) {
+      case "offer":
+        if (message.term >= now.term) this.#onOffer(from, message.manifest, now);
+        return;
+      case "piece":
+        this.#onChunk(message, now.ms);
+        return;
+      case "gone":
+        // A complete snapshot no longer needs its sender, which may reject a duplicate request for a received chunk.
+        if (this.#isCurrent(message.id) && this.#transfer?.installing === false) {
+          this.#transfer = undefined;
+        }
+        return;
+      case "want":
+      case "done":
+        return;
+    }
+  }
+
+  /** Reports that the installed state is loaded. No other snapshot is accepted before that. */
+  loaded(): void {
+    this.#transfer = undefined;
+  }
+
+  tick(nowMs: MonotonicMs): void {
+    this.#nowMs = nowMs;
+    const transfer = this.#transfer;
+    if (transfer === undefined || transfer.installing) return;
+    for (const [piece, requestedMs] of transfer.requested) {
+      if (nowMs - requestedMs > CHUNK_TIMEOUT_MS) this.#requestChunk(transfer, piece, nowMs);
+    }
+    this.#requestMore(transfer, nowMs);
+  }
+
+  #onOffer(
+    from: NodeId,
+    manifest: Uint8Array,
+    now: { readonly ms: MonotonicMs; readonly applied: number },
+  ): void {
+    if (this.#opening || now.ms < this.#backoffUntilMs) return;
+    if (this.#transfer?.installing === true) {
+      this.#confirmIfInstalled(this.#transfer, from, manifest);
+      return;
+    }
+    // Ignore a repeated offer. Overdue chunks are requested again anyway.
+    if (this.#transfer?.from === from && equalBytes(this.#transfer.manifest, manifest)) return;
+    this.#opening = true;
+    this.#transfer = undefined;
+    const own = manifest.slice();
+    this.#outside.store.beginInstall(own, (result) => {
+      this.#outside.later(() => {
+        this.#opening = false;
+        if (!result.ok) {
+          this.#outside.failed(result.failure);
+          return;
+        }
+        const installer = result.value;
+        if (installer.meta.index <= now.applied) {
+          // This node already has the snapshot, so its response was lost. Report success, or the leader would keep
+          // offering it because its log starts later.
+          installer.abort();
+          this.#outside.send(from, { kind: "done", id: installer.id, installed: true });
+          return;
+        }
+        const transfer: Transfer = {
+          from,
+          manifest: own,
+          installer,
+          requested: new Map(),
+          writing: new Set(),
+          nextPiece: 0,
+          installing: false,
+          isInstalled: false,
+        };
+        this.#transfer = transfer;
+        this.#requestMore(transfer, now.ms);
+      });
+    });
+  }
+
+  #onChunk(
+    message: { readonly id: Uint8Array; readonly piece: number; readonly bytes: Uint8Array },
+    nowMs: MonotonicMs,
+  ): void {
+    const transfer = this.#transfer;
+    if (transfer === undefined || !this.#isCurrent(message.id)) return;
+    const { piece } = message;
+    if (!transfer.requested.has(piece) || transfer.writing.has(piece)) return;
+    transfer.writing.add(piece);
+    transfer.installer.accept(piece, message.bytes, (result) => {
+      this.#outside.later(() => {
+        if (this.#transfer !== transfer) return;
+        transfer.writing.delete(piece);
+        if (!result.ok) {
+          this.#failed(transfer, result.failure);
+          return;
+        }
+        if (result.value.accepted) transfer.requested.delete(piece);
+        else this.#requestChunk(transfer, piece, nowMs);
+        this.#requestMore(transfer, nowMs);
+      });
+    });
+  }
+
+  #requestMore(transfer: Transfer, nowMs: MonotonicMs): void {
+    if (transfer.installing) return;
+    while (transfer.requested.size < WINDOW_CHUNKS) {
+      const piece = transfer.installer.nextMissing(transfer.nextPiece);
+      if (piece === undefined) break;
+      transfer.nextPiece = piece + 1;
+      this.#requestChunk(transfer, piece, nowMs);
+    }
+    if (transfer.requested.size === 0 && transfer.installer.missingCount === 0)
+      this.#install(transfer);
+  }
+
+  #requestChunk(transfer: Transfer, piece: number, nowMs: MonotonicMs): void {
+    transfer.requested.set(piece, nowMs);
+    this.#outside.send(transfer.from, { kind: "want", id: transfer.installer.id, piece });
+  }
+
+  #install(transfer: Transfer): void {
+    const { installer } = transfer;
+    if (!this.#outside.begin(installer.meta)) {
+      this.#transfer = undefined;
+      installer.abort();
+      const installed = this.#outside.isPast(installer.meta.index);
+      this.#outside.send(transfer.from, { kind: "done", id: installer.id, installed });
+      return;
+    }
+    transfer.installing = true;
+    installer.install((result) => {
+      this.#outside.later(() => {
+        if (!result.ok) {
+          this.#outside.aborted();
+          this.#failed(transfer, result.failure);
+          return;
+        }
+        transfer.isInstalled = true;
+        this.#outside.installed(result.value);
+        this.#outside.send(transfer.from, { kind: "done", id: installer.id, installed: true });
+      });
+    });
+  }
+
+  #failed({ from, installer }: Transfer, failure: StoreFailure): void {
+    this.#transfer = undefined;
+    if (failure.code === "no-space") {
+      // Without a response, the leader would offer the same snapshot forever, even after its queues have drained.
+      this.#outside.send(from, { kind: "done", id: installer.id, installed: false });
+      this.#backoffUntilMs = this.#nowMs + NO_SPACE_BACKOFF_MS;
+    }
+    this.#outside.failed(failure);
+  }
+
+  /** Confirms the installation again if the same snapshot is offered, because the first confirmation was lost. */
+  #confirmIfInstalled(
+    { isInstalled, installer, manifest: own }: Transfer,
+    from: NodeId,
+    manifest: Uint8Array,
+  ): void {
+    if (!isInstalled || !equalBytes(own, manifest)) return;
+    this.#outside.send(from, { kind: "done", id: installer.id, installed: true });
+  }
+
+  #isCurrent(id: Uint8Array): boolean {
+    return this.#transfer !== undefined && equalBytes(this.#transfer.installer.id, id);
+  }
+}

@@ -1,0 +1,162 @@
+/**
+ * The leader's side of snapshot transfers. It offers its newest checkpoint to a follower that needs compacted entries,
+ * and serves the chunks that the follower requests.
+ */
+import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
+import { equalBytes, logIndex } from "@kqueuey/base";
+import type { GroupStore, SnapshotSender, StoreFailure } from "@kqueuey/storage";
+import type { SnapshotMessage } from "../wire/snapshot-message.ts";
+
+/** A transfer is abandoned if the follower requests nothing for this long. */
+const IDLE_MS = 10_000;
+/** The offer is repeated after this much silence, because it or the follower's last message may have been lost. */
+const OFFER_AGAIN_MS = 1_000;
+
+/** The rate limit for all followers together, so that a large transfer does not starve the leader's clients. */
+const BYTES_PER_SECOND = 32 * 1_048_576;
+
+/** The collaborators of {@link OutgoingSnapshots}. */
+export interface OutgoingSnapshotsDeps {
+  readonly store: Pick<GroupStore, "createSnapshot">;
+  send(to: NodeId, message: SnapshotMessage): void;
+  /** Reports the end of a transfer. Raft then replicates from `index`, or requests another snapshot on failure. */
+  ended(to: NodeId, ok: boolean, index: LogIndex): void;
+  /** Schedules an I/O completion for the engine's next run. */
+  later(task: () => void): void;
+  failed(failure: StoreFailure): void;
+}
+
+interface Transfer {
+  readonly term: Term;
+  sender: SnapshotSender | undefined;
+  lastRequestMs: MonotonicMs;
+  lastOfferedMs: MonotonicMs;
+  hasEnded: boolean;
+}
+
+/** The leader's snapshot transfers, at most one per follower. */
+export class OutgoingSnapshots {
+  readonly #outside: OutgoingSnapshotsDeps;
+  readonly #transfers = new Map<NodeId, Transfer>();
+  /** The requested chunks, in order of arrival. */
+  readonly #requested: {
+    readonly to: NodeId;
+    readonly sender: SnapshotSender;
+    readonly piece: number;
+  }[] = [];
+  /** When the rate limit allows the next chunk to be sent. */
+  #nextSendMs = 0;
+
+  constructor(outside: OutgoingSnapshotsDeps) {
+    this.#outside = outside;
+  }
+
+  /** Starts a transfer to `to`. If there is no checkpoint yet, it fails and Raft requests it again. */
+  start(to: NodeId, term: Term, nowMs: MonotonicMs): void {
+    if (this.#transfers.has(to)) return;
+    const transfer: Transfer = {
+      term,
+      sender: undefined,
+      lastRequestMs: nowMs,
+      lastOfferedMs: nowMs,
+      hasEnded: false,
+    };
+    this.#transfers.set(to, transfer);
+    this.#outside.store.createSnapshot((result) => {
+      this.#outside.later(() => {
+        if (!result.ok) {
+          this.#outside.failed(result.failure);
+          this.#end(to, false);
+          return;
+        }
+        if (transfer.hasEnded) {
+          result.value.release();
+          return;
+        }
+        transfer.sender = result.value;
+        this.#outside.send(to, { kind: "offer", term, manifest: result.value.manifest });
+      });
+    });
+  }
+
+  /** Handles a follower's chunk request or completion message. */
+  onMessage(from: NodeId, message: SnapshotMessage, nowMs: MonotonicMs): void {
+    const transfer = this.#transfers.get(from);
+    if (message.kind === "want") {
+      const sender = transfer?.sender;
+      if (transfer === undefined || sender === undefined || !equalBytes(sender.id, message.id)) {
+        this.#outside.send(from, { kind: "gone", id: message.id });
+        return;
+      }
+      transfer.lastRequestMs = nowMs;
+      const { piece } = message;
+      if (piece >= sender.chunkCount) return;
+      // A follower repeats a request that is slow, so do not queue the same chunk twice.
+      const isQueued = this.#requested.some(
+        (each) => each.to === from && each.sender === sender && each.piece === piece,
+      );
+      if (!isQueued) this.#requested.push({ to: from, sender, piece });
+      this.#sendChunks(nowMs);
+    } else if (message.kind === "done") {
+      if (transfer?.sender !== undefined && equalBytes(transfer.sender.id, message.id)) {
+        this.#end(from, message.installed);
+      }
+    }
+  }
+
+  tick(nowMs: MonotonicMs): void {
+    this.#sendChunks(nowMs);
+    for (const [to, transfer] of this.#transfers) {
+      const { sender, term } = transfer;
+      if (nowMs - transfer.lastRequestMs > IDLE_MS) {
+        this.#end(to, false);
+      } else if (
+        sender !== undefined &&
+        nowMs - Math.max(transfer.lastRequestMs, transfer.lastOfferedMs) > OFFER_AGAIN_MS
+      ) {
+        transfer.lastOfferedMs = nowMs;
+        this.#outside.send(to, { kind: "offer", term, manifest: sender.manifest });
+      }
+    }
+  }
+
+  /** Aborts all transfers after a step-down. The next leader offers its own snapshot. */
+  stopAll(): void {
+    for (const to of [...this.#transfers.keys()]) this.#end(to, false);
+  }
+
+  #sendChunks(nowMs: MonotonicMs): void {
+    while (this.#nextSendMs <= nowMs) {
+      const next = this.#requested.shift();
+      if (next === undefined) return;
+      const { to, sender, piece } = next;
+      if (this.#transfers.get(to)?.sender !== sender) continue;
+      const bytes = sender.bytes / sender.chunkCount;
+      this.#nextSendMs = nowMs + (bytes * 1_000) / BYTES_PER_SECOND;
+      this.#read(to, sender, piece);
+    }
+  }
+
+  #read(to: NodeId, sender: SnapshotSender, piece: number): void {
+    sender.readChunk(piece, (result) => {
+      this.#outside.later(() => {
+        if (this.#transfers.get(to)?.sender !== sender) return;
+        if (result.ok) {
+          this.#outside.send(to, { kind: "piece", id: sender.id, piece, bytes: result.value });
+        } else {
+          this.#outside.failed(result.failure);
+          this.#end(to, false);
+        }
+      });
+    });
+  }
+
+  #end(to: NodeId, ok: boolean): void {
+    const transfer = this.#transfers.get(to);
+    if (transfer === undefined) return;
+    transfer.hasEnded = true;
+    this.#transfers.delete(to);
+    transfer.sender?.release();
+    this.#outside.ended(to, ok, transfer.sender?.meta.index ?? logIndex(0));
+  }
+}

@@ -1,0 +1,244 @@
+/**
+ * The startup sequence of a node: it opens the data directory, consults its peers if the directory is empty, and loads
+ * its replica of each group. Nothing blocks: disk and peer responses arrive in later runs of the engine.
+ */
+import type { MonotonicMs, NodeId, Term } from "@kqueuey/base";
+import { term } from "@kqueuey/base";
+import { type RaftConfig, raftConfig } from "@kqueuey/raft";
+import type {
+  GroupStore,
+  NodeStorage,
+  NodeStorageConfig,
+  OpenRejection,
+  StoreFailure,
+} from "@kqueuey/storage";
+import { openNodeStorage } from "@kqueuey/storage";
+import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
+import type { EnginePorts } from "../api/ports.ts";
+import { SINGLE_NODE_ADVICE } from "../health/readiness.ts";
+import type { AddressBook } from "../membership/address-book.ts";
+import { Bootstrap, initialMembership } from "../membership/bootstrap.ts";
+import { membershipMismatch } from "../membership/membership-check.ts";
+import type { DirectoryState, Frame } from "../wire/frame.ts";
+import { controlFrame } from "../wire/frame.ts";
+import { BODY_FRAMING } from "./body-framing.ts";
+import { openReplica, type RecoveredReplica } from "./open-replica.ts";
+
+const RESYNC_ADVICE =
+  "the corrupt data was set aside; this node does not vote or count towards a quorum until it has resynced from the other nodes";
+
+/** The stage of a node's life cycle. */
+export type Phase =
+  | { readonly kind: "opening" }
+  /** The directory is empty, and the node is asking its peers whether to bootstrap. */
+  | {
+      readonly kind: "greeting";
+      readonly storage: NodeStorage;
+      readonly bootstrap: Bootstrap;
+      readonly sinceMs: MonotonicMs;
+    }
+  | { readonly kind: "loading"; readonly storage: NodeStorage }
+  | { readonly kind: "running"; readonly storage: NodeStorage }
+  | { readonly kind: "stopped" };
+
+/** The collaborators of {@link Startup}. */
+export interface StartupDeps {
+  readonly roster: Pick<AddressBook, "members" | "others" | "restore">;
+  readonly copies: Required<NodeStorageConfig>["repairPeers"];
+  readonly nowMs: () => MonotonicMs;
+  /** Schedules a task for the engine's next run. */
+  readonly later: (task: () => void) => void;
+  /** Returns the term of group 0's replica, once it is loaded. */
+  readonly term: () => Term | undefined;
+  readonly loaded: (store: GroupStore, parts: RecoveredReplica) => void;
+  readonly loadFailed: (what: StoreFailure) => void;
+  readonly storeFailed: (what: StoreFailure) => void;
+  readonly refuse: (refusal: OpenRejection) => void;
+}
+
+/** Takes a node from opening its data directory to running, and closes the directory on shutdown. */
+export class Startup {
+  readonly #config: NodeConfig;
+  readonly #raft: RaftConfig;
+  readonly #ports: EnginePorts;
+  readonly #events: NodeEvents;
+  readonly #outside: StartupDeps;
+  #phase: Phase = { kind: "opening" };
+
+  constructor(
+    config: NodeConfig,
+    host: { readonly ports: EnginePorts; readonly events: NodeEvents },
+    outside: StartupDeps,
+  ) {
+    this.#config = config;
+    this.#raft = raftConfig(config.id, config.raft);
+    this.#ports = host.ports;
+    this.#events = host.events;
+    this.#outside = outside;
+  }
+
+  get phase(): Phase {
+    return this.#phase;
+  }
+
+  /** The storage, from when it is open until the node stops. */
+  get storage(): NodeStorage | undefined {
+    return "storage" in this.#phase ? this.#phase.storage : undefined;
+  }
+
+  /** Describes to an operator what happens after corruption is found. */
+  get #corruptionAdvice(): string {
+    return this.#outside.roster.others.length === 0 ? SINGLE_NODE_ADVICE : RESYNC_ADVICE;
+  }
+
+  /** Opens the data directory. Startup then proceeds in later runs. */
+  open(): void {
+    const config = this.#config;
+    const { later, copies: repairPeers, refuse, storeFailed, roster } = this.#outside;
+    openNodeStorage(
+      {
+        clusterId: config.clusterId,
+        nodeId: config.id,
+        members: config.addresses,
+        joins: config.joins,
+        groups: config.groups,
+        framing: BODY_FRAMING,
+        limits: config.store,
+        wal: { segmentBytes: config.walSegmentBytes, syncMode: config.walSyncMode() },
+        // A node that bootstrapped alone has no peers in its configuration, so repair needs the stored members.
+        onMembers: (members) => later(() => roster.restore(members)),
+        repairPeers,
+        onFailure: (what) => later(() => storeFailed(what)),
+      },
+      this.#ports,
+      (result) =>
+        later(() => {
+          if (result.ok) this.#opened(result.storage);
+          else refuse(result.rejection);
+        }),
+    );
+  }
+
+  /** Completes pending writes and closes the storage. */
+  stop(done: () => void): void {
+    const { storage } = this;
+    this.#phase = { kind: "stopped" };
+    if (storage === undefined) done();
+    else storage.close(() => done());
+  }
+
+  /** Repeats the greeting to all peers while the bootstrap decision is pending. */
+  repeatGreeting(): void {
+    if (this.#phase.kind !== "greeting") return;
+    for (const peer of this.#outside.roster.others) this.greet(peer);
+    this.#decide();
+  }
+
+  /** Reports this directory's state to a peer, which may need it for its own bootstrap decision. */
+  greet(peer: NodeId): void {
+    const { kind } = this.#phase;
+    if (kind === "opening" || kind === "loading" || kind === "stopped") return;
+    const known = this.#outside.term();
+    let state: DirectoryState = "fresh";
+    if (kind === "running") state = known === 0 ? "new" : "member";
+    const frame = controlFrame({ kind: "greet", state, term: known ?? term(0) });
+    this.#ports.net.send(peer, "main", frame);
+  }
+
+  /** Handles a peer's greeting, which is either a response or, from an empty node, a request for this node's state. */
+  greeted(from: NodeId, { state, term: at }: Extract<Frame, { kind: "greet" }>): void {
+    if (this.#phase.kind === "greeting") {
+      this.#phase.bootstrap.onGreeting(from, state, at);
+      this.#decide();
+    } else if (state === "fresh") {
+      this.greet(from); // The greeting sent on connection may have come too early.
+    }
+  }
+
+  #opened(storage: NodeStorage): void {
+    this.#phase = { kind: "loading", storage };
+    const { roster, nowMs } = this.#outside;
+    roster.restore(storage.members);
+    this.#events.members?.(roster.members);
+    if (storage.corruption !== undefined) {
+      const what = storage.corruption.message;
+      this.#events.log("error", "storage.damaged", { what, next: this.#corruptionAdvice });
+      this.#load(storage, true);
+    } else if (storage.fresh && this.#config.joins === true) {
+      this.#events.log("info", "node.joining", { nodes: roster.members.length });
+      this.#load(storage, true);
+    } else if (storage.fresh) {
+      const bootstrap = new Bootstrap(roster.others);
+      this.#phase = { kind: "greeting", storage, bootstrap, sinceMs: nowMs() };
+      this.#decide();
+      for (const peer of roster.others) this.greet(peer);
+    } else {
+      this.#load(storage, false);
+    }
+  }
+
+  #decide(): void {
+    if (this.#phase.kind !== "greeting") return;
+    const { bootstrap, storage, sinceMs } = this.#phase;
+    const waitedMs = this.#outside.nowMs() - sinceMs;
+    const decision = bootstrap.decide(this.#config.bootstrap, waitedMs);
+    if (decision === "wait") return;
+    if (decision === "probation") {
+      this.#events.log("warn", "node.probation", {
+        why: "empty data directory in an existing cluster: not voting until readmitted",
+      });
+      this.#load(storage, true);
+    } else {
+      this.#events.log("info", "cluster.founded", { nodes: this.#config.founders.length });
+      this.#load(storage, false);
+    }
+  }
+
+  #load(storage: NodeStorage, probation: boolean): void {
+    this.#phase = { kind: "loading", storage };
+    const { addresses, groups } = this.#config;
+    const founders = storage.members?.founders ?? this.#config.founders;
+    const { later, loaded, loadFailed, refuse, nowMs } = this.#outside;
+    let remaining = groups.length;
+    for (const group of groups) {
+      const store = storage.group(group);
+      const { corruption } = store.recovered;
+      const isCorrupt = corruption !== undefined;
+      // Corruption of the shared WAL has already been logged.
+      if (isCorrupt && storage.corruption === undefined) {
+        this.#events.log("error", "storage.damaged", {
+          what: corruption.message,
+          next: this.#corruptionAdvice,
+        });
+      }
+      openReplica(
+        {
+          store,
+          raft: this.#raft,
+          random: this.#ports.random,
+          boot: storage.boot,
+          probation: probation || isCorrupt,
+          founders: initialMembership(founders),
+          namesMembers: addresses === undefined || storage.isMembershipPersisted,
+          anchors: this.#ports,
+          nowMs,
+        },
+        (result) =>
+          later(() => {
+            if (result.ok) {
+              loaded(store, result.parts);
+              remaining -= 1;
+              if (remaining === 0) this.#running(storage);
+            } else if ("failure" in result) loadFailed(result.failure);
+            else refuse(membershipMismatch(result.others, founders));
+          }),
+      );
+    }
+  }
+
+  #running(storage: NodeStorage): void {
+    this.#phase = { kind: "running", storage };
+    for (const peer of this.#outside.roster.others) this.greet(peer);
+    this.#events.log("info", "node.running", { boot: storage.boot });
+  }
+}

@@ -1,0 +1,264 @@
+/**
+ * Turns a grant into a `Delivery`: the messages with their receipts, and the means to undo the grant if the response
+ * never reaches the client.
+ */
+import type { ClusterTimeMs, Crc32, GroupId } from "@kqueuey/base";
+import { decodeUtf8 } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import type { BodyRecord, GrantedOutcome, PlainRecord, QueueId, Sequence } from "@kqueuey/queue";
+import {
+  decodeBodyRecord,
+  isIntactBodyRecord,
+  MESSAGE_ID_BYTES,
+  messageId,
+  PLAIN_SENDER_START,
+  queueId,
+  readBodyRecord,
+  readPlainRecord,
+  sequence,
+  writeMessageId,
+} from "@kqueuey/queue";
+import { type Granted, isFreshGrant } from "@kqueuey/replica";
+import type { Delivery, PackedMessages, ReceivedMessage } from "../broker.ts";
+import type { Receipts } from "../receipts.ts";
+import { sequenceNumberOf } from "./fifo-messages.ts";
+
+/** What a delivery needs from the broker. */
+export interface DeliveryContext {
+  readonly group: GroupId;
+  readonly secret: Uint8Array;
+  readonly receipts: Receipts;
+  readonly crc32: Crc32;
+  /** The best available estimate of the group's cluster time, or undefined before the group is open. */
+  clusterNow(): ClusterTimeMs | undefined;
+  nameOf(queue: QueueId): string | undefined;
+  /** Undoes the grant. */
+  undo(grant: GrantedOutcome): void;
+  /** Called when the grant's body buffers are no longer needed. */
+  released(records: readonly Uint8Array[]): void;
+}
+
+/**
+ * Creates the delivery for a grant. `packed` and `messages` throw INTERNAL if a body fails its checksum. The grant is
+ * then undone, because no response can be built.
+ */
+export function makeDelivery(granted: Granted, context: DeliveryContext): Delivery {
+  return new GrantDelivery(granted, context);
+}
+
+class GrantDelivery implements Delivery {
+  readonly #granted: Granted;
+  readonly #context: DeliveryContext;
+  #messages: readonly ReceivedMessage[] | undefined;
+  #settled = false;
+
+  constructor(granted: Granted, context: DeliveryContext) {
+    this.#granted = granted;
+    this.#context = context;
+  }
+
+  get count(): number {
+    return this.#granted.grant.count;
+  }
+
+  get messages(): readonly ReceivedMessage[] {
+    this.#messages ??= this.#read(readMessages);
+    return this.#messages;
+  }
+
+  packed(): PackedMessages | undefined {
+    return this.#read(packMessages);
+  }
+
+  #read<T>(read: (granted: Granted, context: DeliveryContext) => T): T {
+    try {
+      return read(this.#granted, this.#context);
+    } catch (error) {
+      this.undelivered();
+      throw error;
+    }
+  }
+
+  stillFresh(): boolean {
+    return isFreshGrant(this.#granted.grant, this.#context.clusterNow());
+  }
+
+  written(): void {
+    this.#settled = true;
+    this.#context.released(this.#granted.records);
+  }
+
+  undelivered(): void {
+    const { grant, records } = this.#granted;
+    this.#context.released(records);
+    // A replayed grant is not undone, because an earlier attempt may have delivered it. Its leases are left to expire.
+    if (this.#settled || grant.count === 0 || grant.replayed) return;
+    this.#settled = true;
+    this.#context.undo(grant);
+  }
+}
+
+/** Returns undefined unless the grant is new and complete, and all records have only a body and share one sender. */
+function packMessages(
+  { grant, records, checked }: Granted,
+  context: DeliveryContext,
+): PackedMessages | undefined {
+  const { count } = grant;
+  if (count === 0 || grant.replayed || grant.originQueues !== undefined) return undefined;
+  // The packed form carries only the first fencing token, so the tokens must be consecutive.
+  if (grant.failures !== undefined || count !== grant.grantCount) return undefined;
+  const columns = {
+    bodyLengths: new Uint32Array(count),
+    bodyStarts: new Uint32Array(count),
+    sentAt: new Float64Array(count),
+  };
+  let senderEnd = 0;
+  let bodyBytes = 0;
+  const first = records[0];
+  for (let i = 0; i < count; i++) {
+    const bytes = records[i];
+    if (bytes === undefined || !(checked || isIntactBodyRecord(bytes, context.crc32))) {
+      throw new KQueueyError("INTERNAL", "a message body is corrupt");
+    }
+    if (!readPlainRecord(bytes, plain)) return undefined;
+    if (i === 0) senderEnd = plain.senderEnd;
+    else if (plain.senderEnd !== senderEnd || !sameSender(bytes, first, senderEnd))
+      return undefined;
+    columns.bodyStarts[i] = plain.bodyStart;
+    columns.bodyLengths[i] = bytes.length - plain.bodyStart;
+    columns.sentAt[i] = plain.sentAtMs;
+    bodyBytes += bytes.length - plain.bodyStart;
+  }
+  const sent = relativeTo(columns.sentAt, count);
+  const received = relativeTo(grant.firstReceived, count);
+  const sender = decodeUtf8(first?.subarray(PLAIN_SENDER_START, senderEnd) ?? NO_BYTES);
+  if (sent === undefined || received === undefined || sender === undefined) return undefined;
+  const now = context.clusterNow() ?? grant.nowMs;
+  return {
+    bodyLengths: columns.bodyLengths,
+    bodyBytes,
+    records,
+    bodyStarts: columns.bodyStarts,
+    messageIds: messageIds(grant, context.secret),
+    receipts: context.receipts.pack(context.group, grant),
+    fencingToken: valueAt(grant.tokens, 0),
+    sender,
+    sentAtMs: sent.base,
+    sentAfterMs: sent.after,
+    firstReceivedAtMs: received.base,
+    firstReceivedAfterMs: received.after,
+    receiveCounts: grant.receiveCounts.subarray(0, count),
+    leaseRemainingMs: Math.max(0, valueAt(grant.deadlines, 0) - now),
+  };
+}
+
+const NO_BYTES: Uint8Array = new Uint8Array(0);
+/** A scratch object that is reused for every record and never retained. */
+const plain: PlainRecord = { sentAtMs: 0, senderEnd: 0, bodyStart: 0 };
+
+function sameSender(bytes: Uint8Array, first: Uint8Array | undefined, end: number): boolean {
+  for (let at = PLAIN_SENDER_START; at < end; at++) if (bytes[at] !== first?.[at]) return false;
+  return true;
+}
+
+/** Returns 0 if the grant has no such column. */
+function valueAt(column: Float64Array | Uint32Array | undefined, at: number): number {
+  return column?.[at] ?? 0;
+}
+
+function messageIds(grant: GrantedOutcome, secret: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(grant.count * MESSAGE_ID_BYTES);
+  for (let i = 0; i < grant.count; i++) {
+    const to = { sequence: valueAt(grant.sequences, i), bytes, at: i * MESSAGE_ID_BYTES };
+    writeMessageId(secret, grant.queueId, to);
+  }
+  return bytes;
+}
+
+/** Encodes times as their minimum plus offsets. Returns undefined if an offset does not fit in 32 bits. */
+function relativeTo(
+  times: Float64Array,
+  count: number,
+): { readonly base: number; readonly after: Uint32Array } | undefined {
+  let base = Number.POSITIVE_INFINITY;
+  let last = 0;
+  for (let i = 0; i < count; i++) {
+    const time = times[i] ?? 0;
+    base = Math.min(base, time);
+    last = Math.max(last, time);
+  }
+  if (last - base > 0xffff_ffff) return undefined;
+  const after = new Uint32Array(count);
+  for (let i = 0; i < count; i++) after[i] = (times[i] ?? 0) - base;
+  return { base, after };
+}
+
+function readMessages(granted: Granted, context: DeliveryContext): ReceivedMessage[] {
+  const { grant, records, checked } = granted;
+  if (grant.count === 0) return [];
+  const read = checked
+    ? readBodyRecord
+    : (bytes: Uint8Array): BodyRecord | undefined => decodeBodyRecord(bytes, context.crc32);
+  const handles = context.receipts.make(context.group, grant);
+  const now = context.clusterNow() ?? grant.nowMs;
+  const messages: ReceivedMessage[] = [];
+  for (let i = 0; i < grant.count; i++) {
+    const bytes = records[i];
+    const record = bytes === undefined ? undefined : read(bytes);
+    if (record === undefined) throw new KQueueyError("INTERNAL", "a message body is corrupt");
+    const source = valueAt(grant.sourceQueues, i);
+    const [originQueue, originSequence] = originOf(grant, i);
+    const id = messageId(context.secret, originQueue, originSequence);
+    messages.push({
+      messageId: id,
+      receiptHandle: handles[i] ?? "",
+      body: record.body,
+      bodyMd5: hasDigest(record.bodyMd5) ? record.bodyMd5 : undefined,
+      attributes: record.attributes,
+      traceHeader: record.traceHeader,
+      ...groupingOf(record, {
+        sequence: valueAt(grant.sequences, i),
+        movedAs: valueAt(grant.originQueues, i) === 0 ? undefined : id,
+      }),
+      sender: record.sender,
+      sentAtMs: record.sentAtMs,
+      firstReceivedAtMs: valueAt(grant.firstReceived, i),
+      receiveCount: valueAt(grant.receiveCounts, i),
+      fencingToken: valueAt(grant.tokens, i),
+      leaseRemainingMs: Math.max(0, valueAt(grant.deadlines, i) - now),
+      deadLetterSource: source === 0 ? undefined : context.nameOf(queueId(source)),
+      ...(grant.failures?.[i] ? { lastFailure: grant.failures[i] } : {}),
+    });
+  }
+  return messages;
+}
+
+/** Returns the queue and sequence from which the message id is derived. A moved message keeps its original id. */
+function originOf(grant: GrantedOutcome, i: number): [QueueId, Sequence] {
+  const queue = valueAt(grant.originQueues, i);
+  if (queue === 0) return [grant.queueId, sequence(valueAt(grant.sequences, i))];
+  return [queueId(queue), sequence(valueAt(grant.originSequences, i))];
+}
+
+/**
+ * Returns the FIFO fields of a message. A moved message uses its message id as deduplication id, so it is never a
+ * duplicate.
+ */
+function groupingOf(
+  record: BodyRecord,
+  of: { readonly sequence: number; readonly movedAs: string | undefined },
+): Pick<ReceivedMessage, "groupId" | "deduplicationId" | "sequenceNumber"> {
+  const { groupId, deduplicationId } = record;
+  if (deduplicationId === undefined) return { groupId };
+  return {
+    groupId,
+    deduplicationId: of.movedAs ?? deduplicationId,
+    sequenceNumber: sequenceNumberOf(of.sequence),
+  };
+}
+
+/** All zeroes mean that no digest was computed at send time. */
+function hasDigest(md5: Uint8Array): boolean {
+  for (const byte of md5) if (byte !== 0) return true;
+  return false;
+}

@@ -1,0 +1,47 @@
+/** Validates a message's size and delay against the attributes of its queue. */
+import { KQueueyError } from "@kqueuey/contract";
+import type { QueueAttributes } from "@kqueuey/queue";
+import type { NewMessage } from "../broker.ts";
+
+/** The maximum delay in Amazon SQS. */
+const SQS_DELAY_MAX_MS = 900_000;
+
+/** Returns an error if the message with its attributes exceeds the queue's maximum message size. */
+export function validateMessageSize(
+  message: NewMessage,
+  attributes: QueueAttributes,
+): KQueueyError | undefined {
+  let bytes = message.body.length;
+  for (const { name, type, value } of message.attributes) {
+    bytes += Buffer.byteLength(name) + Buffer.byteLength(type) + value.length;
+  }
+  if (bytes <= attributes.maximumMessageBytes) return undefined;
+  return new KQueueyError(
+    "MESSAGE_TOO_LARGE",
+    `the message has ${bytes} bytes including its attributes; the queue's maximum is ${attributes.maximumMessageBytes}`,
+    { details: { bytes, maximum: attributes.maximumMessageBytes } },
+  );
+}
+
+/**
+ * Returns whether the delay exceeds the SQS maximum, in which case it must be validated against the retention period.
+ */
+export function hasLongDelay({ delayMs = 0 }: NewMessage): boolean {
+  return delayMs > SQS_DELAY_MAX_MS;
+}
+
+/**
+ * Returns an error if a long delay would outlast the retention period, which would lose the message silently. Delays of
+ * up to 15 minutes are exempt, as in Amazon SQS.
+ */
+export function validateMessageDelay(
+  message: NewMessage,
+  attributes: QueueAttributes,
+): KQueueyError | undefined {
+  const { delayMs = 0 } = message;
+  if (!hasLongDelay(message) || delayMs < attributes.retentionMs) return undefined;
+  return new KQueueyError(
+    "INVALID_ARGUMENT",
+    `the message would be delayed for ${delayMs} ms, but the queue retains messages for only ${attributes.retentionMs} ms: set a longer retention`,
+  );
+}

@@ -1,0 +1,152 @@
+/** Implements receive: builds the command, long-polls, and undoes the grant if the response is never delivered. */
+
+import type { Crc32, GroupId, MonotonicMs } from "@kqueuey/base";
+import { ByteWriter } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import type { GrantedOutcome } from "@kqueuey/queue";
+import { encodeReceive } from "@kqueuey/queue";
+import { type Granted, receivePrecondition, undoGrantCommand } from "@kqueuey/replica";
+import type { CallContext, Delivery, ReceiveOptions } from "../broker.ts";
+import type { CallSignal } from "../call-signal.ts";
+import { callEngine, queueNotFound, rejectionError, unexpectedReply } from "../engine-call.ts";
+import type { QueueCalls } from "../queue-calls.ts";
+import type { QueueLocation } from "../queue-directory.ts";
+import { ReceiveContents } from "../request-ids.ts";
+import { makeDelivery } from "./delivery.ts";
+import { keyOf } from "./fifo-messages.ts";
+
+/** The checksum, clock and timer that `Receiver` uses. */
+export interface ReceiverPorts {
+  readonly crc32: Crc32;
+  monotonicMs(): MonotonicMs;
+  /** Calls `run` once after `delayMs`. Defaults to `setTimeout`. */
+  after?(delayMs: number, run: () => void): void;
+  /** Returns true while the node is shutting down, so that polls stop waiting. Defaults to false. */
+  isStopping?(): boolean;
+}
+
+/** Retry interval of a long poll while the queue is at its in-flight limit. */
+const IN_FLIGHT_RETRY_MS = 1_000;
+/** The limit on body bytes per response if the caller sets none. */
+const RECEIVE_BYTES_DEFAULT = 4 * 1024 * 1024;
+
+/** A receive request that is retried until it is granted or its wait time elapses. */
+interface Poll {
+  readonly queue: string;
+  readonly location: QueueLocation;
+  readonly command: Uint8Array;
+  /** When the call arrived. The queue may have been deleted and recreated since then. */
+  readonly startedMs: MonotonicMs;
+  readonly signal: CallSignal;
+}
+
+/** How long a poll waits. If that is the queue's default, the precondition detects a stale attribute value. */
+interface WaitTime {
+  readonly waitMs: number;
+  readonly terms: number | undefined;
+}
+
+/** Serves the broker's receive call. */
+export class Receiver {
+  readonly #calls: QueueCalls;
+  readonly #ports: ReceiverPorts;
+  readonly #contents = new ReceiveContents();
+
+  constructor(calls: QueueCalls, ports: ReceiverPorts) {
+    this.#calls = calls;
+    this.#ports = ports;
+  }
+
+  async receive(caller: CallContext, queue: string, options: ReceiveOptions): Promise<Delivery> {
+    const { bytes: secret, receipts } = this.#calls.secret.get();
+    const startedMs = this.#ports.monotonicMs();
+    return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
+      const writer = new ByteWriter(64);
+      encodeReceive(writer, {
+        requestId: this.#calls.ids.make(context, "receive", queue, (crc) =>
+          this.#contents.of(options, crc),
+        ),
+        queueId: location.queueId,
+        limit: options.maxMessages,
+        maxBytes: options.maxBytes ?? RECEIVE_BYTES_DEFAULT,
+        visibilityTimeoutMs: options.visibilityTimeoutMs,
+        inFlightMax: options.inFlightMax,
+        attemptKey: options.attemptId === undefined ? undefined : keyOf(options.attemptId),
+      });
+      const { group } = location;
+      const command = writer.view();
+      const poll = { queue, location, command, startedMs, signal: context.signal };
+      const granted = await this.#poll(poll, await this.#waitTime(poll, options.waitMs));
+      return makeDelivery(granted, {
+        group,
+        secret,
+        receipts,
+        crc32: this.#ports.crc32,
+        clusterNow: () => this.#calls.engine.clusterNow(group, this.#ports.monotonicMs()),
+        nameOf: (id) => this.#calls.directory.nameOf(id),
+        released: (records) => this.#calls.engine.released(records),
+        undo: (grant) => this.#undo(group, grant),
+      });
+    });
+  }
+
+  async #waitTime(
+    { queue, location, signal }: Poll,
+    waitMs: number | undefined,
+  ): Promise<WaitTime> {
+    if (waitMs !== undefined) return { waitMs, terms: undefined };
+    const attributes =
+      this.#calls.directory.localAttributes(location) ??
+      (await this.#calls.directory.attributesAtLeader(queue, location, signal));
+    return { waitMs: attributes.receiveWaitMs, terms: receivePrecondition(attributes) };
+  }
+
+  /**
+   * Retries until the receive is granted or the wait time elapses. A poll at the in-flight limit waits here and not at
+   * the leader, because the leader wakes polls only when messages arrive, and this queue already has messages.
+   */
+  async #poll(poll: Poll, waitTime: WaitTime): Promise<Granted> {
+    const { location, queue, command, startedMs, signal } = poll;
+    let { waitMs, terms } = waitTime;
+    let isLast = false;
+    for (;;) {
+      const endMs = isLast ? 0 : startedMs + waitMs;
+      const leftMs = Math.max(0, Math.round(endMs - this.#ports.monotonicMs()));
+      const request = { kind: "receive", command, waitMs: leftMs, terms, caller: signal } as const;
+      const reply = await callEngine(this.#calls.engine, location.group, request);
+      if (reply.kind === "granted") return reply;
+      if (reply.kind === "described") {
+        // The queue's receive wait time has changed.
+        if (reply.view === undefined) throw queueNotFound(queue);
+        waitMs = reply.view.attributes.receiveWaitMs;
+        terms = receivePrecondition(reply.view.attributes);
+        continue;
+      }
+      if (reply.kind !== "outcome" || reply.outcome.kind !== "refused")
+        throw unexpectedReply(reply);
+      const { reason } = reply.outcome;
+      const error = rejectionError(reason, queue);
+      if (reason !== "in-flight-limit" || waitMs === 0) throw error;
+      if (leftMs === 0) throw new KQueueyError(error.code, error.message, { details: { waitMs } });
+      await this.#pause(Math.min(leftMs, IN_FLIGHT_RETRY_MS));
+      // At shutdown the engine ends the polls that wait in it, but it does not know about this one.
+      isLast = this.#ports.isStopping?.() === true;
+    }
+  }
+
+  #pause(ms: number): Promise<void> {
+    const { after = hostTimer } = this.#ports;
+    return new Promise((resolve) => after(ms, resolve));
+  }
+
+  /** Best effort: if this node cannot reach the leader, the leases simply expire. */
+  #undo(group: GroupId, grant: GrantedOutcome): void {
+    const command = undoGrantCommand(grant);
+    this.#calls.engine.call(group, { kind: "command", command }, () => undefined);
+  }
+}
+
+/** The timer is unreferenced, so that it does not keep a stopped server alive. */
+function hostTimer(delayMs: number, run: () => void): void {
+  setTimeout(run, delayMs).unref();
+}

@@ -1,0 +1,319 @@
+/**
+ * Implements send. A node validates messages against its local replica of the queue's attributes, which may be stale.
+ * If validation fails, it is repeated with the leader's attributes. If it passes, the command carries a precondition,
+ * so that the leader can detect that the attributes have changed.
+ */
+import type { Crc32, WallTimeMs } from "@kqueuey/base";
+import { ByteWriter } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import type { QueueAttributes, RequestId, SendMessage, SentOutcome } from "@kqueuey/queue";
+import {
+  encodePackedSend,
+  encodeSend,
+  encodeSendFifo,
+  encodeSendGrouped,
+  messageId,
+  messageIdRun,
+  sequence,
+} from "@kqueuey/queue";
+import { sendPrecondition } from "@kqueuey/replica";
+import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
+import { unpackBodies } from "../broker.ts";
+import type { QueueCalls } from "../queue-calls.ts";
+import type { QueueLocation } from "../queue-directory.ts";
+import { contentOfBodies, contentOfMessages, deduplicationRequestId } from "../request-ids.ts";
+import { CommandWriterPool } from "./command-writer-pool.ts";
+import {
+  fifoMessage,
+  groupedMessage,
+  sequenceNumberOf,
+  validateFifoMessages,
+} from "./fifo-messages.ts";
+import { hasLongDelay, validateMessageDelay, validateMessageSize } from "./message-limits.ts";
+
+/** The checksum and clock that `Sender` uses. */
+export interface SenderPorts {
+  readonly crc32: Crc32;
+  wallMs(): WallTimeMs;
+}
+
+/** A placeholder for APIs that do not compute an MD5 at send time. The digest is then computed on demand. */
+const NO_MD5 = new Uint8Array(16);
+/** Maximum number of validations per call. Each repeat means that the queue's attributes changed concurrently. */
+const VALIDATIONS_MAX = 100;
+
+/** The result of validating a batch against a queue's attributes. */
+interface Validation {
+  readonly attributes: QueueAttributes;
+  /** The error that rejects the whole batch. FIFO batches are all or nothing. */
+  readonly batchError: KQueueyError | undefined;
+  /** The errors of individual messages by index, or undefined if all are valid. */
+  readonly messageErrors: ReadonlyMap<number, KQueueyError> | undefined;
+}
+
+interface SendCall {
+  readonly context: CallContext;
+  readonly queue: string;
+  readonly location: QueueLocation;
+  readonly requestId: RequestId;
+}
+
+/** Serves the broker's send calls. */
+export class Sender {
+  readonly #calls: QueueCalls;
+  readonly #ports: SenderPorts;
+  readonly #writers = new CommandWriterPool();
+
+  constructor(calls: QueueCalls, ports: SenderPorts) {
+    this.#calls = calls;
+    this.#ports = ports;
+  }
+
+  async send(
+    caller: CallContext,
+    queue: string,
+    messages: readonly NewMessage[],
+  ): Promise<readonly SendResult[]> {
+    this.#calls.secret.get();
+    return this.#calls.onCurrentQueue(caller, queue, (location, context) => {
+      const requestId = this.#calls.ids.make(context, "send", queue, (crc) =>
+        contentOfMessages(messages, crc),
+      );
+      return this.#send({ context, queue, location, requestId }, messages);
+    });
+  }
+
+  async sendPacked(
+    caller: CallContext,
+    queue: string,
+    bodies: PackedBodies,
+  ): Promise<PackedSent | readonly SendResult[]> {
+    const { bytes: secret } = this.#calls.secret.get();
+    return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
+      const requestId = this.#calls.ids.make(context, "send", queue, (crc) =>
+        contentOfBodies(bodies, crc),
+      );
+      const sent = { context, queue, location, requestId };
+      const { lengths } = bodies;
+      const attributes = this.#calls.directory.localAttributes(location);
+      if (attributes === undefined || !isPlain(lengths, attributes)) {
+        return this.#send(sent, unpackBodies(bodies));
+      }
+      const command = {
+        requestId,
+        queueId: location.queueId,
+        bodies: bodies.bytes,
+        lengths,
+        sentAtMs: this.#ports.wallMs(),
+        sender: context.principal,
+      };
+      const writer = this.#writers.take(64 + bodies.bytes.length + lengths.length * 64);
+      encodePackedSend(writer, command, this.#ports.crc32);
+      const conditional = { command: writer.view(), terms: sendPrecondition(attributes) };
+      const outcome = await this.#calls
+        .conditionalCommand(context, { group: location.group, queue }, conditional)
+        .finally(() => this.#writers.recycle(writer));
+      if (outcome.kind === "misjudged") return this.#send(sent, unpackBodies(bodies));
+      if (outcome.kind !== "sent")
+        throw new KQueueyError("INTERNAL", "unexpected outcome of a send command");
+      const { firstSequence, count, queueId } = outcome;
+      if (count !== lengths.length) throw partiallyStoredError(queue);
+      const run = { first: firstSequence, count };
+      return { firstSequence, count, messageIds: () => messageIdRun(secret, queueId, run) };
+    });
+  }
+
+  async #send(sent: SendCall, messages: readonly NewMessage[]): Promise<readonly SendResult[]> {
+    const validation = await this.#validate(sent, messages);
+    const isKeyed =
+      validation.attributes.fifo === undefined &&
+      messages.some(({ deduplicationId }) => deduplicationId !== undefined);
+    return isKeyed
+      ? this.#storeKeyed(sent, messages, validation.attributes)
+      : this.#store(sent, messages, validation);
+  }
+
+  /**
+   * Stores a batch that has deduplication keys in a standard queue, where a key deduplicates for 24 hours. Each keyed
+   * message becomes its own command, whose request id is derived from the key alone. The other messages share one
+   * command.
+   */
+  async #storeKeyed(
+    sent: SendCall,
+    messages: readonly NewMessage[],
+    attributes: QueueAttributes,
+  ): Promise<readonly SendResult[]> {
+    const { queueId } = sent.location;
+    const store = (
+      requestId: RequestId,
+      some: readonly NewMessage[],
+    ): Promise<readonly SendResult[]> =>
+      this.#store({ ...sent, requestId }, some, validateBatch(some, attributes));
+    const others = messages.filter(({ deduplicationId }) => deduplicationId === undefined);
+    const ofOthers = others.length > 0 ? store(sent.requestId, others) : Promise.resolve([]);
+    const ofEach = messages.flatMap((message) => {
+      const { deduplicationId: key } = message;
+      return key === undefined ? [] : [store(deduplicationRequestId(queueId, key), [message])];
+    });
+    const [plain, ...keyed] = await Promise.all([ofOthers, ...ofEach]);
+    const results = { plain: plain.values(), keyed: keyed.flat().values() };
+    return messages.map(({ deduplicationId }) => {
+      const { value } = (deduplicationId === undefined ? results.plain : results.keyed).next();
+      return (
+        value ?? { ok: false, error: new KQueueyError("INTERNAL", "a message has no send result") }
+      );
+    });
+  }
+
+  async #store(
+    sent: SendCall,
+    messages: readonly NewMessage[],
+    initial: Validation,
+  ): Promise<readonly SendResult[]> {
+    let validation = initial;
+    for (let attempts = 0; attempts < VALIDATIONS_MAX; attempts++) {
+      const { attributes, batchError, messageErrors } = validation;
+      const accepted =
+        messageErrors === undefined ? messages : messages.filter((_, at) => !messageErrors.has(at));
+      const isRejected = batchError !== undefined || accepted.length === 0;
+      // For a retry, the engine reports what the earlier attempt stored, regardless of the current attributes.
+      if (isRejected && !this.#calls.ids.isRetry(sent.requestId)) {
+        if (batchError !== undefined) throw batchError;
+        return this.#results(messages, validation, undefined);
+      }
+      const command = this.#encode(sent, isRejected ? messages : accepted, attributes);
+      const to = { group: sent.location.group, queue: sent.queue };
+      const terms = sendPrecondition(attributes);
+      const outcome = await this.#calls.conditionalCommand(sent.context, to, { command, terms });
+      if (outcome.kind === "sent") {
+        // An earlier attempt, validated against different attributes, may have stored more or fewer messages.
+        if (outcome.count === messages.length) {
+          return this.#results(messages, { ...validation, messageErrors: undefined }, outcome);
+        }
+        if (outcome.count !== accepted.length) throw partiallyStoredError(sent.queue);
+        return this.#results(messages, validation, outcome);
+      }
+      if (outcome.kind !== "misjudged")
+        throw new KQueueyError("INTERNAL", "unexpected outcome of a send command");
+      validation = validateBatch(messages, outcome.attributes);
+    }
+    throw new KQueueyError("UNAVAILABLE", `queue ${sent.queue} is being changed: try again`);
+  }
+
+  /**
+   * Validates against the local replica. Asks the leader if that fails, if the replica lacks the queue, or if a long
+   * delay depends on the retention, which the precondition does not cover.
+   */
+  async #validate(
+    { context, queue, location }: SendCall,
+    messages: readonly NewMessage[],
+  ): Promise<Validation> {
+    const local = this.#calls.directory.localAttributes(location);
+    if (local !== undefined && !messages.some(hasLongDelay)) {
+      const validation = validateBatch(messages, local);
+      if ((validation.batchError ?? validation.messageErrors) === undefined) return validation;
+    }
+    return validateBatch(
+      messages,
+      await this.#calls.directory.attributesAtLeader(queue, location, context.signal),
+    );
+  }
+
+  #encode(
+    { context, location, requestId }: SendCall,
+    messages: readonly NewMessage[],
+    attributes: QueueAttributes,
+  ): Uint8Array {
+    const sentAtMs = this.#ports.wallMs();
+    const { crc32 } = this.#ports;
+    const records = messages.map((message) => recordOf(message, sentAtMs, context.principal));
+    const writer = new ByteWriter(64 + sizeOf(records));
+    const header = { requestId, queueId: location.queueId };
+    if (attributes.fifo !== undefined) {
+      const grouped = records.map((message) => fifoMessage(message));
+      encodeSendFifo(writer, { messages: grouped, ...header }, crc32);
+    } else if (records.some(({ groupId }) => groupId !== undefined)) {
+      const grouped = records.map((message) => groupedMessage(message));
+      encodeSendGrouped(writer, { messages: grouped, ...header }, crc32);
+    } else {
+      encodeSend(writer, { messages: records, ...header }, crc32);
+    }
+    return writer.view();
+  }
+
+  /** Returns one result per message, in order. */
+  #results(
+    messages: readonly NewMessage[],
+    { attributes, messageErrors }: Validation,
+    outcome: SentOutcome | undefined,
+  ): readonly SendResult[] {
+    const { bytes: secret } = this.#calls.secret.get();
+    let ordinal = 0;
+    return messages.map((_, at): SendResult => {
+      const error = messageErrors?.get(at);
+      if (error !== undefined || outcome === undefined) {
+        return {
+          ok: false,
+          error: error ?? new KQueueyError("INTERNAL", "a message has no send result"),
+        };
+      }
+      const number = sequence(outcome.sequences?.[ordinal] ?? outcome.firstSequence + ordinal);
+      ordinal += 1;
+      const id = messageId(secret, outcome.queueId, number);
+      const sent = { ok: true, messageId: id, sequence: number } as const;
+      return attributes.fifo === undefined
+        ? sent
+        : { sequenceNumber: sequenceNumberOf(number), ...sent };
+    });
+  }
+}
+
+function validateBatch(messages: readonly NewMessage[], attributes: QueueAttributes): Validation {
+  const { fifo } = attributes;
+  const batchError = fifo === undefined ? undefined : validateFifoMessages(messages, fifo);
+  let messageErrors: Map<number, KQueueyError> | undefined;
+  messages.forEach((message, at) => {
+    const error =
+      validateMessageSize(message, attributes) ?? validateMessageDelay(message, attributes);
+    if (error === undefined) return;
+    messageErrors ??= new Map();
+    messageErrors.set(at, error);
+  });
+  return { attributes, batchError, messageErrors };
+}
+
+/**
+ * The engine knows how many messages an earlier attempt stored, but not which ones, so no message can be reported as
+ * stored.
+ */
+function partiallyStoredError(queue: string): KQueueyError {
+  return new KQueueyError(
+    "OUTCOME_UNKNOWN",
+    `an earlier attempt stored only some of the messages, and queue ${queue} has changed since: send them in a new call`,
+  );
+}
+
+/** Returns whether the bodies can be stored as they are: the queue is not FIFO and no body is too large. */
+function isPlain(lengths: Uint32Array, { fifo, maximumMessageBytes }: QueueAttributes): boolean {
+  return fifo === undefined && lengths.every((length) => length <= maximumMessageBytes);
+}
+
+function recordOf(message: NewMessage, sentAtMs: WallTimeMs, sender: string): SendMessage {
+  return {
+    sentAtMs,
+    bodyMd5: message.bodyMd5 ?? NO_MD5,
+    sender,
+    traceHeader: message.traceHeader,
+    groupId: message.groupId,
+    deduplicationId: message.deduplicationId,
+    attributes: message.attributes,
+    body: message.body,
+    delayMs: message.delayMs,
+  };
+}
+
+function sizeOf(messages: readonly SendMessage[]): number {
+  let bytes = 0;
+  for (const message of messages) bytes += message.body.length + 64;
+  return bytes;
+}

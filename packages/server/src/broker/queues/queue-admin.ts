@@ -1,0 +1,294 @@
+/**
+ * Creates, describes, updates, purges and deletes queues. Creation and deletion take several commands, in the catalogue
+ * and in the queue's own Raft group.
+ */
+
+import { ByteWriter } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import type {
+  QueueAttributes as EngineAttributes,
+  QueueAttributeChanges as EngineChanges,
+  QueueView,
+  TextChanges,
+} from "@kqueuey/queue";
+import {
+  DEFAULT_ATTRIBUTES,
+  encodeConfirmQueue,
+  encodeCreateQueue,
+  encodeDeleteQueue,
+  encodeForgetQueue,
+  encodeMarkDeleting,
+  encodePurgeQueue,
+  encodeReserveQueue,
+  encodeSetQueue,
+  queueId as queueIdOf,
+} from "@kqueuey/queue";
+import type { Broker, CallContext, QueueAttributeChanges, QueueDescription } from "../broker.ts";
+import type { CallSignal } from "../call-signal.ts";
+import {
+  AppliedToDeletedQueueError,
+  ifAppliedToDeletedQueue,
+  queueNotFound,
+} from "../engine-call.ts";
+import type { QueueCalls } from "../queue-calls.ts";
+import type { QueueLocation } from "../queue-directory.ts";
+import { CATALOGUE } from "../queue-directory.ts";
+import { contentOfValues } from "../request-ids.ts";
+import { differingAttribute, NUMERIC_ATTRIBUTES } from "./existing-queue.ts";
+import type { QueuePauses } from "./queue-pauses.ts";
+
+type CreateOptions = Parameters<Broker["createQueue"]>[2];
+type SetOptions = Parameters<Broker["setQueueAttributes"]>[2];
+
+/**
+ * A placeholder id for a queue that is its own dead-letter queue, used while its name is reserved and it has no id yet.
+ * It is the largest possible id and is never assigned. A queue is created with the placeholder only when the leader
+ * completes an interrupted creation.
+ */
+const SELF_QUEUE_ID = queueIdOf(2 ** 48 - 1);
+
+/** Implements the broker's queue administration calls. */
+export class QueueAdmin {
+  readonly #calls: QueueCalls;
+  readonly #pauses: QueuePauses | undefined;
+
+  /** Omit `pauses` for queues that are never paused. */
+  constructor(calls: QueueCalls, pauses?: QueuePauses) {
+    this.#calls = calls;
+    this.#pauses = pauses;
+  }
+
+  async create(
+    context: CallContext,
+    name: string,
+    options: CreateOptions,
+  ): Promise<{ readonly created: boolean }> {
+    if (name.endsWith(".fifo") !== (options.attributes.fifo !== undefined)) {
+      const text = "a queue name must end with .fifo if and only if it is a FIFO queue";
+      throw new KQueueyError("INVALID_QUEUE_NAME", text);
+    }
+    const { ids } = this.#calls;
+    const changes = await this.#engineChanges(options.attributes, context.signal, name);
+    const attributes: EngineAttributes = { ...DEFAULT_ATTRIBUTES, ...changes };
+    const extra = new Map(Object.entries(options.extra).filter(([, text]) => text !== ""));
+    const tags = new Map(Object.entries(options.tags));
+    const catalogue = { group: CATALOGUE, queue: name };
+    const reserving = new ByteWriter();
+    const reserve = { name, group: CATALOGUE, attributes, extra, tags };
+    encodeReserveQueue(reserving, {
+      requestId: ids.make(context, "reserve", name, (crc) => contentOfValues(options, crc)),
+      ...reserve,
+    });
+    const reserved = await this.#calls.command(context, catalogue, reserving.take());
+    if (reserved.kind !== "reserved")
+      throw new KQueueyError("INTERNAL", "unexpected outcome of reserving a queue name");
+    const { queueId, group, placement } = reserved;
+    const location = { queueId, group };
+    const check = async (): Promise<void> => {
+      const view = await this.#calls.directory.viewAtLeader(location, context.signal);
+      if (view === undefined) throw queueNotFound(name);
+      const { deadLetter } = view.attributes;
+      const found = { ...view, attributes: resolveSelfReference(view.attributes, location) };
+      checkEqual(found, { changes: resolveSelfReference(changes, location), extra });
+      if (deadLetter?.queueId !== SELF_QUEUE_ID) return;
+      const { maximumReceives } = deadLetter;
+      const known = { deadLetter: { queue: name, maximumReceives } };
+      await this.set(context, name, { attributes: known, extra: {} });
+    };
+    if (reserved.state === "active") {
+      await check();
+      return { created: false };
+    }
+    if (reserved.state === "deleting") {
+      throw new KQueueyError("UNAVAILABLE", `queue ${name} is being deleted: try again shortly`);
+    }
+    const creating = new ByteWriter();
+    const header = {
+      requestId: ids.make(context, "create", name, (crc) => contentOfValues(options, crc)),
+      queueId,
+      placement,
+    };
+    const own = resolveSelfReference(attributes, location);
+    encodeCreateQueue(creating, { ...header, name, attributes: own, extra, tags });
+    const made = await this.#calls.command(context, { group, queue: name }, creating.take());
+    const confirming = new ByteWriter();
+    encodeConfirmQueue(confirming, { requestId: ids.make(context, "confirm", name), queueId });
+    await this.#calls.command(context, catalogue, confirming.take());
+    // With two concurrent creates, the caller that reserved the name first may still find that the other one created
+    // the queue.
+    const isOurs = made.kind === "done" && made.changed;
+    if (!isOurs) await check();
+    return { created: isOurs || reserved.created };
+  }
+
+  describe(context: CallContext, name: string): Promise<QueueDescription> {
+    return this.#calls.onQueue(context, name, async (location) => {
+      const view = await this.#calls.directory.viewAtLeader(location, context.signal);
+      if (view === undefined) throw queueNotFound(name);
+      return this.#description(view, context.signal);
+    });
+  }
+
+  async set(context: CallContext, name: string, options: SetOptions): Promise<void> {
+    const attributes = await this.#engineChanges(options.attributes, context.signal);
+    const extra = new Map<string, string | undefined>();
+    for (const [key, text] of Object.entries(options.extra)) {
+      extra.set(key, text === "" ? undefined : text);
+    }
+    const tags = new Map(Object.entries(options.tags ?? {}));
+    const set = this.#calls.onQueue(context, name, async ({ group, queueId }) => {
+      const writer = new ByteWriter();
+      const header = {
+        requestId: this.#calls.ids.make(context, "set", name, (crc) =>
+          contentOfValues(options, crc),
+        ),
+        queueId,
+      };
+      encodeSetQueue(writer, { ...header, attributes, extra, tags });
+      await this.#calls.command(context, { group, queue: name }, writer.take());
+    });
+    await set.catch(ifAppliedToDeletedQueue(undefined));
+  }
+
+  replaceText(
+    context: CallContext,
+    name: string,
+    change: Parameters<Broker["replaceText"]>[2],
+  ): Promise<boolean> {
+    const text = (value: string): TextChanges =>
+      new Map([[change.name, value === "" ? undefined : value]]);
+    const replaced = this.#calls.onQueue(context, name, async ({ group, queueId }) => {
+      const writer = new ByteWriter();
+      const requestId = this.#calls.ids.make(context, "replace", name, (crc) =>
+        contentOfValues(change, crc),
+      );
+      const header = { requestId, queueId, attributes: {}, tags: new Map() };
+      encodeSetQueue(writer, { ...header, extra: text(change.to), expected: text(change.from) });
+      const request = { group, queue: name, command: writer.take() };
+      return (await this.#calls.commandUnless("not-as-expected", context, request)) !== undefined;
+    });
+    return replaced.catch(ifAppliedToDeletedQueue(true));
+  }
+
+  purge(context: CallContext, name: string, intervalMs: number | undefined): Promise<boolean> {
+    const purged = this.#calls.onQueue(context, name, async ({ group, queueId }) => {
+      const writer = new ByteWriter();
+      const requestId = this.#calls.ids.make(context, "purge", name);
+      encodePurgeQueue(writer, { requestId, queueId, intervalMs });
+      const request = { group, queue: name, command: writer.take() };
+      return (await this.#calls.commandUnless("purged-recently", context, request)) !== undefined;
+    });
+    return purged.catch(ifAppliedToDeletedQueue(true));
+  }
+
+  async delete(context: CallContext, name: string): Promise<void> {
+    const step = async (
+      { group, queueId }: QueueLocation,
+      action: string,
+      encode: typeof encodeDeleteQueue,
+    ): Promise<void> => {
+      const writer = new ByteWriter();
+      encode(writer, { requestId: this.#calls.ids.make(context, action, name), queueId });
+      await this.#calls.command(context, { group, queue: name }, writer.take());
+    };
+    // Only the first step may retry on another queue with this name. The later steps must act on the queue that it
+    // marked.
+    const marked = this.#calls.onQueue(context, name, async (found) => {
+      await step({ ...found, group: CATALOGUE }, "mark", encodeMarkDeleting);
+      return found;
+    });
+    const location = await marked.catch((error: unknown) => {
+      if (error instanceof AppliedToDeletedQueueError) return undefined;
+      const isGone = KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND";
+      if (isGone && this.#calls.ids.tookEffect(context, "mark", name)) return undefined;
+      throw error;
+    });
+    // An earlier attempt of this call deleted the queue. If it stopped halfway, the leader completes the deletion.
+    if (location === undefined) return;
+    await step(location, "delete", encodeDeleteQueue);
+    await step({ ...location, group: CATALOGUE }, "forget", encodeForgetQueue);
+    await this.#pauses?.forget(location.queueId);
+  }
+
+  /** Converts API attribute changes to the engine's form. `created` is the name of the queue being created, if any. */
+  async #engineChanges(
+    changes: QueueAttributeChanges,
+    signal: CallSignal,
+    created?: string,
+  ): Promise<EngineChanges> {
+    const result: { -readonly [K in keyof EngineChanges]: EngineChanges[K] } = {};
+    for (const key of NUMERIC_ATTRIBUTES) {
+      const value = changes[key];
+      if (value !== undefined) result[key] = value;
+    }
+    result.fifo = changes.fifo;
+    result.fairness = changes.fairness;
+    if (!("deadLetter" in changes)) return result;
+    const target = changes.deadLetter;
+    if (target === undefined) return { ...result, deadLetter: undefined };
+    const { maximumReceives } = target;
+    if (target.queue === created) {
+      return {
+        ...result,
+        deadLetter: { queueId: SELF_QUEUE_ID, group: CATALOGUE, maximumReceives },
+      };
+    }
+    // The id is stored permanently, so it must come from the leader and not from a stale replica.
+    const { queueId, group } = await this.#calls.directory
+      .findAtLeader(target.queue, signal)
+      .catch((error: unknown) => {
+        if (!KQueueyError.is(error) || error.code !== "QUEUE_NOT_FOUND") throw error;
+        throw new KQueueyError(
+          "INVALID_ATTRIBUTE",
+          `the dead-letter queue ${target.queue} does not exist: create it first`,
+        );
+      });
+    return { ...result, deadLetter: { queueId, group, maximumReceives } };
+  }
+
+  async #description(view: QueueView, signal: CallSignal): Promise<QueueDescription> {
+    const { deadLetter, ...numbers } = view.attributes;
+    const target =
+      deadLetter === undefined
+        ? undefined
+        : await this.#calls.directory.nameAtLeader(deadLetter, signal);
+    return {
+      name: view.name,
+      attributes: {
+        ...numbers,
+        deadLetter:
+          deadLetter === undefined || target === undefined
+            ? undefined
+            : { queue: target, maximumReceives: deadLetter.maximumReceives },
+      },
+      extra: Object.fromEntries(view.extra),
+      tags: Object.fromEntries(view.tags),
+      available: view.available,
+      inFlight: view.inFlight,
+      delayed: view.delayed,
+      noisyGroups: view.noisyGroups,
+      availableQuiet: view.availableQuiet,
+      createdAtMs: view.createdAtMs,
+      modifiedAtMs: view.modifiedAtMs,
+      pausedAtMs: this.#pauses?.pausedAtMs(view.id),
+    };
+  }
+}
+
+/** Replaces the placeholder for a self-referencing dead-letter queue with the queue's real location. */
+function resolveSelfReference<T extends EngineChanges>(attributes: T, location: QueueLocation): T {
+  const { deadLetter } = attributes;
+  if (deadLetter?.queueId !== SELF_QUEUE_ID) return attributes;
+  return { ...attributes, deadLetter: { ...deadLetter, ...location } };
+}
+
+/** Throws QUEUE_EXISTS unless the existing queue has all the requested attributes. */
+function checkEqual(view: QueueView, request: Parameters<typeof differingAttribute>[1]): void {
+  const attribute = differingAttribute(view, request);
+  if (attribute === undefined) return;
+  throw new KQueueyError(
+    "QUEUE_EXISTS",
+    `queue ${view.name} already exists with a different value of ${attribute}: set the queue's attributes to change it`,
+    { details: { attribute } },
+  );
+}

@@ -1,0 +1,75 @@
+/**
+ * Pauses and resumes queues. A pause is a replicated setting keyed by queue id, so a recreated queue with the same name
+ * is not paused. Every node passes the paused set to its engine, and the leader withholds messages from receives.
+ */
+import type { QueueId } from "@kqueuey/queue";
+import { queueId } from "@kqueuey/queue";
+import type { NodeEngine } from "@kqueuey/replica";
+import type { CallContext } from "../broker.ts";
+import type { QueueCalls } from "../queue-calls.ts";
+import type { ClusterSettings } from "../settings/cluster-settings.ts";
+
+const PREFIX = "paused/";
+
+/** Tracks the paused queues and keeps the engine in sync with the settings. */
+export class QueuePauses {
+  readonly #engine: NodeEngine;
+  readonly #settings: ClusterSettings;
+  readonly #calls: QueueCalls;
+  readonly #wallMs: () => number;
+  #paused: ReadonlyMap<QueueId, number> = new Map();
+
+  constructor(
+    { engine, calls }: { readonly engine: NodeEngine; readonly calls: QueueCalls },
+    { settings, wallMs }: { readonly settings: ClusterSettings; wallMs(): number },
+  ) {
+    this.#engine = engine;
+    this.#calls = calls;
+    this.#settings = settings;
+    this.#wallMs = wallMs;
+    settings.onChange(() => this.#read());
+    this.#read();
+  }
+
+  /** Returns the wall-clock time at which the queue was paused, or undefined if it is not paused. */
+  pausedAtMs(queue: QueueId): number | undefined {
+    return this.#paused.get(queue);
+  }
+
+  /** The names of the paused queues, sorted. */
+  get names(): readonly string[] {
+    const { directory } = this.#calls;
+    return [...this.#paused.keys()].flatMap((id) => directory.nameOf(id) ?? []).sort();
+  }
+
+  /** Pauses or resumes the queue. Returns false if it was already in that state. */
+  set(context: CallContext, queue: string, isPaused: boolean): Promise<boolean> {
+    return this.#calls.onQueue(context, queue, async (location) => {
+      // The local replica may be stale and still list a queue that was deleted.
+      await this.#calls.confirmLocation(context, queue, location);
+      const name = `${PREFIX}${location.queueId}`;
+      const isChanged = isPaused
+        ? await this.#settings.put(name, String(this.#wallMs()), { from: undefined })
+        : await this.#settings.delete(name);
+      // Refresh now, so that the next call on this node sees the change even before the change listener runs.
+      this.#read();
+      return isChanged;
+    });
+  }
+
+  /** Removes the setting of a deleted queue. A failure is harmless, because queue ids are never reused. */
+  async forget(queue: QueueId): Promise<void> {
+    if (!this.#paused.has(queue)) return;
+    await this.#settings.delete(`${PREFIX}${queue}`).catch(() => false);
+  }
+
+  #read(): void {
+    const paused = new Map<QueueId, number>();
+    for (const { name, value } of this.#settings.list(PREFIX)) {
+      const id = Number(name.slice(PREFIX.length));
+      if (Number.isSafeInteger(id) && id > 0) paused.set(queueId(id), Number(value));
+    }
+    this.#paused = paused;
+    this.#engine.paused.set(paused.keys());
+  }
+}
