@@ -30,10 +30,10 @@ import type {
 } from "./api/client-types.ts";
 import type {
   Explanation,
-  ListQueueFiguresOptions,
+  ListQueueStatsOptions,
   PeekedPage,
   PeekOptions,
-  QueueFiguresPage,
+  QueueStatsPage,
 } from "./api/inspect-types.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./api/standard-schema.ts";
 import type { CallOptions, Queue } from "./api/types.ts";
@@ -263,8 +263,12 @@ class ClusterClient implements Client {
     return this.#inspector.explainMessage(name, messageId, options);
   }
 
-  listQueueFigures(options: ListQueueFiguresOptions = {}): Promise<QueueFiguresPage> {
-    return this.#inspector.listQueueFigures(options);
+  listQueueStats(options: ListQueueStatsOptions = {}): Promise<QueueStatsPage> {
+    return this.#inspector.listQueueStats(options);
+  }
+
+  listQueueFigures(options: ListQueueStatsOptions = {}): Promise<QueueStatsPage> {
+    return this.listQueueStats(options);
   }
 
   async startMoveTask(

@@ -27,6 +27,7 @@ export type {
 export type {
   Explanation,
   ListQueueFiguresOptions,
+  ListQueueStatsOptions,
   PeekedMessage,
   PeekedPage,
   PeekOptions,
@@ -34,6 +35,9 @@ export type {
   QueueFigureSort,
   QueueFigures,
   QueueFiguresPage,
+  QueueStats,
+  QueueStatsPage,
+  QueueStatsSort,
 } from "./api/inspect-types.ts";
 export type {
   AttributeValue,

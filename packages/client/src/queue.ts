@@ -271,9 +271,10 @@ export class ClientQueue implements Queue {
     for (const iteration of this.#iterations) iteration.shutDown();
     if (!this.#receiver.isDrained) {
       const { timers } = this.#deps;
-      const whenQuiet = (resolve: () => void): void => void this.#receiver.drained().then(resolve);
+      const whenDrained = (resolve: () => void): void =>
+        void this.#receiver.drained().then(resolve);
       // If no node confirms the cancellation in time, such messages are redelivered when their leases expire.
-      await withDeadline<void>(timers, { timeoutMs: LAST_POLL_MS }, whenQuiet).catch(noop);
+      await withDeadline<void>(timers, { timeoutMs: LAST_POLL_MS }, whenDrained).catch(noop);
     }
     await Promise.all([this.#sender.idle(), this.#receipts.idle()]);
   }

@@ -18,7 +18,7 @@ function findSnippets(): Map<string, string> {
       snippets.set(`${source}snippet-${snippets.size + 1}-of-${file.replaceAll("/", "-")}`, code);
     }
   }
-  const pages = ["guides", "moving"].flatMap((name) => {
+  const pages = ["guides", "migrate"].flatMap((name) => {
     const folder = `${source}../../../docs/${name}/`;
     return readdirSync(folder).map((page) => `${folder}${page}`);
   });

@@ -3,22 +3,22 @@ import { create } from "@bufbuild/protobuf";
 import {
   ExplainMessageRequestSchema,
   ExplainMessageResponseSchema,
-  type QueueFigures as FiguresMessage,
   ListQueueFiguresRequestSchema,
   ListQueueFiguresResponseSchema,
   type PeekedMessage as PeekedMessageMessage,
   PeekMessagesRequestSchema,
   PeekMessagesResponseSchema,
   RELAXED_LIMITS,
+  type QueueFigures as StatsMessage,
 } from "@kqueuey/contract";
 import type {
   Explanation,
-  ListQueueFiguresOptions,
+  ListQueueStatsOptions,
   PeekedMessage,
   PeekedPage,
   PeekOptions,
-  QueueFigures,
-  QueueFiguresPage,
+  QueueStats,
+  QueueStatsPage,
 } from "../api/inspect-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import {
@@ -40,7 +40,7 @@ const PEEK: RulesOf<PeekOptions> = {
   limit: integerInRange(RELAXED_LIMITS.peekMessages),
   bodyBytes: integerInRange(RELAXED_LIMITS.peekBodyBytes),
 };
-const QUEUE_STATS: RulesOf<ListQueueFiguresOptions> = {
+const QUEUE_STATS: RulesOf<ListQueueStatsOptions> = {
   ...CALL_RULES,
   search: isString,
   queues: (names) =>
@@ -121,8 +121,8 @@ export class Inspector {
     };
   }
 
-  async listQueueFigures(options: ListQueueFiguresOptions): Promise<QueueFiguresPage> {
-    checkOptions("listQueueFigures", options, QUEUE_STATS);
+  async listQueueStats(options: ListQueueStatsOptions): Promise<QueueStatsPage> {
+    checkOptions("listQueueStats", options, QUEUE_STATS);
     const { search = "", sort = "name", descending = false, offset = 0, limit = 0 } = options;
     const queues = (options.queues ?? []).map(checkQueueName);
     const request = { search, queues, sort, descending, offset, limit };
@@ -150,7 +150,7 @@ export class Inspector {
   }
 }
 
-function statsOf(stats: FiguresMessage | undefined): QueueFigures {
+function statsOf(stats: StatsMessage | undefined): QueueStats {
   return {
     available: stats?.available ?? 0,
     inFlight: stats?.inFlight ?? 0,
@@ -189,6 +189,7 @@ function peekedOf(message: PeekedMessageMessage): PeekedMessage {
     deduplicationId,
     deadLetterSource,
     isLost,
+    lastError: lastFailure,
     lastFailure,
   };
 }

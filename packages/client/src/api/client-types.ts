@@ -4,10 +4,10 @@ import type { AccessKey, KQueueyError } from "@kqueuey/contract";
 import type { OpenTelemetry } from "../tracing.ts";
 import type {
   Explanation,
-  ListQueueFiguresOptions,
+  ListQueueStatsOptions,
   PeekedPage,
   PeekOptions,
-  QueueFiguresPage,
+  QueueStatsPage,
 } from "./inspect-types.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./standard-schema.ts";
 import type { Transport } from "./transport.ts";
@@ -328,7 +328,9 @@ export interface Client extends AsyncDisposable {
   /** Explains why a message is not being delivered right now. */
   explainMessage(name: string, messageId: string, options?: CallOptions): Promise<Explanation>;
   /** Returns one sorted page of per-queue message counts and rates. */
-  listQueueFigures(options?: ListQueueFiguresOptions): Promise<QueueFiguresPage>;
+  listQueueStats(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;
+  /** @deprecated Use {@link Client.listQueueStats}. */
+  listQueueFigures(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;
   /**
    * Starts a background task that moves the messages that are in the queue now, and returns its id. Rejects with
    * `TASK_RUNNING` if the queue already has a running task.

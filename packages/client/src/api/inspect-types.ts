@@ -62,6 +62,8 @@ export interface PeekedMessage {
   /** Whether the body has been lost on every replica. */
   readonly isLost: boolean;
   /** Why the last attempt to process the message failed, or `undefined` if the consumer gave no reason. */
+  readonly lastError?: string | undefined;
+  /** @deprecated Use {@link PeekedMessage.lastError}. */
   readonly lastFailure: string | undefined;
 }
 
@@ -83,7 +85,8 @@ export interface Explanation {
   readonly deadLetterQueue: string | undefined;
 }
 
-export type QueueFigureSort =
+/** The sort keys of {@link Client.listQueueStats}. */
+export type QueueStatsSort =
   | "name"
   | "available"
   | "in_flight"
@@ -93,13 +96,14 @@ export type QueueFigureSort =
   | "received"
   | "deleted";
 
-export interface ListQueueFiguresOptions extends CallOptions {
+/** Options of {@link Client.listQueueStats}. */
+export interface ListQueueStatsOptions extends CallOptions {
   /** Lists only queues whose names contain this text, ignoring case. */
   readonly search?: string;
   /** Lists only the queues with exactly these names. */
   readonly queues?: readonly string[];
   /** The sort key. Default: `"name"`. */
-  readonly sort?: QueueFigureSort;
+  readonly sort?: QueueStatsSort;
   /** Whether to sort in descending order. Default: `false`. */
   readonly descending?: boolean;
   /** The number of queues to skip. Default: 0. */
@@ -108,7 +112,8 @@ export interface ListQueueFiguresOptions extends CallOptions {
   readonly limit?: number;
 }
 
-export interface QueueFigures {
+/** The message counts and rates of one queue, or the totals of all queues. */
+export interface QueueStats {
   /** The number of messages that can be received now. */
   readonly available: number;
   /** The number of messages that are leased to consumers. */
@@ -127,8 +132,9 @@ export interface QueueFigures {
   readonly receivesWaiting: number;
 }
 
-export interface QueueFiguresPage {
-  readonly queues: readonly (QueueFigures & {
+/** One page of queue statistics from {@link Client.listQueueStats}. */
+export interface QueueStatsPage {
+  readonly queues: readonly (QueueStats & {
     readonly name: string;
     readonly isPaused: boolean;
     readonly deadLetterQueue: string | undefined;
@@ -136,7 +142,19 @@ export interface QueueFiguresPage {
   /** The number of queues that match the filters, across all pages. */
   readonly found: number;
   /** The totals of all queues, regardless of the filters. */
-  readonly total: QueueFigures;
+  readonly total: QueueStats;
   /** The number of queues, regardless of the filters. */
   readonly queueCount: number;
 }
+
+/** @deprecated Use {@link QueueStatsSort}. */
+export type QueueFigureSort = QueueStatsSort;
+
+/** @deprecated Use {@link ListQueueStatsOptions}. */
+export type ListQueueFiguresOptions = ListQueueStatsOptions;
+
+/** @deprecated Use {@link QueueStats}. */
+export type QueueFigures = QueueStats;
+
+/** @deprecated Use {@link QueueStatsPage}. */
+export type QueueFiguresPage = QueueStatsPage;

@@ -29,7 +29,7 @@ function share(signal: AbortSignal): SharedListener {
     SHARED.delete(signal);
     for (const run of [...callbacks]) if (callbacks.delete(run)) run();
   };
-  const shared = { runs: callbacks, listener };
+  const shared = { callbacks, listener };
   SHARED.set(signal, shared);
   signal.addEventListener("abort", listener, { once: true });
   return shared;

@@ -22,7 +22,7 @@ function batcher(changes: Partial<BatcherConfig> = {}) {
   return {
     batches,
     time,
-    made: subject,
+    subject,
     sent: () => batches.map(({ entries }) => entries.join("")),
     add: (entry: string) => subject.add(entry, 1),
   };
@@ -67,7 +67,7 @@ test("sparse entries are sent immediately, and entries that arrive together shar
 });
 
 test("deferrable entries wait for others, unless an urgent entry arrives or the batcher is flushed", async () => {
-  const { batches, time, made: subject, sent } = batcher({ deferMs: 10 });
+  const { batches, time, subject, sent } = batcher({ deferMs: 10 });
   const add = (entry: string, isDeferrable = true): void =>
     void subject.add(entry, 1, isDeferrable);
   add("a");

@@ -9,7 +9,7 @@ const WAITING_MAX = 65_536;
 /** An entry of the wait queue. Cancelled entries stay in the queue and are skipped. */
 interface Waiter {
   readonly run: () => void;
-  waits: boolean;
+  isWaiting: boolean;
 }
 
 /** Hands out up to `limit` permits. The holder of a permit returns it with `release`. */
@@ -52,7 +52,7 @@ export class Semaphore {
         `${WAITING_MAX} calls are already waiting in this client; await some before making more`,
       );
     }
-    const waiter: Waiter = { run, waits: true };
+    const waiter: Waiter = { run, isWaiting: true };
     this.#waiting.push(waiter);
     this.#waitingCount += 1;
     return () => {
@@ -80,8 +80,8 @@ export class Semaphore {
   }
 
   #endWait(waiter: Waiter): void {
-    if (!waiter.waits) return;
-    waiter.waits = false;
+    if (!waiter.isWaiting) return;
+    waiter.isWaiting = false;
     this.#waitingCount -= 1;
   }
 
@@ -89,7 +89,7 @@ export class Semaphore {
   #pruneCancelled(): void {
     const cancelled = this.#waiting.length - this.#head - this.#waitingCount;
     if (cancelled <= 64 + this.#waitingCount) return;
-    this.#waiting = this.#waiting.filter(({ waits }) => waits);
+    this.#waiting = this.#waiting.filter(({ isWaiting }) => isWaiting);
     this.#head = 0;
   }
 
@@ -100,7 +100,7 @@ export class Semaphore {
         this.#waiting = this.#waiting.slice(this.#head);
         this.#head = 0;
       }
-      if (waiter?.waits !== true) continue;
+      if (waiter?.isWaiting !== true) continue;
       this.#endWait(waiter);
       return waiter;
     }

@@ -99,7 +99,7 @@ export class Receipts {
     this.#rpc = rpc;
     this.#ids = ids;
     const batcher = (action: ReceiptAction) => {
-      const config = { ...BATCHES, patienceMs: action === "tombstone" ? deferMs : 0 };
+      const config: BatcherConfig = { ...BATCHES, deferMs: action === "tombstone" ? deferMs : 0 };
       return new Batcher<ReceiptEntry>(rpc.timers, config, (entries, done) =>
         this.#runBatch(action, entries, { options: {}, done }),
       );

@@ -64,7 +64,7 @@ test("shortening a batch never lengthens a lease that expires sooner", () => {
   });
   const leases = [lease(32_000), lease(60_000)];
   const policy = {
-    used: 1 / 3,
+    renewAfterFraction: 1 / 3,
     marginMs: 1_000,
     ended: () => {},
     extended: () => {},
@@ -140,7 +140,7 @@ test("a lease that its handler shortened during a renewal is renewed again in ti
   const renewals: ReceiptEntry[] = [];
   const receipts = { add: (_: string, entry: ReceiptEntry) => void renewals.push(entry) };
   const lost: Leased[] = [];
-  const deps = { timers, receipts, guard: undefined };
+  const deps = { timers, receipts, renewalThread: undefined };
   const manager = new LeaseManager(deps, (each) => void lost.push(each));
   manager.track([message], 30_000);
   await cluster.advance(15_000);

@@ -152,7 +152,7 @@ export class LeaseManager {
     return {
       renewAfterFraction: this.#shortensLeases ? SHORT_LEASE_RENEW_FRACTION : 1 / 2,
       marginMs: Math.min(MARGIN_MAX_MS, Math.max(MARGIN_MIN_MS, leaseMs / 10)),
-      ended: (message) => this.#onLeaseEnded(message, "the lease has expired"),
+      ended: (message) => this.#onLeaseEnded(message, "the lease has ended"),
       extended: (message) => {
         const { batch, deadlineMs } = message;
         if (batch !== undefined && batch.renewing > 0) this.#racedRenewal.add(message);
@@ -228,7 +228,7 @@ export class LeaseManager {
         message.deadlineMs = Math.min(latestMs, renewedMs);
         this.#renewalThread?.renewed(message);
       } else if (outcome.outcome === "error") hasFailed = true;
-      else this.#onLeaseEnded(message, `the lease has expired: the receipt is ${outcome.outcome}`);
+      else this.#onLeaseEnded(message, `the lease has ended: the receipt is ${outcome.outcome}`);
       batch.renewing -= 1;
       if (batch.renewing > 0 || batch.count === 0) return;
       const nowMs = this.#timers.nowMs();

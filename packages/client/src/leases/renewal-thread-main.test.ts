@@ -6,7 +6,7 @@ import ts from "typescript";
 import { expect, test } from "vitest";
 
 test("the generated thread source equals renewal-thread-main.ts without its types", () => {
-  const source = readFileSync(new URL("lease-thread-worker.ts", import.meta.url), "utf8");
+  const source = readFileSync(new URL("renewal-thread-main.ts", import.meta.url), "utf8");
   const { outputText } = ts.transpileModule(source, {
     compilerOptions: {
       target: ts.ScriptTarget.ES2022,
@@ -14,9 +14,9 @@ test("the generated thread source equals renewal-thread-main.ts without its type
       removeComments: true,
     },
   });
-  const file = new URL("gen/lease-thread.ts", import.meta.url);
+  const file = new URL("../gen/lease-thread.ts", import.meta.url);
   const lines = [
-    "/** Made of lease-thread-worker.ts by `REWRITE=1 npx vitest run packages/client/src/leases/renewal-thread-main.test.ts`. */",
+    "/** Generated from leases/renewal-thread-main.ts by running its test with `REWRITE=1`. Do not edit. */",
     `export const LEASE_THREAD: string = ${JSON.stringify(outputText)};`,
     "",
   ];

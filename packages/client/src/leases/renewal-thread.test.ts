@@ -22,7 +22,13 @@ function trackLease(thread: RenewalThread, nowMs: number): Leased {
     handlerIndex: 0,
     settled: false,
   };
-  const policy = { used: 1 / 2, marginMs: 0, ended: () => {}, extended: () => {}, done: () => {} };
+  const policy = {
+    renewAfterFraction: 1 / 2,
+    marginMs: 0,
+    ended: () => {},
+    extended: () => {},
+    done: () => {},
+  };
   const batch = new LeaseBatch([lease], 30_000, policy);
   thread.track(batch, [lease], { leaseMs: 30_000, blockedMaxMs: 60_000 });
   return lease;

@@ -211,7 +211,7 @@ export class RenewalThread {
       batch.threadCount = batch.count;
       return {
         batch: batch.threadBatchId,
-        places: batch.held().map(({ batchIndex }) => batchIndex),
+        indexes: batch.held().map(({ batchIndex }) => batchIndex),
       };
     });
     this.#post({ renewed: this.#renewed, remaining, ended: this.#ended });

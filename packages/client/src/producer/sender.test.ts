@@ -339,7 +339,11 @@ test("on a FIFO queue, sendBatch stores nothing after a chunk that failed", asyn
   let sends = 0;
   rules.verdict = ({ method }) =>
     method === "send" && ++sends === 2 ? new KQueueyError("INTERNAL", "a fault") : "answer";
-  const messages = Array.from({ length: 9 }, (_, i) => ({ body: `${i}`, groupId: "a" }));
+  const messages = Array.from({ length: 9 }, (_, i) => ({
+    body: `${i}`,
+    groupId: "a",
+    key: `${i}`,
+  }));
   const failed = client.queue("q.fifo").sendBatch(messages);
   const error = failed.catch((thrown: unknown) => thrown);
   await cluster.advance(1_000);

@@ -142,7 +142,7 @@ export class Sender {
     const deps = {
       read,
       send: sendNext,
-      ...(options.failures === "return" ? { refuse: onInvalid } : {}),
+      ...(options.failures === "return" ? { onInvalid } : {}),
     };
     const chunks = new ChunkedSender(this.#rpc.timers, this.#config, deps);
     let count: number;

@@ -138,9 +138,9 @@ describe("leader routing", () => {
     const impatient = codeOf(queue.send("hurried", { timeoutMs: 2_000 }));
     await cluster.advance(2_000);
     expect(await impatient).toBe("DEADLINE_EXCEEDED");
-    const tries = requests.length;
-    expect(tries).toBeGreaterThan(2);
-    expect(tries).toBeLessThan(40);
+    const attempts = requests.length;
+    expect(attempts).toBeGreaterThan(2);
+    expect(attempts).toBeLessThan(40);
     cluster.elect(2);
     await cluster.advance(4_000);
     expect((await sent).sequence).toBeGreaterThan(0);
@@ -257,7 +257,7 @@ describe("connections", () => {
     const client = createClient({ endpoints, transport, clusterId: "another" });
     const outcome = client.clusterStatus({ timeoutMs: 1_000 }).catch((error: unknown) => error);
     await cluster.advance(1_000);
-    expect(await outcome).toMatchObject({ message: expect.stringContaining("not another") });
+    expect(await outcome).toMatchObject({ message: expect.stringContaining("not to another") });
   });
 
   test("close() during the first connection attempt leaves no connection open", async () => {

@@ -88,12 +88,12 @@ test("stop() finishes even if a handler never returns", async () => {
   const client = kq.client();
   await client.createQueue("q");
   await client.queue("q").send("x");
-  let hasBegun = false;
+  let hasStarted = false;
   client.queue("q").work(() => {
-    hasBegun = true;
+    hasStarted = true;
     return new Promise(() => undefined);
   });
-  await kq.until(() => hasBegun);
+  await kq.until(() => hasStarted);
   await kq.stop();
   await expect(client.listQueues()).rejects.toMatchObject({ code: "CANCELLED" });
 });
@@ -189,7 +189,7 @@ async function workUnderFaults(seed: number): Promise<readonly string[]> {
 
 test("no message is lost under faults, and the same seed reproduces the same faults", async () => {
   const first = await workUnderFaults(1);
-  for (const what of ["an answer is lost", "ms late", "leads and dies", "starts again"]) {
+  for (const what of ["response is lost", "frame is delayed", "(the leader) crashes", "restarts"]) {
     expect(first.filter((line) => line.includes(what)).length, what).toBeGreaterThan(0);
   }
   expect(await workUnderFaults(1)).toEqual(first);

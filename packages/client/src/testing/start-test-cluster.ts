@@ -10,8 +10,8 @@ import { createClient } from "../client.ts";
 import { streamUrl } from "../rpc/endpoint.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { type Duration, durationMs } from "./duration.ts";
+import { deterministicRandom, failedSocket, warnOfServerFault } from "./memory-transport.ts";
 import { type SqsClientConfig, sqsConfig } from "./sqs-config.ts";
-import { refuse } from "./test-node.ts";
 
 /** Options of {@link startTestCluster}. */
 export interface StartTestClusterOptions {
@@ -28,6 +28,8 @@ export interface TestFaults {
   /** A non-negative integer. The same seed and the same test produce the same faults. */
   readonly seed: number;
   /** One in this many responses is lost together with its connection. Default: 20. The value 0 disables the fault. */
+  readonly lostResponses?: number;
+  /** @deprecated Use {@link TestFaults.lostResponses}, which takes precedence if both are set. */
   readonly lostAnswers?: number;
   /**
    * One in this many requests and responses is delayed by up to 500 ms. Default: 10. The value 0 disables the fault.
@@ -142,11 +144,11 @@ class RunningCluster implements LocalCluster {
       seed,
       onEvent: (what) => this.#record(what),
       onCall: () => this.#time.onActivity(),
-      onFault: (error) => process.emitWarning(`KQueuey's test cluster failed: ${String(error)}`),
+      onFault: warnOfServerFault,
     });
     this.transport = {
       timers: this.#time,
-      random: sequence(),
+      random: deterministicRandom(),
       connect: (url, events) => this.#connect(url, events),
       stuckCalls: (change) => {
         this.#stuck += change;
@@ -231,10 +233,10 @@ class RunningCluster implements LocalCluster {
 
   #connect(url: string, events: SocketEvents): StreamSocket {
     const node = this.endpoints.findIndex((endpoint) => streamUrl(endpoint) === url) + 1;
-    if (node === 0) return refuse(events, `${url} is not a node of the test cluster`);
+    if (node === 0) return failedSocket(events, `${url} is not a node of the test cluster`);
     const reason =
       this.#stopping === undefined ? "connection refused" : "the test cluster was stopped";
-    return this.#memoryEndpoints.connect(node, events) ?? refuse(events, reason);
+    return this.#memoryEndpoints.connect(node, events) ?? failedSocket(events, reason);
   }
 }
 
@@ -249,7 +251,7 @@ function checkFaults(faults: TestFaults): typeof NO_FAULTS {
     const text = `faults.${name} is ${String(value)}; it must be a non-negative integer`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
-  return rates;
+  return { ...rates, lostAnswers: faults.lostResponses ?? rates.lostAnswers };
 }
 
 function clientUrl(node: number): string {
@@ -262,13 +264,4 @@ function checkNow(now: unknown): number {
   if (ms >= DAY_MS) return ms;
   const text = `now is ${String(now)}; it must be a Date no earlier than 1970-01-02`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
-}
-
-/** Returns a deterministic generator of numbers in [0, 1). */
-function sequence(): () => number {
-  let state = 0x9e37_79b9;
-  return () => {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
-    return state / 0x1_0000_0000;
-  };
 }

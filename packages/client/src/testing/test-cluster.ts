@@ -1,40 +1,51 @@
-/** A cluster in this process, for tests: no sockets, no disk, and time that the test may move. */
-import { KQueueyError } from "@kqueuey/contract";
-import type { ClusterStatus } from "../api/client-types.ts";
-import type { Timers, Transport } from "../api/transport.ts";
+/**
+ * `createTestCluster`: an in-process cluster whose nodes, leader and individual requests are scripted by the test.
+ *
+ * The queues are those of the production engine. The nodes are proxies in front of that one engine, so a test can
+ * create any state of the cluster instantly, without waiting for an election.
+ */
+import { create } from "@bufbuild/protobuf";
+import { KQueueyError, type StatusResponse, StatusResponseSchema } from "@kqueuey/contract";
+import type { Transport } from "../api/transport.ts";
 import { streamUrl } from "../rpc/endpoint.ts";
 import { webSocketTransport } from "../rpc/websocket-transport.ts";
 import { ManualTime } from "./manual-time.ts";
-import { TestBroker } from "./test-broker.ts";
-import { refuse, TestNode, type TestRequest, type Verdict } from "./test-node.ts";
+import { deterministicRandom, failedSocket } from "./memory-transport.ts";
+import type { TestRequest, Verdict } from "./proxy-connection.ts";
+import { SharedEngine } from "./shared-engine.ts";
+import { TestNode } from "./test-node.ts";
 
+/** Options of {@link createTestCluster}. */
 export interface TestClusterOptions {
-  /** 1 to 9; 1 by default. */
+  /** The number of nodes, from 1 to 9. Default: 1. */
   readonly nodes?: number;
-  /** `real` (default): the host's clock. `manual`: stands still until `advance`. */
+  /** `"real"` (the default) uses the host's clock. `"manual"` uses a virtual clock that only the test advances. */
   readonly time?: "real" | "manual";
-  /** Decides what happens to each request; everything is answered by default. */
+  /** Decides what happens to each request. By default every request is executed normally. */
   readonly intercept?: (request: TestRequest) => Verdict;
 }
 
-/** An in-process cluster that clients connect to by `transport`. */
+/** An in-process cluster with scripted nodes, from {@link createTestCluster}. */
 export interface TestCluster {
+  /** The endpoints to pass to `createClient({ endpoints, transport })`. */
   readonly endpoints: readonly string[];
-  /** For `createClient({ endpoints, transport })`. */
+  /** The transport to pass to `createClient({ endpoints, transport })`. */
   readonly transport: Transport;
+  /** The nodes in the order of their ids. */
   readonly nodes: readonly TestNode[];
-  /** Makes a node the leader, or lets the cluster be without one. */
+  /** Makes a node the leader immediately. With `undefined` there is no leader, and calls fail with `UNAVAILABLE`. */
   elect(nodeId: number | undefined): void;
-  /** With manual time: moves it on by `ms`. */
+  /** Advances the clock by `ms` and runs everything that becomes due. Requires manual time. */
   advance(ms: number): Promise<void>;
-  /** With manual time: lets everything run that needs no time. */
+  /** Runs all work that does not require time to pass. Requires manual time. */
   settle(): Promise<void>;
-  /** With manual time: this process stands still for `ms`; its timers run late. */
+  /** Advances the clock by `ms` without firing timers, as if this process had stalled. Requires manual time. */
   jump(ms: number): void;
 }
 
 /**
- * A cluster in this process, with queues, leases and deadlines like a real one. Node 1 leads.
+ * Creates an in-process cluster in which the test decides which node leads, which nodes are down, and what happens to
+ * each request. Queues behave as in production, because they run on the real engine. Node 1 leads initially.
  *
  * ```ts
  * import { createClient } from "@kqueuey/client";
@@ -48,17 +59,18 @@ export interface TestCluster {
  * ```
  */
 export function createTestCluster(options: TestClusterOptions = {}): TestCluster {
-  return new InProcessCluster(options);
+  return new ScriptedCluster(options);
 }
 
 const CLUSTER_ID = "test-cluster";
 const NODES_MAX = 9;
 
-class InProcessCluster implements TestCluster {
+class ScriptedCluster implements TestCluster {
   readonly endpoints: readonly string[];
   readonly transport: Transport;
   readonly nodes: readonly TestNode[];
   readonly #time: ManualTime | undefined;
+  readonly #engine: SharedEngine;
   #leader: number | undefined = 1;
   #term = 1;
 
@@ -68,29 +80,29 @@ class InProcessCluster implements TestCluster {
       throw new KQueueyError("INVALID_ARGUMENT", `nodes is ${nodes}; it must be 1 to ${NODES_MAX}`);
     }
     this.#time = time === "manual" ? new ManualTime() : undefined;
-    const timers: Timers = this.#time ?? webSocketTransport.timers;
-    const broker = new TestBroker(timers);
+    const timers = this.#time ?? webSocketTransport.timers;
+    this.#engine = new SharedEngine(timers);
     this.endpoints = Array.from({ length: nodes }, (_, i) => `http://node-${i + 1}.test:9324`);
     this.nodes = this.endpoints.map(
       (url, i) =>
         new TestNode({
-          broker,
+          engine: this.#engine,
           timers,
+          isRealTime: this.#time === undefined,
           clusterId: CLUSTER_ID,
           nodeId: i + 1,
           url,
-          leaderUrl: () => this.#leaderUrl(),
-          judge: intercept,
-          status: () => this.#status(),
+          leaderUrl: () => this.nodes.find((node) => node.id === this.#leader)?.url,
+          intercept,
+          rewriteStatus: (status) => this.#rewriteStatus(status),
         }),
     );
     this.transport = {
       timers,
-      // The same on every run: jitter has no meaning in a test.
-      random: sequence(),
+      random: deterministicRandom(),
       connect: (url, events) => {
         const node = this.nodes.find((other) => streamUrl(other.url) === url);
-        return node === undefined ? refuse(events, "no such host") : node.connect(events);
+        return node === undefined ? failedSocket(events, "no such host") : node.connect(events);
       },
     };
   }
@@ -101,50 +113,48 @@ class InProcessCluster implements TestCluster {
   }
 
   advance(ms: number): Promise<void> {
-    return this.#manual().advance(ms);
+    return this.#advanceInSteps(this.#manualTime(), ms);
   }
 
   settle(): Promise<void> {
-    return this.#manual().settle();
+    return this.#manualTime().settle();
   }
 
   jump(ms: number): void {
-    this.#manual().jump(ms);
+    this.#manualTime().jump(ms);
   }
 
-  #manual(): ManualTime {
+  /** Advances the clients' clock in steps, and lets the engine catch up after each. */
+  async #advanceInSteps(time: ManualTime, ms: number): Promise<void> {
+    const untilMs = time.nowMs() + ms;
+    const stepMs = this.#engine.stepFor(ms);
+    do {
+      await time.advance(Math.min(stepMs, untilMs - time.nowMs()));
+      this.#engine.catchUp();
+    } while (time.nowMs() < untilMs);
+    await time.advance(0);
+  }
+
+  #manualTime(): ManualTime {
     if (this.#time !== undefined) return this.#time;
-    throw new KQueueyError("INVALID_ARGUMENT", 'time moves by itself; ask for time: "manual"');
+    const text = 'this cluster uses the real clock; create it with time: "manual" to control time';
+    throw new KQueueyError("INVALID_ARGUMENT", text);
   }
 
-  #leaderUrl(): string | undefined {
-    return this.nodes.find((node) => node.id === this.#leader)?.url;
-  }
-
-  #status(): ClusterStatus {
-    return {
+  #rewriteStatus({ pausedQueues, nodes: [engineNode] }: StatusResponse): StatusResponse {
+    return create(StatusResponseSchema, {
       clusterId: CLUSTER_ID,
-      leader: this.#leader,
-      term: this.#term,
-      pausedQueues: [],
+      ...(this.#leader === undefined ? {} : { leader: this.#leader }),
+      term: BigInt(this.#term),
+      pausedQueues,
       nodes: this.nodes.map((node) => ({
         id: node.id,
         role: node.id === this.#leader ? "leader" : "follower",
         clientUrl: node.url,
         peerAddress: `node-${node.id}.test:9325`,
-        appliedIndex: 0,
+        appliedIndex: engineNode?.appliedIndex ?? 0n,
         healthy: node.healthy,
-        conditions: [],
       })),
-    };
+    });
   }
-}
-
-/** Numbers in [0, 1) that look random and are the same for every cluster. */
-function sequence(): () => number {
-  let state = 0x9e37_79b9;
-  return () => {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
-    return state / 0x1_0000_0000;
-  };
 }

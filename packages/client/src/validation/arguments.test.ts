@@ -28,7 +28,7 @@ beforeAll(async () => {
 // biome-ignore lint/suspicious/noExplicitAny: this imitates untyped JavaScript callers.
 const js = (value: unknown): any => value;
 
-const CASES: readonly (readonly [call: string, make: () => unknown, says: string])[] = [
+const CASES: readonly (readonly [call: string, make: () => unknown, expected: string])[] = [
   ["createClient({})", () => createClient(js({})), "endpoints must be an array of addresses"],
   ["createClient()", () => createClient(js(undefined)), "endpoints must be an array of addresses"],
   [
@@ -149,8 +149,8 @@ const CASES: readonly (readonly [call: string, make: () => unknown, says: string
   ["listQueues", () => client.listQueues(js({ prefix: 5 })), "prefix is 5; it must be a string"],
   ["cancelMoveTask", () => client.cancelMoveTask("q", js(undefined)), "taskId is undefined"],
   [
-    "listQueueFigures",
-    () => client.listQueueFigures(js({ queues: "q" })),
+    "listQueueStats",
+    () => client.listQueueStats(js({ queues: "q" })),
     'queues is "q"; it must be an array of queue names, such as ["orders"]',
   ],
   ["clusterStatus", () => client.clusterStatus({ timeoutMs: 0 }), "timeoutMs is 0; it must be a"],
@@ -159,7 +159,7 @@ const CASES: readonly (readonly [call: string, make: () => unknown, says: string
 test("valid options cause no warning", async () => {
   const emitted = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   const all = { search: "", queues: ["q"], sort: "name", descending: true, offset: 0, limit: 1 };
-  await client.listQueueFigures(js(all));
+  await client.listQueueStats(js(all));
   const warnings = emitted.mock.calls;
   emitted.mockRestore();
   expect(warnings).toEqual([]);

@@ -124,13 +124,16 @@ export class Poller {
     const { concurrency, prefetch } = this.#settings;
     const worker = this.#worker;
     const heads = worker.running() + worker.waiting();
-    const polls = { polls: this.#polls, asked: this.#requested };
-    const ahead = { ahead: worker.prefetchTuner.count, isTold: prefetch !== undefined };
+    const polls = { polls: this.#polls, requested: this.#requested };
+    const limits = {
+      prefetch: worker.prefetchTuner.count,
+      isPrefetchFixed: prefetch !== undefined,
+    };
     const wanted = worker.groupPrefetch.nextPollSize({
       concurrency,
       heads,
       blocked,
-      ...ahead,
+      ...limits,
       ...polls,
     });
     if (wanted === 0 || !worker.hasLastAttempt()) return wanted;

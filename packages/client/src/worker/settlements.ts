@@ -81,7 +81,7 @@ export class Settlements {
     this.#deps.receipts.flush();
   }
 
-  /** Deletes a message. `expectsLease` is true unless the handler was already told that its lease was lost. */
+  /** Deletes a message. `expectsLease` is true unless the handler had already been aborted. */
   tombstone(message: DeliveredMessage, expectsLease: boolean): void {
     this.#begin(
       new Settlement(this, "tombstone", message, expectsLease ? EXPECTS_LEASE : NO_DETAILS),

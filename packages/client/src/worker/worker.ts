@@ -45,7 +45,7 @@ const INTERRUPTED = "the worker stopped while processing this message";
 /** The collaborators of a worker. */
 export interface WorkerDeps extends LeaseManagerDeps {
   readonly receipts: Receipts;
-  readonly receiver: Pick<Receiver, "receive" | "quiet">;
+  readonly receiver: Pick<Receiver, "receive" | "drained">;
   readonly deadLetters: DeadLetters;
   /** On a FIFO queue, one response may have several messages of a group, which must run in sequence. */
   readonly isFifo: boolean;
@@ -99,7 +99,7 @@ export class QueueWorker implements Worker {
     const { prefetch, concurrency } = this.#settings;
     this.#prefetchTuner = new PrefetchTuner(prefetch, concurrency, deps.timers.nowMs());
     const { blockedMaxMs, visibilityTimeoutMs } = this.#settings;
-    const leaseOptions = { blockedMaxMs, cuts: visibilityTimeoutMs === undefined };
+    const leaseOptions = { blockedMaxMs, shortensLeases: visibilityTimeoutMs === undefined };
     this.#leases = new LeaseManager(
       deps,
       (message, error) => this.#onLeaseLost(message, error),
