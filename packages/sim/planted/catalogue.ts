@@ -12,6 +12,7 @@ import { REPLICA_BUGS } from "./catalogue/replica.ts";
 import { STORAGE_BUGS } from "./catalogue/storage.ts";
 import { TIME_BUGS } from "./catalogue/time.ts";
 
+/** All planted bugs. */
 export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...CONSENSUS_BUGS,
   ...REPLICA_BUGS,

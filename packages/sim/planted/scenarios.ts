@@ -25,6 +25,7 @@ import { sameId } from "./scenarios/same-id.ts";
 import { twoCandidates } from "./scenarios/two-candidates.ts";
 import { unevenDisks } from "./scenarios/uneven-disks.ts";
 
+/** All scenarios by name. */
 export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   "two-candidates": twoCandidates,
   "figure-8": figure8,

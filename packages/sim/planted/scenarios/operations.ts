@@ -6,6 +6,7 @@ import type { Violation } from "../../src/checkers/checker.ts";
 import { GROUP, type SimCluster } from "../../src/cluster/cluster.ts";
 import { crc32, digest16 } from "../../src/digests.ts";
 
+/** The result of a scenario that observed no violation. */
 export const NO_VIOLATIONS: readonly never[] = [];
 
 /** Builds the result of a scenario that observed a violation that no checker can see. */

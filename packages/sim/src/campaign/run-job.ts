@@ -3,6 +3,7 @@ import type { Violation } from "../checkers/checker.ts";
 import { execute, type RunResult } from "../run.ts";
 import { failedOutcome, type Job, type Outcome } from "./job.ts";
 
+/** Runs a job on the current thread. An exception counts as a violation, because it would stop a real process. */
 export function runJob(job: Job): Outcome {
   const began = performance.now();
   try {

@@ -19,6 +19,7 @@ export type GrantSpec = Partial<GrantedMessage> & {
   readonly token: number;
 };
 
+/** Builds a history of calls to one queue. */
 export class HistoryBuilder {
   readonly history: History = new History();
   readonly #queue: string;

@@ -46,6 +46,7 @@ import { requestKeyOf } from "../../src/workload/request-ids.ts";
 
 const GROUP = groupId(0);
 
+/** Returns the bytes that `write` produces. */
 export function encode(write: (writer: ByteWriter) => void): Uint8Array {
   const writer = new ByteWriter();
   write(writer);
@@ -74,6 +75,7 @@ export function creation(
   ];
 }
 
+/** Builds a send of one message to queue 1. */
 export function send(
   body: string,
   options: { delayMs?: number; request?: number } = {},
@@ -120,6 +122,7 @@ function keyOf(name: string): Uint8Array {
   return digest16(encodeUtf8(name));
 }
 
+/** Builds a receive, by default of up to ten messages from queue 1. */
 export function receive(
   options: {
     queue?: number;
@@ -141,6 +144,7 @@ export function receive(
   return encode((to) => encodeReceive(to, command));
 }
 
+/** Builds a tombstone for the message of queue 1 with sequence number `at`. */
 export function tombstone(at: number, token: number, request?: number): Uint8Array {
   const id = request === undefined ? NO_REQUEST_ID : requestId(request).id;
   const leases = [{ sequence: sequence(at), token: fencingToken(token) }];
@@ -166,6 +170,7 @@ export function startMove(
   return encode((writer) => encodeStartMove(writer, { ...fields, taskId, destination, perSecond }));
 }
 
+/** Builds a log entry of commands with cluster time `atMs`. */
 export function entryAt(
   index: number,
   atMs: number,

@@ -26,6 +26,7 @@ const BODY_BYTES = 300;
 /** The virtual time after which a call is considered to have failed. */
 const TIMEOUT_MS = 60_000;
 
+/** Starts a cluster with two queues and provides synchronous calls and targeted corruption. */
 export class CorruptibleCluster {
   readonly cluster: SimCluster;
 

@@ -34,6 +34,7 @@ export function keyOf(name: string): RequestId {
   return { kind: "hash", hash: asKeyHash(digest16(new TextEncoder().encode(name))) };
 }
 
+/** Starts a cluster, by default of three nodes, and waits for its leader. */
 export class ScriptedCluster {
   readonly cluster: SimCluster;
 

@@ -8,6 +8,7 @@ import { Workload } from "../../src/workload/workload.ts";
 
 const BODY_BYTES = 200;
 
+/** Sends to a queue of its own and counts the acknowledgements. */
 export class SendCounter {
   /** The number of acknowledged sends. */
   acknowledged = 0;

@@ -38,11 +38,13 @@ import { digest16 } from "../../src/digests.ts";
 import { type CrashKind, SimulatedDisk } from "../../src/disk/disk.ts";
 import { World } from "../../src/world.ts";
 
+/** The store's only Raft group. */
 export const GROUP: GroupId = groupId(0);
 const CLUSTER = new Uint8Array(16).fill(7);
 /** The virtual time after which a wait fails. */
 const TIMEOUT_MS = 60_000;
 
+/** The size limits and the environment of the store under test. */
 export interface HarnessOptions {
   readonly segmentBytes?: number;
   readonly bodySegmentBytes?: number;
@@ -82,6 +84,7 @@ export function runRandomly(harness: StoreHarness, steps: number): void {
   harness.checkBodies();
 }
 
+/** Drives one node's store and keeps the model of its log. */
 export class StoreHarness {
   readonly world = new World();
   readonly disk: SimulatedDisk;

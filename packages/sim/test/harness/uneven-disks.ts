@@ -11,6 +11,7 @@ const SENDS = 400;
 /** The virtual time within which a node must recover. */
 const TIMEOUT_MS = 60_000;
 
+/** Starts the cluster and fills its queue with a backlog. */
 export class UnevenDisks {
   readonly fixture: CorruptibleCluster;
   /** The number of messages sent so far. */

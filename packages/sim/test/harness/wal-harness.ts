@@ -82,6 +82,7 @@ export interface WalRunOptions {
 const GROUPS = [groupId(0), groupId(1), groupId(7)];
 const SEGMENT_BYTES = 64 * 1024;
 
+/** Drives a WAL with three Raft groups and keeps the model of their logs. */
 export class WalHarness {
   readonly world: World = new World();
   readonly random: Prng;
