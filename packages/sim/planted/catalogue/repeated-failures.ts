@@ -2,9 +2,10 @@
 import type { PlantedBug } from "../bug.ts";
 import { faultFree } from "../tuning.ts";
 
+/** The planted bugs that need a crash loop. */
 export const REPEATED_FAILURE_BUGS: readonly PlantedBug[] = [
   {
-    name: "the-number-of-starts-runs-out",
+    name: "boot-counter-overflow",
     promise: "no node exits with a fatal error",
     patches: [
       {

@@ -60,14 +60,17 @@ function registersOf(history: History): Map<string, Register> {
     // Creating a queue takes several steps, and any of them may be the one that takes effect.
     const write = { begin: invoked.atMs, end, certain, again: operation.kind === "create" };
     for (const [attribute, value] of numbersOf(operation.attributes)) {
-      noteWrite(of(operation.queue, attribute), value, write);
+      recordWrite(of(operation.queue, attribute), value, write);
     }
   }
   for (const { invoked, completed } of calls) {
     const { operation } = invoked;
     if (operation.kind !== "describe" || completed?.response.kind !== "described") continue;
     for (const [attribute, value] of numbersOf(completed.response.attributes)) {
-      noteRead(of(operation.queue, attribute), value, { begin: invoked.atMs, end: completed.atMs });
+      recordRead(of(operation.queue, attribute), value, {
+        begin: invoked.atMs,
+        end: completed.atMs,
+      });
     }
   }
   return registers;
@@ -77,7 +80,7 @@ function numbersOf(values: AttributeValues): [string, number][] {
   return Object.entries(values);
 }
 
-function noteWrite(
+function recordWrite(
   register: Register,
   value: number,
   write: { begin: number; end: number; certain: boolean; again: boolean },
@@ -99,7 +102,7 @@ function noteWrite(
   });
 }
 
-function noteRead(register: Register, value: number, read: { begin: number; end: number }): void {
+function recordRead(register: Register, value: number, read: { begin: number; end: number }): void {
   const zone = register.zones.get(value);
   if (zone === undefined) {
     // If the history never writes the attribute, its value cannot be checked.

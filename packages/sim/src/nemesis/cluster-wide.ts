@@ -10,7 +10,7 @@ const NEVER: Chance = { of: 0, outOf: 1 };
 const ALWAYS: Chance = { of: 1, outOf: 1 };
 const UNLIMITED = Number.MAX_SAFE_INTEGER;
 /** The maximum spread between the nodes' restarts after an outage, in ms. */
-const APART_MS = 400;
+const RESTART_SPREAD_MS = 400;
 
 /** Cuts the power of all nodes for the duration of the fault. */
 export function outage(context: NemesisContext, fault: Outage): boolean {
@@ -24,7 +24,7 @@ export function outage(context: NemesisContext, fault: Outage): boolean {
     context.log(undefined, "power restored");
     cluster.ids.forEach((id, ordinal) => {
       const rank = (ordinal * 3 + fault.atMs) % cluster.ids.length;
-      context.later((rank * (fault.atMs % APART_MS)) / cluster.ids.length, () => {
+      context.later((rank * (fault.atMs % RESTART_SPREAD_MS)) / cluster.ids.length, () => {
         // A node that has another fault is restarted when that fault heals.
         if (!context.budget.isFailed(id)) context.restart(id);
       });

@@ -11,7 +11,7 @@ import type { Fault } from "./fault.ts";
 const EFFECTS_MAX = [12, 40, 120, 300];
 const CRASHES_MAX = 4;
 /** For how long after a disk fault the resulting restarts may be crashed, in ms. */
-const AFTERMATH_MS = 1_500;
+const RESTART_WINDOW_MS = 1_500;
 const OUTAGES_MS = [300, 3_000, 20_000, 90_000];
 
 /** The faults after which a node restarts on an altered disk, or has to recover from its disk. */
@@ -85,7 +85,7 @@ function drawStartupCrashes(random: Prng, { atMs, ...fault }: Fault): Fault {
     atMs,
     effects,
     power: random.chance(2, 3),
-    durationMs: downMs + AFTERMATH_MS,
+    durationMs: downMs + RESTART_WINDOW_MS,
   };
 }
 

@@ -104,7 +104,7 @@ export class Operator {
     const attempts = [missing, one === undefined ? [] : [one]];
     for (const change of attempts) {
       if (change.length === 0 || (change === attempts[1] && missing.length === 1)) continue;
-      if (!this.#mayGain(raft.status().membership, change)) continue;
+      if (!this.#keepsQuorum(raft.status().membership, change)) continue;
       const result = raft.changeMembership(change);
       if (!result.ok) continue;
       this.#context.log(undefined, `${describe(change)}: started`);
@@ -116,7 +116,7 @@ export class Operator {
    * Whether the change keeps a quorum: making a stopped node a voter can leave the running nodes in a minority. A
    * promoted node votes immediately, and an added node only after it has caught up.
    */
-  #mayGain({ members }: Membership, change: readonly MemberChange[]): boolean {
+  #keepsQuorum({ members }: Membership, change: readonly MemberChange[]): boolean {
     const voters = members.filter((each) => each.role === "voter").map((each) => each.id);
     const joining = members.filter((each) => each.role === "joining").map((each) => each.id);
     const promoted = change.filter((step) => step.kind === "promote").map((step) => step.id);

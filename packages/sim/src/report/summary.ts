@@ -32,7 +32,7 @@ export function summariseTrace(trace: readonly string[], linesMax: number): stri
     if (at === undefined || node === undefined || text === undefined) continue;
     const isViolation = text.startsWith(VIOLATION_PREFIX);
     if (!isViolation && NOISE.some((each) => each.test(text))) continue;
-    add(events, { atMs: Number(at), nodes: [node], what: isViolation ? text : inWords(text) });
+    add(events, { atMs: Number(at), nodes: [node], what: isViolation ? text : rephrase(text) });
     if (isViolation) break;
   }
   const left = events.slice(-linesMax).map(render);
@@ -56,7 +56,7 @@ function add(events: SummaryEvent[], event: SummaryEvent): void {
 }
 
 /** Rewrites role changes and log events in a more readable form. */
-function inWords(text: string): string {
+function rephrase(text: string): string {
   const [, role, term, leader] = /^(\S+) of term (\d+), leader (\d+)$/.exec(text) ?? [];
   if (role === "leader") return `leads term ${term}`;
   if (role === "candidate") return `campaigns in term ${term}`;

@@ -96,7 +96,7 @@ describe("WalHarness", () => {
 
 describe("corruption of confirmed WAL data", () => {
   test("a flipped bit anywhere in the WAL is either detected or harmless", () => {
-    let damaged = 0;
+    let detected = 0;
     for (const seed of seeds(60)) {
       const harness = settledLog(seed);
       const segments = harness.wal.segments();
@@ -109,13 +109,13 @@ describe("corruption of confirmed WAL data", () => {
       const opened = harness.open();
       const lacking = opened.kind === "open" ? [...opened.recovered.groups.values()] : [];
       if (opened.kind === "damaged" || lacking.some((group) => group.corruptEntries.length > 0)) {
-        damaged += 1;
+        detected += 1;
       } else {
         const groups = opened.kind === "open" ? opened.recovered.groups : new Map();
         expect(harness.check(groups), `seed ${seed}, ${segment.id} at ${position}`).toBeUndefined();
       }
     }
-    expect(damaged).toBeGreaterThan(20);
+    expect(detected).toBeGreaterThan(20);
   });
 
   test("a flipped bit in an entry's data is always detected and affects only that entry", () => {
