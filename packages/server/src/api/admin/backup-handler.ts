@@ -113,7 +113,7 @@ async function writeBackup(
   if (replica === undefined) throw new Error("this node is starting");
   const createdAtMs = nodeClock.nowMs();
   let snapshotTime = 0;
-  const snapshot = await inTurn<SnapshotSender>(engine, (done) => {
+  const snapshot = await runInEngine<SnapshotSender>(engine, (done) => {
     const { appliedIndex, now } = replica.machine;
     snapshotTime = now;
     replica.snapshot(done, logIndex(Math.max(from, appliedIndex)));
@@ -122,7 +122,7 @@ async function writeBackup(
     ? keysKnownAt(replica.machine.archivedGenerations(), snapshotTime)
     : undefined;
   const read = (number: number): Promise<Uint8Array> =>
-    inTurn<Uint8Array>(engine, (done) => snapshot.readChunk(number, done));
+    runInEngine<Uint8Array>(engine, (done) => snapshot.readChunk(number, done));
   const keepAlive = setInterval(() => void read(0).catch(() => undefined), KEEP_ALIVE_INTERVAL_MS);
   try {
     const head = encodeBackupHead(snapshot.manifest, createdAtMs);
@@ -131,16 +131,16 @@ async function writeBackup(
     const type = "application/octet-stream";
     response.writeHead(200, { "content-type": type, "content-length": length });
     await write(response, head);
-    const limiter = new RateLimiter();
+    const pacer = new DownloadPacer();
     for (let number = 0; number < snapshot.chunkCount; number++) {
       const chunk = await read(number);
       await write(response, encodeChunkLength(chunk.length));
       await write(response, chunk);
-      await limiter.after(chunk.length);
+      await pacer.after(chunk.length);
     }
     for (const frame of keys ? encodeKeys(keys) : []) {
       await write(response, frame);
-      await limiter.after(frame.length);
+      await pacer.after(frame.length);
     }
     response.end();
   } finally {
@@ -173,7 +173,7 @@ async function waitUntilApplied(
 }
 
 /** Limits the download to `BYTES_PER_SECOND`. */
-class RateLimiter {
+class DownloadPacer {
   #aheadMs = 0;
   #atMs = nodeClock.monotonicMs();
 
@@ -188,7 +188,7 @@ class RateLimiter {
 }
 
 /** Runs `request` inside an engine iteration, the only place where replicas and their snapshots may be called. */
-function inTurn<T>(engine: NodeEngine, request: (done: StoreDone<T>) => void): Promise<T> {
+function runInEngine<T>(engine: NodeEngine, request: (done: StoreDone<T>) => void): Promise<T> {
   return new Promise((resolve, reject) => {
     const done = (result: StoreResult<T>): void => {
       if (result.ok) resolve(result.value);
