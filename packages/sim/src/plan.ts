@@ -79,6 +79,7 @@ export function planOf(seed: number, size: PlanSize): Plan {
     disk: drawDisk(random),
     sizes: withoutCache(seed, drawSizes(random), size.only),
     workload: withOptionalWorkloads(seed, standard, size.only),
+    // The stream's name seeds the generator: renaming it would change the faults of every seed.
     faults: drawFaults(stream(seed, "strikes"), { nodes, faultyMs: size.faultyMs }),
     lastingMinority: drawMinority(random, nodes),
   };

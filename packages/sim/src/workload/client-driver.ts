@@ -33,7 +33,7 @@ export interface CallResult {
   readonly reply: EngineReply | undefined;
 }
 
-type Done = (told: CallResult) => void;
+type Done = (result: CallResult) => void;
 
 interface PendingCall {
   readonly spec: CallSpec;

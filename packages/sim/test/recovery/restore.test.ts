@@ -13,7 +13,7 @@ const TIMEOUT_MS = 60_000;
 
 interface Backup {
   readonly manifest: Uint8Array;
-  readonly pieces: readonly Uint8Array[];
+  readonly chunks: readonly Uint8Array[];
   /** In virtual time. */
   readonly madeAtMs: number;
 }
@@ -44,14 +44,14 @@ function backupOf(cluster: SimCluster, node: NodeId): Backup {
   );
   assert(made.ok, "creating the snapshot must succeed");
   const { manifest, chunkCount } = made.value;
-  const pieces = Array.from({ length: chunkCount }, (_, number) => {
+  const chunks = Array.from({ length: chunkCount }, (_, number) => {
     const read = runInEngine<StoreResult<Uint8Array>>(cluster, node, (done) =>
       made.value.readChunk(number, done),
     );
     assert(read.ok, "reading a chunk must succeed");
     return read.value.slice();
   });
-  return { manifest: manifest.slice(), pieces, madeAtMs: cluster.world.nowMs };
+  return { manifest: manifest.slice(), chunks, madeAtMs: cluster.world.nowMs };
 }
 
 /** Restores the backup on a stopped node. Returns "done" or the error message. */
@@ -73,8 +73,8 @@ function restore(cluster: SimCluster, nodeId: NodeId, backup: Backup): string {
       result = failure.message;
       return;
     }
-    let left = backup.pieces.length;
-    backup.pieces.forEach((bytes, number) => {
+    let left = backup.chunks.length;
+    backup.chunks.forEach((bytes, number) => {
       restoration.accept(number, bytes, (taken) => {
         assert(taken.ok && taken.value.accepted, "the chunk must be accepted");
         left -= 1;
