@@ -28,7 +28,7 @@ function restarting(plan: Plan): Plan {
 /** The planted bugs in fair queues. */
 export const FAIR_BUGS: readonly PlantedBug[] = [
   {
-    name: "noisy-groups-are-served-in-turn",
+    name: "noisy-groups-not-deprioritised",
     promise: "messages of quiet groups are delivered before those of noisy groups",
     patches: [
       {
@@ -43,7 +43,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     gate: true,
   },
   {
-    name: "what-a-receive-takes-makes-noise-at-once",
+    name: "noisy-groups-recomputed-during-a-receive",
     promise: "the noisy groups are determined when a receive begins",
     patches: [
       {
@@ -62,7 +62,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-queues-own-threshold-is-ignored",
+    name: "fairness-threshold-ignored",
     promise: "a queue's own threshold determines when a group is noisy",
     patches: [
       {
@@ -76,7 +76,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-group-with-just-the-share-is-noisy",
+    name: "fairness-share-off-by-one",
     promise: "a group is noisy only if it holds more than its share of the in-flight messages",
     patches: [
       {
@@ -91,7 +91,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     seedsMax: 10,
   },
   {
-    name: "a-lease-that-ends-by-itself-counts-on-for-its-group",
+    name: "expired-lease-still-counts-for-its-group",
     promise: "a group's in-flight count equals its leased messages",
     patches: [
       {
@@ -107,7 +107,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-restore-forgets-the-groups-of-what-is-leased",
+    name: "restore-drops-groups-of-leased-messages",
     promise: "all replicas agree on the noisy groups, including after restarts",
     patches: [
       {
@@ -127,7 +127,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     gate: true,
   },
   {
-    name: "a-restore-forgets-what-groups-have-in-flight",
+    name: "restore-drops-group-in-flight-counts",
     promise: "a restarted node recovers its previous state",
     patches: [
       {
@@ -176,7 +176,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     seedsMax: 15,
   },
   {
-    name: "a-move-task-leaves-the-groups-behind",
+    name: "move-task-drops-message-groups",
     promise: "a moved message keeps its message group",
     patches: [
       {

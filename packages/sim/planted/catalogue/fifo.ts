@@ -65,7 +65,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     gate: true,
   },
   {
-    name: "deliver-past-what-is-in-flight",
+    name: "deliver-past-an-in-flight-message",
     promise: "an in-flight message blocks the later messages of its group",
     patches: [
       {
@@ -101,7 +101,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-dead-letter-moves-before-its-turn",
+    name: "dead-letter-out-of-group-order",
     promise: "dead letters of a group arrive in order",
     patches: [
       {
@@ -116,7 +116,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-move-task-takes-what-is-behind-a-lease",
+    name: "move-task-overtakes-a-leased-message",
     promise: "a move task takes only the head message of a group",
     patches: [
       {
@@ -167,7 +167,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-repetition-makes-the-deduplication-window-longer",
+    name: "duplicate-extends-the-deduplication-window",
     promise: "a deduplication id is remembered for five minutes from its first send",
     patches: [
       {
@@ -187,7 +187,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-deduplication-id-counts-in-other-groups-too",
+    name: "deduplication-scope-ignored",
     promise: "a deduplication id applies only within its scope",
     patches: [
       {
@@ -203,7 +203,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "an-attempt-is-given-other-messages",
+    name: "retried-attempt-returns-other-messages",
     promise: "a receive retried with its attempt id returns the same messages",
     patches: [
       {
@@ -217,7 +217,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "an-attempt-is-forgotten-in-a-snapshot",
+    name: "lose-receive-attempts-in-a-snapshot",
     promise: "a receive retried with its attempt id returns the same messages, across restarts",
     patches: [
       {

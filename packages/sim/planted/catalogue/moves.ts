@@ -33,7 +33,7 @@ function idle(plan: Plan): Plan {
 /** The planted bugs in move tasks. */
 export const MOVE_BUGS: readonly PlantedBug[] = [
   {
-    name: "a-moved-message-stays-behind-too",
+    name: "move-duplicates-a-message",
     promise: "a moved message is in exactly one queue at any time",
     patches: [
       {
@@ -73,7 +73,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-move-task-is-forgotten-in-a-restore",
+    name: "restore-drops-a-running-move-task",
     promise: "a move task continues after a restart",
     patches: [
       {
@@ -87,7 +87,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     seedsMax: 10,
   },
   {
-    name: "a-move-task-begins-anew-in-a-restore",
+    name: "restore-resets-move-task-credit",
     promise: "a move task keeps its rate across restarts",
     patches: [
       {
@@ -101,7 +101,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     seedsMax: 10,
   },
   {
-    name: "a-move-task-takes-what-came-later",
+    name: "move-task-takes-later-messages",
     promise: "a move task moves only the messages that were present when it started",
     patches: [
       {
@@ -115,7 +115,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "nobody-lets-a-move-task-go-on",
+    name: "move-task-never-scheduled",
     promise: "a move task makes progress while there is a leader",
     patches: [
       {

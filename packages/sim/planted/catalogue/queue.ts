@@ -225,7 +225,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "purge-leaves-what-is-in-flight",
+    name: "purge-skips-queues-with-leases",
     promise: "a purged message is never delivered again",
     patches: [
       {
@@ -261,7 +261,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "an-extension-is-not-kept",
+    name: "lease-extension-ignored",
     promise: "a message has at most one active lease",
     patches: [
       {

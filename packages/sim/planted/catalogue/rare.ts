@@ -5,7 +5,7 @@ import { faultFree, withFifoQueues, withLoad, withRare, withRates } from "../tun
 /** The planted bugs in rarely used features. */
 export const RARE_BUGS: readonly PlantedBug[] = [
   {
-    name: "a-bounded-receive-takes-more",
+    name: "receive-exceeds-its-in-flight-limit",
     promise: "a receive never exceeds its in-flight limit",
     patches: [
       {
@@ -19,7 +19,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-receive-is-refused-with-room-for-one",
+    name: "in-flight-limit-off-by-one",
     promise: "a receive is rejected only when its in-flight limit is reached",
     patches: [
       {
@@ -33,7 +33,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-lease-begins-anew-in-answers-only",
+    name: "lease-revived-only-in-the-response",
     promise: "a revived lease hides the message from other consumers",
     patches: [
       {
@@ -48,7 +48,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-lease-begins-anew-while-its-message-is-delayed",
+    name: "lease-of-a-delayed-message-revived",
     promise: "a lease can be revived only while its message is ready",
     patches: [
       {
@@ -63,7 +63,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-lease-of-a-fifo-queue-begins-anew",
+    name: "fifo-lease-revived",
     promise: "an expired lease in a FIFO queue cannot be revived",
     patches: [
       {
@@ -78,7 +78,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-name-stays-taken-by-a-deleted-queue",
+    name: "deleted-queue-keeps-its-name",
     promise: "a name can be reused once its queue is deleted",
     patches: [
       {
@@ -97,7 +97,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
-    name: "a-purge-forgets-the-one-before",
+    name: "empty-purge-does-not-start-the-interval",
     promise: "a purge is rejected within its minimum interval after the previous purge",
     patches: [
       {
@@ -115,7 +115,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     seedsMax: 15,
   },
   {
-    name: "a-change-overwrites-what-it-did-not-expect",
+    name: "update-ignores-its-precondition",
     promise: "a conditional update is rejected when its precondition fails",
     patches: [
       {
