@@ -278,7 +278,7 @@ class ServerNode implements RunningServer {
     const logger = this.#logger;
     return {
       fatal: (reason) => this.#fatal(reason),
-      refused: (refusal) => this.#onOpenRejected(refusal),
+      refused: (rejection) => this.#onOpenRejected(rejection),
       log: (level, event, fields) => {
         if (event === "storage.full") this.#conditions.record("disk.tight", fields);
         else logger[level](event, fields);
@@ -416,8 +416,8 @@ class ServerNode implements RunningServer {
     this.#fatal(REMOVED_TEXT);
   }
 
-  #onOpenRejected(refusal: OpenRejection): void {
-    this.#openError = startupError(refusal, this.#config);
+  #onOpenRejected(rejection: OpenRejection): void {
+    this.#openError = startupError(rejection, this.#config);
     // While the directory is being opened, `start` throws this error. After that, it is fatal to the node.
     if (this.#engine.phase !== "opening") this.#fatal(this.#openError.message);
   }

@@ -68,8 +68,8 @@ describe("callEngine", () => {
       code: "LIMIT_REACHED",
       message: "limit reached",
     });
-    const answer = describeQueue(new Engine({ kind: "not-leader", leader: 0 }), undefined);
-    await expect(answer).rejects.toMatchObject({ code: "UNAVAILABLE" });
+    const pending = describeQueue(new Engine({ kind: "not-leader", leader: 0 }), undefined);
+    await expect(pending).rejects.toMatchObject({ code: "UNAVAILABLE" });
   });
 
   test("an abort cancels a pending call, and an already aborted call never reaches the engine", async () => {

@@ -23,7 +23,7 @@ type Done = Exclude<CommandOutcome, { kind: "refused" }>;
 
 /** The command was not proposed, because the queue's attributes differ from those that it was validated against. */
 export interface PreconditionFailed {
-  readonly kind: "misjudged";
+  readonly kind: "precondition-failed";
   readonly attributes: QueueAttributes;
 }
 
@@ -151,7 +151,7 @@ export class QueueCalls {
     const reply = await callEngine(this.engine, group, request);
     if (reply.kind === "described") {
       if (reply.view === undefined) throw queueNotFound(queue);
-      return { kind: "misjudged", attributes: reply.view.attributes };
+      return { kind: "precondition-failed", attributes: reply.view.attributes };
     }
     if (reply.kind !== "outcome") throw unexpectedReply(reply);
     if (reply.outcome.kind === "refused") throw rejectionError(reply.outcome.reason, queue);

@@ -17,7 +17,7 @@ describe("access keys", () => {
     });
   });
 
-  test("a key can be restricted to a list of permissions", () => {
+  test("a key can be restricted to a list of rights", () => {
     const text =
       "worker:\n  secret: s\n  allow: [receive:orders-*, send:done]\nboss: { secret: t, allow: all }";
     expect(parseAccessKeys(text)).toEqual({
@@ -47,12 +47,12 @@ describe("access keys", () => {
       "AKID: { secret: s, rights: all }",
       'has the unknown field "rights" for AKID; the valid fields are secret and allow',
     ],
+    ["AKID: { secret: s, allow: [] }", "invalid rights for AKID: a key needs at least one right"],
     [
-      "AKID: { secret: s, allow: [] }",
-      "invalid permissions for AKID: a key without rights is of no use",
+      "AKID: { secret: s, allow: [read:x] }",
+      '"read:x" is not a valid right; a right is an action (send',
     ],
-    ["AKID: { secret: s, allow: [read:x] }", '"read:x" is no right; one is an action (send'],
-    ["AKID: { secret: s, allow: [[all]] }", "allow must be a list of permissions"],
+    ["AKID: { secret: s, allow: [[all]] }", "allow must be a list of rights"],
   ])("the keys file %j is rejected with: %s", (text, problem) => {
     expect(parseAccessKeys(text)).toEqual({
       ok: false,

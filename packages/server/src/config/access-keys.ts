@@ -1,7 +1,7 @@
 /**
  * Parses the access keys file. Keys have their own file because secrets in flags are visible to every user of the
  * machine, and a printed configuration should be safe to share. The file is YAML with one key per line. `AKIDEXAMPLE:
- * secret` grants all permissions, and `AKIDEXAMPLE: { secret: …, allow: [send:orders-*] }` grants only the listed ones.
+ * secret` grants all rights, and `AKIDEXAMPLE: { secret: …, allow: [send:orders-*] }` grants only the listed ones.
  */
 import { readFileSync } from "node:fs";
 import { isAccessKeyId, isAccessKeySecret, KQueueyError } from "@kqueuey/contract";
@@ -12,7 +12,7 @@ import { checkRights } from "./rights-syntax.ts";
 /** An access key defined in the file. */
 export interface FileKey {
   readonly secret: string;
-  /** The key's permissions. Undefined means all permissions. */
+  /** The key's rights. Undefined means all rights. */
   readonly allow: readonly string[] | undefined;
 }
 
@@ -69,11 +69,11 @@ function parseKey(id: string, entry: unknown): Parsed<FileKey> {
   const rights: readonly unknown[] = Array.isArray(allow) ? allow : [allow];
   const texts = rights.filter((right) => typeof right === "string");
   try {
-    if (texts.length < rights.length) throw new Error("allow must be a list of permissions");
+    if (texts.length < rights.length) throw new Error("allow must be a list of rights");
     checkRights(texts);
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    return { ok: false, problem: `has invalid permissions for ${id}: ${why}` };
+    return { ok: false, problem: `has invalid rights for ${id}: ${why}` };
   }
   return { ok: true, value: { secret, allow: texts } };
 }

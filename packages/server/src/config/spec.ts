@@ -345,7 +345,7 @@ const shape = {
     argument: "<path>",
     fallback: undefined,
     form: 'the path of a YAML file with one key a line, such as "AKIDEXAMPLE: secret"',
-    doc: "The file with the clients' access keys and, optionally, their permissions. It is read at startup and on SIGHUP. Make it readable only by the node's user.",
+    doc: "The file with the clients' access keys and, optionally, their rights. It is read at startup and on SIGHUP. Make it readable only by the node's user.",
   }),
   sealingKeyFile: key(optional(parseFile), {
     argument: "<path>",

@@ -40,7 +40,7 @@ describe("spare descriptors", () => {
   });
 
   it("any other error is passed on immediately", () => {
-    const spare = new SpareDescriptors(() => expect.fail("told"), 0);
+    const spare = new SpareDescriptors(() => expect.fail("no shortage expected"), 0);
     const error = Object.assign(new Error("no"), { code: "ENOSPC" });
     let received: unknown;
     spare.open<number>(

@@ -130,7 +130,7 @@ describe("lockDirectory", () => {
       fs.cpSync(original, copy, { recursive: true });
       const before = fs.readdirSync(copy);
       await expect(lockDirectory(copy)).rejects.toThrow(
-        `${copy} is a copy of the one that process ${process.pid} uses`,
+        `${copy} is a copy of the one that process ${process.pid} is using`,
       );
       expect(fs.readdirSync(copy)).toEqual(before);
       await release();

@@ -7,27 +7,30 @@ type Space = Omit<Parameters<Parameters<FreeSpacePorts["statfs"]>[1]>[1], "block
 
 /** Reads the free space twice from a stub that reports `space`, and counts the calls to `stat`. */
 function read(space: Space, fragmentBytes: number | undefined) {
-  let asked = 0;
+  let statCalls = 0;
   const free: number[] = [];
   const disk = new FreeSpace("/data", {
     statfs: (_, done) => done(null, { blocks: 5_000, ...space }),
     readFragmentSize: (_, done) => {
-      asked += 1;
+      statCalls += 1;
       done(fragmentBytes);
     },
   });
   for (let i = 0; i < 2; i++) disk.read((_, bytes) => free.push(bytes));
-  return { free, asked };
+  return { free, statCalls };
 }
 
 test("free space is computed from the fragment size, not the preferred I/O size", () => {
   const shared = { bavail: 1_000, bsize: 1_048_576 };
   expect(read({ bavail: 1_000, bsize: 4_096 }, 512)).toEqual({
     free: [4_096_000, 4_096_000],
-    asked: 0,
+    statCalls: 0,
   });
-  expect(read(shared, 4_096)).toEqual({ free: [4_096_000, 4_096_000], asked: 1 });
-  expect(read({ frsize: 4_096, ...shared }, 1)).toEqual({ free: [4_096_000, 4_096_000], asked: 0 });
+  expect(read(shared, 4_096)).toEqual({ free: [4_096_000, 4_096_000], statCalls: 1 });
+  expect(read({ frsize: 4_096, ...shared }, 1)).toEqual({
+    free: [4_096_000, 4_096_000],
+    statCalls: 0,
+  });
   // If the fragment size is unknown, the preferred I/O size is used.
   expect(read(shared, undefined).free).toEqual([1_048_576_000, 1_048_576_000]);
 });
@@ -45,12 +48,12 @@ test("a failed query of the fragment size is retried a limited number of times",
   };
   read((_, done) => done(results.shift()), 4);
   expect(free).toEqual([1_048_576_000, 1_048_576_000, 4_096_000, 4_096_000]);
-  let asked = 0;
+  let statCalls = 0;
   read((_, done) => {
-    asked += 1;
+    statCalls += 1;
     done(undefined);
   }, 100);
-  expect(asked).toBeLessThan(10);
+  expect(statCalls).toBeLessThan(10);
 });
 
 test("free space is still reported if the host cannot spawn a process", () => {

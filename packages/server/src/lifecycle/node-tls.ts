@@ -73,7 +73,7 @@ export class NodeTls {
     return ends.length === 0 ? undefined : Math.min(...ends);
   }
 
-  /** To be called about once a second. */
+  /** Reloads the certificates once a minute. Call it about once a second. */
   tick(): void {
     const nowMs = nodeClock.monotonicMs();
     if (nowMs < this.#nextReloadMs) return;

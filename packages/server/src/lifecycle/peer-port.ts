@@ -93,9 +93,9 @@ export function createPeerPort(config: ServerConfig, deps: PeerPortDeps): Transp
       onSilent: (peer, channel) => {
         if (channel === "main") log.silent(peer);
       },
-      onRejected: (refusal) => {
-        log.rejected(refusal);
-        if (refusal.by === "them" && refusal.verdict === "removed-node") deps.onRemoved();
+      onRejected: (rejection) => {
+        log.rejected(rejection);
+        if (rejection.by === "them" && rejection.verdict === "removed-node") deps.onRemoved();
       },
       onAcceptError,
     },

@@ -65,11 +65,11 @@ async function inviteFourth() {
   const invitations = new Invitations({ clusterId: "prod", settings, wallMs: () => 0 });
   const token = await invitations.create({ node: newcomer, replaces: replaced, endsMs });
   const request = { token, directory: "a", peerAddress: "10.0.0.4:9325" };
-  return { cluster, newcomer, replaced, asked: request };
+  return { cluster, newcomer, replaced, request };
 }
 
 test("replacing a node clears its drain and zone settings, also when the join is retried", async () => {
-  const { cluster, newcomer, replaced, asked: request } = await inviteFourth();
+  const { cluster, newcomer, replaced, request } = await inviteFourth();
   const { settings } = cluster.leader;
   const settingNames = [`drained/${replaced}`, `zones/${replaced}`];
   const members = membersOf(cluster);
@@ -81,7 +81,7 @@ test("replacing a node clears its drain and zone settings, also when the join is
 });
 
 test("a node that was removed cannot rejoin with its old invitation", async () => {
-  const { cluster, newcomer, asked: request } = await inviteFourth();
+  const { cluster, newcomer, request } = await inviteFourth();
   const members = membersOf(cluster);
   await members.join(request);
   await members.remove(newcomer);

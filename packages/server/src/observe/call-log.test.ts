@@ -20,11 +20,11 @@ function setUp() {
     const context = { principal: "shop", from: "10.0.0.1", signal: new CallAborter() };
     log.completed({ operation, args: [context, "orders"], tookMs, ...(code && { code }) });
   };
-  return { answer: complete, lines };
+  return { complete, lines };
 }
 
 test("a receive that fails on the server side is logged, but a long wait or a cancellation is not", () => {
-  const { answer: complete, lines } = setUp();
+  const { complete, lines } = setUp();
   complete("receive", 20_000);
   complete("receive", 20_000, "CANCELLED");
   expect(lines).toEqual([]);
@@ -35,7 +35,7 @@ test("a receive that fails on the server side is logged, but a long wait or a ca
 });
 
 test("the number of suppressed lines is logged at the end of the window, even without further failures", () => {
-  const { answer: complete, lines } = setUp();
+  const { complete, lines } = setUp();
   for (let i = 0; i < 50; i++) complete("send", 5, "UNAVAILABLE");
   expect(lines).toHaveLength(20);
   vi.advanceTimersByTime(10_000);

@@ -113,7 +113,7 @@ export class Sender {
       const outcome = await this.#calls
         .conditionalCommand(context, { group: location.group, queue }, conditional)
         .finally(() => this.#writers.recycle(writer));
-      if (outcome.kind === "misjudged") return this.#send(sent, unpackBodies(bodies));
+      if (outcome.kind === "precondition-failed") return this.#send(sent, unpackBodies(bodies));
       if (outcome.kind !== "sent")
         throw new KQueueyError("INTERNAL", "unexpected outcome of a send command");
       const { firstSequence, count, queueId } = outcome;
@@ -193,7 +193,7 @@ export class Sender {
         if (outcome.count !== accepted.length) throw partiallyStoredError(sent.queue);
         return this.#results(messages, validation, outcome);
       }
-      if (outcome.kind !== "misjudged")
+      if (outcome.kind !== "precondition-failed")
         throw new KQueueyError("INTERNAL", "unexpected outcome of a send command");
       validation = validateBatch(messages, outcome.attributes);
     }

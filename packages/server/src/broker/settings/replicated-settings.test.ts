@@ -96,8 +96,8 @@ function nextIteration(): Promise<"later"> {
 }
 
 /** Resolves with the promise's value if it settles within this event-loop iteration, otherwise with "later". */
-function ifImmediate<T>(answer: Promise<T>): Promise<T | "later"> {
-  return Promise.race([answer, nextIteration()]);
+function ifImmediate<T>(pending: Promise<T>): Promise<T | "later"> {
+  return Promise.race([pending, nextIteration()]);
 }
 
 test("a write on a follower resolves once it is applied locally, or after 5 s at most", async () => {
