@@ -7,12 +7,14 @@ describe("argument order", () => {
     ["poll q --max 7 --json"],
     ["--max 7 --json poll q"],
     ["--json poll --max=7 q"],
+    ["-m7 receive --json q"],
     ["-m7 poll --json q"],
     ["-m 7 --json poll -- q"],
   ])("options are accepted before or after the command: %s", async (line) => {
     const t = setUp();
+    await t.client("q");
     expect(await t.run(...line.split(" "))).toEqual({ code: 0, out: "", err: "" });
-    expect(t.cluster.calls).toEqual([
+    expect(t.spy.calls).toEqual([
       ["receive", "q", { maxMessages: 7, waitMs: undefined, visibilityTimeoutMs: undefined }],
     ]);
   });
@@ -39,8 +41,9 @@ describe("argument order", () => {
 
   it("-v after a command belongs to the command and does not print the version", async () => {
     const t = setUp();
+    await t.client("q");
     expect((await t.run("send", "q", "--", "-v")).code).toBe(0);
     expect((await t.run("send", "q", "-v")).err).toContain("unknown option '-v'");
-    expect(t.cluster.calls).toEqual([["send", "q", { body: "-v" }]]);
+    expect(t.spy.calls).toEqual([["send", "q", { body: "-v" }]]);
   });
 });

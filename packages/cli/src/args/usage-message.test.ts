@@ -4,7 +4,6 @@ import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, it } from "vitest";
 import { mostSimilar } from "../errors/similar-queue.ts";
 import { setUp } from "../testing/command-line.ts";
-import { describedQueue } from "../testing/fake-client.ts";
 
 async function usageError(...words: string[]): Promise<string> {
   const { code, err } = await setUp().run(...words);
@@ -38,10 +37,25 @@ describe("usage messages", () => {
     expect(await usageError("certs", "--out", file)).toContain("EEXIST: file already exists");
   });
 
+  it("the real client's and server's errors are reported with flag names", async () => {
+    const t = setUp();
+    await t.client("q");
+    const firstLine = async (line: string): Promise<string | undefined> =>
+      (await t.run(...line.split(" "))).err.split("\n")[0];
+    expect(await firstLine("receive q --wait 60s")).toBe(
+      "kqueuey: INVALID_ARGUMENT: --wait is 1m; it must be from 0s to 20s",
+    );
+    expect(await firstLine("queue set q --visibility-timeout 13h")).toBe(
+      "kqueuey: INVALID_ARGUMENT: --visibility-timeout is 13h; it must be from 0s to 12h",
+    );
+    const exists = await firstLine("queue create q --delay 5s");
+    expect(exists).toMatch(/^kqueuey: QUEUE_EXISTS: .* --delay$/);
+  });
+
   it("API field names in a cluster's error are replaced by the command's flags", async () => {
     const t = setUp();
     const fail = async (text: string, ...words: string[]): Promise<string> => {
-      t.cluster.failure = new KQueueyError("INVALID_ARGUMENT", text);
+      t.spy.failure = new KQueueyError("INVALID_ARGUMENT", text);
       return (await t.run(...words)).err.split("\n")[0] ?? "";
     };
     const range = "it must be a whole number from 0 to 20000";
@@ -59,7 +73,7 @@ describe("usage messages", () => {
 describe("queue name suggestions", () => {
   it("the error for a missing queue suggests a queue with a similar name", async () => {
     const t = setUp();
-    t.cluster.queues.set("orders", describedQueue("orders"));
+    await t.client("orders");
     const { code, err } = await t.run("queue", "show", "ordres");
     expect(code).toBe(3);
     expect(err).toContain("queue ordres does not exist; did you mean orders?");

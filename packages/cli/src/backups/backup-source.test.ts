@@ -2,8 +2,7 @@
 import { createServer } from "node:http";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
-import { cliContext } from "../testing/command-line.ts";
-import { FakeCluster, fakeClient } from "../testing/fake-client.ts";
+import { cliContext, setUp } from "../testing/command-line.ts";
 import { BackupSource } from "./backup-source.ts";
 
 test("after a repository failure the stream is closed, so that the only node can serve the retry at once", async () => {
@@ -25,12 +24,12 @@ test("after a repository failure the stream is closed, so that the only node can
   });
   const address = node.address();
   const clientUrl = `http://127.0.0.1:${typeof address === "object" ? address?.port : ""}`;
-  const cluster = new FakeCluster();
-  const about = { role: "leader", peerAddress: "", appliedIndex: 1, conditions: [] } as const;
-  cluster.status = { ...cluster.status, nodes: [{ id: 1, clientUrl, healthy: true, ...about }] };
+  const t = setUp();
+  const cluster = await t.cluster();
+  t.spy.stubStatus([{ clientUrl }]);
   const warnings: string[] = [];
   const context = cliContext({
-    connect: () => fakeClient(cluster),
+    connect: () => t.spy.wrap(cluster.client()),
     err: (text) => warnings.push(text),
   });
   const options = { endpoint: undefined, context: undefined, timeout: undefined, json: undefined };

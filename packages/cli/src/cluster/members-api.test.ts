@@ -11,9 +11,7 @@ test.each<[string, RequestListener]>([
   const { url: clientUrl, close } = await startHttpNode(handler);
   onTestFinished(close);
   const t = setUp();
-  const about = { role: "leader", peerAddress: "", appliedIndex: 1, healthy: true } as const;
-  const nodes = [{ ...about, id: 1, clientUrl, conditions: [] }];
-  t.cluster.status = { ...t.cluster.status, leader: 1, nodes };
+  t.spy.stubStatus([{ clientUrl }]);
   const { code, err } = await t.run("cluster", "nodes", "--timeout", "300ms");
   expect(code).toBe(4);
   expect(err).toContain(`DEADLINE_EXCEEDED: ${clientUrl} did not respond in time\n`);
@@ -25,9 +23,7 @@ test("the error for an unreachable leader names its address and the cause", asyn
   // Warm up fetch, whose first call in a process is slow.
   await fetch(clientUrl).catch(() => undefined);
   const t = setUp();
-  const about = { role: "leader", peerAddress: "", appliedIndex: 1, healthy: true } as const;
-  const nodes = [{ ...about, id: 1, clientUrl, conditions: [] }];
-  t.cluster.status = { ...t.cluster.status, leader: 1, nodes };
+  t.spy.stubStatus([{ clientUrl }]);
   const { code, err } = await t.run("cluster", "nodes", "--timeout", "1s");
   expect(code).toBe(4);
   expect(err).toContain(`the leader ${clientUrl} is unreachable from this machine: Error: connect`);
@@ -46,9 +42,7 @@ test("cluster invite --follow exits with 5 when the invitation expires", async (
       return nowMs;
     },
   });
-  const about = { role: "leader", peerAddress: "", appliedIndex: 1, healthy: true } as const;
-  const nodes = [{ ...about, id: 1, clientUrl, conditions: [] }];
-  t.cluster.status = { ...t.cluster.status, leader: 1, nodes };
+  t.spy.stubStatus([{ clientUrl }]);
   const { code, err } = await t.run("cluster", "invite", "--follow", "--expires", "1m");
   expect(code).toBe(5);
   expect(err).toContain("waiting for node 4 to join\n");

@@ -2,17 +2,16 @@
 import { execFileSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
 import { type CommandLine, setUp } from "../testing/command-line.ts";
-import { describedQueue } from "../testing/fake-client.ts";
 import { SCRIPTS } from "./scripts.ts";
 
-function withQueues(): CommandLine {
+async function withQueues(): Promise<CommandLine> {
   const t = setUp();
-  for (const name of ["late", "orders"]) t.cluster.queues.set(name, describedQueue(name));
+  await t.client("late", "orders");
   return t;
 }
 
 async function values(...words: string[]): Promise<readonly string[]> {
-  const { code, out } = await withQueues().run("complete", "fish", "--", ...words);
+  const { code, out } = await (await withQueues()).run("complete", "fish", "--", ...words);
   expect(code).toBe(0);
   return out
     .split("\n")
@@ -28,6 +27,7 @@ describe("completion", () => {
     ["queue create q --deduplication-scope ", ["queue", "messageGroup"]],
     ["completion ", ["bash", "zsh", "fish"]],
     // Queue names complete wherever a command takes an existing queue.
+    ["receive ", ["late", "orders"]],
     ["poll ", ["late", "orders"]],
     ["poll --max 3 o", ["orders"]],
     ["-e h:1 queue show l", ["late"]],
@@ -57,7 +57,7 @@ describe("completion", () => {
   });
 
   it("candidates are printed in each shell's format", async () => {
-    const t = withQueues();
+    const t = await withQueues();
     const line = "A=1 kqueuey queue redrive 'late' --to=o";
     expect((await t.run("complete", "bash", "--", line)).out).toBe("orders\n");
     expect((await t.run("complete", "bash", "--", "kqueuey poll ")).out).toBe("late\norders\n");

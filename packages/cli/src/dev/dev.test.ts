@@ -12,10 +12,11 @@ import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { createClient } from "@kqueuey/client";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import type { CliContext } from "../environment.ts";
 import { runCli } from "../program.ts";
-import { FakeCluster, fakeClient } from "../testing/fake-client.ts";
+import { ClientSpy } from "../testing/client-spy.ts";
 import { logTail } from "./log-tail.ts";
 import { planDev } from "./plan.ts";
 import {
@@ -169,8 +170,9 @@ function launch(base: number, ...more: string[]) {
   const wrote = (): void => {
     for (const { text, resolve } of waiting) if (`${out}${err}`.includes(text)) resolve();
   };
-  const cluster = new FakeCluster();
-  cluster.status = { clusterId: "dev", leader: 3, term: 1, nodes: [], pausedQueues: [] };
+  // The stub nodes serve only /readyz, so the leader comes from a stubbed call on a client that never connects.
+  const spy = new ClientSpy();
+  spy.stubStatus([], { leader: 3 });
   const context: CliContext = {
     env: {},
     out: (text) => {
@@ -184,7 +186,7 @@ function launch(base: number, ...more: string[]) {
     outIsTerminal: true,
     lines: undefined,
     readFile: () => new Uint8Array(0),
-    connect: () => fakeClient(cluster),
+    connect: (endpoints) => spy.wrap(createClient({ endpoints })),
     signal: stop.signal,
     becomeService: () => undefined,
     nowMs: () => performance.now(),

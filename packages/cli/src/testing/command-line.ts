@@ -1,32 +1,65 @@
-/** Runs command lines on a cluster in memory, for tests. */
-import type { AccessKey } from "@kqueuey/client";
+/**
+ * Runs command lines in tests, against the real engine in this process. Every client connects to that in-memory
+ * cluster, whichever endpoints the command selects.
+ */
+import type { AccessKey, Client } from "@kqueuey/client";
+import {
+  type LocalCluster,
+  type StartTestClusterOptions,
+  startTestCluster,
+} from "@kqueuey/client/testing";
+import { onTestFinished } from "vitest";
 import type { CliContext } from "../environment.ts";
 import { runCli } from "../program.ts";
-import { FakeCluster, fakeClient } from "./fake-client.ts";
+import { ClientSpy } from "./client-spy.ts";
 
-export interface Ended {
+/** The exit code and output of one command. */
+export interface CommandResult {
   readonly code: number;
   readonly out: string;
   readonly err: string;
 }
 
+/** A command line with its own cluster. */
 export interface CommandLine {
-  readonly cluster: FakeCluster;
-  readonly run: (...args: string[]) => Promise<Ended>;
-  /** Ctrl-C. */
+  readonly run: (...args: string[]) => Promise<CommandResult>;
+  /** Returns the cluster, which starts on first use and stops with the test. */
+  readonly cluster: () => Promise<LocalCluster>;
+  /** Creates these queues and returns a client for the test's own calls, which `spy` does not see. */
+  readonly client: (...queues: string[]) => Promise<Client>;
+  /** Records and intercepts the calls that commands make. */
+  readonly spy: ClientSpy;
+  /** Aborting it simulates Ctrl-C. */
   readonly stop: AbortController;
-  /** The endpoints of each client that was made. */
+  /** The endpoints of each client that a command created. */
   readonly connected: readonly (readonly string[])[];
-  /** What each showed. */
+  /** The access key of each such client. */
   readonly accessKeys: readonly (AccessKey | undefined)[];
 }
 
-export function setUp(changes: Partial<CliContext> = {}): CommandLine {
-  const cluster = new FakeCluster();
+/** Creates a command line for the current test. `changes` override parts of its environment. */
+export function setUp(
+  changes: Partial<CliContext> = {},
+  clusterOptions: StartTestClusterOptions = {},
+): CommandLine {
+  const spy = new ClientSpy();
   const stop = new AbortController();
   const connected: (readonly string[])[] = [];
   const accessKeys: (AccessKey | undefined)[] = [];
-  const run = async (...args: string[]): Promise<Ended> => {
+  let starting: Promise<LocalCluster> | undefined;
+  onTestFinished(async () => (await starting)?.stop());
+
+  const cluster = (): Promise<LocalCluster> => {
+    starting ??= startTestCluster(clusterOptions);
+    return starting;
+  };
+  const client = async (...queues: string[]): Promise<Client> => {
+    const created = (await cluster()).client();
+    for (const queue of queues) await created.createQueue(queue);
+    return created;
+  };
+  const run = async (...args: string[]): Promise<CommandResult> => {
+    const running = await cluster();
     let out = "";
     let err = "";
     const context = cliContext({
@@ -39,7 +72,7 @@ export function setUp(changes: Partial<CliContext> = {}): CommandLine {
       connect: (endpoints, { accessKey }) => {
         connected.push(endpoints);
         accessKeys.push(accessKey);
-        return fakeClient(cluster);
+        return spy.wrap(running.client());
       },
       signal: stop.signal,
       ...changes,
@@ -47,10 +80,10 @@ export function setUp(changes: Partial<CliContext> = {}): CommandLine {
     const code = await runCli(args, context);
     return { code, out, err };
   };
-  return { cluster, run, stop, connected, accessKeys };
+  return { run, cluster, client, spy, stop, connected, accessKeys };
 }
 
-/** A world in which nothing happens but what `changes` says. */
+/** Returns an environment without I/O or a cluster, except for what `changes` provides. */
 export function cliContext(changes: Partial<CliContext> = {}): CliContext {
   return {
     env: {},
@@ -62,7 +95,9 @@ export function cliContext(changes: Partial<CliContext> = {}): CliContext {
       if (path !== "body.bin") throw new Error(`ENOENT: ${path}`);
       return new Uint8Array([0xff, 0]);
     },
-    connect: () => fakeClient(new FakeCluster()),
+    connect: () => {
+      throw new Error("this test has no cluster");
+    },
     signal: new AbortController().signal,
     becomeService: () => undefined,
     nowMs: () => 0,
@@ -71,6 +106,7 @@ export function cliContext(changes: Partial<CliContext> = {}): CliContext {
   };
 }
 
+/** Yields the given lines, as standard input would. */
 export async function* linesOf(...lines: string[]): AsyncGenerator<string> {
   yield* lines;
 }

@@ -1,41 +1,63 @@
-import type { ClusterStatus } from "@kqueuey/client";
-import { expect, it } from "vitest";
+/** Tests the output and exit codes of `kqueuey doctor`. */
+import { readFileSync } from "node:fs";
+import { NODE_CONDITIONS } from "@kqueuey/contract";
+import { expect, onTestFinished, test } from "vitest";
 import { setUp } from "../../testing/command-line.ts";
+import { startHttpNode } from "../../testing/http-node.ts";
 
-const NODE = {
-  id: 1,
-  role: "leader",
-  // Nobody is asked there.
-  clientUrl: "",
-  peerAddress: "",
-  appliedIndex: 1,
-  healthy: true,
-  conditions: [],
-};
-const WELL: ClusterStatus = {
-  clusterId: "dev",
-  leader: 1,
-  term: 1,
-  nodes: [NODE],
-  pausedQueues: [],
-};
-
-it("ends by the worst that it finds, and says what to do about each thing", async () => {
+// The stubbed nodes have no client URL, so doctor runs only its cluster-wide checks.
+test("doctor exits according to its most severe finding and suggests a fix for each problem", async () => {
   const t = setUp();
-  t.cluster.status = WELL;
+  t.spy.stubStatus([{}]);
   expect(await t.run("doctor")).toMatchObject({
     code: 0,
-    out: "ok    cluster  node 1 leads\n\nall is well\n",
+    out: "OK    cluster  node 1 is the leader\n\nno problems found\n",
   });
-  t.cluster.status = { ...WELL, pausedQueues: ["orders"] };
+
+  t.spy.stubStatus([{}], { pausedQueues: ["orders"] });
   const paused = await t.run("doctor");
   expect(paused.code).toBe(5);
+  expect(paused.out).toMatch(/^WARN +cluster +paused queues/);
   expect(paused.out).toContain("next: kqueuey queue resume orders\n");
-  const down = { ...NODE, id: 2, healthy: false };
-  t.cluster.status = { ...WELL, leader: undefined, nodes: [NODE, down], pausedQueues: ["orders"] };
-  const bad = await t.run("doctor");
-  expect(bad.code).toBe(4);
-  expect(bad.out).toMatch(/^ACT +cluster +no node leads, so nothing is stored\n/);
-  expect(bad.out).toContain("no news from node 2\n");
-  expect(bad.out).toMatch(/\n3 things to mend\n$/);
+
+  t.spy.stubStatus([{}, { healthy: false }], { leader: undefined, pausedQueues: ["orders"] });
+  const down = await t.run("doctor");
+  expect(down.code).toBe(4);
+  expect(down.out).toMatch(/^FAIL +cluster +no leader: writes are rejected\n/);
+  expect(down.out).toContain("node 2 is unreachable\n");
+  expect(down.out).toMatch(/\n3 problems found\n$/);
+});
+
+test("doctor --json has severity beside the older level and worst", async () => {
+  const t = setUp();
+  t.spy.stubStatus([{}, { healthy: false }], { pausedQueues: ["orders"] });
+  expect(JSON.parse((await t.run("doctor", "--json")).out)).toMatchObject({
+    severity: "critical",
+    worst: "act",
+    findings: [
+      { severity: "ok", level: "fine", where: "cluster" },
+      { severity: "critical", level: "act" },
+      { severity: "warning", level: "look" },
+    ],
+  });
+});
+
+test("doctor reports a node's condition with the severity of the shared table", async () => {
+  const { url, close } = await startHttpNode((_, response) => void response.end());
+  onTestFinished(close);
+  const t = setUp();
+  t.spy.stubStatus([{ clientUrl: url, conditions: ["disk.full"] }]);
+  const { code, out } = await t.run("doctor");
+  expect(code).toBe(4);
+  expect(out).toMatch(/^FAIL +node 1 +has a full disk\n +next: free disk space/);
+});
+
+test("the shared table has exactly the conditions that the manual lists", () => {
+  const path = new URL("../../../../../docs/operate/troubleshooting.md", import.meta.url);
+  const section =
+    readFileSync(path, "utf8")
+      .split(/\n## .*conditions\n/i)[1]
+      ?.split("\n## ")[0] ?? "";
+  const names = [...section.matchAll(/^\| `([a-z.]+)` \|/gm)].map(([, name]) => name);
+  expect(names.sort()).toEqual(Object.keys(NODE_CONDITIONS).sort());
 });

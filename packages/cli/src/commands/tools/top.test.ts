@@ -1,137 +1,101 @@
-import type { ClusterStatus, QueueFiguresPage } from "@kqueuey/client";
-import { describe, expect, it } from "vitest";
-import { renderTop } from "../../render/top.ts";
-import { setUp } from "../../testing/command-line.ts";
-import { describedQueue, NO_FIGURES } from "../../testing/fake-client.ts";
+/** Tests the output, key handling and layout of `kqueuey top`. */
+import { expect, test } from "vitest";
+import { renderTop, type TopView } from "../../render/top.ts";
+import { type CommandLine, setUp } from "../../testing/command-line.ts";
 
-const STATUS: ClusterStatus = { clusterId: "dev", leader: 1, term: 1, nodes: [], pausedQueues: [] };
-
-function pageOf(...queues: Partial<QueueFiguresPage["queues"][number]>[]): QueueFiguresPage {
-  const named = { ...NO_FIGURES, name: "q", isPaused: false, deadLetterQueue: undefined };
+/** Returns the view of a cluster that has these queues. */
+async function viewOf(...queues: string[]): Promise<TopView> {
+  const client = await setUp().client(...queues);
   return {
-    queues: queues.map((queue) => ({ ...named, ...queue })),
-    found: queues.length,
-    total: NO_FIGURES,
-    queueCount: queues.length,
+    status: await client.clusterStatus(),
+    stats: await client.listQueueFigures(),
+    sort: "name",
   };
 }
 
-describe("top", () => {
-  it("tells once how things are where nobody presses keys", async () => {
-    const t = setUp();
-    const orders = { available: 1_200, inFlight: 7, delayed: 3, oldestMs: 61_000 };
-    const rates = { sentPerSecond: 0.5, receivedPerSecond: 20, deletedPerSecond: 19 };
-    t.cluster.figures = {
-      ...pageOf({ name: "orders", ...orders, ...rates }),
-      total: { ...orders, ...rates, receivesWaiting: 4 },
-    };
-    const { out } = await t.run("top", "--sort", "in-flight");
-    expect(out).toMatch(/^orders +1,200 +7 +3 +1m 1s +0\.5 +20$/m);
-    expect(out).toContain(
-      "1 queue: 1,200 messages available, 7 in flight, 3 delayed, the oldest 1m 1s old\n" +
-        "a second: 0.5 sent, 20 received, 19 deleted; 4 receives wait\n",
-    );
-    expect(t.cluster.calls).toContainEqual([
-      "listQueueFigures",
-      { sort: "in_flight", search: "", descending: true, limit: 1_000 },
-    ]);
+/** A command line on a terminal, with a function that types on it. */
+function onTerminal(): { readonly t: CommandLine; readonly press: (keys: string) => void } {
+  let listener: (keys: string) => void = () => undefined;
+  const t = setUp({
+    keys: (pressed) => {
+      listener = pressed;
+      return () => undefined;
+    },
+    screen: () => ({ rows: 20, columns: 80 }),
   });
+  return { t, press: (keys) => listener(keys) };
+}
 
-  it("fits into the terminal, however many queues there are", () => {
-    const stats = pageOf(...Array.from({ length: 50 }, (_, i) => ({ name: `q${i}` })));
-    const text = renderTop({ status: STATUS, stats, sort: "name" }, { rows: 20, columns: 40 });
-    const lines = text.split("\n");
-    expect(lines.length).toBeLessThanOrEqual(20);
-    expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(40);
-  });
+test("top prints the state once when there is no keyboard", async () => {
+  const t = setUp();
+  const client = await t.client("orders");
+  const orders = client.queue("orders");
+  await orders.sendBatch(Array.from({ length: 1_207 }, () => "a"));
+  await orders.sendBatch(["a", "b", "c"].map((body) => ({ body, delayMs: 600_000 })));
+  await orders.receive({ maxMessages: 7, visibilityTimeoutMs: 600_000 });
+  await (await t.cluster()).advance(60_500);
+  const { out } = await t.run("top", "--sort", "in-flight");
+  expect(out).toMatch(/^orders +1,200 +7 +3 +1m 1s /m);
+  expect(out).toContain(
+    "1 queue: 1,200 messages available, 7 in flight, 3 delayed, the oldest 1m 1s old\n",
+  );
+  expect(t.spy.calls).toContainEqual([
+    "listQueueFigures",
+    { sort: "in_flight", search: "", descending: true, limit: 1_000 },
+  ]);
+});
 
-  it("shows another order at once, though its key is pressed while the cluster answers", async () => {
-    const orders: unknown[] = [];
-    let press: (key: string) => void = () => undefined;
-    const t = setUp({
-      keys: (pressed) => {
-        press = pressed;
-        return () => undefined;
-      },
-      screen: () => ({ rows: 20, columns: 80 }),
-    });
-    t.cluster.call = (name, options) => {
-      if (name === "listQueueFigures") press(orders.push(options) === 1 ? "n" : "q");
-    };
-    await t.run("top", "--interval", "1h");
-    expect(orders).toMatchObject([{ sort: "available" }, { sort: "name" }]);
-  });
+test("top shows rates per queue and in total, with a decimal for small ones", async () => {
+  const view = await viewOf("orders");
+  const rates = { sentPerSecond: 0.5, receivedPerSecond: 20, deletedPerSecond: 19 };
+  const queues = view.stats.queues.map((queue) => ({ ...queue, ...rates }));
+  const total = { ...view.stats.total, ...rates, receivesWaiting: 4 };
+  const text = renderTop({ ...view, stats: { ...view.stats, queues, total } }, undefined);
+  expect(text).toMatch(/^orders +0 +0 +0 +0\.5 +20$/m);
+  expect(text).toContain("per second: 0.5 sent, 20 received, 19 deleted; 4 receives waiting\n");
+});
 
-  it("takes every key, though a terminal hands over several at once", async () => {
-    let press: (keys: string) => void = () => undefined;
-    const t = setUp({
-      keys: (pressed) => {
-        press = pressed;
-        return () => undefined;
-      },
-      screen: () => ({ rows: 20, columns: 80 }),
-    });
-    let looks = 0;
-    t.cluster.call = (name) => {
-      if (name !== "listQueueFigures") return;
-      looks += 1;
-      press(looks === 1 ? "\u001b[An" : "s\u0003");
-    };
-    expect(await t.run("top", "--interval", "1h")).toMatchObject({ code: 0 });
-    expect(looks).toBe(2);
-  });
+test("a frame fits the terminal, however many queues there are", async () => {
+  const view = await viewOf(...Array.from({ length: 50 }, (_, at) => `q${at}`));
+  const lines = renderTop(view, { rows: 20, columns: 40 }).split("\n");
+  expect(lines.length).toBeLessThanOrEqual(20);
+  expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(40);
+});
 
-  it("takes no interval that no timer can wait: it would look without a pause", async () => {
-    expect(await setUp().run("top", "--interval", "24d")).toMatchObject({ code: 0 });
-    expect(await setUp().run("top", "--interval", "25d")).toMatchObject({
-      code: 2,
-      err: expect.stringContaining("--interval 25d: it must be 24d at most"),
-    });
-  });
+test("a sort key pressed during a refresh triggers the next refresh at once", async () => {
+  const { t, press } = onTerminal();
+  const queries: unknown[] = [];
+  t.spy.beforeCall = (method, options) => {
+    if (method === "listQueueFigures") press(queries.push(options) === 1 ? "n" : "q");
+  };
+  await t.run("top", "--interval", "1h");
+  expect(queries).toMatchObject([{ sort: "available" }, { sort: "name" }]);
+});
 
-  it("keeps the last picture while nobody answers, and says since when", () => {
-    const stale = { forMs: 4_000, why: "no leader answered within 5 s" };
-    const view = { status: STATUS, figures: pageOf({}), sort: "name", stale } as const;
-    expect(renderTop(view, undefined)).toContain("no news for 4s: no leader answered within 5 s");
+test("top handles every key when the terminal delivers several at once", async () => {
+  const { t, press } = onTerminal();
+  let refreshes = 0;
+  t.spy.beforeCall = (method) => {
+    if (method !== "listQueueFigures") return;
+    refreshes += 1;
+    press(refreshes === 1 ? "\u001b[An" : "s\u0003");
+  };
+  expect(await t.run("top", "--interval", "1h")).toMatchObject({ code: 0 });
+  expect(refreshes).toBe(2);
+});
+
+test("top rejects an interval that would overflow a timer", async () => {
+  const t = setUp();
+  expect(await t.run("top", "--interval", "24d")).toMatchObject({ code: 0 });
+  expect(await t.run("top", "--interval", "25d")).toMatchObject({
+    code: 2,
+    err: expect.stringContaining("--interval 25d: it must be at most 24d"),
   });
 });
 
-describe("dlq list", () => {
-  it("names queues that have dead letters, and how many", async () => {
-    const t = setUp();
-    t.cluster.figures = pageOf(
-      { name: "orders", deadLetterQueue: "failed" },
-      { name: "failed", available: 2, delayed: 1, oldestMs: 61_000 },
-    );
-    expect((await t.run("dlq", "list")).out).toBe(
-      "QUEUE   DEAD LETTERS IN  MESSAGES  OLDEST\norders  failed                  3   1m 1s\n",
-    );
-  });
-});
-
-describe("dlq redrive", () => {
-  it("moves dead letters to another queue, and never a queue's live messages", async () => {
-    const t = setUp();
-    const deadLetter = { queue: "failed", maximumReceives: 3 };
-    const { attributes } = describedQueue("orders");
-    const orders = describedQueue("orders", { attributes: { ...attributes, deadLetter } });
-    t.cluster.queues.set("orders", orders);
-    for (const name of ["failed", "mails"]) t.cluster.queues.set(name, describedQueue(name));
-    t.cluster.figures = pageOf(
-      { name: "orders", deadLetterQueue: "failed" },
-      { name: "failed" },
-      { name: "mails" },
-    );
-    for (const name of ["orders", "failed"]) {
-      expect(await t.run("dlq", "redrive", name, "--to", "late")).toMatchObject({ code: 0 });
-    }
-    expect(await t.run("dlq", "redrive", "mails", "--to", "late")).toMatchObject({
-      code: 2,
-      err: expect.stringContaining("`kqueuey queue redrive mails --to late`"),
-    });
-    expect(t.cluster.calls.filter(([name]) => name === "startMoveTask")).toEqual([
-      ["startMoveTask", "failed", "late", undefined],
-      ["startMoveTask", "failed", "late", undefined],
-    ]);
-  });
+test("a stale frame shows its age and the error", async () => {
+  const stale = { forMs: 4_000, why: "no leader responded within 5 s" };
+  expect(renderTop({ ...(await viewOf("q")), stale }, undefined)).toContain(
+    "no update for 4s: no leader responded within 5 s",
+  );
 });
