@@ -16,7 +16,7 @@ import { RepositoryLock } from "./repository-lock.ts";
 /** Which backups of a cluster are retained. The newest one is always kept. */
 export type RetentionRule = { readonly count: number } | { readonly ageMs: number };
 
-/** What a prune removed. `pieces` and `bytes` count chunk files. */
+/** What a prune removed. `pieces` and `bytes` count chunk files. The field names appear in the CLI's JSON output. */
 export interface PruneResult {
   /** Ids of the backups removed. */
   readonly backups: readonly string[];

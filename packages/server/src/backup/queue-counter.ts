@@ -3,6 +3,9 @@ import { hasQueueCounts, type QueueCounts, readQueueCounts, SETTING_PREFIX } fro
 import { type SnapshotChunkLocation, UnitExtractor } from "@kqueuey/storage";
 import { nodeCrc32 } from "../host/crc32.ts";
 
+/**
+ * Collects per-queue message counts from the snapshot chunks as they stream past. Settings are not counted as queues.
+ */
 export class QueueCounter {
   readonly queues: QueueCounts[] = [];
   readonly #units = new UnitExtractor(nodeCrc32, hasQueueCounts, ({ key, bytes }) => {

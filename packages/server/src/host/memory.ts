@@ -1,7 +1,8 @@
-/** The memory limits of this process. */
+/** Reads the memory limits of this process, for metrics. */
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 
+/** The limits in bytes. */
 export interface MemoryLimits {
   /** The container's limit, or the machine's total memory. */
   readonly processBytes: number;

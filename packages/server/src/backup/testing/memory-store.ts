@@ -6,6 +6,7 @@ interface StoredBytes {
   readonly changedAtMs: number;
 }
 
+/** Keeps the repository's files in a map. */
 export class MemoryStore implements BackupStore {
   readonly where: string = "memory";
   readonly files: Map<string, StoredBytes> = new Map();
