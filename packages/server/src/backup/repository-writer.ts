@@ -29,7 +29,7 @@ export interface BackupPlan {
   readonly clusterId: string;
   /** Calls `run` with a backup stream, preferably from node `preferred`, and calls it again if the stream fails. */
   readonly copy: <T>(
-    run: (copy: BackupSource) => Promise<T>,
+    run: (withSource: BackupSource) => Promise<T>,
     preferred: number | undefined,
   ) => Promise<T>;
   readonly signal: AbortSignal;
@@ -78,9 +78,9 @@ export async function backUpTo(store: BackupStore, plan: BackupPlan): Promise<Ba
 
 async function writeChunks(
   store: BackupStore,
-  parts: { readonly plan: BackupPlan; readonly known: KnownParts; readonly copy: BackupSource },
+  args: { readonly plan: BackupPlan; readonly known: KnownParts; readonly copy: BackupSource },
 ): Promise<Written> {
-  const { plan, known, copy } = parts;
+  const { plan, known, copy } = args;
   const reader = new BackupReader(copy.source);
   const pieces = new ChunkWriter(store, known);
   const chunker = new Chunker((part) => pieces.add(part));
