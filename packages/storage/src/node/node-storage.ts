@@ -287,7 +287,7 @@ function openGroups(opening: Opening, log: OpenedLog): void {
       limits,
       reserve,
       pacer,
-      copies: config.repairPeers?.(group),
+      peers: config.repairPeers?.(group),
       failed,
     };
     const context = { log: log.groups.get(group), corruption: log.corruption };
