@@ -61,6 +61,11 @@ export type {
 export {
   attemptKeyBytes,
   DEAD_LETTER_NOW,
+  NO_REQUEST_ID,
+  requestIdBytes,
+  SENDS,
+} from "./commands/command.ts";
+export {
   encodeAccept,
   encodeCancelMove,
   encodeConfirmQueue,
@@ -87,10 +92,7 @@ export {
   encodeStartMove,
   encodeTombstone,
   encodeUndelivered,
-  NO_REQUEST_ID,
-  requestIdBytes,
-  SENDS,
-} from "./commands/command.ts";
+} from "./commands/command-encoders.ts";
 export type { ValidateResult } from "./commands/command-validation.ts";
 export { countUndelayedMessages, validateCommand } from "./commands/command-validation.ts";
 export type { EntryHeader, EntryStamp, Match, MatchVector } from "./commands/entry.ts";
@@ -155,7 +157,7 @@ export {
   MOVE_TASKS_MAX,
   SESSION_WINDOW,
 } from "./limits.ts";
-export type { OutboxMessage, QueueView } from "./machine.ts";
+export type { QueueView } from "./machine.ts";
 export { QueueMachine } from "./machine.ts";
 export {
   MOVE_FAILURES,
@@ -169,6 +171,7 @@ export type { ExplainView } from "./operations/explain-view.ts";
 export type { GrantOfRequest } from "./operations/grant-view.ts";
 export { leasesOf } from "./operations/grant-view.ts";
 export type { QueueLoad, QueueStats } from "./operations/load-view.ts";
+export type { OutboxMessage } from "./operations/outbox-view.ts";
 export type { MessageState, MessageView, PeekOrder, PeekView } from "./operations/peek-view.ts";
 export { MESSAGE_STATES, PEEK_ORDERS } from "./operations/peek-view.ts";
 export type { MemoryView } from "./pages/memory.ts";

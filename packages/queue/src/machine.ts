@@ -30,7 +30,6 @@ import { CLUSTER_TIME_END, ENTRY_INDEX_END, FIFO_IN_FLIGHT_MAX } from "./limits.
 import { type MoveTaskView, viewTasks } from "./moves/move-view.ts";
 import { advanceCounters, endAllLeases } from "./operations/after-restore.ts";
 import { Call, reject } from "./operations/call.ts";
-import { originFor } from "./operations/dead-letter.ts";
 import { dispatch } from "./operations/dispatch.ts";
 import { type ExplainView, explain } from "./operations/explain-view.ts";
 import { type GrantOfRequest, grantedAt, grantOfRequest } from "./operations/grant-view.ts";
@@ -47,6 +46,7 @@ import {
   viewLoads,
   viewStats,
 } from "./operations/load-view.ts";
+import { type OutboxMessage, viewOutbox } from "./operations/outbox-view.ts";
 import { type PeekOptions, type PeekView, peek } from "./operations/peek-view.ts";
 import { type FairnessView, viewFairness } from "./order/fair.ts";
 import { type MemoryView, measureMemory } from "./pages/memory.ts";
@@ -76,26 +76,6 @@ export interface QueueView extends FairnessView {
   readonly delayed: number;
   /** The number of messages in transit to a dead-letter queue in another Raft group. */
   readonly outbox: number;
-}
-
-/** A message in transit to another Raft group, with the fields that the `accept` command there needs. */
-export interface OutboxMessage {
-  readonly outboxSequence: number;
-  readonly targetQueue: QueueId;
-  readonly targetGroup: GroupId;
-  readonly sequence: Sequence;
-  readonly originQueue: QueueId;
-  readonly originSequence: Sequence;
-  readonly receiveCount: number;
-  /** In wall-clock ms. */
-  readonly firstReceivedMs: number;
-  /** The key of the message's group, if it has one. */
-  readonly groupKey: Key | undefined;
-  /** The time since the message was enqueued, accurate to one second. */
-  readonly ageMs: number;
-  /** With `offset`, the location of the body record in the Raft log. */
-  readonly entry: LogIndex;
-  readonly offset: number;
 }
 
 /** The replicated state machine of one Raft group. */
@@ -414,31 +394,7 @@ export class QueueMachine {
 
   /** Returns up to `limit` messages from the front of a queue's outbox. */
   outbox(queueId: QueueId, limit: number): readonly OutboxMessage[] {
-    const queue = this.#core.queues.get(queueId);
-    const messages: OutboxMessage[] = [];
-    if (queue === undefined) return messages;
-    for (let i = 0; i < Math.min(queue.outbox, limit); i++) {
-      const sequence = queue.outboxSequences[queue.outboxHead + i] ?? 0;
-      const page = queue.find(sequence);
-      if (page === undefined) continue;
-      const slot = sequence - page.firstSequence;
-      const origin = originFor(page, slot);
-      messages.push({
-        outboxSequence: queue.outboxFirst + i,
-        targetQueue: page.targetQueue(slot) as QueueId,
-        targetGroup: page.leaseMs(slot) as GroupId,
-        sequence: sequence as Sequence,
-        originQueue: origin.queue as QueueId,
-        originSequence: origin.sequence as Sequence,
-        receiveCount: origin.countOnArrival,
-        firstReceivedMs: page.firstReceived(slot),
-        groupKey: origin.groupKey,
-        ageMs: Math.max(0, this.#core.now - origin.enqueuedSecond * 1_000),
-        entry: page.entry(slot) as LogIndex,
-        offset: page.offset(slot),
-      });
-    }
-    return messages;
+    return viewOutbox(this.#core, queueId, limit);
   }
 
   /** Returns the ids of the queues with a non-empty outbox, ascending. */

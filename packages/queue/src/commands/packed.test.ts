@@ -6,7 +6,12 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { fencingToken, queueId, sequence } from "../ids.ts";
 import { encodeBodyRecord, PLAIN_SENDER_START, readPlainRecord } from "./body-record.ts";
-import { encodePackedSend, encodePackedTombstone, encodeSend, encodeTombstone } from "./command.ts";
+import {
+  encodePackedSend,
+  encodePackedTombstone,
+  encodeSend,
+  encodeTombstone,
+} from "./command-encoders.ts";
 import { messageId, messageIdRun } from "./message-id.ts";
 import {
   decodeReceipt,
