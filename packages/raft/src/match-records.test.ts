@@ -63,8 +63,8 @@ describe("provenMatches", () => {
       node: nodeId(at + 1),
     }));
     const sets = { incoming: voters, outgoing: [] };
-    const isOfItsTerm = (index: number): boolean => index >= termFrom;
-    const known = { voters: sets, isOfItsTerm, committed };
+    const isFromVectorTerm = (index: number): boolean => index >= termFrom;
+    const known = { voters: sets, isFromVectorTerm, committed };
     return provenMatches(vector, known).map(({ match }) => match);
   };
 

@@ -453,9 +453,9 @@ function statusLines(node: SimNode): string {
   const status = node.raft?.status();
   if (status === undefined) return `n${node.id} down`;
   const { role, term, leader, commit, lastIndex } = status;
-  const who = status.probation ? "in probation" : role;
+  const label = status.probation ? "in probation" : role;
   const lines = [
-    `n${node.id} ${who} term ${term} leader ${leader} commit ${commit} last ${lastIndex}`,
+    `n${node.id} ${label} term ${term} leader ${leader} commit ${commit} last ${lastIndex}`,
   ];
   for (const peer of status.peers) {
     const { id, incarnation, state, match, next } = peer;

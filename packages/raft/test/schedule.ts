@@ -484,7 +484,7 @@ export class Schedule {
       lossPermille: 0,
       duplicatePermille: 0,
       bouncePermille: 0,
-      gatherPermille: 0,
+      batchPermille: 0,
     };
     Object.assign(this.#faults, quiet);
     const deadlineMs = this.#nowMs + 60_000;

@@ -175,11 +175,11 @@ test("a node that cannot read its checkpoint exits with the I/O error", () => {
 });
 
 test.each<[string, readonly string[], object]>([
-  ["repairs it from its peers", FEATURES, { mended: 1, incarnation: 1 }],
+  ["repairs it from its peers", FEATURES, { repaired: 1, incarnation: 1 }],
   [
     "is readmitted if its peers are too old to serve repairs",
     [LEVEL_2],
-    { mended: 0, incarnation: 2 },
+    { repaired: 0, incarnation: 2 },
   ],
 ])("a node with a corrupt log entry that it needs %s", (_what, features, expected) => {
   const { cluster, followers } = runningCluster({ features });
@@ -192,8 +192,8 @@ test.each<[string, readonly string[], object]>([
   cluster.start(node);
   expect(cluster.pass(20_000, () => node.engine.unreadyReason() === undefined)).toBe(true);
   const { incarnation } = node.engine;
-  const mended = node.take("info storage.mended").length;
-  expect({ mended, incarnation }).toEqual(expected);
+  const repaired = node.take("info storage.mended").length;
+  expect({ repaired, incarnation }).toEqual(expected);
 });
 
 test("a node with a corrupt log entry waits for its peers across their restarts", () => {
@@ -403,7 +403,7 @@ test("a directory without a members file gets one once the node is ready", () =>
   const [old, node] = [...before.nodes, ...after.nodes] as [EngineNode, EngineNode];
   before.start(old);
   before.pass(3_000);
-  const namesMembers = (): boolean => {
+  const isMembershipPersisted = (): boolean => {
     let found = false;
     old.disk.list("", (listed) => {
       found = listed.ok && listed.value.some(({ name }) => name === "members");
@@ -412,11 +412,11 @@ test("a directory without a members file gets one once the node is ready", () =>
     return found;
   };
   old.disk.crash();
-  expect(namesMembers()).toBe(false);
+  expect(isMembershipPersisted()).toBe(false);
   node.disk = old.disk;
   after.start(node);
   after.pass(3_000);
-  expect([node.engine.unreadyReason(), namesMembers()]).toEqual([undefined, true]);
+  expect([node.engine.unreadyReason(), isMembershipPersisted()]).toEqual([undefined, true]);
 });
 
 test("a wiped node responds 'lost' to repair requests until it has caught up", () => {
@@ -425,8 +425,8 @@ test("a wiped node responds 'lost' to repair requests until it has caught up", (
   const onFrame = vi.spyOn(requester.engine, "onFrame");
   const ask = (): unknown => {
     onFrame.mockClear();
-    const wanted = { kind: "entry", entry: logIndex(1_000), length: 3, crc: 9 } as const;
-    const message = encodeRepairMessage({ kind: "ask", serial: 7, wanted });
+    const target = { kind: "entry", entry: logIndex(1_000), length: 3, crc: 9 } as const;
+    const message = encodeRepairMessage({ kind: "request", serial: 7, target });
     const frame = controlFrame({ kind: "copy", group: GROUP, message });
     node.engine.onFrame(requester.id, "main", new Uint8Array(Buffer.concat(frame)));
     cluster.pass(20);
@@ -434,15 +434,15 @@ test("a wiped node responds 'lost' to repair requests until it has caught up", (
     const answer = frames.find((frame) => frame?.kind === "copy");
     return answer?.kind === "copy" ? decodeRepairMessage(answer.message) : undefined;
   };
-  const answer = { kind: "answer", serial: 7 };
-  expect(ask()).toEqual({ ...answer, lent: undefined });
+  const answer = { kind: "response", serial: 7 };
+  expect(ask()).toEqual({ ...answer, data: undefined });
   cluster.kill(node);
   wipe(node);
   cluster.start(node);
   cluster.pass(50);
-  expect(ask()).toEqual({ ...answer, lent: "lost" });
+  expect(ask()).toEqual({ ...answer, data: "lost" });
   expect(cluster.pass(20_000, () => node.engine.unreadyReason() === undefined)).toBe(true);
-  expect(ask()).toEqual({ ...answer, lent: undefined });
+  expect(ask()).toEqual({ ...answer, data: undefined });
 });
 
 test("a wiped node restarts with the initial members configured after the cluster has grown", () => {

@@ -105,7 +105,7 @@ export class NodeEngine {
     this.#repair = createPeerRepair(ports, {
       peers: () => this.#addressBook.others,
       understands: (peer) => this.#peerSupports(peer, PEER_REPAIR),
-      remembers: (group, entry) => {
+      hasIntactHistory: (group, entry) => {
         // Until its replica is loaded, the node cannot tell. The peer will ask again.
         const replica = this.#replicas.get(group);
         return replica !== undefined && hasIntactHistory(replica.raft.status(), entry);
@@ -219,7 +219,7 @@ export class NodeEngine {
     if (this.#dead || this.phase === "stopped") return;
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
-    this.#router.beginTurn(nowMs);
+    this.#router.beginRun(nowMs);
     const tasks = this.#inbox;
     this.#inbox = [];
     for (const task of tasks) task();
@@ -251,7 +251,7 @@ export class NodeEngine {
     return whyUnready(replica, {
       boot: phase.storage.boot,
       isAlone: this.#addressBook.others.length === 0,
-      isNaming: (leader) => this.#peerSupports(leader, LOGGED_BOOTS) !== false,
+      logsBoots: (leader) => this.#peerSupports(leader, LOGGED_BOOTS) !== false,
       report: (id) => this.#peers.report(id, this.#nowMs),
     });
   }
@@ -360,7 +360,7 @@ export class NodeEngine {
 
   #replicaDeps(group: GroupId, store: GroupStore): ReplicaDeps {
     return {
-      readAnswer: this.#responseBudget.reader(store),
+      readResponseBodies: this.#responseBudget.reader(store),
       paused: this.paused,
       released: (records) => this.#responseBudget.release(records),
       ...createGroupSenders(group, this.#ports.net, {
@@ -369,7 +369,7 @@ export class NodeEngine {
       }),
       understands: (peer, feature) => this.#features.understands(peer, feature),
       later: (task) => this.#later(task),
-      keepAnchor: (anchor, done) => writeAnchor(this.#ports, { group, anchor }, done),
+      saveAnchor: (anchor, done) => writeAnchor(this.#ports, { group, anchor }, done),
       slowDisk: () => this.#slowDisk.warn(this.#nowMs, this.#events),
       isStorageFull: () => this.isStorageFull,
       fullPeers: this.#peers.full,
@@ -402,21 +402,21 @@ export class NodeEngine {
       this.#config,
       { ports: this.#ports, events: this.#events },
       {
-        roster: this.#addressBook,
-        copies: (group) => this.#repair.of(group),
+        addressBook: this.#addressBook,
+        repair: (group) => this.#repair.of(group),
         nowMs: () => this.#nowMs,
         later: (task) => this.#later(task),
         term: () => this.#replicas.get(groupId(0))?.raft.status().term,
         loaded: (store, parts) => {
           const { group } = store;
           const now = { ms: this.#nowMs, wallMs: this.#wallMs };
-          const outside = this.#replicaDeps(group, store);
-          const replica = new Replica(this.#config.limits, { ...parts, store }, outside, now);
+          const deps = this.#replicaDeps(group, store);
+          const replica = new Replica(this.#config.limits, { ...parts, store }, deps, now);
           this.#replicas.set(group, replica);
         },
         loadFailed: (what) => this.#loadFailed(what),
         storeFailed: (what) => this.#storeFailed(what),
-        refuse: (refusal) => this.#rejectDirectory(refusal),
+        reject: (rejection) => this.#rejectDirectory(rejection),
       },
     );
   }
@@ -426,12 +426,12 @@ export class NodeEngine {
       router: this.#router,
       features: this.#features,
       peers: this.#peers,
-      roster: this.#addressBook,
-      copies: () => this.#repair,
+      addressBook: this.#addressBook,
+      repair: () => this.#repair,
       replica: (group) => this.#replicas.get(group),
       greeted: (from, frame) => this.#startup.greeted(from, frame),
-      toldStatus: () => this.#reportLostEntries(),
-      nameNewer: (from, of, kind) => this.#reportUnknownKind(from, of, kind),
+      statusReceived: () => this.#reportLostEntries(),
+      reportUnknownKind: (from, of, kind) => this.#reportUnknownKind(from, of, kind),
     });
   }
 
@@ -443,7 +443,8 @@ export class NodeEngine {
       isSet: (name) => this.#replicas.get(group)?.machine.setting(name) !== undefined,
       isReachable: (peer) => this.#peers.report(peer, this.#nowMs).healthy,
       // Index 0 denotes the initial members, so members learned before the log lists them are stored with index 1.
-      keep: (members, index) => this.#startup.storage?.updateMembers(members, Math.max(1, index)),
+      persist: (members, index) =>
+        this.#startup.storage?.updateMembers(members, Math.max(1, index)),
       changed: () => this.#events.members?.(this.#addressBook.members),
     });
   }
@@ -469,10 +470,10 @@ export class NodeEngine {
   }
 
   /** Stops the engine, leaving the directory unchanged, because it does not fit this version or this configuration. */
-  #rejectDirectory(refusal: OpenRejection): void {
+  #rejectDirectory(rejection: OpenRejection): void {
     if (this.#dead) return;
     this.#dead = true;
-    this.#events.refused(refusal);
+    this.#events.refused(rejection);
   }
 
   #die(reason: string): void {

@@ -73,8 +73,8 @@ describe("an installed snapshot", () => {
   const leader = offering();
   const follower = new ReplicaHarness(3);
   follower.deliverEntries(1_024);
-  const ages = encodeDedupMessage({ kind: "ages", ages: [] });
-  for (const peer of [two, three]) follower.replica.ages.onMessage(peer, ages);
+  const dedupSync = encodeDedupMessage({ kind: "generations", dedupSync: [] });
+  for (const peer of [two, three]) follower.replica.dedupSync.onMessage(peer, dedupSync);
   follower.pass(2_000);
   follower.log.length = 0;
   follow(leader, follower, () => follower.replica.machine.describe(QUEUE)?.available === 12);
@@ -87,9 +87,9 @@ describe("an installed snapshot", () => {
   });
 
   test("installing a snapshot restarts the deduplication sync and drops the old state hashes", () => {
-    expect(follower.log).not.toContain("dedup which to 2");
+    expect(follower.log).not.toContain("dedup list to 2");
     follower.pass(1_000);
-    expect(follower.log).toContain("dedup which to 2");
+    expect(follower.log).toContain("dedup list to 2");
     for (const peer of [two, three]) {
       follower.replica.onHash(peer, { index: logIndex(1_024), hash: "another" });
     }

@@ -69,9 +69,9 @@ const ROUNDS_MAX = 64;
 export class Replica {
   readonly group: GroupId;
   /** Exchanges archived deduplication records with the other replicas. */
-  readonly ages: DedupSync;
+  readonly dedupSync: DedupSync;
   readonly #limits: ReplicaLimits;
-  readonly #outside: ReplicaDeps;
+  readonly #deps: ReplicaDeps;
   readonly #store: GroupStore;
   readonly #raft: Raft;
   readonly #applier: Applier;
@@ -83,14 +83,14 @@ export class Replica {
   readonly #lost: LostBodies;
   readonly #requests: RequestAdmission;
   readonly #dedupWindow: DedupWindow;
-  readonly #duties: LeaderTasks;
+  readonly #tasks: LeaderTasks;
   readonly #checkpoints: CheckpointScheduler;
   readonly #fullDisks: FullDiskPolicy;
   readonly #snapshotSender: OutgoingSnapshots;
   readonly #snapshotReceiver: IncomingSnapshot;
   readonly #consistency: ConsistencyChecker;
-  readonly #starts = new LoggedBoots();
-  #startsAreNews = false;
+  readonly #loggedBoots = new LoggedBoots();
+  #hasUnloggedBoot = false;
   #role: SoftState;
   #nowMs: MonotonicMs;
   #wallMs: WallTimeMs;
@@ -99,18 +99,18 @@ export class Replica {
   constructor(
     limits: ReplicaLimits,
     parts: RecoveredReplica & { readonly store: GroupStore },
-    outside: ReplicaDeps,
+    deps: ReplicaDeps,
     now: { readonly ms: MonotonicMs; readonly wallMs: WallTimeMs },
   ) {
     this.group = parts.store.group;
     this.#limits = limits;
-    this.#outside = outside;
+    this.#deps = deps;
     this.#store = parts.store;
     this.#raft = parts.raft;
-    this.#consistency = new ConsistencyChecker({ group: this.group, raft: parts.raft }, outside);
+    this.#consistency = new ConsistencyChecker({ group: this.group, raft: parts.raft }, deps);
     this.#applier = this.#createApplier(parts, now.ms);
-    this.#anchorWriter = new AnchorWriter(this.#clock, outside);
-    this.ages = new DedupSync(() => this.machine, outside);
+    this.#anchorWriter = new AnchorWriter(this.#clock, deps);
+    this.dedupSync = new DedupSync(() => this.machine, deps);
     this.#nowMs = now.ms;
     this.#wallMs = now.wallMs;
     const status = parts.raft.status();
@@ -119,41 +119,41 @@ export class Replica {
     if (parts.anchor !== undefined) this.#clock.restoreAnchor(parts.anchor, now);
     this.#lost = new LostBodies({
       store: parts.store,
-      givenUp: parts.givenUp,
+      discarded: parts.discarded,
       machine: () => this.machine,
-      ledSince: () => this.#clock.ledSince,
+      leaderSince: () => this.#clock.leaderSince,
       propose: (command, operations, pending) => this.#propose(command, operations, pending),
     });
     this.#receives = new ReceiveHandler(limits.waitingPollsMax, {
       machine: () => this.machine,
-      readAnswer: outside.readAnswer,
-      paused: outside.paused,
-      released: (records) => outside.released(records),
-      ledSince: () => this.#clock.ledSince,
+      readResponseBodies: deps.readResponseBodies,
+      paused: deps.paused,
+      released: (records) => deps.released(records),
+      leaderSince: () => this.#clock.leaderSince,
       lost: this.#lost,
       propose: (command, operations, pending) => this.#propose(command, operations, pending),
-      later: (task) => outside.later(task),
+      later: (task) => deps.later(task),
       failed: (what) => this.#storeFailed(what),
     });
     this.#requests = this.#makeRequests();
     this.#dedupWindow = new DedupWindow({
       members: () => parts.raft.status().membership.members,
-      understands: (peer, feature) => outside.understands(peer, feature),
+      understands: (peer, feature) => deps.understands(peer, feature),
     });
-    this.#duties = new LeaderTasks({
+    this.#tasks = new LeaderTasks({
       group: this.group,
       machine: () => this.machine,
       propose: (command, operations, pending) => this.#propose(command, operations, pending),
-      randomBytes: (count) => outside.randomBytes(count),
-      isLevelCommon: () => this.#dedupWindow.allSupport(LEVEL_2),
+      randomBytes: (count) => deps.randomBytes(count),
+      allSupportLevel: () => this.#dedupWindow.allSupport(LEVEL_2),
     });
     this.#checkpoints = new CheckpointScheduler(limits, parts);
-    this.#fullDisks = new FullDiskPolicy(parts, outside);
-    const later = (task: () => void): void => outside.later(task);
+    this.#fullDisks = new FullDiskPolicy(parts, deps);
+    const later = (task: () => void): void => deps.later(task);
     const failed = (what: StoreFailure): void => this.#storeFailed(what);
     this.#snapshotSender = new OutgoingSnapshots({
       store: parts.store,
-      send: (to, message) => outside.sendSnapshot(to, message),
+      send: (to, message) => deps.sendSnapshot(to, message),
       ended: (to, ok, index) => this.#raft.snapshotSent(to, ok ? index : undefined),
       later,
       failed,
@@ -165,15 +165,19 @@ export class Replica {
     parts: RecoveredReplica & { readonly store: GroupStore },
     nowMs: MonotonicMs,
   ): Applier {
-    const learners = { proposals: this.#proposals, clock: this.#clock, watch: this.#consistency };
-    const outside = this.#outside;
+    const observers = {
+      proposals: this.#proposals,
+      clock: this.#clock,
+      consistency: this.#consistency,
+    };
+    const deps = this.#deps;
     return new Applier(
       parts,
-      learners,
+      observers,
       {
-        applied: (entry, machine) => outside.applied(entry, machine),
-        newer: (newer) => outside.newer(newer),
-        later: (task) => outside.later(task),
+        applied: (entry, machine) => deps.applied(entry, machine),
+        newer: (newer) => deps.newer(newer),
+        later: (task) => deps.later(task),
         failed: (what) => this.#storeFailed(what),
       },
       nowMs,
@@ -183,12 +187,12 @@ export class Replica {
   #createSnapshotReceiver(): IncomingSnapshot {
     return new IncomingSnapshot({
       store: this.#store,
-      send: (to, message) => this.#outside.sendSnapshot(to, message),
+      send: (to, message) => this.#deps.sendSnapshot(to, message),
       begin: (meta) => this.#beginInstall(meta),
       isPast: (index) => this.#raft.status().commit >= index,
-      installed: (meta) => this.#outside.reload(meta),
+      installed: (meta) => this.#deps.reload(meta),
       aborted: () => this.#abortInstall(),
-      later: (task) => this.#outside.later(task),
+      later: (task) => this.#deps.later(task),
       failed: (what) => this.#storeFailed(what),
     });
   }
@@ -199,12 +203,12 @@ export class Replica {
       receives: this.#receives,
       reads: this.#reads,
       role: () => this.#role,
-      isSettled: () => this.#isSettled,
+      isReady: () => this.#isReady,
       machine: () => this.machine,
       proposedBytes: () => this.#proposals.bytes,
       propose: (command, operations, pending) => this.#propose(command, operations, pending),
-      isStorageFull: () => !this.#fullDisks.takesSends,
-      isLevelCommon: () => this.#dedupWindow.allSupport(LEVEL_2),
+      isStorageFull: () => !this.#fullDisks.acceptsSends,
+      allSupportLevel: () => this.#dedupWindow.allSupport(LEVEL_2),
     });
   }
 
@@ -261,13 +265,13 @@ export class Replica {
     this.#snapshotReceiver.tick(nowMs);
     this.#consistency.tick(nowMs);
     this.#fullDisks.tick(nowMs, this.isLeader);
-    this.ages.tick(nowMs);
+    this.dedupSync.tick(nowMs);
     this.#anchorWriter.tick(nowMs, wallMs);
-    this.#startsAreNews =
+    this.#hasUnloggedBoot =
       this.isLeader &&
-      this.#starts.hasUnloggedBoot(this.#raft.matchVector(), this.#raft.recordedMatches());
+      this.#loggedBoots.hasUnloggedBoot(this.#raft.matchVector(), this.#raft.recordedMatches());
     if (this.#writes.isSlow(nowMs, this.#limits.slowSyncMs)) {
-      this.#outside.slowDisk();
+      this.#deps.slowDisk();
       if (this.isLeader) this.#raft.stepDownFor("slow-disk");
     }
   }
@@ -284,7 +288,7 @@ export class Replica {
     if (admitted === undefined) this.#raft.heardFrom(nowMs, message.from);
     else this.#raft.step(nowMs, admitted);
     if (FOLLOWER_RESPONSES.has(message.kind) && message.term === this.#role.term) {
-      this.#clock.hearReckoning(message.from, reckoned, nowMs);
+      this.#clock.recordEstimate(message.from, reckoned, nowMs);
     }
     if (leaderTime !== undefined && message.term >= this.#role.term) {
       this.#clock.observeLeaderTime(leaderTime, message.term, nowMs);
@@ -347,8 +351,8 @@ export class Replica {
     this.#applier.replaceMachine(machine, appliedTerm);
     this.#clock.raiseFloor(machine.now);
     this.#consistency.reset();
-    this.ages.beginAnew();
-    this.#outside.checkpointing(false);
+    this.dedupSync.restart();
+    this.#deps.checkpointing(false);
     this.#raft.snapshotInstalled();
     this.#snapshotReceiver.loaded();
   }
@@ -360,14 +364,14 @@ export class Replica {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
     // A checkpoint needs the log to be durable up to the applied index. On a full disk, apply only durable entries.
-    const isFull = this.#outside.isStorageFull();
+    const isFull = this.#deps.isStorageFull();
     const upTo = isFull ? this.#store.stats().durableIndex : Number.POSITIVE_INFINITY;
-    this.#applier.beginTurn(nowMs, upTo);
-    for (let round = 0; round < ROUNDS_MAX && this.#applier.mayGoOn; round++) {
+    this.#applier.beginRun(nowMs, upTo);
+    for (let round = 0; round < ROUNDS_MAX && this.#applier.canContinue; round++) {
       if (this.isLeader) this.#lead();
       const had = this.#raft.hasReady();
       if (had) this.#handle(this.#raft.ready());
-      this.#fullDisks.handedOver();
+      this.#fullDisks.entriesSubmitted();
       const applied = this.#applySome();
       if (!had && !applied) {
         if (!this.#applier.isInstalling && this.#checkpoints.isDue(nowMs)) {
@@ -375,9 +379,9 @@ export class Replica {
             machine: this.machine,
             appliedTerm: this.#applier.lastTerm,
             isLeader: this.isLeader,
-            fullPeers: this.#outside.fullPeers,
-            began: () => this.#outside.checkpointing(true),
-            done: (result) => this.#outside.later(() => this.#checkpointed(result)),
+            fullPeers: this.#deps.fullPeers,
+            began: () => this.#deps.checkpointing(true),
+            done: (result) => this.#deps.later(() => this.#checkpointed(result)),
           });
         }
         return false;
@@ -392,15 +396,15 @@ export class Replica {
   }
 
   /** True once this leader has applied all earlier terms and synchronized its clock. Requests wait until then. */
-  get #isSettled(): boolean {
-    return this.isLeader && this.#clock.ledSince < Number.POSITIVE_INFINITY;
+  get #isReady(): boolean {
+    return this.isLeader && this.#clock.leaderSince < Number.POSITIVE_INFINITY;
   }
 
   /** Synchronizes a new leader's clock if enough voters have responded, and then admits the waiting requests. */
-  #settle(): boolean {
+  #synchronize(): boolean {
     const others = otherVoters(this.#raft.status());
-    if (!this.#clock.maySettle(others, this.#nowMs)) return false;
-    this.#clock.settle(others, this.#nowMs);
+    if (!this.#clock.canSynchronize(others, this.#nowMs)) return false;
+    this.#clock.synchronize(others, this.#nowMs);
     // This entry tells the followers that the clock is synchronized.
     this.#flush();
     this.#requests.admit(this.#nowMs);
@@ -408,14 +412,14 @@ export class Replica {
   }
 
   #lead(): void {
-    if (!this.#isSettled) {
-      if (this.#applier.lastTerm < this.#role.term || !this.#settle()) return;
+    if (!this.#isReady) {
+      if (this.#applier.lastTerm < this.#role.term || !this.#synchronize()) return;
     }
     const clusterNow = this.#clock.now(this.#nowMs);
     this.#receives.wake(this.#nowMs);
-    const wantsTimeEntry = this.#duties.run(this.#nowMs, clusterNow, this.#proposals.inFlight);
+    const wantsTimeEntry = this.#tasks.run(this.#nowMs, clusterNow, this.#proposals.inFlight);
     const open = this.#proposals.hasOpen;
-    if (!open && !wantsTimeEntry && !this.#startsAreNews) return;
+    if (!open && !wantsTimeEntry && !this.#hasUnloggedBoot) return;
     // While a write is in flight, the open entry keeps batching commands for the next write.
     if (this.#writes.isIdle || this.#proposals.isFull) this.#flush();
   }
@@ -434,15 +438,15 @@ export class Replica {
       return;
     }
     this.#proposals.proposed(closed, result.firstIndex, result.term);
-    if (vector !== undefined) this.#starts.markLogged(vector);
+    if (vector !== undefined) this.#loggedBoots.markLogged(vector);
   }
 
   /** Returns a match vector for the entry being closed, once a second and whenever a member has restarted. */
   #takeMatchVector(): readonly RecordedMatch[] | undefined {
-    const vector = this.#startsAreNews
+    const vector = this.#hasUnloggedBoot
       ? this.#raft.matchVector()
-      : this.#duties.takeMatchVector(this.#nowMs, () => this.#raft.matchVector());
-    this.#startsAreNews = false;
+      : this.#tasks.takeMatchVector(this.#nowMs, () => this.#raft.matchVector());
+    this.#hasUnloggedBoot = false;
     return vector;
   }
 
@@ -451,8 +455,8 @@ export class Replica {
     if (ready.writeId !== undefined) this.#write(ready, ready.writeId);
     for (const message of ready.messages) {
       // Read the time before the frame is queued, so that a follower's estimate is never ahead of the leader.
-      if (this.isLeader) this.#outside.sendRaft(message, this.#clock.now(this.#nowMs), undefined);
-      else this.#outside.sendRaft(message, undefined, this.#estimateFor(message));
+      if (this.isLeader) this.#deps.sendRaft(message, this.#clock.now(this.#nowMs), undefined);
+      else this.#deps.sendRaft(message, undefined, this.#estimateFor(message));
     }
     if (ready.committed !== undefined) this.#applier.add(ready.committed);
     for (const { context, index } of ready.readStates) this.#reads.confirmed(context, index);
@@ -460,7 +464,7 @@ export class Replica {
     if (ready.readStates.length > 0) this.#reads.serveUpTo(this.machine.appliedIndex);
     for (const request of ready.readEntries) {
       this.#store.readEntries(request, (result) =>
-        this.#outside.later(() => {
+        this.#deps.later(() => {
           if (result.ok) this.#raft.entriesRead(request, result.value);
           else this.#storeFailed(result.failure);
         }),
@@ -473,13 +477,13 @@ export class Replica {
   }
 
   #estimateFor(message: RaftMessage): ClusterTimeMs | undefined {
-    return message.to === this.#role.leader ? this.#clock.reckoning(this.#nowMs) : undefined;
+    return message.to === this.#role.leader ? this.#clock.catchUpEstimate(this.#nowMs) : undefined;
   }
 
   #write(ready: Ready, writeId: number): void {
     this.#writes.began(this.#nowMs);
     this.#store.append({ hardState: ready.hardState, entries: ready.entries }, (result) =>
-      this.#outside.later(() => {
+      this.#deps.later(() => {
         this.#writes.ended(this.#nowMs);
         if (!result.ok) {
           this.#storeFailed(result.failure);
@@ -507,8 +511,8 @@ export class Replica {
     this.#store.setLeading(state.role === "leader", state.term);
     if (state.role === "leader" && !wasLeader) {
       this.#clock.startLeading(state.term, this.#nowMs);
-      this.#duties.startLeading();
-      this.#starts.reset();
+      this.#tasks.startLeading();
+      this.#loggedBoots.reset();
     } else if (state.role !== "leader" && wasLeader) {
       this.#clock.stopLeading(this.#nowMs);
       this.#proposals.loseAll();
@@ -518,7 +522,7 @@ export class Replica {
       this.#lost.clear();
       this.#snapshotSender.stopAll();
     }
-    this.#outside.roleChanged(state);
+    this.#deps.roleChanged(state);
   }
 
   #applySome(): boolean {
@@ -557,7 +561,7 @@ export class Replica {
   }
 
   #checkpointed(result: StoreFailure | undefined): void {
-    this.#outside.checkpointing(false);
+    this.#deps.checkpointing(false);
     if (result !== undefined) this.#storeFailed(result);
   }
 
@@ -565,6 +569,6 @@ export class Replica {
     // "no-space" is retried and "closed" means shutdown. The store reports corruption to the node itself, after marking
     // the directory. Exiting before that would make every restart hit the same corruption.
     if (what.code === "no-space" || what.code === "closed" || what.code === "damaged") return;
-    this.#outside.fatal(`storage: ${what.message}`);
+    this.#deps.fatal(`storage: ${what.message}`);
   }
 }

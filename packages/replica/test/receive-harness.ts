@@ -43,7 +43,7 @@ export class ReceiveHarness {
   readonly #waiting: { command: Uint8Array; pending: PendingCommand | undefined }[] = [];
   readonly #reads: Read[] = [];
   /** The obsolescence check of the most recent body read. */
-  isVoid = (): boolean => true;
+  isObsolete = (): boolean => true;
   readonly paused: PausedQueues = new PausedQueues();
   /** The number of grants whose bodies were released. */
   released = 0;
@@ -58,18 +58,18 @@ export class ReceiveHarness {
       paused: this.paused,
       lost: new LostBodies({
         store: { lostBodies: () => [] },
-        givenUp: new DiscardedMessages([], () => undefined),
+        discarded: new DiscardedMessages([], () => undefined),
         machine: () => this.machine,
-        ledSince: () => 0,
+        leaderSince: () => 0,
         propose: () => undefined,
       }),
       machine: () => this.machine,
       released: () => {
         this.released += 1;
       },
-      ledSince: () => 0,
-      readAnswer: (refs, done, { isVoid, dropped }) => {
-        this.isVoid = isVoid;
+      leaderSince: () => 0,
+      readResponseBodies: (refs, done, { isObsolete, dropped }) => {
+        this.isObsolete = isObsolete;
         this.#reads.push((how) => {
           const value = refs.map(() => (how === "lost" ? LOST_BODY : new Uint8Array(0)));
           if (how === "dropped") dropped();

@@ -98,7 +98,7 @@ export class ReplicaHarness {
         boot: this.storage.boot,
         probation: false,
         founders: initialMembership(ids),
-        namesMembers: true,
+        isMembershipPersisted: true,
         anchors: ports,
         nowMs: () => this.now,
       },
@@ -116,7 +116,7 @@ export class ReplicaHarness {
       ...more.limits,
     };
     const now = { ms: this.now, wallMs: this.wall };
-    this.replica = new Replica(bounds, { ...opened.parts, store }, this.#outside(), now);
+    this.replica = new Replica(bounds, { ...opened.parts, store }, this.#deps(), now);
   }
 
   get now(): MonotonicMs {
@@ -245,11 +245,11 @@ export class ReplicaHarness {
     }
   }
 
-  #outside(): ReplicaDeps {
+  #deps(): ReplicaDeps {
     const later = (task: () => void): void => void this.#deferred.push(task);
     const store = this.storage.group(GROUP);
     return {
-      readAnswer: new ResponseBudget().reader(store),
+      readResponseBodies: new ResponseBudget().reader(store),
       paused: new PausedQueues(),
       released: () => undefined,
       others: () => this.others,
@@ -258,9 +258,9 @@ export class ReplicaHarness {
         this.sent.push({ message, times: { clusterTime, reckoned } }),
       sendSnapshot: (to, message) => this.snapshots.push({ to, message }),
       sendHash: (index) => this.log.push(`hash of ${index}`),
-      sendAges: (to, { kind }) => this.log.push(`dedup ${kind} to ${to}`),
+      sendDedup: (to, { kind }) => this.log.push(`dedup ${kind} to ${to}`),
       later,
-      keepAnchor: (_anchor, done) => {
+      saveAnchor: (_anchor, done) => {
         this.log.push("anchor");
         done(true);
       },

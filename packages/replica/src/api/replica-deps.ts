@@ -24,7 +24,7 @@ export interface ReplicaLimits {
 /** The collaborators and callbacks that the node engine supplies to a replica. */
 export interface ReplicaDeps extends DedupSyncDeps {
   /** Reads the bodies for a response, waiting while the response budget is exhausted. */
-  readonly readAnswer: BudgetedRead;
+  readonly readResponseBodies: BudgetedRead;
   readonly paused: PausedQueues;
   /** Returns bodies to the response budget. */
   released(records: readonly Uint8Array[]): void;
@@ -41,7 +41,7 @@ export interface ReplicaDeps extends DedupSyncDeps {
    */
   later(task: () => void): void;
   /** Replaces the stored clock anchor. `done` receives true if the write is durable. */
-  keepAnchor(anchor: ClockAnchor, done: (ok: boolean) => void): void;
+  saveAnchor(anchor: ClockAnchor, done: (ok: boolean) => void): void;
   /** Reports that a write is taking longer than `slowSyncMs`. */
   slowDisk(): void;
   /** Returns true if the WAL cannot grow. The remaining space is reserved for commands that free space. */

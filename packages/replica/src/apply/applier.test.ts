@@ -44,27 +44,28 @@ describe("Applier", () => {
       },
       raft: {
         applied: (index: number) => events.push(`applied ${index}`),
-        noteVector: (_: unknown, vector: MatchVector) => events.push(`match ${vector[0]?.match}`),
+        recordMatchVector: (_: unknown, vector: MatchVector) =>
+          events.push(`match ${vector[0]?.match}`),
       },
     };
     const observers = {
       proposals: { take },
       clock: {
         raiseFloor: (at: number) => events.push(`time ${at}`),
-        hearSettled: (at: number) => events.push(`term ${at}`),
+        observeSynchronized: (at: number) => events.push(`term ${at}`),
       },
-      watch: {
+      consistency: {
         reached: (index: number, hash: string, nowMs: number) =>
           events.push(`hash ${hash === machine.chainHash} of ${index} at ${nowMs}`),
       },
     };
-    const outside = {
+    const deps = {
       applied: ({ index }: Entry) => events.push(`${index}`),
       newer: ({ what }: { what: string }) => events.push(`newer: ${what}`),
       later: () => undefined,
       failed: () => undefined,
     };
-    return new Applier(parts, observers, outside, monotonic(0));
+    return new Applier(parts, observers, deps, monotonic(0));
   }
 
   /** Commits entries with this data. An undefined item becomes a no-op entry. */
@@ -78,7 +79,7 @@ describe("Applier", () => {
     applier.add({ from: logIndex(last - datas.length + 1), upTo: logIndex(last), entries });
   }
   const run = (upTo = last): number | undefined => {
-    applier.beginTurn(NOW, upTo);
+    applier.beginRun(NOW, upTo);
     return applier.run();
   };
 
@@ -117,7 +118,7 @@ describe("Applier", () => {
     expect(half.length).toBe(524_288);
     commit([half, half, half, half.slice(0, 20)]);
     expect(run()).toBe(2);
-    expect(applier.mayGoOn).toBe(false);
+    expect(applier.canContinue).toBe(false);
     expect(run()).toBe(4);
     commit([half, withBody(bodyBytes - 1), undefined]);
     expect(run()).toBe(7);
@@ -156,15 +157,20 @@ describe("Applier", () => {
   });
 
   test("applying pauses during a snapshot installation, and the snapshot supersedes pending entries", () => {
-    const age = { of: "calls", startedAt: 1, endedAt: 2, chunks: [new Uint8Array(0)] } as const;
-    machine.restoreGeneration(age);
+    const generation = {
+      of: "calls",
+      startedAt: 1,
+      endedAt: 2,
+      chunks: [new Uint8Array(0)],
+    } as const;
+    machine.restoreGeneration(generation);
     commit([undefined, undefined]);
     applier.isInstalling = true;
     expect(run()).toBeUndefined();
     const installed = new QueueMachine({ group: groupId(0) });
     installed.skip(logIndex(10));
     applier.replaceMachine(installed, term(7));
-    expect([...installed.archivedGenerations()]).toEqual([age]);
+    expect([...installed.archivedGenerations()]).toEqual([generation]);
     expect(applier.machine).toBe(installed);
     expect(applier.lastTerm).toBe(7);
     last = 10;

@@ -24,13 +24,13 @@ const OPERATIONS_MAX = 1_024;
 /** The components of the replica that are notified of each applied entry. */
 interface EntryObservers {
   readonly proposals: Pick<Proposals, "take">;
-  readonly clock: Pick<ClusterClock, "raiseFloor" | "hearSettled">;
-  readonly watch: Pick<ConsistencyChecker, "reached">;
+  readonly clock: Pick<ClusterClock, "raiseFloor" | "observeSynchronized">;
+  readonly consistency: Pick<ConsistencyChecker, "reached">;
 }
 
 interface ApplierState extends Pick<RecoveredReplica, "machine" | "appliedTerm"> {
   readonly store: Pick<GroupStore, "readEntries" | "bodiesBorn" | "bodiesDied">;
-  readonly raft: Pick<Raft, "applied" | "noteVector">;
+  readonly raft: Pick<Raft, "applied" | "recordMatchVector">;
 }
 
 /** The callbacks of {@link Applier}. */
@@ -45,7 +45,7 @@ export class Applier {
   readonly #store: ApplierState["store"];
   readonly #raft: ApplierState["raft"];
   readonly #observers: EntryObservers;
-  readonly #outside: ApplierDeps;
+  readonly #deps: ApplierDeps;
   readonly #committed: CommittedEntries;
   readonly #outcomes: { readonly pending: PendingCommand; readonly outcome: Outcome }[] = [];
   #machine: QueueMachine;
@@ -61,7 +61,7 @@ export class Applier {
   constructor(
     parts: ApplierState,
     observers: EntryObservers,
-    outside: ApplierDeps,
+    deps: ApplierDeps,
     nowMs: MonotonicMs,
   ) {
     this.#store = parts.store;
@@ -69,12 +69,12 @@ export class Applier {
     this.#machine = parts.machine;
     this.#lastTerm = parts.appliedTerm;
     this.#observers = observers;
-    this.#outside = outside;
+    this.#deps = deps;
     this.#nowMs = nowMs;
     this.#committed = new CommittedEntries({
       store: parts.store,
-      later: (task) => outside.later(task),
-      failed: (what) => outside.failed(what),
+      later: (task) => deps.later(task),
+      failed: (what) => deps.failed(what),
     });
   }
 
@@ -89,7 +89,8 @@ export class Applier {
 
   /** Switches to the state machine of an installed snapshot, carrying over the archived deduplication records. */
   replaceMachine(machine: QueueMachine, lastTerm: Term): void {
-    for (const age of this.#machine.archivedGenerations()) machine.restoreGeneration(age);
+    for (const generation of this.#machine.archivedGenerations())
+      machine.restoreGeneration(generation);
     this.#machine = machine;
     this.#lastTerm = lastTerm;
     this.#committed.clear();
@@ -101,7 +102,7 @@ export class Applier {
   }
 
   /** Starts an event-loop iteration, in which no entry after `upTo` is applied. */
-  beginTurn(nowMs: MonotonicMs, upTo: number): void {
+  beginRun(nowMs: MonotonicMs, upTo: number): void {
     this.#nowMs = nowMs;
     this.#upTo = upTo;
     this.#bytes = 0;
@@ -109,7 +110,7 @@ export class Applier {
   }
 
   /** True if more entries may be applied in this iteration. */
-  get mayGoOn(): boolean {
+  get canContinue(): boolean {
     return !this.#isHalted && this.#bytes < BYTES_MAX && this.#operations < OPERATIONS_MAX;
   }
 
@@ -118,7 +119,7 @@ export class Applier {
    */
   run(): LogIndex | undefined {
     let last: LogIndex | undefined;
-    while (!this.isInstalling && this.mayGoOn && this.#machine.appliedIndex < this.#upTo) {
+    while (!this.isInstalling && this.canContinue && this.#machine.appliedIndex < this.#upTo) {
       const entry = this.#committed.next();
       if (entry === undefined || !this.#isReadable(entry)) break;
       this.#apply(entry);
@@ -137,20 +138,20 @@ export class Applier {
     const newer = entry.kind === "commands" ? newerEntry(entry.index, entry.data) : undefined;
     if (newer === undefined) return true;
     this.#isHalted = true;
-    this.#outside.newer(newer);
+    this.#deps.newer(newer);
     return false;
   }
 
   #apply(entry: Entry): void {
-    const { proposals, watch } = this.#observers;
+    const { proposals, consistency } = this.#observers;
     const pending = proposals.take(entry.index, entry.term);
     if (entry.kind === "commands") this.#applyCommands(entry, pending);
     else this.#machine.skip(entry.index);
     this.#lastTerm = entry.term;
     this.#bytes += entry.data.length;
-    this.#outside.applied(entry, this.#machine);
+    this.#deps.applied(entry, this.#machine);
     if (entry.index % HASH_EVERY_ENTRIES === 0)
-      watch.reached(entry.index, this.#machine.chainHash, this.#nowMs);
+      consistency.reached(entry.index, this.#machine.chainHash, this.#nowMs);
   }
 
   #applyCommands(entry: Entry, pending: readonly (PendingCommand | undefined)[] | undefined): void {
@@ -168,6 +169,6 @@ export class Applier {
     const vector = readMatchVector(entry.data);
     if (vector !== undefined) this.#raft.recordMatchVector(entry, vector);
     clock.raiseFloor(this.#machine.now);
-    clock.hearSettled(entry.term);
+    clock.observeSynchronized(entry.term);
   }
 }

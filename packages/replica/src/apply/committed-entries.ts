@@ -25,14 +25,14 @@ interface Range {
 
 /** A queue of committed entries that have not been applied yet. */
 export class CommittedEntries {
-  readonly #outside: CommittedEntriesDeps;
+  readonly #deps: CommittedEntriesDeps;
   readonly #ranges: Range[] = [];
   /** The number of entries of the first range that have been returned. */
   #taken = 0;
   #reading = false;
 
-  constructor(outside: CommittedEntriesDeps) {
-    this.#outside = outside;
+  constructor(deps: CommittedEntriesDeps) {
+    this.#deps = deps;
   }
 
   add(range: Range): void {
@@ -67,11 +67,11 @@ export class CommittedEntries {
     if (this.#reading) return;
     this.#reading = true;
     const { from, upTo } = range;
-    this.#outside.store.readEntries({ from, upTo, bytesMax: READ_BYTES_MAX }, (result) =>
-      this.#outside.later(() => {
+    this.#deps.store.readEntries({ from, upTo, bytesMax: READ_BYTES_MAX }, (result) =>
+      this.#deps.later(() => {
         if (!result.ok) {
           // Do not retry. A closed store fails immediately, so retrying would spin and starve the node.
-          this.#outside.failed(result.failure);
+          this.#deps.failed(result.failure);
           return;
         }
         this.#reading = false;

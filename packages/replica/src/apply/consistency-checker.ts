@@ -32,20 +32,20 @@ export interface CheckedReplica {
 /** Compares this replica's state hashes with those of its peers. */
 export class ConsistencyChecker {
   readonly #replica: CheckedReplica;
-  readonly #outside: ConsistencyCheckerDeps;
+  readonly #deps: ConsistencyCheckerDeps;
   /** The hash that each node, including this one, reported at each index. */
   readonly #hashes = new RecentMap<LogIndex, Map<NodeId, string>>(INDEXES_KEPT);
   /** The index at which this replica differs from the leader while no majority is known. */
   #mismatch: { readonly index: LogIndex; readonly sinceMs: MonotonicMs } | undefined;
 
-  constructor(replica: CheckedReplica, outside: ConsistencyCheckerDeps) {
+  constructor(replica: CheckedReplica, deps: ConsistencyCheckerDeps) {
     this.#replica = replica;
-    this.#outside = outside;
+    this.#deps = deps;
   }
 
   /** Records and broadcasts this replica's hash at `index`. */
   reached(index: LogIndex, hash: string, nowMs: MonotonicMs): void {
-    this.#outside.sendHash(index, hash);
+    this.#deps.sendHash(index, hash);
     this.recordHash(this.#replica.raft.status().id, { index, hash }, nowMs);
   }
 
@@ -90,7 +90,7 @@ export class ConsistencyChecker {
 
   #stop(index: LogIndex, other: string): void {
     const { group } = this.#replica;
-    this.#outside.fatal(
+    this.#deps.fatal(
       `state of group ${group} at index ${index} differs from ${other}: stopping this diverged replica`,
     );
   }

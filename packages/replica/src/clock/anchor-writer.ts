@@ -11,14 +11,14 @@ const WRITE_INTERVAL_MS = 1_000;
 /** Schedules anchor writes, with one write in flight at a time. */
 export class AnchorWriter {
   readonly #clock: ClusterClock;
-  readonly #outside: Pick<ReplicaDeps, "keepAnchor" | "later">;
+  readonly #deps: Pick<ReplicaDeps, "saveAnchor" | "later">;
   #nextMs = 0;
   #nowMs = 0;
   #isWriting = false;
 
-  constructor(clock: ClusterClock, outside: Pick<ReplicaDeps, "keepAnchor" | "later">) {
+  constructor(clock: ClusterClock, deps: Pick<ReplicaDeps, "saveAnchor" | "later">) {
     this.#clock = clock;
-    this.#outside = outside;
+    this.#deps = deps;
   }
 
   tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
@@ -28,8 +28,8 @@ export class AnchorWriter {
     const anchor = this.#clock.nextAnchor(nowMs, wallMs, isDue ? "any" : "wall-clock-set");
     if (anchor === undefined) return;
     this.#isWriting = true;
-    this.#outside.keepAnchor(anchor, (ok) =>
-      this.#outside.later(() => {
+    this.#deps.saveAnchor(anchor, (ok) =>
+      this.#deps.later(() => {
         this.#isWriting = false;
         this.#nextMs = this.#nowMs + WRITE_INTERVAL_MS;
         if (!ok) this.#clock.anchorFailed();

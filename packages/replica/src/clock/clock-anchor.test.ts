@@ -78,7 +78,7 @@ describe("AnchorWriter", () => {
     const written: ClockAnchor[] = [];
     const ends: ((ok: boolean) => void)[] = [];
     const writer = new AnchorWriter(clock, {
-      keepAnchor: (anchor, done) => {
+      saveAnchor: (anchor, done) => {
         written.push(anchor);
         ends.push(done);
       },

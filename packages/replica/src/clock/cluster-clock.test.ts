@@ -121,34 +121,34 @@ describe("a follower's catch-up estimate", () => {
     const clock = new ClusterClock();
     const anchor = { term: term(1), clusterMs: clusterTime(1_000), wallMs: wallTime(50_000) };
     clock.restoreAnchor(anchor, { ms: at(10), wallMs: wallTime(54_000) });
-    expect(clock.reckoning(at(10))).toBe(4_950);
-    expect(clock.reckoning(at(20.5))).toBe(4_960);
+    expect(clock.catchUpEstimate(at(10))).toBe(4_950);
+    expect(clock.catchUpEstimate(at(20.5))).toBe(4_960);
     clock.observeLeaderTime(clusterTime(4_850), term(2), at(10));
-    expect(clock.reckoning(at(10))).toBe(4_950);
+    expect(clock.catchUpEstimate(at(10))).toBe(4_950);
     clock.observeLeaderTime(clusterTime(4_851), term(2), at(10));
-    expect(clock.reckoning(at(10))).toBeUndefined();
+    expect(clock.catchUpEstimate(at(10))).toBeUndefined();
   });
 
   test("the estimate neither falls below the anchor nor exceeds CLUSTER_TIME_END", () => {
     const clock = new ClusterClock();
     const moment = { term: term(1), clusterMs: clusterTime(1_000), wallMs: wallTime(50_000) };
     clock.restoreAnchor(moment, { ms: at(0), wallMs: wallTime(1) });
-    expect(clock.reckoning(at(0))).toBe(950);
+    expect(clock.catchUpEstimate(at(0))).toBe(950);
     const last = clusterTime(CLUSTER_TIME_END - 1);
     clock.restoreAnchor({ ...moment, clusterMs: last }, { ms: at(0), wallMs: wallTime(1) });
-    expect(clock.reckoning(at(49))).toBe(CLUSTER_TIME_END - 2);
-    expect(clock.reckoning(at(51))).toBeUndefined();
+    expect(clock.catchUpEstimate(at(49))).toBe(CLUSTER_TIME_END - 2);
+    expect(clock.catchUpEstimate(at(51))).toBeUndefined();
   });
 
   test("the estimate is dropped once commands of the current leader are applied", () => {
     const clock = started(5_000);
-    clock.hearSettled(term(1)); // An entry from before the restart.
-    expect(clock.reckoning(at(0))).toBe(5_000);
+    clock.observeSynchronized(term(1)); // An entry from before the restart.
+    expect(clock.catchUpEstimate(at(0))).toBe(5_000);
     clock.observeLeaderTime(clusterTime(2_000), term(3), at(0));
-    clock.hearSettled(term(2));
-    expect(clock.reckoning(at(0))).toBe(5_000);
-    clock.hearSettled(term(3));
-    expect(clock.reckoning(at(0))).toBeUndefined();
+    clock.observeSynchronized(term(2));
+    expect(clock.catchUpEstimate(at(0))).toBe(5_000);
+    clock.observeSynchronized(term(3));
+    expect(clock.catchUpEstimate(at(0))).toBeUndefined();
   });
 
   test.each([
@@ -162,7 +162,7 @@ describe("a follower's catch-up estimate", () => {
       clock.observeLeaderTime(clusterTime(nowMs), term(2), at(nowMs));
       clock.observeLeaderTime(clusterTime(100), term(3), at(nowMs));
       expect(clock.now(at(nowMs))).toBe(100);
-      expect(clock.reckoning(at(nowMs))).toBe(offset + nowMs);
+      expect(clock.catchUpEstimate(at(nowMs))).toBe(offset + nowMs);
     },
   );
 
@@ -170,7 +170,7 @@ describe("a follower's catch-up estimate", () => {
     const clock = started(4_000);
     clock.observeLeaderTime(clusterTime(3_000), term(2), at(0));
     clock.observeLeaderTime(clusterTime(100), term(3), at(0));
-    expect(clock.reckoning(at(0))).toBe(4_000);
+    expect(clock.catchUpEstimate(at(0))).toBe(4_000);
   });
 });
 
@@ -187,12 +187,12 @@ describe("a new leader", () => {
     clock.startLeading(term(2), at(began));
     estimates.forEach((ms, index) => {
       const reckoned = ms === undefined ? undefined : clusterTime(ms);
-      clock.hearReckoning(nodeId(index + 2), reckoned, at(began));
+      clock.recordEstimate(nodeId(index + 2), reckoned, at(began));
     });
     return clock;
   }
   const synchronizedTime = (clock: ClusterClock, others = four): number => {
-    clock.settle(others, at(began));
+    clock.synchronize(others, at(began));
     return clock.now(at(began));
   };
 
@@ -206,25 +206,25 @@ describe("a new leader", () => {
     ["it has waited for 999 ms", leading(9_000), 999, false],
     ["it has waited for a second", leading(9_000), 1_000, true],
   ])("a new leader decides whether it can synchronize when %s: %#", (_, clock, passedMs, may) => {
-    expect(clock.maySettle(four, at(began + passedMs))).toBe(may);
+    expect(clock.canSynchronize(four, at(began + passedMs))).toBe(may);
   });
 
   test("a new leader still waits a second if its log contains a later time", () => {
     const clock = leading(90_000);
     clock.raiseFloor(clusterTime(60_000));
-    expect(clock.maySettle(four, at(began + 600))).toBe(false);
-    expect(clock.maySettle(four, at(began + 1_000))).toBe(true);
+    expect(clock.canSynchronize(four, at(began + 600))).toBe(false);
+    expect(clock.canSynchronize(four, at(began + 1_000))).toBe(true);
   });
 
   test("a node cannot synchronize before it leads, and discards estimates received before then", () => {
     const clock = started(9_000);
-    for (const id of four) clock.hearReckoning(id, clusterTime(90_000), at(0));
-    expect(clock.maySettle([], at(0))).toBe(false);
-    clock.settle(four, at(0));
-    expect([clock.now(at(0)), clock.ledSince]).toEqual([0, Number.POSITIVE_INFINITY]);
+    for (const id of four) clock.recordEstimate(id, clusterTime(90_000), at(0));
+    expect(clock.canSynchronize([], at(0))).toBe(false);
+    clock.synchronize(four, at(0));
+    expect([clock.now(at(0)), clock.leaderSince]).toEqual([0, Number.POSITIVE_INFINITY]);
     clock.startLeading(term(2), at(0));
-    expect(clock.maySettle(four, at(0))).toBe(false);
-    clock.settle(four, at(0));
+    expect(clock.canSynchronize(four, at(0))).toBe(false);
+    clock.synchronize(four, at(0));
     expect(clock.now(at(0))).toBe(0);
   });
 
@@ -241,13 +241,13 @@ describe("a new leader", () => {
 
   test("leaderSince is the time of synchronization until the leader steps down", () => {
     const clock = leading(7_000);
-    expect(clock.ledSince).toBe(Number.POSITIVE_INFINITY);
-    clock.settle([], at(began + 500));
-    expect(clock.ledSince).toBe(7_500);
+    expect(clock.leaderSince).toBe(Number.POSITIVE_INFINITY);
+    clock.synchronize([], at(began + 500));
+    expect(clock.leaderSince).toBe(7_500);
     expect(clock.now(at(began + 600))).toBe(7_600);
     clock.stopLeading(at(began + 700));
-    expect(clock.ledSince).toBe(Number.POSITIVE_INFINITY);
-    expect(clock.reckoning(at(began + 700))).toBeUndefined();
+    expect(clock.leaderSince).toBe(Number.POSITIVE_INFINITY);
+    expect(clock.catchUpEstimate(at(began + 700))).toBeUndefined();
   });
 
   test("a new leader accounts for an outage using the voters' estimates and ignores learners", () => {
@@ -257,13 +257,13 @@ describe("a new leader", () => {
     const anchor = { term: term(1), clusterMs: clusterTime(1_000), wallMs: wallTime(50_000) };
     clock.restoreAnchor(anchor, { ms: at(0), wallMs: wallTime(54_000) });
     clock.startLeading(term(2), at(0));
-    clock.hearReckoning(nodeId(2), anHourLate, at(0));
-    clock.hearReckoning(nodeId(4), anHourLate, at(0));
-    clock.hearReckoning(nodeId(5), anHourLate, at(0));
-    expect(clock.maySettle(voters, at(0)), "node 3 has not sent its estimate yet").toBe(false);
-    clock.hearReckoning(nodeId(3), clusterTime(4_990), at(0));
-    expect(clock.maySettle(voters, at(0))).toBe(true);
-    clock.settle(voters, at(0));
+    clock.recordEstimate(nodeId(2), anHourLate, at(0));
+    clock.recordEstimate(nodeId(4), anHourLate, at(0));
+    clock.recordEstimate(nodeId(5), anHourLate, at(0));
+    expect(clock.canSynchronize(voters, at(0)), "node 3 has not sent its estimate yet").toBe(false);
+    clock.recordEstimate(nodeId(3), clusterTime(4_990), at(0));
+    expect(clock.canSynchronize(voters, at(0))).toBe(true);
+    clock.synchronize(voters, at(0));
     expect(clock.now(at(0))).toBe(4_990);
   });
 });
@@ -274,14 +274,14 @@ test("an anchor is produced once per synchronized term and again when the wall c
   expect(next(0, 5_000)).toBeUndefined();
   clock.observeLeaderTime(clusterTime(1_000), term(1), at(0));
   expect(next(0, 5_000)).toBeUndefined();
-  clock.hearSettled(term(1));
+  clock.observeSynchronized(term(1));
   expect(next(0, 5_000)).toEqual({ term: 1, clusterMs: 1_000, wallMs: 5_000 });
   expect(next(10, 5_059)).toBeUndefined();
   expect(next(10, 4_961)).toBeUndefined();
   expect(next(10, 4_960)).toEqual({ term: 1, clusterMs: 1_010, wallMs: 4_960 });
   clock.observeLeaderTime(clusterTime(1_010), term(3), at(10));
   expect(next(10, 9_000)).toBeUndefined();
-  clock.hearSettled(term(3));
+  clock.observeSynchronized(term(3));
   expect(next(10, 4_960)).toEqual({ term: 3, clusterMs: 1_010, wallMs: 4_960 });
   clock.anchorFailed();
   expect(next(10, 4_960)).toBeDefined();

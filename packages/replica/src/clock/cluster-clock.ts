@@ -98,7 +98,7 @@ export class ClusterClock {
    * Returns the catch-up estimate to send to the leader. It is undefined unless it is ahead of the leader's time and
    * the leader has not yet synchronized.
    */
-  reckoning(nowMs: MonotonicMs): ClusterTimeMs | undefined {
+  catchUpEstimate(nowMs: MonotonicMs): ClusterTimeMs | undefined {
     const reckoned = Math.floor(this.#catchUpOffset + nowMs);
     const isLater =
       reckoned >= this.now(nowMs) + ESTIMATE_LEAD_MS_MIN && reckoned < CLUSTER_TIME_END;
@@ -106,7 +106,7 @@ export class ClusterClock {
   }
 
   /** Records a follower's response and its catch-up estimate, if any. It matters only until the leader synchronizes. */
-  hearReckoning(from: NodeId, reckoned: ClusterTimeMs | undefined, nowMs: MonotonicMs): void {
+  recordEstimate(from: NodeId, reckoned: ClusterTimeMs | undefined, nowMs: MonotonicMs): void {
     this.#responded.add(from);
     if (reckoned !== undefined) this.#peerOffsets.set(from, reckoned - nowMs);
   }
@@ -116,7 +116,7 @@ export class ClusterClock {
    * node reports elapsed time, no majority agrees on how much, and responses are outstanding, because the first
    * response may come from the one wrong clock.
    */
-  maySettle(others: readonly NodeId[], nowMs: MonotonicMs): boolean {
+  canSynchronize(others: readonly NodeId[], nowMs: MonotonicMs): boolean {
     const leading = this.#leadingFrom;
     if (leading === undefined) return false;
     if (others.every((id) => this.#responded.has(id))) return true;
@@ -152,7 +152,7 @@ export class ClusterClock {
    * Advances a new leader's clock to the time that a majority of this node and the `others` voters supports. The caller
    * has heard from a majority and applied all entries of earlier terms. All later grants count from this time.
    */
-  settle(others: readonly NodeId[], nowMs: MonotonicMs): void {
+  synchronize(others: readonly NodeId[], nowMs: MonotonicMs): void {
     const leading = this.#leadingFrom;
     if (leading === undefined) return;
     const counted = this.#count(leading, nowMs);
@@ -167,7 +167,7 @@ export class ClusterClock {
   }
 
   /** Records that commands of `term` were applied, which proves that its leader had synchronized. */
-  hearSettled(term: Term): void {
+  observeSynchronized(term: Term): void {
     if (term === this.#sampledTerm) this.#markSynchronized(term);
   }
 
@@ -177,7 +177,7 @@ export class ClusterClock {
   }
 
   /** The cluster time since which only this node has made grants. Infinity unless it is a synchronized leader. */
-  get ledSince(): number {
+  get leaderSince(): number {
     return this.#leaderSince;
   }
 

@@ -19,17 +19,17 @@ function generationOf(
   return { of, startedAt, endedAt, chunks: Array.from({ length: chunks }, (_, n) => record(n)) };
 }
 
-function machineWith(...ages: readonly ArchivedGeneration[]): QueueMachine {
+function machineWith(...generations: readonly ArchivedGeneration[]): QueueMachine {
   const machine = new QueueMachine({ group: groupId(0) });
-  for (const age of ages) machine.restoreGeneration(age);
+  for (const generation of generations) machine.restoreGeneration(generation);
   return machine;
 }
 
 /** Runs the store until all generations of the state machine are written. */
-function persistAll(kept: DedupStore, disk: MemoryDisk, machine: QueueMachine): void {
+function persistAll(store: DedupStore, disk: MemoryDisk, machine: QueueMachine): void {
   for (let round = 0; round < 10; round++) {
-    kept.keep(machine);
-    kept.keep(machine);
+    store.persist(machine);
+    store.persist(machine);
     disk.run();
   }
 }
@@ -37,17 +37,17 @@ function persistAll(kept: DedupStore, disk: MemoryDisk, machine: QueueMachine): 
 /** Simulates a restart. Returns the loaded generations and the new store. */
 function restart(disk: MemoryDisk): {
   readonly known: ArchivedGeneration[];
-  readonly kept: DedupStore;
+  readonly store: DedupStore;
 } {
   const machine = machineWith();
-  const kept = new DedupStore({ disk, crc32 }, groupId(0));
+  const store = new DedupStore({ disk, crc32 }, groupId(0));
   let isDone = false;
-  kept.load(machine, () => {
+  store.load(machine, () => {
     isDone = true;
   });
   disk.run();
   expect(isDone).toBe(true);
-  return { known: [...machine.archivedGenerations()], kept };
+  return { known: [...machine.archivedGenerations()], store };
 }
 
 function namesOn(disk: MemoryDisk): string[] {
@@ -71,17 +71,17 @@ describe("DedupStore", () => {
 
   test("generations are loaded after a restart and are written only once", () => {
     const disk = new MemoryDisk();
-    const { kept } = restart(disk);
+    const { store } = restart(disk);
     const synced: string[] = [];
     disk.fault = (request, path) => {
       if (request === "rename") synced.push(path);
       return undefined;
     };
-    persistAll(kept, disk, machineWith(one, two, keys));
+    persistAll(store, disk, machineWith(one, two, keys));
     expect(namesOn(disk)).toEqual(["keys-0-1", "requests-0-1", "requests-0-2"]);
     const again = restart(disk);
     expect(again.known).toEqual([one, two, keys]);
-    persistAll(again.kept, disk, machineWith(one, two, keys));
+    persistAll(again.store, disk, machineWith(one, two, keys));
     expect(synced).toHaveLength(3);
   });
 
@@ -100,14 +100,14 @@ describe("DedupStore", () => {
     log.nowMs = 61_000;
     log.write();
     const disk = new MemoryDisk();
-    const { kept } = restart(disk);
+    const { store } = restart(disk);
     // A full minute has a thousand chunks, and three hundred maintenance runs happen before it is dropped.
     const chunks = 50_000 / 2_500;
     for (let run = 0; run < chunks * 0.3; run++) {
-      kept.keep(log.machine);
+      store.persist(log.machine);
       disk.run();
     }
-    const records = restart(disk).known.flatMap((age) => age.chunks);
+    const records = restart(disk).known.flatMap((generation) => generation.chunks);
     expect(records.reduce((bytes, { length }) => bytes + length, 0)).toBeGreaterThan(50_000 * 13);
   });
 
@@ -115,14 +115,14 @@ describe("DedupStore", () => {
     const disk = new MemoryDisk();
     const others = ["requests-1-1", "requests-0-x", "requests-1-3.tmp", "other-0-1", "requests-0"];
     for (const name of others) put(disk, name);
-    const { kept } = restart(disk);
-    persistAll(kept, disk, machineWith(one, two, keys));
+    const { store } = restart(disk);
+    persistAll(store, disk, machineWith(one, two, keys));
     const removed: string[] = [];
     disk.fault = (request, path) => {
       if (request === "remove") removed.push(path);
       return undefined;
     };
-    persistAll(kept, disk, machineWith(two));
+    persistAll(store, disk, machineWith(two));
     expect(removed).toEqual(["requests-0-1", "keys-0-1"]);
     expect(namesOn(disk)).toEqual([...others, "requests-0-2"].sort());
   });
@@ -134,13 +134,13 @@ describe("DedupStore", () => {
     "a generation of %i chunks is written in %i batches, each followed by an fsync",
     (chunks, parts) => {
       const disk = new MemoryDisk();
-      const { kept } = restart(disk);
+      const { store } = restart(disk);
       const requests: string[] = [];
       disk.fault = (request) => {
         requests.push(request);
         return undefined;
       };
-      persistAll(kept, disk, machineWith(generationOf(1, chunks)));
+      persistAll(store, disk, machineWith(generationOf(1, chunks)));
       const written = requests.filter((each) => each === "write" || each === "sync");
       const synced = Array.from({ length: parts }, () => ["write", "sync"]).flat();
       expect(written).toEqual(["write", ...synced, "sync"]);
@@ -150,14 +150,14 @@ describe("DedupStore", () => {
 
   test("a generation that cannot be written is skipped and leaves no file", () => {
     const disk = new MemoryDisk();
-    const { kept } = restart(disk);
+    const { store } = restart(disk);
     let writes = 0;
     disk.fault = (request, path) => {
       if (request !== "write" || path !== "requests-0-1.tmp") return undefined;
       writes += 1;
       return writes === 2 ? { code: "no-space", message: "" } : undefined;
     };
-    persistAll(kept, disk, machineWith(one, two));
+    persistAll(store, disk, machineWith(one, two));
     expect(namesOn(disk)).toEqual(["requests-0-2"]);
     expect(writes).toBe(2);
   });
@@ -165,7 +165,7 @@ describe("DedupStore", () => {
   test("a generation is written despite a partial file left by a crash", () => {
     const disk = new MemoryDisk();
     put(disk, "requests-0-1.tmp", new Uint8Array(1_000));
-    persistAll(restart(disk).kept, disk, machineWith(one));
+    persistAll(restart(disk).store, disk, machineWith(one));
     expect(restart(disk).known).toEqual([one]);
   });
 
@@ -205,21 +205,21 @@ describe("DedupStore", () => {
   });
 
   test("a corrupt file is rewritten once the complete generation arrives from a peer", () => {
-    for (const age of [one, generationOf(1, 2, "keys")]) {
+    for (const generation of [one, generationOf(1, 2, "keys")]) {
       const disk = new MemoryDisk();
-      const bytes = Buffer.concat(encodeGeneration(age, crc32));
+      const bytes = Buffer.concat(encodeGeneration(generation, crc32));
       bytes[bytes.length - 1] = 0;
-      put(disk, `${age.of === "keys" ? "keys" : "requests"}-0-1`, bytes);
+      put(disk, `${generation.of === "keys" ? "keys" : "requests"}-0-1`, bytes);
       const machine = machineWith();
-      const kept = new DedupStore({ disk, crc32 }, groupId(0));
-      kept.load(machine, () => undefined);
+      const store = new DedupStore({ disk, crc32 }, groupId(0));
+      store.load(machine, () => undefined);
       disk.run();
       const chunks = [...machine.archivedGenerations()].flatMap((known) => known.chunks);
-      expect(chunks, "the intact chunks are used meanwhile").toEqual(age.chunks.slice(0, 1));
-      machine.restoreGeneration(age);
-      expect([...machine.archivedGenerations()]).toContainEqual(age);
-      persistAll(kept, disk, machine);
-      expect(restart(disk).known).toContainEqual(age);
+      expect(chunks, "the intact chunks are used meanwhile").toEqual(generation.chunks.slice(0, 1));
+      machine.restoreGeneration(generation);
+      expect([...machine.archivedGenerations()]).toContainEqual(generation);
+      persistAll(store, disk, machine);
+      expect(restart(disk).known).toContainEqual(generation);
     }
   });
 

@@ -70,16 +70,16 @@ export class DedupStore {
         }
         readWholeFile(disk, name, (read) => {
           const bytes = read.ok ? read.value : undefined;
-          const age = bytes === undefined ? undefined : decodeGeneration(bytes, crc32);
+          const generation = bytes === undefined ? undefined : decodeGeneration(bytes, crc32);
           const of = this.#kindOf(name);
-          if (age !== undefined && of !== undefined) {
-            const { startedAt, endedAt, chunks, isWhole } = age;
+          if (generation !== undefined && of !== undefined) {
+            const { startedAt, endedAt, chunks, isWhole } = generation;
             // Load a partial generation under an unused id, so that the complete one is still fetched from a peer.
             const knownAs = isWhole ? startedAt : startedAt + 1;
             machine.restoreGeneration({ of, startedAt: knownAs, endedAt, chunks });
           }
           this.#files.add(name);
-          if (age?.isWhole !== true) this.#corrupt.add(name);
+          if (generation?.isWhole !== true) this.#corrupt.add(name);
           next();
         });
       };
@@ -88,14 +88,14 @@ export class DedupStore {
   }
 
   /** Writes the next generation that is not yet on disk, or else removes one expired file. */
-  keep(machine: QueueMachine): void {
+  persist(machine: QueueMachine): void {
     for (let chunk = 0; chunk < ARCHIVE_CHUNKS_PER_RUN; chunk++) machine.archiveNextChunk();
     if (this.#isBusy) return;
     const expired = new Set(this.#files);
-    for (const age of machine.archivedGenerations()) {
-      const path = generationPath(this.#group, age);
+    for (const generation of machine.archivedGenerations()) {
+      const path = generationPath(this.#group, generation);
       if (!expired.delete(path) || this.#corrupt.has(path)) {
-        this.#write(age);
+        this.#write(generation);
         return;
       }
     }
@@ -110,10 +110,10 @@ export class DedupStore {
     }
   }
 
-  #write(age: ArchivedGeneration): void {
+  #write(generation: ArchivedGeneration): void {
     this.#isBusy = true;
     const { disk, crc32 } = this.#ports;
-    const path = generationPath(this.#group, age);
+    const path = generationPath(this.#group, generation);
     const temporary = `${path}${TEMP_SUFFIX}`;
     const file = new FileAppender(disk, temporary);
     const finish: StepDone = (failure) => {
@@ -126,10 +126,10 @@ export class DedupStore {
     const steps = [
       (next: StepDone): void => disk.remove(temporary, () => next(undefined)),
       (next: StepDone): void => file.create(next),
-      (next: StepDone): void => file.write([encodeHeader(age, crc32)], next),
+      (next: StepDone): void => file.write([encodeHeader(generation, crc32)], next),
     ];
-    for (let at = 0; at < age.chunks.length; at += CHUNKS_PER_WRITE) {
-      const chunks = age.chunks.slice(at, at + CHUNKS_PER_WRITE);
+    for (let at = 0; at < generation.chunks.length; at += CHUNKS_PER_WRITE) {
+      const chunks = generation.chunks.slice(at, at + CHUNKS_PER_WRITE);
       steps.push(
         (next) => file.write(framed(chunks, crc32), next),
         (next) => file.sync(next),
@@ -157,16 +157,19 @@ export function generationPath(group: GroupId, { of, startedAt }: ArchivedGenera
 }
 
 /** Encodes the complete file of a generation. */
-export function encodeGeneration(age: ArchivedGeneration, crc32: Crc32): readonly Uint8Array[] {
-  return [encodeHeader(age, crc32), ...framed(age.chunks, crc32)];
+export function encodeGeneration(
+  generation: ArchivedGeneration,
+  crc32: Crc32,
+): readonly Uint8Array[] {
+  return [encodeHeader(generation, crc32), ...framed(generation.chunks, crc32)];
 }
 
-function encodeHeader(age: ArchivedGeneration, crc32: Crc32): Uint8Array {
+function encodeHeader(generation: ArchivedGeneration, crc32: Crc32): Uint8Array {
   const writer = new ByteWriter();
   writer.u32(MAGIC);
   writer.u8(VERSION);
-  writer.u48(age.startedAt);
-  writer.u48(age.endedAt);
+  writer.u48(generation.startedAt);
+  writer.u48(generation.endedAt);
   writer.u32(crc32(writer.view()));
   return writer.take();
 }

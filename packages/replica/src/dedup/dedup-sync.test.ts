@@ -39,23 +39,23 @@ class Nodes {
   constructor() {
     for (const from of this.ids) {
       this.restart(from);
-      const outside = {
+      const deps = {
         others: () => this.ids.filter((id) => id !== from),
         understands: (peer: NodeId) => !this.older.has(peer),
-        sendAges: (to: NodeId, message: DedupMessage) => this.sent.push({ from, to, message }),
+        sendDedup: (to: NodeId, message: DedupMessage) => this.sent.push({ from, to, message }),
       };
-      this.#exchanges.set(from, new DedupSync(() => this.#machine(from), outside));
+      this.#exchanges.set(from, new DedupSync(() => this.#machine(from), deps));
     }
   }
 
   /** Gives the node an empty state machine. */
   restart(id: NodeId): void {
     this.#machines.set(id, new QueueMachine({ group: groupId(0) }));
-    this.#exchanges.get(id)?.beginAnew();
+    this.#exchanges.get(id)?.restart();
   }
 
-  seed(id: number, ...ages: readonly ArchivedGeneration[]): void {
-    for (const age of ages) this.#machine(nodeId(id)).restoreGeneration(age);
+  seed(id: number, ...generations: readonly ArchivedGeneration[]): void {
+    for (const generation of generations) this.#machine(nodeId(id)).restoreGeneration(generation);
   }
 
   known(id: number): ArchivedGeneration[] {
@@ -108,7 +108,7 @@ describe("DedupSync", () => {
     nodes.seed(3, both, keys);
     const delivered = nodes.run(0);
     expect(nodes.known(1)).toEqual([old, both, keys]);
-    expect(delivered.slice(0, 2)).toEqual(["which to 2", "which to 3"]);
+    expect(delivered.slice(0, 2)).toEqual(["list to 2", "list to 3"]);
     expect(delivered.filter((each) => each.startsWith("want"))).toEqual([
       "want to 2",
       "want to 3",
@@ -120,9 +120,9 @@ describe("DedupSync", () => {
 
   test("a replica queries silent peers once a second and skips peers without the feature", () => {
     nodes.isLost = (to) => to === three;
-    expect(nodes.run(0)).toEqual(["which to 2", "which to 3", "ages to 1"]);
+    expect(nodes.run(0)).toEqual(["list to 2", "list to 3", "generations to 1"]);
     expect(nodes.run(999)).toEqual([]);
-    expect(nodes.run(1_000)).toEqual(["which to 3"]);
+    expect(nodes.run(1_000)).toEqual(["list to 3"]);
     nodes.older.add(three);
     expect(nodes.run(2_000)).toEqual([]);
   });
@@ -144,8 +144,8 @@ describe("DedupSync", () => {
 
   test("a generation without chunks is not requested", () => {
     nodes.deliver(three, nodeId(1), {
-      kind: "ages",
-      ages: [{ of: "calls", startedAt: 1, endedAt: 2, chunks: 0 }],
+      kind: "generations",
+      generations: [{ of: "calls", startedAt: 1, endedAt: 2, chunks: 0 }],
     });
     expect(nodes.sent).toEqual([]);
   });
@@ -168,11 +168,11 @@ describe("DedupSync", () => {
   });
 
   test("a generation that the first peer does not deliver is fetched from another peer", () => {
-    const age = generationOf(1_000, 2);
-    for (const id of [2, 3]) nodes.seed(id, age);
+    const generation = generationOf(1_000, 2);
+    for (const id of [2, 3]) nodes.seed(id, generation);
     nodes.isLost = (to, { kind }) => kind === "want" && to === nodeId(2);
     for (let second = 0; second < 10; second++) nodes.run(second * 1_000);
-    expect(nodes.known(1)).toEqual([age]);
+    expect(nodes.known(1)).toEqual([generation]);
   });
 
   test("a generation that expires at the peer during the fetch is discarded and the next one is fetched", () => {
@@ -184,37 +184,37 @@ describe("DedupSync", () => {
     };
     nodes.run(0);
     expect(nodes.known(1)).toEqual([generationOf(61_000, 1)]);
-    nodes.deliver(nodeId(1), three, { kind: "want", age: generationOf(1_000, 2), chunk: 0 });
+    nodes.deliver(nodeId(1), three, { kind: "want", generation: generationOf(1_000, 2), chunk: 0 });
     const [response] = nodes.sent;
     expect(response?.message).toMatchObject({ kind: "chunk", records: new Uint8Array(0) });
   });
 
   test("a generation that expires at one peer is fetched from another peer", () => {
-    const age = generationOf(1_000, 2);
-    for (const id of [2, 3]) nodes.seed(id, age);
+    const generation = generationOf(1_000, 2);
+    for (const id of [2, 3]) nodes.seed(id, generation);
     nodes.isLost = (to, { kind }) => {
       if (kind === "want" && to === nodeId(2)) nodes.restart(to);
       return false;
     };
     for (let second = 0; second < 3; second++) nodes.run(second * 1_000);
-    expect(nodes.known(1)).toEqual([age]);
+    expect(nodes.known(1)).toEqual([generation]);
   });
 
   test("a chunk is ignored unless it is the requested one from the requested peer", () => {
-    const age = generationOf(1_000, 2);
-    nodes.seed(2, age);
+    const generation = generationOf(1_000, 2);
+    nodes.seed(2, generation);
     nodes.isLost = (_to, { kind }) => kind === "want";
     nodes.run(0);
     const records = new Uint8Array(14).fill(1);
-    const chunk = { kind: "chunk", age, chunk: 0, records } as const;
+    const chunk = { kind: "chunk", generation, chunk: 0, records } as const;
     const one = nodeId(1);
     nodes.deliver(three, one, chunk);
     nodes.deliver(nodeId(2), one, { ...chunk, chunk: 1 });
-    nodes.deliver(nodeId(2), one, { ...chunk, age: { of: "keys", startedAt: 1_000 } });
+    nodes.deliver(nodeId(2), one, { ...chunk, generation: { of: "keys", startedAt: 1_000 } });
     expect(nodes.sent).toEqual([]);
     nodes.isLost = () => false;
     nodes.run(1_000);
-    expect(nodes.known(1)).toEqual([age]);
+    expect(nodes.known(1)).toEqual([generation]);
   });
 
   test("a malformed message is ignored", () => {
@@ -222,7 +222,7 @@ describe("DedupSync", () => {
     const exchange = new DedupSync(() => new QueueMachine({ group: groupId(0) }), {
       others: () => [three],
       understands: () => true,
-      sendAges: () => expect.unreachable("no response is expected"),
+      sendDedup: () => expect.unreachable("no response is expected"),
     });
     exchange.onMessage(three, Uint8Array.of(99));
   });

@@ -20,13 +20,13 @@ export interface DedupSyncDeps {
   others(): readonly NodeId[];
   /** Returns true if the peer supports the named feature of `wire/features.ts`. */
   understands(peer: NodeId, feature: string): boolean;
-  sendAges(to: NodeId, message: DedupMessage): void;
+  sendDedup(to: NodeId, message: DedupMessage): void;
 }
 
 /** An archived generation that is being fetched. */
 interface Fetch {
   readonly from: NodeId;
-  readonly age: GenerationSummary;
+  readonly generation: GenerationSummary;
   readonly chunks: Uint8Array[];
   retries: number;
 }
@@ -34,19 +34,19 @@ interface Fetch {
 /** Fetches the archived generations that this replica lacks, and serves those that it has. */
 export class DedupSync {
   readonly #machine: () => QueueMachine;
-  readonly #outside: DedupSyncDeps;
+  readonly #deps: DedupSyncDeps;
   /** The peers that have sent their list of generations. */
   readonly #listed = new Set<NodeId>();
   #fetches: Fetch[] = [];
   #retryAtMs = 0;
 
-  constructor(machine: () => QueueMachine, outside: DedupSyncDeps) {
+  constructor(machine: () => QueueMachine, deps: DedupSyncDeps) {
     this.#machine = machine;
-    this.#outside = outside;
+    this.#deps = deps;
   }
 
   /** Queries all peers again after a snapshot replaced the state, because a snapshot has no archived generations. */
-  beginAnew(): void {
+  restart(): void {
     this.#listed.clear();
   }
 
@@ -60,21 +60,21 @@ export class DedupSync {
       this.#requestChunk();
       return;
     }
-    for (const peer of this.#outside.others()) {
-      if (this.#listed.has(peer) || !this.#outside.understands(peer, DEDUP_SYNC)) continue;
-      this.#outside.sendAges(peer, { kind: "which" });
+    for (const peer of this.#deps.others()) {
+      if (this.#listed.has(peer) || !this.#deps.understands(peer, DEDUP_SYNC)) continue;
+      this.#deps.sendDedup(peer, { kind: "list" });
     }
   }
 
   onMessage(from: NodeId, bytes: Uint8Array): void {
     const message = decodeDedupMessage(bytes);
     switch (message?.kind) {
-      case "which":
-        this.#outside.sendAges(from, { kind: "ages", ages: this.#localGenerations() });
+      case "list":
+        this.#deps.sendDedup(from, { kind: "generations", generations: this.#localGenerations() });
         return;
-      case "ages":
+      case "generations":
         this.#listed.add(from);
-        this.#queueMissing(from, message.ages);
+        this.#queueMissing(from, message.generations);
         return;
       case "want":
         this.#sendChunk(from, message);
@@ -99,52 +99,61 @@ export class DedupSync {
   }
 
   #localGenerations(): GenerationSummary[] {
-    return Array.from(this.#machine().archivedGenerations(), ({ chunks, ...age }) => ({
-      ...age,
+    return Array.from(this.#machine().archivedGenerations(), ({ chunks, ...generation }) => ({
+      ...generation,
       chunks: chunks.length,
     }));
   }
 
-  #queueMissing(from: NodeId, ages: readonly GenerationSummary[]): void {
-    const known = [...this.#localGenerations(), ...this.#fetches.map(({ age }) => age)];
+  #queueMissing(from: NodeId, generations: readonly GenerationSummary[]): void {
+    const known = [
+      ...this.#localGenerations(),
+      ...this.#fetches.map(({ generation }) => generation),
+    ];
     const names = new Set(known.map(keyOf));
-    const missing = ages.filter((age) => age.chunks > 0 && !names.has(keyOf(age)));
+    const missing = generations.filter(
+      (generation) => generation.chunks > 0 && !names.has(keyOf(generation)),
+    );
     const isIdle = this.#fetches.length === 0;
-    for (const age of missing) this.#fetches.push({ from, age, chunks: [], retries: 0 });
+    for (const generation of missing)
+      this.#fetches.push({ from, generation, chunks: [], retries: 0 });
     if (isIdle) this.#requestChunk();
   }
 
   #requestChunk(): void {
     const [fetch] = this.#fetches;
     if (fetch === undefined) return;
-    const { age, from, chunks } = fetch;
-    this.#outside.sendAges(from, { kind: "want", age, chunk: chunks.length });
+    const { generation, from, chunks } = fetch;
+    this.#deps.sendDedup(from, { kind: "want", generation, chunk: chunks.length });
   }
 
-  #sendChunk(to: NodeId, { age, chunk }: Extract<DedupMessage, { kind: "want" }>): void {
+  #sendChunk(to: NodeId, { generation, chunk }: Extract<DedupMessage, { kind: "want" }>): void {
     let records = new Uint8Array(0);
     for (const known of this.#machine().archivedGenerations()) {
-      if (keyOf(known) === keyOf(age)) records = new Uint8Array(known.chunks[chunk] ?? records);
+      if (keyOf(known) === keyOf(generation))
+        records = new Uint8Array(known.chunks[chunk] ?? records);
     }
-    this.#outside.sendAges(to, { kind: "chunk", age, chunk, records });
+    this.#deps.sendDedup(to, { kind: "chunk", generation, chunk, records });
   }
 
   #receiveChunk(
     from: NodeId,
-    { age, chunk, records }: Extract<DedupMessage, { kind: "chunk" }>,
+    { generation, chunk, records }: Extract<DedupMessage, { kind: "chunk" }>,
   ): void {
     const [fetch] = this.#fetches;
     const isExpected =
-      fetch?.from === from && keyOf(fetch.age) === keyOf(age) && fetch.chunks.length === chunk;
+      fetch?.from === from &&
+      keyOf(fetch.generation) === keyOf(generation) &&
+      fetch.chunks.length === chunk;
     if (!isExpected) return;
     fetch.retries = 0;
     // Copy the records, because the frame's buffer is reused.
     fetch.chunks.push(records.slice());
     const isGone = records.length === 0;
-    if (isGone || fetch.chunks.length === fetch.age.chunks) {
+    if (isGone || fetch.chunks.length === fetch.generation.chunks) {
       this.#fetches.shift();
       if (isGone) this.#queryOthers(from);
-      else this.#machine().restoreGeneration({ ...fetch.age, chunks: fetch.chunks });
+      else this.#machine().restoreGeneration({ ...fetch.generation, chunks: fetch.chunks });
     }
     this.#requestChunk();
   }

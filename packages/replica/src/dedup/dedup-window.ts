@@ -17,12 +17,12 @@ export interface DedupWindowDeps {
 
 /** Tracks whether all members support the wide deduplication window. */
 export class DedupWindow {
-  readonly #outside: DedupWindowDeps;
+  readonly #deps: DedupWindowDeps;
   #isNarrow = true;
   #nextCheckMs = 0;
 
-  constructor(outside: DedupWindowDeps) {
-    this.#outside = outside;
+  constructor(deps: DedupWindowDeps) {
+    this.#deps = deps;
   }
 
   /** Returns true if an entry written now must use the narrow window. */
@@ -35,6 +35,6 @@ export class DedupWindow {
 
   /** Returns true if all members currently report the named feature. */
   allSupport(feature: string): boolean {
-    return this.#outside.members().every(({ id }) => this.#outside.understands(id, feature));
+    return this.#deps.members().every(({ id }) => this.#deps.understands(id, feature));
   }
 }

@@ -37,7 +37,7 @@ class Bench {
             return { ok: true, to };
           },
         },
-        store: { logHeadfreeBytes: () => this.freeBytes },
+        store: { logHeadroomBytes: () => this.freeBytes },
       },
       { isStorageFull: () => this.full.has(id), fullPeers: this.full },
     );
@@ -60,9 +60,9 @@ describe("a leader", () => {
     ["only a learner is full", [peer(2, SILENT), peer(3, LEARNER)], [3], true],
   ])("a leader decides whether to accept sends when %s", (_title, peers, full, takes) => {
     const { disks } = new Bench(peers, full);
-    expect(disks.takesSends).toBe(takes);
+    expect(disks.acceptsSends).toBe(takes);
     disks.tick(monotonic(0), true);
-    expect(disks.takesSends).toBe(takes);
+    expect(disks.acceptsSends).toBe(takes);
   });
 
   test.each([
@@ -85,7 +85,7 @@ describe("a leader", () => {
     const statusCalls = (full: readonly number[]): number => {
       const bench = new Bench([peer(2), peer(3)], full);
       bench.disks.tick(monotonic(0), true);
-      expect([bench.disks.takesSends, bench.disks.takesSends]).toEqual([true, true]);
+      expect([bench.disks.acceptsSends, bench.disks.acceptsSends]).toEqual([true, true]);
       return bench.statusCalls;
     };
     expect([statusCalls([]), statusCalls([2])]).toEqual([0, 1]);
@@ -141,9 +141,9 @@ describe("a follower", () => {
     const bench = new Bench([], [1]);
     bench.freeBytes = 3 * 164;
     expect([accepted(bench, 0, [100, 100]), accepted(bench, 0, [100])]).toEqual([2, 1]);
-    bench.disks.handedOver();
+    bench.disks.entriesSubmitted();
     expect([accepted(bench, 0, [100, 100]), accepted(bench, 0, [100])]).toEqual([2, 1]);
-    bench.disks.handedOver();
+    bench.disks.entriesSubmitted();
     expect([accepted(bench, 0, [100, 100]), accepted(bench, 0, [101])]).toEqual([2, 0]);
   });
 

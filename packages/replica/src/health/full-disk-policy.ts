@@ -35,7 +35,7 @@ export interface FullDiskPolicyDeps {
       readonly peers: readonly Pick<PeerStatus, "id" | "role" | "active" | "match">[];
     };
   };
-  readonly store: Pick<GroupStore, "logRoomBytes">;
+  readonly store: Pick<GroupStore, "logHeadroomBytes">;
 }
 
 /** Rejects sends, transfers leadership and drops appends when disks are full. */
@@ -56,7 +56,7 @@ export class FullDiskPolicy {
   }
 
   /** On the leader, true if its own disk and those of a majority have free space. */
-  get takesSends(): boolean {
+  get acceptsSends(): boolean {
     if (this.#space.isStorageFull()) return false;
     return this.#space.fullPeers.size === 0 || this.#majorityHadSpace || this.#majorityHasSpace();
   }
@@ -73,12 +73,12 @@ export class FullDiskPolicy {
     this.#majorityHadSpace = isLeader && this.#space.fullPeers.size > 0 && this.#majorityHasSpace();
     if (!isLeader || !this.#space.isStorageFull() || nowMs < this.#nextTransferMs) return;
     const { raft } = this.#deps;
-    const { roomy, needed } = this.#otherVoters();
+    const { withSpace, needed } = this.#otherVoters();
     const { lastIndex } = raft.status();
-    const candidates = roomy.filter(({ match }) => lastIndex - match <= SUCCESSOR_LAG_MAX);
+    const candidates = withSpace.filter(({ match }) => lastIndex - match <= SUCCESSOR_LAG_MAX);
     // Rotate through the candidates, because a drained node transfers leadership back.
     const successor = candidates.find(({ id }) => id > this.#lastSuccessor) ?? candidates[0];
-    if (successor === undefined || roomy.length < needed) return;
+    if (successor === undefined || withSpace.length < needed) return;
     this.#lastSuccessor = successor.id;
     this.#nextTransferMs = nowMs + TRANSFER_INTERVAL_MS;
     raft.transferLeadership(successor.id);
@@ -105,18 +105,18 @@ export class FullDiskPolicy {
   }
 
   /** Reports that Raft has submitted all admitted entries that it needs to the WAL. */
-  handedOver(): void {
+  entriesSubmitted(): void {
     this.#admittedBytes = 0;
   }
 
   /** Returns true unless full disks are what prevents a majority. Other causes produce a different error. */
   #majorityHasSpace(): boolean {
-    const { roomy, needed, isAnyFull } = this.#otherVoters();
-    return !isAnyFull || roomy.length + 1 >= needed;
+    const { withSpace, needed, isAnyFull } = this.#otherVoters();
+    return !isAnyFull || withSpace.length + 1 >= needed;
   }
 
   #otherVoters(): {
-    readonly roomy: readonly Pick<PeerStatus, "id" | "match">[];
+    readonly withSpace: readonly Pick<PeerStatus, "id" | "match">[];
     /** The majority size of all voters, including this node. */
     readonly needed: number;
     readonly isAnyFull: boolean;
@@ -125,7 +125,7 @@ export class FullDiskPolicy {
     const { id: self, peers } = this.#deps.raft.status();
     const voters = peers.filter(({ id, role }) => id !== self && role === "voter");
     return {
-      roomy: voters.filter(({ id, active }) => active && !fullPeers.has(id)),
+      withSpace: voters.filter(({ id, active }) => active && !fullPeers.has(id)),
       needed: majoritySize(voters.length + 1),
       isAnyFull: voters.some(({ id }) => fullPeers.has(id)),
     };

@@ -55,7 +55,7 @@ function why(
     about: "",
     ...others[of],
   });
-  const deps = { boot: 7, isAlone, isNaming: () => naming, report };
+  const deps = { boot: 7, isAlone, logsBoots: () => naming, report };
   const machine = { secret: hasSecret ? new Uint8Array(1) : undefined };
   return whyUnready({ raft, role, machine }, deps);
 }

@@ -36,7 +36,7 @@ export interface ReadinessDeps {
   /** True if the cluster has no other node. */
   readonly isAlone: boolean;
   /** Returns true if this leader logs the boots that it counts, which is assumed unless it is known to be older. */
-  isNaming(leader: NodeId): boolean;
+  logsBoots(leader: NodeId): boolean;
   report(id: NodeId): NodeReport;
 }
 
@@ -45,8 +45,8 @@ export function whyUnready(replica: ReadinessReplica, node: ReadinessDeps): stri
   const { raft, machine, role } = replica;
   const { leader } = role;
   const status = raft.status();
-  const isNaming = leader === status.id || (leader !== 0 && node.isNaming(leader));
-  const why = whyNotCounted(status, raft.recordedMatches(), isNaming ? node.boot : undefined);
+  const logsBoots = leader === status.id || (leader !== 0 && node.logsBoots(leader));
+  const why = whyNotCounted(status, raft.recordedMatches(), logsBoots ? node.boot : undefined);
   if (status.probation) {
     return node.isAlone ? `in probation: the data is corrupt, and ${SINGLE_NODE_ADVICE}` : why;
   }

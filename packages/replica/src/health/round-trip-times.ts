@@ -12,7 +12,7 @@ const LOST_MS = 10_000;
 
 interface Link {
   sent: number;
-  answered: number;
+  responses: number;
   /** The sequence number and the send time of the heartbeat that is being timed. */
   timed: { readonly number: number; readonly sinceMs: MonotonicMs } | undefined;
   /** The minimum in the window that started at `windowMs`, and in the previous window. */
@@ -28,8 +28,8 @@ export class RoundTripTimes {
   sent(to: NodeId, nowMs: MonotonicMs): void {
     let link = this.#links.get(to);
     if (link === undefined || (link.timed !== undefined && nowMs - link.timed.sinceMs > LOST_MS)) {
-      const minimums = { quickestMs: link?.minMs, beforeMs: link?.previousMinMs };
-      link = { sent: 0, answered: 0, timed: undefined, windowMs: nowMs, ...minimums };
+      const minimums = { minMs: link?.minMs, previousMinMs: link?.previousMinMs };
+      link = { sent: 0, responses: 0, timed: undefined, windowMs: nowMs, ...minimums };
       this.#links.set(to, link);
     }
     link.sent += 1;
@@ -39,9 +39,9 @@ export class RoundTripTimes {
   responded(from: NodeId, nowMs: MonotonicMs): void {
     const link = this.#links.get(from);
     if (link === undefined) return;
-    link.answered += 1;
+    link.responses += 1;
     const { timed } = link;
-    if (timed === undefined || link.answered < timed.number) return;
+    if (timed === undefined || link.responses < timed.number) return;
     link.timed = undefined;
     if (nowMs - link.windowMs > WINDOW_MS) {
       link.previousMinMs = link.minMs;

@@ -33,18 +33,19 @@ function recordOf(body: string): Uint8Array {
 /** A leader whose queue has two messages and three waiting receives, the last of which arrived at 400 ms. */
 class Leader {
   readonly log = new ManualLog();
-  readonly looks: Inspector;
+  readonly inspector: Inspector;
   /** The records that the disk returns, or undefined if the read fails. */
   records: readonly Uint8Array[] | undefined = BODIES.map(recordOf);
-  askedMs: number | undefined = 400;
+  lastReceiveMs: number | undefined = 400;
 
   constructor() {
-    this.looks = new Inspector({
+    this.inspector = new Inspector({
       machine: () => this.log.machine,
       receives: {
         readBodies: (refs, done) => done(this.records?.slice(0, refs.length)),
         waitingFor: () => 3,
-        askedMs: () => (this.askedMs === undefined ? undefined : monotonic(this.askedMs)),
+        lastReceiveMs: () =>
+          this.lastReceiveMs === undefined ? undefined : monotonic(this.lastReceiveMs),
       },
     });
     this.log.write(encoded(encodeInitCluster, { requestId: NO_REQUEST_ID, secret: SECRET }));
@@ -54,10 +55,10 @@ class Leader {
   /** Runs a query and returns its result, or the reply itself if it failed. */
   query(request: InspectQuery): InspectResult | EngineReply {
     const replies: EngineReply[] = [];
-    this.looks.execute(request, (reply) => replies.push(reply));
+    this.inspector.execute(request, (reply) => replies.push(reply));
     expect(replies).toHaveLength(1);
     const reply = must(replies[0], "a reply");
-    return reply.kind === "looked" ? reply.answer : reply;
+    return reply.kind === "looked" ? reply.result : reply;
   }
 
   peek(bodyBytes: number, queue = QUEUE): InspectResult | EngineReply {
@@ -104,9 +105,9 @@ describe("Inspector", () => {
       bodyLength,
     });
     const messages = [seen(6, 10, 0), seen(0, 3, 1)];
-    const answer = leader.peek(4);
+    const result = leader.peek(4);
     for (const record of disk) record.fill(0);
-    expect(answer).toEqual({ kind: "peeked", messages, nextAfter: undefined });
+    expect(result).toEqual({ kind: "peeked", messages, nextAfter: undefined });
   });
 
   test("peek marks lost bodies, and a failed read returns UNAVAILABLE", () => {
@@ -125,7 +126,7 @@ describe("Inspector", () => {
 
   test("explain returns the message without its body, the waiting receives and the time since the last one", () => {
     expect(leader.explain(1)).toMatchObject({ askedAgoMs: undefined });
-    leader.looks.tick(monotonic(1_000));
+    leader.inspector.tick(monotonic(1_000));
     expect(leader.explain(2)).toEqual({
       kind: "explained",
       why: expect.objectContaining({ ahead: 1, deadLetterQueue: undefined }),
@@ -138,30 +139,30 @@ describe("Inspector", () => {
       waiting: 3,
       askedAgoMs: 600,
     });
-    leader.askedMs = undefined;
+    leader.lastReceiveMs = undefined;
     expect(leader.explain(3)).toMatchObject({ message: undefined, askedAgoMs: undefined });
   });
 
   test("the send rate covers the last five to ten seconds", () => {
     leader.send(10);
     expect(leader.sent).toBe(0);
-    leader.looks.tick(monotonic(0));
+    leader.inspector.tick(monotonic(0));
     leader.send(10);
-    for (const nowMs of [1_000, 2_000, 4_000]) leader.looks.tick(monotonic(nowMs));
+    for (const nowMs of [1_000, 2_000, 4_000]) leader.inspector.tick(monotonic(nowMs));
     expect(leader.sent).toBe(2_500);
-    leader.looks.tick(monotonic(5_000));
-    leader.looks.tick(monotonic(10_000));
+    leader.inspector.tick(monotonic(5_000));
+    leader.inspector.tick(monotonic(10_000));
     expect(leader.sent).toBe(0);
     leader.send(10);
     expect(leader.sent).toBe(2_000);
-    leader.looks.clear();
+    leader.inspector.clear();
     expect(leader.sent).toBe(0);
   });
 
   test("queue statistics include the waiting receives and the time of the oldest message", () => {
     const about = { search: "", names: [], sort: "name", descending: false } as const;
-    const figures = leader.query({ kind: "figures", ...about, offset: 0, limit: 1 });
+    const stats = leader.query({ kind: "figures", ...about, offset: 0, limit: 1 });
     const queues = [{ name: "orders", available: 2, waiting: 3, oldestSecond: 1 }];
-    expect(figures).toMatchObject({ queues, total: { waiting: 3, oldestSecond: 1 } });
+    expect(stats).toMatchObject({ queues, total: { waiting: 3, oldestSecond: 1 } });
   });
 });

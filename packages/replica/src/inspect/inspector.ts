@@ -15,23 +15,23 @@ type Reply = (reply: EngineReply) => void;
 /** The collaborators of {@link Inspector}. */
 export interface InspectorDeps {
   machine(): QueueMachine;
-  readonly receives: Pick<ReceiveHandler, "readBodies" | "waitingFor" | "askedMs">;
+  readonly receives: Pick<ReceiveHandler, "readBodies" | "waitingFor" | "lastReceiveMs">;
 }
 
 /** Executes peek, explain and queue statistics queries. */
 export class Inspector {
-  readonly #outside: InspectorDeps;
+  readonly #deps: InspectorDeps;
   readonly #rates = new QueueRates();
   #nowMs: MonotonicMs | undefined;
 
-  constructor(outside: InspectorDeps) {
-    this.#outside = outside;
+  constructor(deps: InspectorDeps) {
+    this.#deps = deps;
   }
 
   /** Samples the queues' counters if a sample is due. The leader calls it for every request. */
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    if (this.#rates.isDue(nowMs)) this.#rates.sample(nowMs, this.#outside.machine().stats());
+    if (this.#rates.isDue(nowMs)) this.#rates.sample(nowMs, this.#deps.machine().stats());
   }
 
   clear(): void {
@@ -59,7 +59,7 @@ export class Inspector {
     reply: Reply,
   ): void {
     const { queueId, bodyBytes, ...options } = query;
-    const peeked = this.#outside.machine().peek(queueId, options);
+    const peeked = this.#deps.machine().peek(queueId, options);
     if (peeked === undefined) {
       respond({ kind: "no-queue" });
       return;
@@ -75,14 +75,14 @@ export class Inspector {
     respond: (execute: InspectResult) => void,
     reply: Reply,
   ): void {
-    const { receives } = this.#outside;
-    const explained = this.#outside.machine().explain(queueId, id);
+    const { receives } = this.#deps;
+    const explained = this.#deps.machine().explain(queueId, id);
     if (explained === undefined) {
       respond({ kind: "no-queue" });
       return;
     }
     const { message: view, blocker, ...why } = explained;
-    const receivedMs = receives.askedMs(queueId);
+    const receivedMs = receives.lastReceiveMs(queueId);
     const askedAgoMs =
       receivedMs === undefined || this.#nowMs === undefined ? undefined : this.#nowMs - receivedMs;
     this.#readMessages(view === undefined ? [] : [view], { bodyBytes: 0, reply }, ([message]) =>
@@ -98,8 +98,8 @@ export class Inspector {
   }
 
   #queueStats(query: Extract<InspectQuery, { kind: "figures" }>): InspectResult {
-    const machine = this.#outside.machine();
-    const { receives } = this.#outside;
+    const machine = this.#deps.machine();
+    const { receives } = this.#deps;
     const sources: QueueStatsSources = {
       all: machine.stats(),
       ratesOf: (queues) =>
@@ -116,7 +116,7 @@ export class Inspector {
     { bodyBytes, reply }: { readonly bodyBytes: number; readonly reply: Reply },
     done: (messages: readonly InspectedMessage[]) => void,
   ): void {
-    this.#outside.receives.readBodies(views, (records) => {
+    this.#deps.receives.readBodies(views, (records) => {
       if (records === undefined) {
         reply(
           failure("UNAVAILABLE", "the leader could not read the message bodies: retry the request"),

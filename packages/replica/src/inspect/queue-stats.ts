@@ -28,10 +28,10 @@ export function listQueueStats(
 ): InspectResult {
   const { all } = sources;
   const { search, sort, descending, offset, limit } = query;
-  const wanted = search.toLowerCase();
+  const target = search.toLowerCase();
   const names = new Set(query.names);
   const found = all.filter(
-    ({ name }) => name.toLowerCase().includes(wanted) && (names.size === 0 || names.has(name)),
+    ({ name }) => name.toLowerCase().includes(target) && (names.size === 0 || names.has(name)),
   );
   const compare = comparatorFor(sort, sources);
   const end = offset + limit;

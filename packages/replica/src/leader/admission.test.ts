@@ -65,10 +65,10 @@ class Bench {
   /** The number of sends that were announced to the waiting receives. */
   expected = 0;
   role: SoftState = { role: "leader", leader: nodeId(1), term: term(1) };
-  isSettled = true;
+  isReady = true;
   isFull = false;
-  isLevelCommon = false;
-  mayGiveBack = false;
+  allSupportLevel = false;
+  mayUndo = false;
   proposedBytes = 0;
   read: ReadIndexResult = { ok: true };
   readonly requests: RequestAdmission;
@@ -92,20 +92,20 @@ class Bench {
             this.expected += 1;
             return pending;
           },
-          mayGiveBack: () => this.mayGiveBack,
+          mayUndo: () => this.mayUndo,
           readBodies: (_refs, done) => done([]),
           waitingFor: () => 0,
-          askedMs: () => undefined,
+          lastReceiveMs: () => undefined,
         },
         role: () => this.role,
-        isSettled: () => this.isSettled,
+        isReady: () => this.isReady,
         machine: () => this.log.machine,
         proposedBytes: () => this.proposedBytes,
         propose: (_command, _operations, pending) => {
           if (pending !== undefined) this.proposed.push(pending);
         },
         isStorageFull: () => this.isFull,
-        isLevelCommon: () => this.isLevelCommon,
+        allSupportLevel: () => this.allSupportLevel,
       },
     );
   }
@@ -140,7 +140,7 @@ beforeEach(() => {
 describe("a leader that is not ready yet", () => {
   const describeQueue = { kind: "describe", queueId: QUEUE } as const;
   beforeEach(() => {
-    bench.isSettled = false;
+    bench.isReady = false;
   });
 
   test("early requests are processed in order once the leader is ready, except for cancelled ones", () => {
@@ -148,7 +148,7 @@ describe("a leader that is not ready yet", () => {
       bench.submit({ kind: "command", command }),
     );
     if (gone !== undefined) gone.ticket.cancelled = true;
-    bench.isSettled = true;
+    bench.isReady = true;
     bench.requests.admit(monotonic(9));
     expect(bench.proposed).toHaveLength(2);
     for (const pending of bench.proposed) pending.settled(DONE);
@@ -163,15 +163,15 @@ describe("a leader that is not ready yet", () => {
       command: new Uint8Array(PROPOSED_BYTES_MAX - 3 * 200),
     } as const;
     const fill = (): void => {
-      const told = [command, describeQueue, describeQueue, describeQueue].map((request) =>
+      const codes = [command, describeQueue, describeQueue, describeQueue].map((request) =>
         bench.immediateReply(request),
       );
-      expect(told).toEqual([undefined, undefined, undefined, "THROTTLED"]);
+      expect(codes).toEqual([undefined, undefined, undefined, "THROTTLED"]);
     };
     fill();
-    bench.isSettled = true;
+    bench.isReady = true;
     bench.requests.admit(monotonic(9));
-    bench.isSettled = false;
+    bench.isReady = false;
     fill();
     bench.requests.loseAll(0);
     fill();
@@ -215,7 +215,7 @@ describe("a command", () => {
     });
     const raise = commandOf((writer) => encodeRaiseLevel(writer, { requestId: NAMED, level: 2 }));
     expect([bench.command(fail), bench.command(raise)]).toEqual(["wrong-state", "wrong-state"]);
-    bench.isLevelCommon = true;
+    bench.allSupportLevel = true;
     expect([bench.command(fail), bench.command(raise)]).toEqual(["wrong-state", undefined]);
     bench.log.write(raise);
     expect(bench.command(fail)).toBeUndefined();
@@ -224,7 +224,7 @@ describe("a command", () => {
   test("an undo is accepted from a client, and from a node only if the grant may still be undone", () => {
     expect(bench.command(undelivered(NO_REQUEST_ID))).toBe("wrong-state");
     expect(bench.command(undelivered(NAMED))).toBeUndefined();
-    bench.mayGiveBack = true;
+    bench.mayUndo = true;
     expect(bench.command(undelivered(NO_REQUEST_ID))).toBeUndefined();
   });
 
@@ -236,7 +236,7 @@ describe("a command", () => {
   });
 
   test("a node's undo is never throttled", () => {
-    bench.mayGiveBack = true;
+    bench.mayUndo = true;
     bench.proposedBytes = PROPOSED_BYTES_MAX;
     expect(bench.command(undelivered(NO_REQUEST_ID))).toBeUndefined();
     expect(bench.command(undelivered(NAMED))).toBe("THROTTLED");

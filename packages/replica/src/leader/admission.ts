@@ -19,12 +19,12 @@ import type { PendingCommand } from "./proposals.ts";
 /** The collaborators of {@link RequestAdmission}. */
 export interface RequestAdmissionDeps {
   readonly raft: Pick<Raft, "readIndex">;
-  readonly receives: Pick<ReceiveHandler, "submit" | "expectSend" | "mayGiveBack"> &
+  readonly receives: Pick<ReceiveHandler, "submit" | "expectSend" | "mayUndo"> &
     InspectorDeps["receives"];
   readonly reads: Pick<PendingReads, "add" | "remove">;
   role(): SoftState;
   /** Returns true once the leader has applied all earlier terms and synchronized its clock. */
-  isSettled(): boolean;
+  isReady(): boolean;
   machine(): QueueMachine;
   /** Returns the bytes of accepted commands that are not yet applied. */
   proposedBytes(): number;
@@ -32,7 +32,7 @@ export interface RequestAdmissionDeps {
   /** Returns true if this node's disk is full, or so many disks that no quorum has free space. */
   isStorageFull(): boolean;
   /** Returns true if all members support the newest feature level. */
-  isLevelCommon(): boolean;
+  allSupportLevel(): boolean;
 }
 
 const STORAGE_FULL = failure(
@@ -50,7 +50,7 @@ type Read = Exclude<EngineRequest, { kind: "command" | "receive" | "look" }>;
 /** Validates, throttles and dispatches the requests that reach a leader. */
 export class RequestAdmission {
   readonly #proposedBytesMax: number;
-  readonly #outside: RequestAdmissionDeps;
+  readonly #deps: RequestAdmissionDeps;
   readonly #inspector: Inspector;
   /** The requests that arrived before this leader was ready. */
   #early: { readonly ticket: Ticket; readonly request: EngineRequest }[] = [];
@@ -58,20 +58,20 @@ export class RequestAdmission {
   /** The number of proposed sends whose outcome is not yet known. */
   #sendsInFlight = 0;
 
-  constructor(limits: { readonly proposedBytesMax: number }, outside: RequestAdmissionDeps) {
+  constructor(limits: { readonly proposedBytesMax: number }, deps: RequestAdmissionDeps) {
     this.#proposedBytesMax = limits.proposedBytesMax;
-    this.#outside = outside;
-    this.#inspector = new Inspector(outside);
+    this.#deps = deps;
+    this.#inspector = new Inspector(deps);
   }
 
   /** Submits a request. The ticket gets one reply, possibly synchronously. */
   submit(ticket: Ticket, request: EngineRequest, nowMs: MonotonicMs): void {
-    const { role, leader } = this.#outside.role();
+    const { role, leader } = this.#deps.role();
     if (role !== "leader") {
       ticket.reply({ kind: "not-leader", leader });
       return;
     }
-    if (!this.#outside.isSettled()) {
+    if (!this.#deps.isReady()) {
       this.#holdUntilReady(ticket, request);
       return;
     }
@@ -141,13 +141,13 @@ export class RequestAdmission {
       return;
     }
     const { operations, queueId } = valid;
-    const isRejected = valid.kind === "undelivered" && !this.#mayGiveBack(queueId, command);
+    const isRejected = valid.kind === "undelivered" && !this.#mayUndo(queueId, command);
     if (isRejected || !this.#isSupportedByAll(valid.kind)) {
       // The caller tolerates this: it falls back to an older command, or the leases last until their deadlines.
       ticket.reply({ kind: "outcome", outcome: { kind: "refused", reason: "wrong-state" } });
       return;
     }
-    const earlierOutcome = this.#outside
+    const earlierOutcome = this.#deps
       .machine()
       .archivedOutcome(command, { kind: valid.kind, queueId });
     if (earlierOutcome !== undefined) {
@@ -159,8 +159,8 @@ export class RequestAdmission {
     if (!isNodeUndo && this.#throttled(ticket, command.length)) return;
     if (this.#failsPrecondition(ticket, queueId, request)) return;
     // A retry stores nothing. It gets the outcome of the first attempt.
-    const stores = SENDS.has(valid.kind) && !this.#outside.machine().isKnownRequest(command);
-    if (stores && this.#outside.isStorageFull()) {
+    const stores = SENDS.has(valid.kind) && !this.#deps.machine().isKnownRequest(command);
+    if (stores && this.#deps.isStorageFull()) {
       // An earlier attempt of this send may still be in flight, so a definite rejection must wait until none are.
       const isDefinite = this.#sendsInFlight === 0;
       ticket.reply(
@@ -179,30 +179,30 @@ export class RequestAdmission {
       },
       lost: () => {
         if (stores) this.#sendsInFlight -= 1;
-        ticket.reply({ kind: "not-leader", leader: this.#outside.role().leader });
+        ticket.reply({ kind: "not-leader", leader: this.#deps.role().leader });
       },
     };
     const isAwaited = stores && queueId !== 0;
-    this.#outside.propose(
+    this.#deps.propose(
       command,
       operations,
-      isAwaited ? this.#outside.receives.expectSend(queueId, command, pending) : pending,
+      isAwaited ? this.#deps.receives.expectSend(queueId, command, pending) : pending,
     );
   }
 
   /** Returns true if every member supports this kind of command. */
   #isSupportedByAll(kind: CommandKind): boolean {
-    if (kind === "raiseLevel") return this.#outside.isLevelCommon();
-    return kind !== "fail" || this.#outside.machine().level >= LEVEL_OF_FAIL;
+    if (kind === "raiseLevel") return this.#deps.allSupportLevel();
+    return kind !== "fail" || this.#deps.machine().level >= LEVEL_OF_FAIL;
   }
 
   /**
    * Returns true if an `undelivered` command is allowed. A client, which sends a request id, may undo the leases that
    * it holds. A node cannot know whether another attempt delivered its grant, so the leader checks that.
    */
-  #mayGiveBack(queueId: QueueId | 0, command: Uint8Array): boolean {
+  #mayUndo(queueId: QueueId | 0, command: Uint8Array): boolean {
     if (requestIdBytes(command) !== undefined) return true;
-    return queueId !== 0 && this.#outside.receives.mayGiveBack(queueId, leasesOf(command));
+    return queueId !== 0 && this.#deps.receives.mayUndo(queueId, leasesOf(command));
   }
 
   #submitReceive(
@@ -222,7 +222,7 @@ export class RequestAdmission {
     }
     if (this.#throttled(ticket, command.length)) return;
     if (this.#failsPrecondition(ticket, valid.queueId, request)) return;
-    this.#outside.receives.submit(ticket, {
+    this.#deps.receives.submit(ticket, {
       command,
       queue: valid.queueId,
       maxMessages: valid.operations,
@@ -237,7 +237,7 @@ export class RequestAdmission {
     queueId: QueueId | 0,
     request: Extract<EngineRequest, { kind: "command" | "receive" }>,
   ): boolean {
-    if (queueId === 0 || !violatesPrecondition(this.#outside.machine(), queueId, request))
+    if (queueId === 0 || !violatesPrecondition(this.#deps.machine(), queueId, request))
       return false;
     const read = { kind: "describe", queueId } as const;
     this.#submitRead(ticket, () => ticket.reply(this.#read(read)));
@@ -246,20 +246,20 @@ export class RequestAdmission {
 
   /** Calls `serve` once leadership is confirmed and all entries committed before this call are applied. */
   #submitRead(ticket: Ticket, serve: () => void): void {
-    const context = this.#outside.reads.add({
+    const context = this.#deps.reads.add({
       serve,
-      lost: () => ticket.reply({ kind: "not-leader", leader: this.#outside.role().leader }),
+      lost: () => ticket.reply({ kind: "not-leader", leader: this.#deps.role().leader }),
     });
-    const result = this.#outside.raft.readIndex(context);
+    const result = this.#deps.raft.readIndex(context);
     if (result.ok) return;
-    this.#outside.reads.remove(context);
+    this.#deps.reads.remove(context);
     if (result.reason === "full")
       ticket.reply(failure("THROTTLED", "too many reads are waiting: retry shortly"));
-    else ticket.reply({ kind: "not-leader", leader: this.#outside.role().leader });
+    else ticket.reply({ kind: "not-leader", leader: this.#deps.role().leader });
   }
 
   #read(request: Read): EngineReply {
-    const machine = this.#outside.machine();
+    const machine = this.#deps.machine();
     switch (request.kind) {
       case "describe":
         return { kind: "described", view: machine.describe(request.queueId) };
@@ -273,7 +273,7 @@ export class RequestAdmission {
   }
 
   #throttled(ticket: Ticket, bytes: number): boolean {
-    if (this.#outside.proposedBytes() + bytes <= this.#proposedBytesMax) return false;
+    if (this.#deps.proposedBytes() + bytes <= this.#proposedBytesMax) return false;
     ticket.reply(failure("THROTTLED", "the leader has too many commands in flight: retry shortly"));
     return true;
   }

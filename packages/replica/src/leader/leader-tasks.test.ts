@@ -25,7 +25,7 @@ class Leader {
   readonly duties: LeaderTasks;
   /** The kinds of the proposed commands. */
   readonly proposed: string[] = [];
-  isLevelCommon = true;
+  allSupportLevel = true;
   readonly #waiting: {
     readonly command: Uint8Array;
     readonly pending: PendingCommand | undefined;
@@ -43,7 +43,7 @@ class Leader {
         this.#waiting.push({ command, pending });
       },
       randomBytes: (count) => new Uint8Array(count).fill(7),
-      isLevelCommon: () => this.isLevelCommon,
+      allSupportLevel: () => this.allSupportLevel,
     });
     this.duties.startLeading();
   }
@@ -124,11 +124,11 @@ describe("a new cluster", () => {
     "the feature level is raised only within 30 s, when all members support it %s: %i ms",
     (_, nowMs, proposed) => {
       const leader = new Leader();
-      leader.isLevelCommon = false;
+      leader.allSupportLevel = false;
       leader.run(0);
       leader.commit();
       expect(leader.run(20_000)).toEqual([]);
-      leader.isLevelCommon = true;
+      leader.allSupportLevel = true;
       expect(leader.run(nowMs)).toEqual(proposed);
     },
   );

@@ -34,12 +34,12 @@ export interface LeaderTasksDeps {
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
   randomBytes(count: number): Uint8Array;
   /** Returns true if all members support the newest feature level. */
-  isLevelCommon(): boolean;
+  allSupportLevel(): boolean;
 }
 
 /** The background tasks of one period of leadership. */
 export class LeaderTasks {
-  readonly #outside: LeaderTasksDeps;
+  readonly #deps: LeaderTasksDeps;
   #initProposed = false;
   /** If this leader initialised the cluster, the deadline for raising it to the newest feature level. */
   #levelUntilMs = -Infinity;
@@ -47,8 +47,8 @@ export class LeaderTasks {
   #nextUnfinishedMs = 0;
   readonly #unfinishedSince = new Map<QueueId, MonotonicMs>();
 
-  constructor(outside: LeaderTasksDeps) {
-    this.#outside = outside;
+  constructor(deps: LeaderTasksDeps) {
+    this.#deps = deps;
   }
 
   startLeading(): void {
@@ -60,11 +60,11 @@ export class LeaderTasks {
 
   /** Proposes the commands that are due. Returns true if an entry is needed only to advance cluster time. */
   run(nowMs: MonotonicMs, clusterNow: ClusterTimeMs, entriesInFlight: number): boolean {
-    const machine = this.#outside.machine();
-    if (!this.#initProposed && this.#outside.group === 0 && machine.secret === undefined) {
+    const machine = this.#deps.machine();
+    if (!this.#initProposed && this.#deps.group === 0 && machine.secret === undefined) {
       this.#initProposed = true;
       const writer = new ByteWriter();
-      const secret = this.#outside.randomBytes(32);
+      const secret = this.#deps.randomBytes(32);
       encodeInitCluster(writer, { requestId: NO_REQUEST_ID, secret });
       this.#proposeWithRetry(writer.take(), () => {
         this.#initProposed = false;
@@ -85,7 +85,7 @@ export class LeaderTasks {
 
   /** Raises a new cluster to the newest feature level once all members support it. */
   #raiseLevel(): void {
-    if (!this.#outside.isLevelCommon()) return;
+    if (!this.#deps.allSupportLevel()) return;
     const untilMs = this.#levelUntilMs;
     this.#levelUntilMs = -Infinity;
     const writer = new ByteWriter();
@@ -99,7 +99,7 @@ export class LeaderTasks {
    * Proposes a command, calling `lost` so that it is retried. A leader rejects entries during a transfer that may fail.
    */
   #proposeWithRetry(command: Uint8Array, lost: () => void): void {
-    this.#outside.propose(command, 1, { settled: () => undefined, lost });
+    this.#deps.propose(command, 1, { settled: () => undefined, lost });
   }
 
   /** Returns a match vector for the entry being closed, at most once a second. */
@@ -116,7 +116,7 @@ export class LeaderTasks {
       seen.add(entry.queueId);
       const since = this.#unfinishedSince.get(entry.queueId) ?? nowMs;
       this.#unfinishedSince.set(entry.queueId, since);
-      if (nowMs - since < UNFINISHED_AFTER_MS || entry.group !== this.#outside.group) continue;
+      if (nowMs - since < UNFINISHED_AFTER_MS || entry.group !== this.#deps.group) continue;
       this.#unfinishedSince.set(entry.queueId, nowMs);
       this.#resume(entry);
     }
@@ -138,8 +138,8 @@ export class LeaderTasks {
       encodeCreateQueue(first, { ...about, name, placement, ...creation });
       encodeConfirmQueue(second, about);
     }
-    this.#outside.propose(first.take(), 1, {
-      settled: () => this.#outside.propose(second.take(), 1, undefined),
+    this.#deps.propose(first.take(), 1, {
+      settled: () => this.#deps.propose(second.take(), 1, undefined),
       lost: () => undefined,
     });
   }

@@ -3,7 +3,7 @@ import { incarnation, logIndex, type NodeId, nodeId } from "@kqueuey/base";
 import type { MembershipAt } from "@kqueuey/raft";
 import type { MemberAddress } from "@kqueuey/storage";
 import { expect, test } from "vitest";
-import { Roster } from "./book.ts";
+import { AddressBook } from "./address-book.ts";
 
 const [one, two, three, four] = [1, 2, 3, 4].map(nodeId) as [NodeId, NodeId, NodeId, NodeId];
 const at = (id: NodeId, address: string): MemberAddress => ({ id, address });
@@ -16,7 +16,7 @@ function membershipOf(index: number, ids: readonly NodeId[]): MembershipAt {
 }
 
 function bookOf(founders: readonly MemberAddress[] = FOUNDERS): {
-  readonly book: Roster;
+  readonly book: AddressBook;
   readonly log: { now: MembershipAt | undefined };
   readonly reached: Set<NodeId>;
   readonly removed: Set<string>;
@@ -28,11 +28,11 @@ function bookOf(founders: readonly MemberAddress[] = FOUNDERS): {
   const reached = new Set<NodeId>();
   const removed = new Set<string>();
   const kept: (readonly [string, number])[] = [];
-  const book = new Roster(one, founders, {
+  const book = new AddressBook(one, founders, {
     membership: () => log.now,
     isSet: (name) => removed.has(name),
-    isReached: (peer) => reached.has(peer),
-    keep: (members, index) =>
+    isReachable: (peer) => reached.has(peer),
+    persist: (members, index) =>
       kept.push([members.map(({ id, address }) => `${id}@${address}`).join(" "), index]),
     changed: () => {
       changes.count += 1;
@@ -43,17 +43,17 @@ function bookOf(founders: readonly MemberAddress[] = FOUNDERS): {
 
 test("an added member is known immediately, and a removed one is dropped only when the node is up to date", () => {
   const { book, log, kept } = bookOf();
-  book.hear(two, [at(two, "b:1"), at(four, "d:1")]);
+  book.recordAddresses(two, [at(two, "b:1"), at(four, "d:1")]);
   expect(book.others).toEqual([two, three]);
   log.now = membershipOf(9, [one, two, four]);
-  book.look();
+  book.addLogMembers();
   expect(book.others).toEqual([two, three, four]);
-  book.settle();
+  book.pruneRemoved();
   expect(book.others).toEqual([two, four]);
   expect(kept.at(-1)).toEqual(["1@a:1 2@b:1 4@d:1", 9]);
   // The membership entry is truncated.
   log.now = membershipOf(8, [one, two, three]);
-  book.look();
+  book.addLogMembers();
   expect(book.members).toContainEqual(at(three, "c:1"));
 });
 
@@ -67,38 +67,38 @@ test("a node's own report of its address wins, and other reports count only whil
   const addressOfThree = (): string | undefined =>
     book.members.find(({ id }) => id === three)?.address;
   reached.add(three);
-  book.hear(two, [at(three, "old:1")]);
+  book.recordAddresses(two, [at(three, "old:1")]);
   expect(addressOfThree()).toBe("c:1");
-  book.hear(three, [at(three, "new:1"), at(one, "nonsense:1")]);
+  book.recordAddresses(three, [at(three, "new:1"), at(one, "nonsense:1")]);
   expect(addressOfThree()).toBe("new:1");
   reached.delete(three);
-  book.hear(two, [at(three, "newer:1"), at(three, "")]);
+  book.recordAddresses(two, [at(three, "newer:1"), at(three, "")]);
   expect(addressOfThree()).toBe("newer:1");
   expect(book.members[0]).toEqual(at(one, "a:1"));
 });
 
 test("unknown and removed nodes are rejected, and a node with a later incarnation is accepted", () => {
   const { book, log, removed } = bookOf();
-  expect(book.judge(two, incarnation(0))).toBe("welcome");
-  expect(book.judge(four, incarnation(0))).toBe("unknown-node");
-  expect(book.judge(four, incarnation(1))).toBe("unknown-node");
-  expect(book.judge(four, incarnation(2))).toBe("welcome");
+  expect(book.checkPeer(two, incarnation(0))).toBe("welcome");
+  expect(book.checkPeer(four, incarnation(0))).toBe("unknown-node");
+  expect(book.checkPeer(four, incarnation(1))).toBe("unknown-node");
+  expect(book.checkPeer(four, incarnation(2))).toBe("welcome");
   removed.add("removed/3");
-  expect(book.judge(three, incarnation(1))).toBe("welcome");
+  expect(book.checkPeer(three, incarnation(1))).toBe("welcome");
   log.now = membershipOf(5, [one, two]);
-  expect(book.judge(three, incarnation(1))).toBe("removed-node");
+  expect(book.checkPeer(three, incarnation(1))).toBe("removed-node");
 });
 
 test("a change of members or addresses is reported once and persisted", () => {
   const { book, kept, changes } = bookOf();
-  book.recall(undefined);
-  book.recall({ members: FOUNDERS });
-  book.hear(two, FOUNDERS);
+  book.restore(undefined);
+  book.restore({ members: FOUNDERS });
+  book.recordAddresses(two, FOUNDERS);
   expect([kept, changes.count]).toEqual([[], 0]);
-  book.recall({ members: [at(four, "d:1"), at(one, "a:1")] });
+  book.restore({ members: [at(four, "d:1"), at(one, "a:1")] });
   expect([kept, changes.count]).toEqual([[["1@a:1 4@d:1", 0]], 1]);
   expect(book.others).toEqual([four]);
-  book.hear(four, [at(four, "e:1")]);
+  book.recordAddresses(four, [at(four, "e:1")]);
   expect([kept.at(-1), changes.count]).toEqual([["1@a:1 4@e:1", 0], 2]);
 });
 
@@ -110,16 +110,16 @@ test("outgoing members keep their addresses, and no member is dropped before the
     ...joint,
     membership: { ...joint.membership, outgoing: membershipOf(9, [four]).membership.members },
   };
-  book.look();
+  book.addLogMembers();
   expect(book.members).toEqual([...FOUNDERS, at(four, "d:1")]);
   // The replica is opening.
   log.now = undefined;
-  book.look();
-  book.settle();
+  book.addLogMembers();
+  book.pruneRemoved();
   log.now = membershipOf(0, [one]);
-  book.settle();
+  book.pruneRemoved();
   expect(book.others).toEqual([two, three, four]);
   log.now = membershipOf(10, [one, nodeId(5)]);
-  book.settle();
+  book.pruneRemoved();
   expect(book.members).toEqual([at(one, "a:1"), at(nodeId(5), "")]);
 });

@@ -22,7 +22,7 @@ export interface AddressBookDeps {
   isSet(name: string): boolean;
   isReachable(peer: NodeId): boolean;
   /** Persists the members for the next start. */
-  keep(members: readonly MemberAddress[], index: number): void;
+  persist(members: readonly MemberAddress[], index: number): void;
   /** Reports a change of the members or their addresses. */
   changed(): void;
 }
@@ -30,16 +30,16 @@ export interface AddressBookDeps {
 /** The members that this node knows of, and their addresses. */
 export class AddressBook {
   readonly #self: NodeId;
-  readonly #outside: AddressBookDeps;
+  readonly #deps: AddressBookDeps;
   #members: ReadonlyMap<NodeId, string>;
   #others: readonly NodeId[] = [];
   /** The reported addresses of nodes that are not known to be members yet. */
   readonly #hints = new Map<NodeId, string>();
   #seen: MembershipAt | undefined;
 
-  constructor(self: NodeId, members: readonly MemberAddress[], outside: AddressBookDeps) {
+  constructor(self: NodeId, members: readonly MemberAddress[], deps: AddressBookDeps) {
     this.#self = self;
-    this.#outside = outside;
+    this.#deps = deps;
     this.#members = mapOf(members);
     this.#setOthers();
   }
@@ -61,7 +61,7 @@ export class AddressBook {
 
   /** Adds the members of the log's latest membership. */
   addLogMembers(): void {
-    const at = this.#outside.membership();
+    const at = this.#deps.membership();
     if (at === undefined || at === this.#seen) return;
     this.#seen = at;
     const next = new Map(this.#members);
@@ -72,7 +72,7 @@ export class AddressBook {
   /** Drops the nodes outside the latest membership. Call it only when this node is up to date and that is committed. */
   pruneRemoved(): void {
     this.addLogMembers();
-    const at = this.#outside.membership();
+    const at = this.#deps.membership();
     if (at === undefined || at.index === 0) return;
     const ids = idsOf(at);
     const next = new Map([...this.#members].filter(([id]) => ids.has(id)));
@@ -85,7 +85,7 @@ export class AddressBook {
     for (const { id, address } of reported) {
       if (id === this.#self || address === "") continue;
       this.#hints.set(id, address);
-      const isTaken = id === from || (next.has(id) && !this.#outside.isReachable(id));
+      const isTaken = id === from || (next.has(id) && !this.#deps.isReachable(id));
       if (isTaken) next.set(id, address);
     }
     this.#update(next);
@@ -98,8 +98,8 @@ export class AddressBook {
 
   /** Decides whether to accept a connection from a node with this incarnation. */
   checkPeer(from: NodeId, peerIncarnation: Incarnation): Admission {
-    const isMember = this.#outside.membership()?.membership.members.some(({ id }) => id === from);
-    if (isMember !== true && this.#outside.isSet(`${REMOVED}${from}`)) return "removed-node";
+    const isMember = this.#deps.membership()?.membership.members.some(({ id }) => id === from);
+    if (isMember !== true && this.#deps.isSet(`${REMOVED}${from}`)) return "removed-node";
     if (this.#members.has(from)) return "welcome";
     // Initial members have incarnation 1. A higher one was assigned by an entry that this log does not have yet.
     return peerIncarnation > 1 ? "welcome" : "unknown-node";
@@ -112,8 +112,8 @@ export class AddressBook {
     if (isSame(sorted, this.#members)) return;
     this.#members = sorted;
     this.#setOthers();
-    this.#outside.keep(this.members, this.#seen?.index ?? 0);
-    this.#outside.changed();
+    this.#deps.persist(this.members, this.#seen?.index ?? 0);
+    this.#deps.changed();
   }
 
   #setOthers(): void {

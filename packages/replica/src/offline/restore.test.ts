@@ -22,7 +22,7 @@ const HOUR_MS = 3_600_000;
 
 interface Backup {
   readonly manifest: Uint8Array;
-  readonly pieces: readonly Uint8Array[];
+  readonly chunks: readonly Uint8Array[];
 }
 
 /** Calls `tick` and runs the disk until `found` returns a value. */
@@ -37,15 +37,15 @@ function waitFor<T>(disk: MemoryDisk, tick: (ms: number) => void, found: () => T
 }
 
 function readBackup(disk: MemoryDisk, sender: SnapshotSender, tick: (ms: number) => void): Backup {
-  const pieces = Array.from({ length: sender.chunkCount }, (_, number) => {
-    let piece: Uint8Array | undefined;
+  const chunks = Array.from({ length: sender.chunkCount }, (_, number) => {
+    let chunk: Uint8Array | undefined;
     sender.readChunk(number, (read) => {
-      if (read.ok) piece = read.value.slice();
+      if (read.ok) chunk = read.value.slice();
     });
-    return waitFor(disk, tick, () => piece);
+    return waitFor(disk, tick, () => chunk);
   });
   sender.release();
-  return { manifest: sender.manifest, pieces };
+  return { manifest: sender.manifest, chunks };
 }
 
 /** Restores a backup into a node's directory step by step, and returns any failure. */
@@ -73,9 +73,9 @@ class RestoreRun {
     return ended === "none" ? undefined : ended;
   }
 
-  accept(number: number, piece: Uint8Array): boolean {
+  accept(number: number, chunk: Uint8Array): boolean {
     let accepted: boolean | undefined;
-    this.restorer.accept(number, piece, (result) => {
+    this.restorer.accept(number, chunk, (result) => {
       accepted = result.ok && result.value.accepted;
     });
     return this.#wait(() => accepted);
@@ -93,9 +93,9 @@ function clusterFrom(backup: Backup, agoMs: number): EngineCluster {
   for (const node of cluster.nodes) {
     const restore = new RestoreRun(node.disk, node.id, backup.manifest, madeAtMs);
     expect(restore.do("begin")).toBeUndefined();
-    for (const [number, piece] of backup.pieces.entries()) {
-      expect(restore.accept(number, piece.with(0, (piece[0] ?? 0) ^ 1))).toBe(false);
-      expect(restore.accept(number, piece)).toBe(true);
+    for (const [number, chunk] of backup.chunks.entries()) {
+      expect(restore.accept(number, chunk.with(0, (chunk[0] ?? 0) ^ 1))).toBe(false);
+      expect(restore.accept(number, chunk)).toBe(true);
     }
     expect(restore.do("finish")).toBeUndefined();
     cluster.start(node);
@@ -205,7 +205,7 @@ test.each(["write", "sync", "rename"] as const)(
     const disk = new MemoryDisk();
     const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
     expect(restore.do("begin")).toBeUndefined();
-    for (const [number, piece] of backup.pieces.entries()) restore.accept(number, piece);
+    for (const [number, chunk] of backup.chunks.entries()) restore.accept(number, chunk);
     disk.fault = (request) => (request === failing ? { code: "io", message: "broken" } : undefined);
     expect(restore.do("finish")).toMatchObject({ code: "io" });
   },
@@ -218,7 +218,7 @@ test("a restore reports one failure, whichever disk request of its last step fai
     const disk = new MemoryDisk();
     const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
     restore.do("begin");
-    for (const [number, piece] of backup.pieces.entries()) restore.accept(number, piece);
+    for (const [number, chunk] of backup.chunks.entries()) restore.accept(number, chunk);
     let requests = 0;
     disk.fault = (request) =>
       request !== "close" && ++requests > taken ? { code: "io", message: "broken" } : undefined;
@@ -238,7 +238,7 @@ test("a restore fails if the disk has no space for the checkpoint", () => {
   const disk = new MemoryDisk();
   const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
   restore.do("begin");
-  for (const [number, piece] of backup.pieces.entries()) restore.accept(number, piece);
+  for (const [number, chunk] of backup.chunks.entries()) restore.accept(number, chunk);
   disk.fault = (request, path) =>
     request === "write" && path.includes("pages")
       ? { code: "no-space", message: "full" }
@@ -251,7 +251,7 @@ test("a restore fails if the clock anchor cannot be written", () => {
   const disk = new MemoryDisk();
   const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
   expect(restore.do("begin")).toBeUndefined();
-  for (const [number, piece] of backup.pieces.entries()) restore.accept(number, piece);
+  for (const [number, chunk] of backup.chunks.entries()) restore.accept(number, chunk);
   disk.fault = (_request, path) =>
     path.startsWith("clock-") ? { code: "no-space", message: "the disk is full" } : undefined;
   expect(restore.do("finish")).toMatchObject({ message: expect.stringContaining("time") });

@@ -209,15 +209,15 @@ describe("DirectoryVerifier", () => {
     const { found } = node.verify();
     if (found.kind !== "read") throw new Error("expected a readable directory");
     const { salvage } = found;
-    const pieces: Uint8Array[] = [];
+    const chunks: Uint8Array[] = [];
     salvage.createSnapshot((copied) => {
       if (!copied.ok) return;
       const { value } = copied;
-      for (let piece = 0; piece < value.chunkCount; piece++)
-        value.readChunk(piece, (read) => read.ok && pieces.push(read.value));
+      for (let chunk = 0; chunk < value.chunkCount; chunk++)
+        value.readChunk(chunk, (read) => read.ok && chunks.push(read.value));
     });
     node.pass((nowMs) => salvage.tick(nowMs));
-    const text = Buffer.concat(pieces).toString("latin1");
+    const text = Buffer.concat(chunks).toString("latin1");
     expect(text).toContain("old body");
     expect(text).toContain("new body");
   });

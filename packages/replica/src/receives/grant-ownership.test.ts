@@ -14,9 +14,9 @@ describe("GrantOwnership", () => {
   let log = new ManualLog();
   let ownership = new GrantOwnership();
   /** Returns true if the lease of message `n` may be undone. In these tests its token is also `n`. */
-  const mayUndo = (n: number, ledSince = 0, queue = QUEUE): boolean => {
+  const mayUndo = (n: number, leaderSince = 0, queue = QUEUE): boolean => {
     const lease = { sequence: sequence(n), token: fencingToken(n) };
-    return ownership.mayUndo(queue, lease, { machine: log.machine, ledSince });
+    return ownership.mayUndo(queue, lease, { machine: log.machine, leaderSince });
   };
 
   beforeEach(() => {

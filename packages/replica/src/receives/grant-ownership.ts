@@ -40,10 +40,14 @@ export class GrantOwnership {
   }
 
   /** Whether an undelivered lease may be undone. `ledSince` is the cluster time at which this node became leader. */
-  mayUndo(queue: QueueId, lease: Lease, at: { machine: QueueMachine; ledSince: number }): boolean {
+  mayUndo(
+    queue: QueueId,
+    lease: Lease,
+    at: { machine: QueueMachine; leaderSince: number },
+  ): boolean {
     const grantedAt = at.machine.grantedAt(queue, lease.sequence, lease.token);
     if (grantedAt === undefined) return false;
-    if (grantedAt < at.ledSince || grantedAt <= this.#untrackedUntil) return false;
+    if (grantedAt < at.leaderSince || grantedAt <= this.#untrackedUntil) return false;
     const grants = this.#shared.get(queue) ?? [];
     const last = grants[indexAfter(grants, lease.token) - 1];
     return last === undefined || lease.token >= last.first + last.count;

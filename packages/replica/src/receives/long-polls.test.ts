@@ -48,19 +48,19 @@ class Counted {
     this.#receives = new ReceiveHandler(POLLS, {
       paused: new PausedQueues(),
       released: () => undefined,
-      ledSince: () => 0,
+      leaderSince: () => 0,
       lost: new LostBodies({
         store: { lostBodies: () => [] },
-        givenUp: new DiscardedMessages([], () => undefined),
+        discarded: new DiscardedMessages([], () => undefined),
         machine: () => this.#machine,
-        ledSince: () => 0,
+        leaderSince: () => 0,
         propose: () => undefined,
       }),
       machine: () => {
         this.machineAccesses += 1;
         return this.#machine;
       },
-      readAnswer: (refs, done) => {
+      readResponseBodies: (refs, done) => {
         done({ ok: true, value: refs.map(() => new Uint8Array(0)) });
       },
       propose: (command, _operations, pending) => {

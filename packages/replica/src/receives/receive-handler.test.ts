@@ -114,15 +114,15 @@ describe("retried receives", () => {
   test("a queued body read becomes obsolete when the caller cancels or the lease expires", () => {
     const ticket = bench.receive(first);
     bench.commit();
-    const { isVoid } = bench;
-    expect(isVoid()).toBe(false);
+    const { isObsolete } = bench;
+    expect(isObsolete()).toBe(false);
     ticket.cancelled = true;
-    expect(isVoid()).toBe(true);
+    expect(isObsolete()).toBe(true);
     ticket.cancelled = false;
     bench.commit(60_000);
     bench.receive(second, { requestId: NO_REQUEST_ID });
     bench.commit();
-    expect(isVoid()).toBe(true);
+    expect(isObsolete()).toBe(true);
   });
 
   test("a grant is undone when all attempts are cancelled", () => {
@@ -323,12 +323,12 @@ describe("receives without messages", () => {
     const proposed: EngineReply[] = [];
     bench.receive(proposed, waiting);
     bench.receive(replies, waiting);
-    expect(bench.receives.askedMs(QUEUE)).toBe(0);
+    expect(bench.receives.lastReceiveMs(QUEUE)).toBe(0);
     bench.receives.loseAll(nodeId(2));
     bench.lose();
     expect(replies).toMatchObject([{ kind: "not-leader", leader: 2 }]);
     expect(proposed).toMatchObject([{ kind: "not-leader", leader: 0 }]);
-    expect([bench.receives.waiting, bench.receives.askedMs(QUEUE)]).toEqual([0, undefined]);
+    expect([bench.receives.waiting, bench.receives.lastReceiveMs(QUEUE)]).toEqual([0, undefined]);
   });
 });
 
@@ -418,7 +418,7 @@ describe("reading the bodies of a grant", () => {
     for (const how of ["read", "failed", "dropped"] as const) {
       const refs = [{ entry: logIndex(2), offset: 0 }];
       bench.receives.readBodies(refs, (records) => seen.push(records?.length));
-      expect(bench.isVoid()).toBe(false);
+      expect(bench.isObsolete()).toBe(false);
       if (how === "read") bench.cancel(ticket);
       bench.read(how);
     }
@@ -428,15 +428,15 @@ describe("reading the bodies of a grant", () => {
 });
 
 test("the hold time of a lost body includes the time spent reading it", () => {
-  const sift = vi.spyOn(LostBodies.prototype, "sift");
+  const withholdLost = vi.spyOn(LostBodies.prototype, "sift");
   const bench = new ReceiveHarness();
   bench.receive([]);
   bench.receives.tick(monotonic(1_000));
   bench.commit();
   bench.receives.tick(monotonic(4_000));
   bench.read("lost");
-  const passedMs = sift.mock.lastCall?.[2];
-  sift.mockRestore();
+  const passedMs = withholdLost.mock.lastCall?.[2];
+  withholdLost.mockRestore();
   expect(passedMs).toBe(3_000);
 });
 

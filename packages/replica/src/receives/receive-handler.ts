@@ -27,13 +27,13 @@ import { type Waiter, Waiters } from "./waiters.ts";
 /** The collaborators of {@link ReceiveHandler}. */
 export interface ReceiveHandlerDeps {
   machine(): QueueMachine;
-  readonly readAnswer: BudgetedRead;
+  readonly readResponseBodies: BudgetedRead;
   readonly paused: Pick<PausedQueues, "has" | "takeResumed">;
   /** Returns bodies that are no longer needed to the response budget. */
   released(records: readonly Uint8Array[]): void;
   /** Returns the cluster time since which only this node has made grants. */
-  ledSince(): number;
-  readonly lost: Pick<LostBodies, "sift">;
+  leaderSince(): number;
+  readonly lost: Pick<LostBodies, "withholdLost">;
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
   later(task: () => void): void;
   failed(failure: StoreFailure): void;
@@ -62,7 +62,7 @@ interface Receive {
 
 /** The receives in progress on a leader. */
 export class ReceiveHandler {
-  readonly #outside: ReceiveHandlerDeps;
+  readonly #deps: ReceiveHandlerDeps;
   readonly #waiters: Waiters;
   readonly #bySerial = new TransientMap<number, Receive>();
   readonly #byRequest = new TransientMap<string, Receive>();
@@ -74,9 +74,9 @@ export class ReceiveHandler {
   #serial = 0;
   #nowMs: MonotonicMs = monotonic(0);
 
-  constructor(waitingMax: number, outside: ReceiveHandlerDeps) {
+  constructor(waitingMax: number, deps: ReceiveHandlerDeps) {
     this.#waiters = new Waiters(waitingMax);
-    this.#outside = outside;
+    this.#deps = deps;
   }
 
   /** The number of receives that are waiting for messages. */
@@ -90,7 +90,7 @@ export class ReceiveHandler {
   }
 
   /** Returns when the queue's last receive arrived, or undefined if none did since this node became leader. */
-  askedMs(queue: QueueId): MonotonicMs | undefined {
+  lastReceiveMs(queue: QueueId): MonotonicMs | undefined {
     return this.#lastReceives.of(queue);
   }
 
@@ -99,15 +99,15 @@ export class ReceiveHandler {
     refs: readonly BodyRef[],
     done: (records: readonly Uint8Array[] | undefined) => void,
   ): void {
-    this.#outside.readAnswer(
+    this.#deps.readResponseBodies(
       refs,
       (result) =>
-        this.#outside.later(() => {
+        this.#deps.later(() => {
           done(result.ok ? result.value : undefined);
-          if (result.ok) this.#outside.released(result.value);
-          else this.#outside.failed(result.failure);
+          if (result.ok) this.#deps.released(result.value);
+          else this.#deps.failed(result.failure);
         }),
-      { isVoid: () => false, dropped: () => done(undefined) },
+      { isObsolete: () => false, dropped: () => done(undefined) },
     );
   }
 
@@ -116,7 +116,7 @@ export class ReceiveHandler {
     // Messages that arrived since the last iteration belong to the waiting receives, which normally get them in one
     // batch in the next iteration. Serve those now, so that a short poll sees only what they leave.
     if (request.waitMs === 0) this.wake(request.nowMs);
-    const machine = this.#outside.machine();
+    const machine = this.#deps.machine();
     const { queue, maxMessages } = request;
     this.#lastReceives.record(queue, request.nowMs, machine);
     const attempt = attemptKeyBytes(request.command);
@@ -131,21 +131,21 @@ export class ReceiveHandler {
       deadlineMs,
       serial: this.#serial,
       state: "waiting",
-      promised: 0,
+      reserved: 0,
     };
     const { command } = request;
     const untilMs = deadlineMs;
     const receive: Receive = { ticket, command, maxMessages, requestKey, untilMs, waiter };
     // A short poll does not wait for a send that is still being written.
-    const coming = request.waitMs > 0 ? this.#waiters.coming(queue) : 0;
-    const isUnclaimed = !this.#outside.paused.has(queue) && !this.#isDueToWaiters(queue);
-    const available = isUnclaimed ? machine.receivable(queue) + coming : 0;
+    const incoming = request.waitMs > 0 ? this.#waiters.incoming(queue) : 0;
+    const isUnclaimed = !this.#deps.paused.has(queue) && !this.#isDueToWaiters(queue);
+    const available = isUnclaimed ? machine.receivable(queue) + incoming : 0;
     const isKnown = machine.isKnownRequest(command);
     const before = isKnown ? machine.grantOfRequest(command) : undefined;
     if (before !== undefined) this.#ownership.share(queue, before, machine);
     const isRetry = isKnown || (attempt !== undefined && machine.isKnownAttempt(queue, attempt));
     // A retry goes through the log even if nothing is available, because the messages granted to it are in flight.
-    if (available > this.#waiters.promised(queue) || isRetry) {
+    if (available > this.#waiters.reserved(queue) || isRetry) {
       this.#register(receive);
       this.#waiters.reserve(waiter, available);
       this.#propose(receive);
@@ -191,9 +191,9 @@ export class ReceiveHandler {
    * callbacks to use instead of `pending`.
    */
   expectSend(queue: QueueId, send: Uint8Array, pending: PendingCommand): PendingCommand {
-    const machine = this.#outside.machine();
+    const machine = this.#deps.machine();
     // If unreserved messages are already available, no receive will wait for these.
-    const isEmpty = machine.receivable(queue) <= this.#waiters.promised(queue);
+    const isEmpty = machine.receivable(queue) <= this.#waiters.reserved(queue);
     if (!isEmpty && !this.#waiters.isAwaited(queue)) return pending;
     const attributes = machine.attributes(queue);
     const count = attributes === undefined ? 0 : countUndelayedMessages(send, attributes.delayMs);
@@ -222,16 +222,16 @@ export class ReceiveHandler {
     this.#nowMs = nowMs;
     this.#takeResumed();
     if (this.#woken.size === 0) return;
-    const machine = this.#outside.machine();
+    const machine = this.#deps.machine();
     for (const queue of this.#woken) {
       // Delete it first, because the steps below may mark the queue again.
       this.#woken.delete(queue);
       if (this.#waiters.isAwaited(queue) && machine.attributes(queue) === undefined) {
         for (const waiter of this.#waiters.takeAllOf(queue)) this.#reply(waiter, notFound());
       }
-      while (!this.#outside.paused.has(queue)) {
-        const available = machine.receivable(queue) + this.#waiters.coming(queue);
-        const waiter = this.#waiters.letGo(queue, available);
+      while (!this.#deps.paused.has(queue)) {
+        const available = machine.receivable(queue) + this.#waiters.incoming(queue);
+        const waiter = this.#waiters.dispatch(queue, available);
         if (waiter === undefined) break;
         const receive = this.#bySerial.get(waiter.serial);
         if (receive !== undefined) this.#propose(receive);
@@ -240,7 +240,7 @@ export class ReceiveHandler {
   }
 
   #takeResumed(): void {
-    for (const queue of this.#outside.paused.takeResumed()) this.#woken.add(queue);
+    for (const queue of this.#deps.paused.takeResumed()) this.#woken.add(queue);
   }
 
   /** Returns true if the queue's messages are due to the waiting receives, which get them in the next iteration. */
@@ -305,7 +305,7 @@ export class ReceiveHandler {
   }
 
   #propose(receive: Receive): void {
-    this.#outside.propose(receive.command, receive.maxMessages, {
+    this.#deps.propose(receive.command, receive.maxMessages, {
       settled: (outcome) => this.#onApplied(receive, outcome),
       lost: () => {
         this.#waiters.settle(receive.waiter);
@@ -366,25 +366,25 @@ export class ReceiveHandler {
               "the leader could not read the message bodies: retry the request",
             ),
           );
-          this.#outside.failed(result.failure);
+          this.#deps.failed(result.failure);
         } else if (ticket.cancelled) {
-          this.#outside.released(result.value);
+          this.#deps.released(result.value);
           this.undo(grant);
         } else {
           // The read may take seconds if corrupt bodies have to be repaired from peers.
           const passedMs = this.#nowMs - grantedMs;
-          const reply = this.#outside.lost.sift(grant, result.value, passedMs);
+          const reply = this.#deps.lost.withholdLost(grant, result.value, passedMs);
           // If lost bodies were removed, the reply has a new array, so the caller cannot release the original one.
-          if (reply.records !== result.value) this.#outside.released(result.value);
+          if (reply.records !== result.value) this.#deps.released(result.value);
           ticket.reply(reply);
         }
       };
       // The store completes a cached read synchronously. A disk read completes outside a run and must be deferred.
-      if (returned) this.#outside.later(respond);
+      if (returned) this.#deps.later(respond);
       else respond();
     };
-    this.#outside.readAnswer(refs, read, {
-      isVoid: () => receive.ticket.cancelled || !this.#isHeld(grant),
+    this.#deps.readResponseBodies(refs, read, {
+      isObsolete: () => receive.ticket.cancelled || !this.#isHeld(grant),
       dropped: () => {
         this.#unregister(receive);
         this.undo(grant);
@@ -402,7 +402,7 @@ export class ReceiveHandler {
 
   /** Returns true if all messages of a grant still exist and are leased under its tokens. */
   #isHeld({ queueId, sequences, tokens }: GrantedOutcome): boolean {
-    const machine = this.#outside.machine();
+    const machine = this.#deps.machine();
     return sequences.every((number, i) => {
       const token = fencingToken(tokens[i] ?? 0);
       return machine.grantedAt(queueId, sequence(number), token) !== undefined;
@@ -410,8 +410,8 @@ export class ReceiveHandler {
   }
 
   /** Returns true if these undelivered leases may still be undone. See grant-ownership.ts. */
-  mayGiveBack(queue: QueueId, leases: Pick<GrantedOutcome, "sequences" | "tokens">): boolean {
-    const at = { machine: this.#outside.machine(), ledSince: this.#outside.ledSince() };
+  mayUndo(queue: QueueId, leases: Pick<GrantedOutcome, "sequences" | "tokens">): boolean {
+    const at = { machine: this.#deps.machine(), leaderSince: this.#deps.leaderSince() };
     return leases.sequences.every((number, i) => {
       const lease = { sequence: sequence(number), token: fencingToken(leases.tokens[i] ?? 0) };
       return this.#ownership.mayUndo(queue, lease, at);
@@ -424,8 +424,8 @@ export class ReceiveHandler {
    * their deadlines.
    */
   undo(grant: GrantedOutcome): void {
-    if (grant.replayed || !this.mayGiveBack(grant.queueId, grant)) return;
-    this.#outside.propose(undoGrantCommand(grant), grant.count, {
+    if (grant.replayed || !this.mayUndo(grant.queueId, grant)) return;
+    this.#deps.propose(undoGrantCommand(grant), grant.count, {
       settled: () => undefined,
       lost: () => this.#undoRetries.push(grant),
     });

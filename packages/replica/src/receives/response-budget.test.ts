@@ -2,7 +2,7 @@
 import { logIndex, monotonic } from "@kqueuey/base";
 import type { BodyRef, GroupStore } from "@kqueuey/storage";
 import { expect, test } from "vitest";
-import { AnswerRoom } from "./completeReads-budget.ts";
+import { ResponseBudget } from "./response-budget.ts";
 
 const MIB = 1_048_576;
 /** The peak number of 1 MiB responses: the budget plus the reads that were in flight when it filled up. */
@@ -14,7 +14,7 @@ function setUp(
   bytes: number,
   fails = false,
 ): {
-  readonly budget: AnswerRoom;
+  readonly budget: ResponseBudget;
   readonly got: Records[];
   /** Whether the waiting grants have expired, and how many were dropped. */
   readonly over: { is: boolean; count: number };
@@ -23,7 +23,7 @@ function setUp(
   readonly completeReads: () => void;
   receive(count: number): void;
 } {
-  const budget = new AnswerRoom();
+  const budget = new ResponseBudget();
   const got: Records[] = [];
   const reads: (() => void)[] = [];
   const store: Pick<GroupStore, "readBodies"> = {
@@ -56,7 +56,7 @@ function setUp(
         const done: Parameters<typeof read>[1] = (result) => {
           if (result.ok) got.push(result.value);
         };
-        read(refs, done, { isVoid: () => over.is, dropped });
+        read(refs, done, { isObsolete: () => over.is, dropped });
       }
     },
   };
@@ -160,7 +160,7 @@ test("at most sixteen reads run at once, and a failed read frees its slot", () =
 });
 
 test("thousands of waiting cached reads all complete once the budget is released", () => {
-  const budget = new AnswerRoom();
+  const budget = new ResponseBudget();
   let bytes = 32 * MIB;
   const read = budget.reader({
     // Completes synchronously, like a cached read.
@@ -173,7 +173,7 @@ test("thousands of waiting cached reads all complete once the budget is released
       (result) => {
         if (result.ok) got.push(result.value);
       },
-      { isVoid: () => false, dropped: () => undefined },
+      { isObsolete: () => false, dropped: () => undefined },
     );
   receive();
   bytes = 10;

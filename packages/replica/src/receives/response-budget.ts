@@ -14,7 +14,7 @@ type Records = readonly Uint8Array[];
 
 /** Callbacks for a read that had to wait. Its grant may have expired meanwhile, and its bodies may be gone. */
 export interface QueuedRead {
-  isVoid(): boolean;
+  isObsolete(): boolean;
   /** Called instead of the read's callback if the read has become obsolete. */
   dropped(): void;
 }
@@ -61,7 +61,7 @@ export class ResponseBudget {
         });
       };
       if (this.#waiting.size === 0 && this.#hasBudget) begin();
-      else this.#waiting.add(() => (queued.isVoid() ? queued.dropped() : begin()));
+      else this.#waiting.add(() => (queued.isObsolete() ? queued.dropped() : begin()));
     };
   }
 

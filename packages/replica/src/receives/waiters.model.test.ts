@@ -11,15 +11,15 @@ class Model {
   /** The waiters of each queue, in order. */
   readonly lines = new Map<QueueId, Waiter[]>(QUEUES.map((queue) => [queue, []]));
   readonly proposed = new Set<Waiter>();
-  readonly coming = new Map<QueueId, number>();
+  readonly incoming = new Map<QueueId, number>();
 
   line(queue: QueueId): Waiter[] {
     return this.lines.get(queue) ?? [];
   }
 
-  promised(queue: QueueId): number {
+  reserved(queue: QueueId): number {
     const promises = [...this.proposed].filter((waiter) => waiter.queue === queue);
-    return promises.reduce((sum, { promised }) => sum + promised, 0);
+    return promises.reduce((sum, { reserved }) => sum + reserved, 0);
   }
 
   get waiting(): Waiter[] {
@@ -44,18 +44,18 @@ function step(random: Prng, { nowMs, grows }: { nowMs: number; grows: boolean },
     both.serial += 1;
     const maxMessages = random.between(1, 3);
     const deadlineMs = monotonic(nowMs + random.between(0, 1_500));
-    const own = { state: "waiting", promised: 0 } as const;
+    const own = { state: "waiting", reserved: 0 } as const;
     const waiter: Waiter = { queue, maxMessages, deadlineMs, serial: both.serial, ...own };
     waiters.wait(waiter);
     line.push(waiter);
   } else if (what < 8) {
     const available = random.between(0, 12);
     for (;;) {
-      const promised = model.promised(queue);
-      const next = available > promised ? line.shift() : undefined;
-      expect(waiters.letGo(queue, available)).toBe(next);
+      const reserved = model.reserved(queue);
+      const next = available > reserved ? line.shift() : undefined;
+      expect(waiters.dispatch(queue, available)).toBe(next);
       if (next === undefined) return;
-      expect(next.promised).toBe(Math.min(next.maxMessages, available - promised));
+      expect(next.reserved).toBe(Math.min(next.maxMessages, available - reserved));
       model.proposed.add(next);
     }
   } else if (what === 8) {
@@ -79,9 +79,9 @@ function step(random: Prng, { nowMs, grows }: { nowMs: number; grows: boolean },
     }
     expect(waiters.takeExpired(monotonic(nowMs))).toBeUndefined();
   } else {
-    const coming = model.coming.get(queue) ?? 0;
-    model.coming.set(queue, coming === 0 ? 3 : 0);
-    if (coming === 0) waiters.expectSend(queue, 3);
+    const incoming = model.incoming.get(queue) ?? 0;
+    model.incoming.set(queue, incoming === 0 ? 3 : 0);
+    if (incoming === 0) waiters.expectSend(queue, 3);
     else waiters.sendFinished(queue, 3);
   }
 }
@@ -103,7 +103,7 @@ test.each([1, 2])(
       deadlineMs: monotonic(0),
       serial: 0,
       state: "over",
-      promised: 0,
+      reserved: 0,
     };
     const model = new Model();
     const both: Both = { waiters: new Waiters(LIMIT), model, gone: [outsider], serial: 0 };
@@ -113,14 +113,14 @@ test.each([1, 2])(
       const seen = QUEUES.map((queue) => [
         waiters.waitingFor(queue),
         waiters.isAwaited(queue),
-        waiters.promised(queue),
-        waiters.coming(queue),
+        waiters.reserved(queue),
+        waiters.incoming(queue),
       ]);
       const expected = QUEUES.map((queue) => [
         model.line(queue).length,
         model.line(queue).length > 0,
-        model.promised(queue),
-        model.coming.get(queue) ?? 0,
+        model.reserved(queue),
+        model.incoming.get(queue) ?? 0,
       ]);
       const { length } = model.waiting;
       expect([waiters.waiting, waiters.full, ...seen]).toEqual([

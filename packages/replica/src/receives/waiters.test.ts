@@ -11,7 +11,7 @@ let serial = 0;
 function waiter(maxMessages: number, deadlineMs = 1_000, of: QueueId = queue): Waiter {
   serial += 1;
   const about = { queue: of, maxMessages, deadlineMs: monotonic(deadlineMs) };
-  return { ...about, serial, state: "waiting", promised: 0 };
+  return { ...about, serial, state: "waiting", reserved: 0 };
 }
 
 describe("Waiters", () => {
@@ -19,13 +19,13 @@ describe("Waiters", () => {
     const waiters = new Waiters(10);
     const [a, b, c] = [waiter(3), waiter(3), waiter(3)];
     for (const each of [a, b, c]) waiters.wait(each);
-    expect(waiters.letGo(queue, 4)).toBe(a);
-    expect(waiters.letGo(queue, 4)).toBe(b);
-    expect(waiters.promised(queue)).toBe(4);
-    expect(waiters.letGo(queue, 4)).toBeUndefined();
+    expect(waiters.dispatch(queue, 4)).toBe(a);
+    expect(waiters.dispatch(queue, 4)).toBe(b);
+    expect(waiters.reserved(queue)).toBe(4);
+    expect(waiters.dispatch(queue, 4)).toBeUndefined();
     expect(waiters.waiting).toBe(1);
     waiters.settle(a);
-    expect(waiters.letGo(queue, 4)).toBe(c);
+    expect(waiters.dispatch(queue, 4)).toBe(c);
   });
 
   test("a queue is awaited while it has waiters, and its incoming count resets when the send finishes", () => {
@@ -36,13 +36,13 @@ describe("Waiters", () => {
     waiters.wait(b);
     expect(waiters.isAwaited(queue)).toBe(true);
     waiters.expectSend(queue, 3);
-    expect(waiters.coming(queue)).toBe(3);
+    expect(waiters.incoming(queue)).toBe(3);
     waiters.cancel(a);
     expect(waiters.isAwaited(queue)).toBe(true);
-    expect(waiters.letGo(queue, 3)).toBe(b);
+    expect(waiters.dispatch(queue, 3)).toBe(b);
     expect(waiters.isAwaited(queue)).toBe(false);
     waiters.sendFinished(queue, 3);
-    expect(waiters.coming(queue)).toBe(0);
+    expect(waiters.incoming(queue)).toBe(0);
   });
 
   test("an empty grant puts the waiter back at the front", () => {
@@ -50,10 +50,10 @@ describe("Waiters", () => {
     const [a, b] = [waiter(1), waiter(1)];
     waiters.wait(a);
     waiters.wait(b);
-    expect(waiters.letGo(queue, 1)).toBe(a);
+    expect(waiters.dispatch(queue, 1)).toBe(a);
     waiters.settle(a);
     waiters.putBack(a);
-    expect(waiters.letGo(queue, 1)).toBe(a);
+    expect(waiters.dispatch(queue, 1)).toBe(a);
   });
 
   test("each waiter expires exactly once, in deadline order", () => {
@@ -61,7 +61,7 @@ describe("Waiters", () => {
     const [late, early] = [waiter(1, 200), waiter(1, 100)];
     waiters.wait(late);
     waiters.wait(early);
-    expect(waiters.letGo(queue, 1)).toBe(late);
+    expect(waiters.dispatch(queue, 1)).toBe(late);
     waiters.settle(late);
     waiters.putBack(late);
     expect(waiters.takeExpired(monotonic(99))).toBeUndefined();
@@ -82,8 +82,8 @@ describe("Waiters", () => {
       expect(waiters.cancel(leaves)).toBe(false);
     }
     expect(waiters.waiting).toBe(1);
-    expect(waiters.letGo(queue, 5)).toBe(stays);
-    expect(waiters.letGo(queue, 5)).toBeUndefined();
+    expect(waiters.dispatch(queue, 5)).toBe(stays);
+    expect(waiters.dispatch(queue, 5)).toBeUndefined();
   });
 
   test("takeAll removes the waiting receives but not the proposed ones", () => {
@@ -91,7 +91,7 @@ describe("Waiters", () => {
     const [a, b] = [waiter(1), waiter(1)];
     waiters.wait(a);
     waiters.wait(b);
-    waiters.letGo(queue, 1);
+    waiters.dispatch(queue, 1);
     expect(waiters.takeAll()).toEqual([b]);
     expect(waiters.waiting).toBe(0);
   });
@@ -101,14 +101,14 @@ test("300,000 waiters on one queue can be dispatched, put back and cancelled", (
   const waiters = new Waiters(1_000_000);
   const all = Array.from({ length: 300_000 }, () => waiter(1));
   for (const each of all) waiters.wait(each);
-  for (const _ of all) waiters.letGo(queue, all.length);
+  for (const _ of all) waiters.dispatch(queue, all.length);
   for (const each of all.toReversed()) {
     waiters.settle(each);
     waiters.putBack(each);
   }
   for (const each of all.slice(0, 160_000)) waiters.cancel(each);
   expect(waiters.waitingFor(queue)).toBe(140_000);
-  expect(waiters.letGo(queue, 1)).toBe(all[160_000]);
+  expect(waiters.dispatch(queue, 1)).toBe(all[160_000]);
 });
 
 test("cancelled and served waiters are freed", async () => {
@@ -124,7 +124,7 @@ test("cancelled and served waiters are freed", async () => {
     leave(queue, (each) => waiters.cancel(each)),
     leave(queue, (each) => waiters.cancel(each)),
     leave(queueId(2), (each) => {
-      waiters.letGo(each.queue, 1);
+      waiters.dispatch(each.queue, 1);
       waiters.settle(each);
     }),
   ];
@@ -132,7 +132,7 @@ test("cancelled and served waiters are freed", async () => {
   const served = Array.from({ length: 70 }, () => leave(busy, () => undefined));
   waiters.wait(waiter(1, 1_000, busy));
   for (const _ of served) {
-    const next = waiters.letGo(busy, 1);
+    const next = waiters.dispatch(busy, 1);
     if (next !== undefined) waiters.settle(next);
   }
   expect(waiters.takeExpired(monotonic(0))).toBeUndefined();
@@ -149,7 +149,7 @@ test("served waiters are freed while a long poll on an idle queue keeps waiting"
     waiters.wait(waiter(1, 1_000, queueId(2)));
     for (let served = 0; served < 5_000; served++) {
       waiters.wait(waiter(1, 2_000));
-      const next = waiters.letGo(queue, 1);
+      const next = waiters.dispatch(queue, 1);
       if (next !== undefined) waiters.settle(next);
     }
     return waiters;

@@ -20,15 +20,15 @@ export interface Waiter {
   readonly serial: number;
   state: "waiting" | "proposed" | "over";
   /** The number of messages reserved for it while it is proposed. */
-  promised: number;
+  reserved: number;
 }
 
 interface QueueWaiters {
   line: Waiter[];
   /** The waiters before this position have been dequeued. */
   head: number;
-  promised: number;
-  coming: number;
+  reserved: number;
+  incoming: number;
   /** The number of waiters at or after `head` that were cancelled or timed out. */
   gone: number;
 }
@@ -60,13 +60,13 @@ export class Waiters {
   }
 
   /** Returns the number of the queue's messages that proposed receives will take. */
-  promised(queue: QueueId): number {
-    return this.#queues.get(queue)?.promised ?? 0;
+  reserved(queue: QueueId): number {
+    return this.#queues.get(queue)?.reserved ?? 0;
   }
 
   /** Returns the number of messages that proposed sends will add to the queue. */
-  coming(queue: QueueId): number {
-    return this.#queues.get(queue)?.coming ?? 0;
+  incoming(queue: QueueId): number {
+    return this.#queues.get(queue)?.incoming ?? 0;
   }
 
   /** Returns true if any receive is waiting on the queue. */
@@ -83,14 +83,14 @@ export class Waiters {
 
   /** Records a proposed send of `count` messages. */
   expectSend(queue: QueueId, count: number): void {
-    this.#of(queue).coming += count;
+    this.#of(queue).incoming += count;
   }
 
   /** Records that a proposed send was applied or lost. */
   sendFinished(queue: QueueId, count: number): void {
     const waiters = this.#of(queue);
-    waiters.coming -= count;
-    assert(waiters.coming >= 0, "more messages arrived than were expected");
+    waiters.incoming -= count;
+    assert(waiters.incoming >= 0, "more messages arrived than were expected");
     this.#dropIfIdle(queue, waiters);
   }
 
@@ -102,9 +102,9 @@ export class Waiters {
   }
 
   /** Dequeues the next waiter and reserves messages for it, if any of the `available` messages are unreserved. */
-  letGo(queue: QueueId, available: number): Waiter | undefined {
+  dispatch(queue: QueueId, available: number): Waiter | undefined {
     const waiters = this.#queues.get(queue);
-    if (waiters === undefined || available <= waiters.promised) return undefined;
+    if (waiters === undefined || available <= waiters.reserved) return undefined;
     const next = this.#shift(waiters);
     if (next === undefined) return undefined;
     this.reserve(next, available);
@@ -115,16 +115,16 @@ export class Waiters {
   reserve(waiter: Waiter, available: number): void {
     const waiters = this.#of(waiter.queue);
     waiter.state = "proposed";
-    waiter.promised = Math.max(1, Math.min(waiter.maxMessages, available - waiters.promised));
-    waiters.promised += waiter.promised;
+    waiter.reserved = Math.max(1, Math.min(waiter.maxMessages, available - waiters.reserved));
+    waiters.reserved += waiter.reserved;
   }
 
   /** Releases the reservation of a proposed receive that was applied or lost. */
   settle(waiter: Waiter): void {
     assert(waiter.state === "proposed", "only a proposed receive can be settled");
     const waiters = this.#of(waiter.queue);
-    waiters.promised -= waiter.promised;
-    waiter.promised = 0;
+    waiters.reserved -= waiter.reserved;
+    waiter.reserved = 0;
     waiter.state = "over";
     this.#dropIfIdle(waiter.queue, waiters);
   }
@@ -190,7 +190,7 @@ export class Waiters {
   #of(queue: QueueId): QueueWaiters {
     let waiters = this.#queues.get(queue);
     if (waiters === undefined) {
-      waiters = { line: [], head: 0, promised: 0, coming: 0, gone: 0 };
+      waiters = { line: [], head: 0, reserved: 0, incoming: 0, gone: 0 };
       this.#queues.set(queue, waiters);
     }
     return waiters;
@@ -239,7 +239,7 @@ export class Waiters {
   }
 
   #dropIfIdle(queue: QueueId, waiters: QueueWaiters): void {
-    const hasProposals = waiters.promised > 0 || waiters.coming > 0;
+    const hasProposals = waiters.reserved > 0 || waiters.incoming > 0;
     if (!hasProposals && waiters.head === waiters.line.length) this.#queues.delete(queue);
   }
 }

@@ -16,8 +16,8 @@ function finish(disk: MemoryDisk): void {
 
 function open(disk: MemoryDisk): DiscardedMessages {
   let found: DiscardedMessages | undefined;
-  openDiscardedMessages({ disk, crc32 }, groupId(0), (givenUp) => {
-    found = givenUp;
+  openDiscardedMessages({ disk, crc32 }, groupId(0), (discarded) => {
+    found = discarded;
   });
   finish(disk);
   return must(found, "the list is open");
@@ -34,11 +34,11 @@ function diskWith(...refs: readonly BodyRef[]): MemoryDisk {
 describe("DiscardedMessages", () => {
   test("a discard takes effect immediately and survives a restart once it is confirmed", () => {
     const disk = new MemoryDisk();
-    const givenUp = open(disk);
-    expect(givenUp.has(ref(5, 16))).toBe(false);
+    const discarded = open(disk);
+    expect(discarded.has(ref(5, 16))).toBe(false);
     const results: boolean[] = [];
-    givenUp.add([ref(5, 16), ref(6)], (ok) => results.push(ok));
-    expect(givenUp.has(ref(5, 16))).toBe(true);
+    discarded.add([ref(5, 16), ref(6)], (ok) => results.push(ok));
+    expect(discarded.has(ref(5, 16))).toBe(true);
     expect(results).toEqual([]);
     finish(disk);
     expect(results).toEqual([true]);
@@ -53,23 +53,23 @@ describe("DiscardedMessages", () => {
 
   test("a discard that cannot be written is reported and lasts only until a restart", () => {
     const disk = diskWith(ref(1));
-    const givenUp = open(disk);
+    const discarded = open(disk);
     disk.fault = (request) => (request === "sync" ? { code: "io", message: "" } : undefined);
     const results: boolean[] = [];
-    givenUp.add([ref(2)], (ok) => results.push(ok));
+    discarded.add([ref(2)], (ok) => results.push(ok));
     finish(disk);
     expect(results).toEqual([false]);
-    expect(givenUp.has(ref(2))).toBe(true);
+    expect(discarded.has(ref(2))).toBe(true);
     expect([1, 2].map((entry) => open(disk).has(ref(entry)))).toEqual([true, false]);
   });
 
   test("discards that arrive during a write are batched into the next write", () => {
     const writes: { readonly entries: number[]; readonly done: (ok: boolean) => void }[] = [];
-    const givenUp = new DiscardedMessages([], (refs, done) =>
+    const discarded = new DiscardedMessages([], (refs, done) =>
       writes.push({ entries: refs.map(({ entry }) => entry), done }),
     );
     const results: number[] = [];
-    for (const entry of [1, 2, 3]) givenUp.add([ref(entry)], () => results.push(entry));
+    for (const entry of [1, 2, 3]) discarded.add([ref(entry)], () => results.push(entry));
     expect(writes.map(({ entries }) => entries)).toEqual([[1]]);
     writes[0]?.done(true);
     expect(results).toEqual([1]);
@@ -81,11 +81,11 @@ describe("DiscardedMessages", () => {
 
   test("the oldest discards are evicted beyond 100,000", () => {
     const many = Array.from({ length: 99_999 }, (_, at) => ref(at + 1));
-    const givenUp = new DiscardedMessages(many, () => undefined);
-    const known = (): boolean[] => [1, 2, 3, 4].map((entry) => givenUp.has(ref(entry)));
-    givenUp.add([ref(200_000)], () => undefined);
+    const discarded = new DiscardedMessages(many, () => undefined);
+    const known = (): boolean[] => [1, 2, 3, 4].map((entry) => discarded.has(ref(entry)));
+    discarded.add([ref(200_000)], () => undefined);
     expect(known()).toEqual([true, true, true, true]);
-    givenUp.add([ref(1), ref(200_001), ref(200_002)], () => undefined);
+    discarded.add([ref(1), ref(200_001), ref(200_002)], () => undefined);
     expect(known()).toEqual([true, false, false, true]);
   });
 });

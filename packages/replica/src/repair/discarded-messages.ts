@@ -65,7 +65,7 @@ export class DiscardedMessages {
 export function openDiscardedMessages(
   ports: Ports,
   group: GroupId,
-  done: (givenUp: DiscardedMessages) => void,
+  done: (discarded: DiscardedMessages) => void,
 ): void {
   const { disk, crc32 } = ports;
   const path = `given-up-${group}`;

@@ -35,8 +35,8 @@ class Leader {
   /** While true, all proposals are lost. */
   isTransferring = false;
   /** The cluster time since which only this node has made grants. */
-  ledSince = 0;
-  readonly givenUp = new DiscardedMessages([], (_refs, done) => done(true));
+  leaderSince = 0;
+  readonly discarded = new DiscardedMessages([], (_refs, done) => done(true));
   readonly bodies = new LostBodies({
     store: {
       lostBodies: () => {
@@ -44,9 +44,9 @@ class Leader {
         return this.lost;
       },
     },
-    givenUp: this.givenUp,
+    discarded: this.discarded,
     machine: () => this.log.machine,
-    ledSince: () => this.ledSince,
+    leaderSince: () => this.leaderSince,
     propose: (command, operations, pending) => {
       expect(operations).toBe(1);
       if (this.isTransferring) {
@@ -74,9 +74,9 @@ class Leader {
     const records = Array.from(grant.sequences, (_, at) =>
       lostAt.includes(at) ? LOST_BODY : BODY,
     );
-    const given = this.bodies.sift(grant, records);
-    expect(given.records).toEqual(Array.from(given.grant.sequences, () => BODY));
-    return [...given.grant.sequences].map((each) => each - 1);
+    const delivered = this.bodies.withholdLost(grant, records);
+    expect(delivered.records).toEqual(Array.from(delivered.grant.sequences, () => BODY));
+    return [...delivered.grant.sequences].map((each) => each - 1);
   }
 
   /** Applies the proposals and returns the numbers of all and of leased messages. */
@@ -159,7 +159,7 @@ describe("LostBodies", () => {
   test("a one-second lease is undone before it expires", () => {
     const grant = leader.log.receive(QUEUE, 1);
     leader.lost = [refOf(grant, 0)];
-    leader.bodies.sift({ ...grant, leaseMs: duration(1_000) }, [LOST_BODY]);
+    leader.bodies.withholdLost({ ...grant, leaseMs: duration(1_000) }, [LOST_BODY]);
     leader.bodies.tick(monotonic(500));
     expect(leader.ended).toEqual([]);
     leader.bodies.tick(monotonic(800));
@@ -169,7 +169,7 @@ describe("LostBodies", () => {
   test("the time spent reading a body counts towards the hold time", () => {
     const grant = leader.log.receive(QUEUE, 1);
     leader.lost = [refOf(grant, 0)];
-    leader.bodies.sift(grant, [LOST_BODY], 10_000);
+    leader.bodies.withholdLost(grant, [LOST_BODY], 10_000);
     leader.bodies.tick(monotonic(0.8 * LEASE_MS - 10_001));
     expect(leader.ended).toEqual([]);
     leader.bodies.tick(monotonic(0.8 * LEASE_MS - 10_000));
@@ -178,8 +178,8 @@ describe("LostBodies", () => {
 
   test("a retried receive that can read the body takes over the held lease", () => {
     const grant = leader.log.receive(QUEUE, 2);
-    leader.bodies.sift(grant, [BODY, LOST_BODY]);
-    const again = leader.bodies.sift(grant, [BODY, BODY]);
+    leader.bodies.withholdLost(grant, [BODY, LOST_BODY]);
+    const again = leader.bodies.withholdLost(grant, [BODY, BODY]);
     expect(again).toEqual({ kind: "granted", grant, records: [BODY, BODY], checked: true });
     expect(again.grant, "an intact grant is returned unchanged").toBe(grant);
     leader.bodies.tick(monotonic(60_000));
@@ -188,14 +188,14 @@ describe("LostBodies", () => {
 
   test("a lease from a replayed grant is not undone, because the client may have it", () => {
     const grant = leader.log.receive(QUEUE, 2);
-    const again = leader.bodies.sift({ ...grant, replayed: true }, [BODY, LOST_BODY]);
+    const again = leader.bodies.withholdLost({ ...grant, replayed: true }, [BODY, LOST_BODY]);
     expect(again.grant.count).toBe(1);
     leader.bodies.tick(monotonic(0.8 * LEASE_MS));
     expect(leader.ended).toEqual([]);
   });
 
   test("a lease is not undone if another node may have been leader since the grant", () => {
-    leader.ledSince = Number.POSITIVE_INFINITY;
+    leader.leaderSince = Number.POSITIVE_INFINITY;
     leader.receive(1);
     leader.bodies.tick(monotonic(0.8 * LEASE_MS));
     expect(leader.ended).toEqual([]);
@@ -203,10 +203,10 @@ describe("LostBodies", () => {
 
   test("a retried receive does not get a lease that is already being undone", () => {
     const grant = leader.log.receive(QUEUE, 2);
-    leader.bodies.sift(grant, [BODY, LOST_BODY]);
+    leader.bodies.withholdLost(grant, [BODY, LOST_BODY]);
     leader.bodies.tick(monotonic(500));
     expect(leader.ended).toEqual(["undelivered"]);
-    const again = leader.bodies.sift({ ...grant, replayed: true }, [BODY, BODY]);
+    const again = leader.bodies.withholdLost({ ...grant, replayed: true }, [BODY, BODY]);
     expect([...again.grant.sequences]).toEqual([1]);
     expect(again.records).toEqual([BODY]);
   });
@@ -226,7 +226,7 @@ describe("LostBodies", () => {
     expect(results).toEqual([true]);
     expect(leader.ended).toEqual(["tombstone"]);
     expect(leader.commit()).toEqual([3, 3]);
-    expect([...leader.lost, notHeld].every((ref) => leader.givenUp.has(ref))).toBe(true);
+    expect([...leader.lost, notHeld].every((ref) => leader.discarded.has(ref))).toBe(true);
     leader.bodies.tick(monotonic(60_000));
     expect(leader.ended).toEqual(["tombstone"]);
   });
@@ -267,9 +267,9 @@ describe("LostBodies", () => {
     const grant = log.receive(QUEUE, 1);
     const bodies = new LostBodies({
       store: { lostBodies: () => [refOf(grant, 0)] },
-      givenUp: leader.givenUp,
+      discarded: leader.discarded,
       machine: () => log.machine,
-      ledSince: () => 0,
+      leaderSince: () => 0,
       propose: () => undefined,
     });
     expect(bodies.list(1)).toEqual([]);
@@ -301,9 +301,9 @@ test("removing a lost message from a grant keeps all fields of the other message
     sourceQueues: wide(100),
     failures: ["x", "y", "z"],
   };
-  const given = leader.bodies.sift(grant, [BODY, LOST_BODY, BODY]);
-  expect(given.checked, "the store verified the records").toBe(true);
-  expect(given.grant).toEqual({
+  const delivered = leader.bodies.withholdLost(grant, [BODY, LOST_BODY, BODY]);
+  expect(delivered.checked, "the store verified the records").toBe(true);
+  expect(delivered.grant).toEqual({
     ...grant,
     count: 2,
     sequences: Float64Array.of(10, 12),
@@ -319,7 +319,7 @@ test("removing a lost message from a grant keeps all fields of the other message
     failures: ["x", "z"],
   });
   const plain = { ...grant, originQueues: undefined, failures: undefined };
-  expect(leader.bodies.sift(plain, [BODY, LOST_BODY, BODY]).grant).toMatchObject({
+  expect(leader.bodies.withholdLost(plain, [BODY, LOST_BODY, BODY]).grant).toMatchObject({
     originQueues: undefined,
     failures: undefined,
   });

@@ -29,10 +29,10 @@ const HOLD_FRACTION = 0.8;
 export interface LostBodiesDeps {
   readonly store: Pick<GroupStore, "lostBodies">;
   /** The discarded messages. Any leader that is granted one while its body is lost tombstones it. */
-  readonly givenUp: DiscardedMessages;
+  readonly discarded: DiscardedMessages;
   machine(): Pick<QueueMachine, "visitLiveBodies" | "describe" | "secret">;
   /** Returns the cluster time since which only this node has made grants, or infinity unless it is the leader. */
-  ledSince(): number;
+  leaderSince(): number;
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
 }
 
@@ -53,13 +53,13 @@ interface HeldLease extends BodyRef {
 
 /** Lists lost messages and, on the leader, holds their leases. */
 export class LostBodies {
-  readonly #outside: LostBodiesDeps;
+  readonly #deps: LostBodiesDeps;
   readonly #held = new Map<string, HeldLease>();
   #nowMs = 0;
   #nextPollMs = 0;
 
-  constructor(outside: LostBodiesDeps) {
-    this.#outside = outside;
+  constructor(deps: LostBodiesDeps) {
+    this.#deps = deps;
   }
 
   tick(nowMs: MonotonicMs): void {
@@ -88,7 +88,7 @@ export class LostBodies {
   #pollLost(nowMs: MonotonicMs): ReadonlySet<string> | undefined {
     if (nowMs < this.#nextPollMs) return undefined;
     this.#nextPollMs = nowMs + POLL_INTERVAL_MS;
-    return new Set(this.#outside.store.lostBodies().map(keyOf));
+    return new Set(this.#deps.store.lostBodies().map(keyOf));
   }
 
   /** Forgets all held leases after a step-down. Their messages become available when the leases expire. */
@@ -97,7 +97,7 @@ export class LostBodies {
   }
 
   /** Removes the messages with lost bodies from a grant that is `passedMs` old, and holds their leases. */
-  sift(grant: GrantedOutcome, records: readonly Uint8Array[], passedMs = 0): Granted {
+  withholdLost(grant: GrantedOutcome, records: readonly Uint8Array[], passedMs = 0): Granted {
     const withheld = new Set<number>();
     for (let at = 0; at < records.length; at++) {
       if (records[at] === LOST_BODY) {
@@ -124,20 +124,20 @@ export class LostBodies {
   }
 
   get count(): number {
-    return this.#outside.store.lostBodies().length;
+    return this.#deps.store.lostBodies().length;
   }
 
   /** Returns up to `limit` lost messages with their queue names and message ids. */
   list(limit: number): readonly LostMessage[] {
-    const machine = this.#outside.machine();
+    const machine = this.#deps.machine();
     const { secret } = machine;
-    const lost = this.#outside.store.lostBodies().slice(0, limit);
-    const wanted = new Set(lost.map(keyOf));
+    const lost = this.#deps.store.lostBodies().slice(0, limit);
+    const target = new Set(lost.map(keyOf));
     const entries = new Set(lost.map(({ entry }) => entry));
     if (secret === undefined) return [];
     const messages: LostMessage[] = [];
     const visit = (entry: LogIndex, offset: number, queueId: QueueId, at: Sequence): void => {
-      if (!wanted.delete(keyOf({ entry, offset }))) return;
+      if (!target.delete(keyOf({ entry, offset }))) return;
       const queue = machine.describe(queueId)?.name ?? "";
       messages.push({ entry, offset, queue, messageId: messageId(secret, queueId, at) });
     };
@@ -160,12 +160,12 @@ export class LostBodies {
       }
     }
     // Always record the discard, because the tombstone may be lost in a leader change.
-    this.#outside.givenUp.add(refs, done);
+    this.#deps.discarded.add(refs, done);
   }
 
   #hold(grant: GrantedOutcome, at: number, passedMs: number): void {
     // Another node may have been leader since the grant, and may have delivered the message to the client.
-    if (grant.nowMs < this.#outside.ledSince()) return;
+    if (grant.nowMs < this.#deps.leaderSince()) return;
     const ref = refOf(grant, at);
     const held: HeldLease = {
       ...ref,
@@ -175,7 +175,7 @@ export class LostBodies {
       untilMs: this.#nowMs + grant.leaseMs * HOLD_FRACTION - passedMs,
       isReturning: false,
     };
-    if (this.#outside.givenUp.has(ref)) this.#endLease(held, encodeTombstone);
+    if (this.#deps.discarded.has(ref)) this.#endLease(held, encodeTombstone);
     // A replayed grant may have reached the client earlier. If not, the lease is held already or will expire.
     else if (!grant.replayed) this.#held.set(keyOf(ref), held);
   }
@@ -184,7 +184,7 @@ export class LostBodies {
     const { queueId, sequence: at, token } = held;
     const writer = new ByteWriter();
     encode(writer, { requestId: NO_REQUEST_ID, queueId, leases: [{ sequence: at, token }] });
-    this.#outside.propose(writer.take(), 1, pending);
+    this.#deps.propose(writer.take(), 1, pending);
   }
 }
 

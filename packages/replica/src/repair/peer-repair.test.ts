@@ -11,7 +11,7 @@ import { PeerRepair } from "./peer-repair.ts";
 
 const GROUP = groupId(0);
 const INTACT = Uint8Array.of(1, 2, 3);
-const WANTED = { kind: "entry", entry: logIndex(5), length: 3, crc: 9 } as const;
+const TARGET = { kind: "entry", entry: logIndex(5), length: 3, crc: 9 } as const;
 
 /** The state of a repair request. It is "waits" until the request completes. */
 interface Result {
@@ -39,7 +39,7 @@ class Nodes {
         random: new Prng(id),
         peers: () => ids.filter((other) => other !== id),
         understands: (peer) => !this.older.has(peer),
-        remembers: () => !this.wiped.has(id),
+        hasIntactHistory: () => !this.wiped.has(id),
         send: (to, group, message) => {
           const bytes = encodeRepairMessage(message);
           this.#tasks.push(() => this.#arrive({ from: id, to, group }, bytes));
@@ -53,8 +53,8 @@ class Nodes {
     }
   }
 
-  serveRepairs(id: number, lender: RepairSource): void {
-    this.#nodes.get(nodeId(id))?.of(GROUP).serveFrom(lender);
+  serveRepairs(id: number, source: RepairSource): void {
+    this.#nodes.get(nodeId(id))?.of(GROUP).serveFrom(source);
   }
 
   /** The reason why node 1 is blocked. */
@@ -63,14 +63,14 @@ class Nodes {
   }
 
   /** Starts a repair request on node 1. */
-  repair(isVital = false, group = GROUP): Result {
-    return this.repairOn(1, isVital, group);
+  repair(isRequired = false, group = GROUP): Result {
+    return this.repairOn(1, isRequired, group);
   }
 
-  repairOn(id: number, isVital = false, group = GROUP): Result {
+  repairOn(id: number, isRequired = false, group = GROUP): Result {
     const result: Result = { response: "waits", responses: 0 };
-    const isRight = (bytes: Uint8Array): boolean => bytes.length === 3;
-    const repair = { wanted: WANTED, where: "x", isVital, isRight };
+    const isValid = (bytes: Uint8Array): boolean => bytes.length === 3;
+    const repair = { target: TARGET, where: "x", isRequired, isValid };
     this.#nodes
       .get(nodeId(id))
       ?.of(group)
@@ -97,7 +97,7 @@ class Nodes {
   ): void {
     const message: RepairMessage | undefined = decodeRepairMessage(bytes);
     if (message === undefined || this.unreachable.has(route.to)) return;
-    if (message.kind === "ask") this.requested.push(route.to);
+    if (message.kind === "request") this.requested.push(route.to);
     this.#nodes.get(route.to)?.onMessage(route.from, route.group, message);
   }
 }
@@ -105,7 +105,7 @@ class Nodes {
 test("a repair uses the first response that verifies and ignores invalid ones", () => {
   const nodes = new Nodes();
   nodes.serveRepairs(2, (_, done) => done(Uint8Array.of(1)));
-  nodes.serveRepairs(3, (wanted, done) => done(wanted.entry === WANTED.entry ? INTACT : undefined));
+  nodes.serveRepairs(3, (target, done) => done(target.entry === TARGET.entry ? INTACT : undefined));
   const result = nodes.repair();
   nodes.run(1);
   expect(result.response).toEqual(INTACT);
@@ -187,12 +187,12 @@ describe("starting a repair", () => {
       random: { nextU32: () => drawn },
       peers: () => peers.map(nodeId),
       understands: () => true,
-      remembers: () => true,
+      hasIntactHistory: () => true,
       send: (_to, _group, message) => sent.push(message),
       later: (task) => task(),
       log: () => undefined,
     });
-    const question = { wanted: WANTED, where: "x", isVital: true, isRight: () => true };
+    const question = { target: TARGET, where: "x", isRequired: true, isValid: () => true };
     exchange.of(GROUP).fetch(question, (response) => responses.push(response));
     return { sent, responses };
   };

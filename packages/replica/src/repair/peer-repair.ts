@@ -26,7 +26,7 @@ export interface PeerRepairDeps {
   /** Returns whether the peer supports repair requests, or undefined if the peer has not reported its features. */
   understands(peer: NodeId): boolean | undefined;
   /** Returns true if this replica would have the entry, or a later state, had its acknowledgement ever counted. */
-  remembers(group: GroupId, entry: LogIndex): boolean;
+  hasIntactHistory(group: GroupId, entry: LogIndex): boolean;
   send(to: NodeId, group: GroupId, message: RepairMessage): void;
   /** Schedules `task` for the engine's next run. */
   later(task: () => void): void;
@@ -54,7 +54,7 @@ interface PendingRepair extends RepairRequest {
 
 /** Sends this node's repair requests and serves those of its peers. */
 export class PeerRepair {
-  readonly #outside: PeerRepairDeps;
+  readonly #deps: PeerRepairDeps;
   readonly #sources = new Map<GroupId, RepairSource>();
   readonly #pending = new Map<number, PendingRepair>();
   /** The peers that let a request time out. Later requests do not wait for them. */
@@ -67,16 +67,16 @@ export class PeerRepair {
   #where = "";
   #loggedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(outside: PeerRepairDeps) {
-    this.#outside = outside;
+  constructor(deps: PeerRepairDeps) {
+    this.#deps = deps;
     // A response to the previous process may still be in flight. Its bytes would verify but belong to another message.
-    this.#serial = outside.random.nextU32() * SERIALS_PER_PROCESS;
+    this.#serial = deps.random.nextU32() * SERIALS_PER_PROCESS;
   }
 
   /** Returns the repair interface for one group's store. */
   of(group: GroupId): RepairPeers {
     return {
-      fetch: (ask, done) => this.#request(group, ask, done),
+      fetch: (request, done) => this.#request(group, request, done),
       serveFrom: (source) => this.#sources.set(group, source),
     };
   }
@@ -113,27 +113,27 @@ export class PeerRepair {
 
   onMessage(from: NodeId, group: GroupId, message: RepairMessage): void {
     this.#silent.delete(from);
-    if (message.kind === "answer") {
+    if (message.kind === "response") {
       this.#onResponse(from, group, message);
       return;
     }
-    const { serial, wanted } = message;
+    const { serial, target } = message;
     // A node that has not read its log yet does not respond, and the peer retries.
-    this.#sources.get(group)?.(wanted, (found) => {
+    this.#sources.get(group)?.(target, (found) => {
       // A wiped node lacks everything. That must not count as "not needed", or the peer could discard the last copy.
-      const isLost = found === undefined && !this.#outside.remembers(group, wanted.entry);
-      const lent = isLost ? "lost" : found;
-      this.#outside.send(from, group, { kind: "answer", serial, lent });
+      const isLost = found === undefined && !this.#deps.hasIntactHistory(group, target.entry);
+      const data = isLost ? "lost" : found;
+      this.#deps.send(from, group, { kind: "response", serial, data });
     });
   }
 
-  #request(group: GroupId, ask: RepairRequest, done: PendingRepair["done"]): void {
+  #request(group: GroupId, request: RepairRequest, done: PendingRepair["done"]): void {
     this.#serial += 1;
     const serial = this.#serial;
     const repair: PendingRepair = {
-      ...ask,
+      ...request,
       group,
-      open: new Set(this.#outside.peers()),
+      open: new Set(this.#deps.peers()),
       notNeededBy: new Set(),
       lost: new Set(),
       done,
@@ -142,9 +142,9 @@ export class PeerRepair {
       retryAtMs: Number.POSITIVE_INFINITY,
     };
     this.#pending.set(serial, repair);
-    this.#outside.later(() => {
+    this.#deps.later(() => {
       // The members in the data directory may have been reported in this event-loop iteration.
-      for (const peer of this.#outside.peers()) repair.open.add(peer);
+      for (const peer of this.#deps.peers()) repair.open.add(peer);
       this.#send(serial, repair);
       // A tick may have ended the request already.
       if (this.#pending.has(serial)) this.#failIfUnrepairable(serial, repair);
@@ -155,23 +155,23 @@ export class PeerRepair {
     repair.retryAtMs = this.#nowMs + RETRY_MS;
     const { group, target } = repair;
     for (const to of repair.open) {
-      if (this.#outside.understands(to) !== true) continue;
-      this.#outside.send(to, group, { kind: "ask", serial, wanted: target });
+      if (this.#deps.understands(to) !== true) continue;
+      this.#deps.send(to, group, { kind: "request", serial, target });
     }
   }
 
   #onResponse(
     from: NodeId,
     group: GroupId,
-    { serial, lent }: Extract<RepairMessage, { kind: "answer" }>,
+    { serial, data }: Extract<RepairMessage, { kind: "response" }>,
   ): void {
     const repair = this.#pending.get(serial);
     if (repair?.group !== group) return;
     repair.open.delete(from);
-    if (lent === undefined) repair.notNeededBy.add(from);
-    if (lent === "lost") repair.lost.add(from);
+    if (data === undefined) repair.notNeededBy.add(from);
+    if (data === "lost") repair.lost.add(from);
     else repair.lost.delete(from);
-    if (lent instanceof Uint8Array && repair.isValid(lent)) this.#end(serial, repair, lent);
+    if (data instanceof Uint8Array && repair.isValid(data)) this.#end(serial, repair, data);
     else this.#failIfUnrepairable(serial, repair);
   }
 
@@ -181,27 +181,27 @@ export class PeerRepair {
     for (const peer of open) {
       this.#silent.add(peer);
       // An older version cannot serve repairs, but it readmits a node that starts again with an empty log.
-      if (this.#outside.understands(peer) === false) notNeededBy.add(peer);
+      if (this.#deps.understands(peer) === false) notNeededBy.add(peer);
     }
     if (!isRequired) return;
     repair.timeoutMs = Math.min(2 * repair.timeoutMs, TIMEOUT_MS_MAX);
     repair.deadlineMs = this.#nowMs + repair.timeoutMs;
-    for (const peer of this.#outside.peers()) if (!notNeededBy.has(peer)) open.add(peer);
+    for (const peer of this.#deps.peers()) if (!notNeededBy.has(peer)) open.add(peer);
     const isLost = repair.lost.size > 0;
     const what = isLost
       ? this.#describe(repair)
-      : `log entry ${wanted.entry} is corrupt and required: waiting for another node to supply it`;
+      : `log entry ${target.entry} is corrupt and required: waiting for another node to supply it`;
     const asked = [...open].join(", ");
-    this.#outside.log(isLost ? "error" : "warn", "storage.waiting", { what, where, asked });
+    this.#deps.log(isLost ? "error" : "warn", "storage.waiting", { what, where, asked });
   }
 
   #describe({ target, lost, notNeededBy }: PendingRepair): string {
     const names = (ids: readonly NodeId[]): string =>
       `node${ids.length === 1 ? "" : "s"} ${ids.join(", ")}`;
-    const others = this.#outside.peers();
+    const others = this.#deps.peers();
     const corrupt = others.filter((id) => lost.has(id));
     const silent = others.filter((id) => !lost.has(id) && !notNeededBy.has(id));
-    const what = `log entry ${wanted.entry} is corrupt on this node and on ${names(corrupt)}`;
+    const what = `log entry ${target.entry} is corrupt on this node and on ${names(corrupt)}`;
     if (silent.length > 0) return `${what}: start ${names(silent)}, which may have an intact copy`;
     const next =
       "restore a copy of a node's data directory that contains it, or start a new cluster";
@@ -210,7 +210,7 @@ export class PeerRepair {
 
   #failIfUnrepairable(serial: number, repair: PendingRepair): boolean {
     const { open, notNeededBy, isRequired } = repair;
-    const others = this.#outside.peers().length;
+    const others = this.#deps.peers().length;
     const majority = Math.min(others, majoritySize(others + 1));
     const isUnrepairable = isRequired
       ? notNeededBy.size >= majority
@@ -231,7 +231,7 @@ export class PeerRepair {
     this.#loggedAtMs = this.#nowMs;
     const level = this.#lost > 0 ? "warn" : "info";
     const counts = { mended: this.#repaired, missing: this.#lost, last: this.#where };
-    this.#outside.log(level, "storage.mended", counts);
+    this.#deps.log(level, "storage.mended", counts);
     this.#repaired = 0;
     this.#lost = 0;
   }

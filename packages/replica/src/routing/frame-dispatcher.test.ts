@@ -47,7 +47,7 @@ describe("FrameDispatcher", () => {
     const status = { role: "leader", term: term(1), applied: logIndex(3), clientUrl: "" } as const;
     expect(dispatch({ kind: "status", ...status })).toEqual([
       ["status", PEER, "leader", NOW],
-      ["toldStatus"],
+      ["statusReceived"],
     ]);
   });
 
@@ -88,9 +88,9 @@ describe("FrameDispatcher", () => {
   });
 
   test("a repair frame is dispatched if it decodes and dropped otherwise", () => {
-    const message = encodeRepairMessage({ kind: "answer", serial: 1, lent: undefined });
+    const message = encodeRepairMessage({ kind: "response", serial: 1, data: undefined });
     const frame = { kind: "copy", group: GROUP, message } as const;
-    expect(dispatch(frame)).toEqual([["copy", PEER, GROUP, "answer"]]);
+    expect(dispatch(frame)).toEqual([["copy", PEER, GROUP, "response"]]);
     expect(dispatch({ ...frame, message: GARBAGE })).toEqual([]);
   });
 
@@ -132,8 +132,8 @@ function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
       onAbout: (from, text) => record("about", from, text),
       trips: { responded: (from, nowMs) => record("answered", from, nowMs) },
     },
-    roster: { recordAddresses: (from) => record("members", from) },
-    copies: () => ({
+    addressBook: { recordAddresses: (from) => record("members", from) },
+    repair: () => ({
       onMessage: (from, group, { kind }) => record("copy", from, group, kind),
       peerAvailable: (peer) => record("welcome", peer),
     }),
@@ -143,11 +143,11 @@ function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
         onMessage: ({ kind }, _packet, nowMs) => record("raft", group, kind, nowMs),
         onSnapshotMessage: (from, { kind }, nowMs) => record("snapshot", group, from, kind, nowMs),
         onHash: (from, { hash }) => record("hash", group, from, hash),
-        ages: { onMessage: (from, message) => record("ages", group, from, message) },
+        dedupSync: { onMessage: (from, message) => record("ages", group, from, message) },
       };
     },
     greeted: (from, { state }) => record("greeted", from, state),
-    toldStatus: () => record("toldStatus"),
-    nameNewer: (from, of, kind) => record("newer", from, of, kind),
+    statusReceived: () => record("statusReceived"),
+    reportUnknownKind: (from, of, kind) => record("newer", from, of, kind),
   });
 }

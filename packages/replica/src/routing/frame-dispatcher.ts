@@ -14,7 +14,7 @@ import type { Router } from "./router.ts";
 
 /** The methods of a replica that handle messages from peers. */
 type GroupHandlers = Pick<Replica, "onMessage" | "onSnapshotMessage" | "onHash"> & {
-  readonly ages: Pick<Replica["ages"], "onMessage">;
+  readonly dedupSync: Pick<Replica["dedupSync"], "onMessage">;
 };
 
 /** The components to which frames are dispatched. */
@@ -24,14 +24,14 @@ export interface FrameDispatcherDeps {
   readonly peers: Pick<PeerStatusTracker, "onStatus" | "onConditions" | "onAbout"> & {
     readonly trips: Pick<PeerStatusTracker["trips"], "responded">;
   };
-  readonly roster: Pick<AddressBook, "recordAddresses">;
-  copies(): Pick<PeerRepair, "onMessage" | "peerAvailable">;
+  readonly addressBook: Pick<AddressBook, "recordAddresses">;
+  repair(): Pick<PeerRepair, "onMessage" | "peerAvailable">;
   replica(group: GroupId): GroupHandlers | undefined;
   greeted(from: NodeId, frame: Extract<Frame, { kind: "greet" }>): void;
   /** Called after a peer reported its status. */
-  toldStatus(): void;
+  statusReceived(): void;
   /** Reports an undecodable message. `kind` is set if it is from a newer version, and undefined if it is malformed. */
-  nameNewer(from: NodeId, of: string, kind: number | undefined): void;
+  reportUnknownKind(from: NodeId, of: string, kind: number | undefined): void;
 }
 
 /** Decodes the payload of a frame and passes it to its handler. */
@@ -69,23 +69,24 @@ export class FrameDispatcher {
         const message =
           source.channel === "bulk" ? decodeSnapshotMessage(frame.message) : undefined;
         if (message !== undefined) replica(frame.group)?.onSnapshotMessage(from, message, nowMs);
-        else this.#deps.nameNewer(from, "snapshot messages", newerSnapshotKind(frame.message));
+        else
+          this.#deps.reportUnknownKind(from, "snapshot messages", newerSnapshotKind(frame.message));
         return;
       }
       case "copy": {
         const message = decodeRepairMessage(frame.message);
-        if (message !== undefined) this.#deps.copies().onMessage(from, frame.group, message);
+        if (message !== undefined) this.#deps.repair().onMessage(from, frame.group, message);
         return;
       }
       case "ages":
-        replica(frame.group)?.ages.onMessage(from, frame.message);
+        replica(frame.group)?.dedupSync.onMessage(from, frame.message);
         return;
       case "hash":
         replica(frame.group)?.onHash(from, frame);
         return;
       case "status":
         peers.onStatus(from, frame, nowMs);
-        this.#deps.toldStatus();
+        this.#deps.statusReceived();
         return;
       case "features":
         this.#dispatchFeatures(from, frame);
@@ -104,7 +105,7 @@ export class FrameDispatcher {
     for (const packet of packets) {
       const message = decodeRaftMessage(packet.message);
       if (message === undefined) {
-        this.#deps.nameNewer(from, "raft messages", newerRaftTag(packet.message));
+        this.#deps.reportUnknownKind(from, "raft messages", newerRaftTag(packet.message));
       }
       if (message === undefined || message.from !== from) continue;
       if (message.kind === "heartbeat-response") this.#deps.peers.trips.responded(from, nowMs);
@@ -113,11 +114,11 @@ export class FrameDispatcher {
   }
 
   #dispatchFeatures(from: NodeId, frame: Extract<Frame, { kind: "features" }>): void {
-    const { copies, features, peers, roster } = this.#deps;
+    const { repair, features, peers, addressBook } = this.#deps;
     const before = features.understands(from, PEER_REPAIR);
     features.record(from, frame.names);
-    roster.recordAddresses(from, frame.members);
+    addressBook.recordAddresses(from, frame.members);
     peers.onAbout(from, frame.about);
-    if (!before && features.understands(from, PEER_REPAIR)) copies().peerAvailable(from);
+    if (!before && features.understands(from, PEER_REPAIR)) repair().peerAvailable(from);
   }
 }

@@ -38,9 +38,9 @@ test("large messages use the bulk channel and all others use the main channel", 
   expect(beats).toEqual([2]);
   senders.sendSnapshot(three, { kind: "gone", id: ID });
   senders.sendHash(logIndex(1_024), "ab");
-  const age = { of: "calls", startedAt: 1 } as const;
-  senders.sendAges(two, { kind: "want", age, chunk: 0 });
-  senders.sendAges(two, { kind: "chunk", age, chunk: 0, records: ID });
+  const generation = { of: "calls", startedAt: 1 } as const;
+  senders.sendDedup(two, { kind: "want", generation, chunk: 0 });
+  senders.sendDedup(two, { kind: "chunk", generation, chunk: 0, records: ID });
   expect(sent).toEqual([
     "2 main raft 3",
     "2 main raft 3",
@@ -67,20 +67,20 @@ test("a heartbeat that could not be sent is not timed", () => {
 
 test("repair requests use the main channel and repair responses use the bulk channel", () => {
   const { net, sent } = recorder();
-  const copies = createPeerRepair(
+  const repair = createPeerRepair(
     { net, random: new Prng(1) },
     {
       peers: () => [two],
       understands: () => true,
-      remembers: () => true,
+      hasIntactHistory: () => true,
       later: (task) => task(),
       log: () => undefined,
     },
   );
   const target = { kind: "body", entry: logIndex(1), offset: 0 } as const;
-  const group = copies.of(GROUP);
+  const group = repair.of(GROUP);
   group.fetch({ target, where: "", isRequired: true, isValid: () => true }, () => undefined);
   group.serveFrom((_, done) => done("lost"));
-  copies.onMessage(three, GROUP, { kind: "ask", serial: 1, wanted: target });
+  repair.onMessage(three, GROUP, { kind: "request", serial: 1, target });
   expect(sent).toEqual(["2 main copy 3", "3 bulk copy 3"]);
 });

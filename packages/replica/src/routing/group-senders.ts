@@ -22,7 +22,7 @@ export function createGroupSenders(
     readonly others: () => readonly NodeId[];
     readonly heartbeatSent: (to: NodeId) => void;
   },
-): Pick<ReplicaDeps, "others" | "sendRaft" | "sendSnapshot" | "sendHash" | "sendAges"> {
+): Pick<ReplicaDeps, "others" | "sendRaft" | "sendSnapshot" | "sendHash" | "sendDedup"> {
   return {
     others,
     sendRaft: (message, clusterTime, reckoned) => {
@@ -39,7 +39,7 @@ export function createGroupSenders(
       const frame = controlFrame({ kind: "hash", group, index, hash });
       for (const peer of others()) net.send(peer, "main", frame);
     },
-    sendAges: (to, message) => {
+    sendDedup: (to, message) => {
       const frame = controlFrame({ kind: "ages", group, message: encodeDedupMessage(message) });
       net.send(to, message.kind === "chunk" ? "bulk" : "main", frame);
     },
@@ -49,14 +49,14 @@ export function createGroupSenders(
 /** Creates a `PeerRepair` that sends its messages over the network. */
 export function createPeerRepair(
   { net, random }: Pick<EnginePorts, "net" | "random">,
-  outside: Omit<PeerRepairDeps, "random" | "send">,
+  deps: Omit<PeerRepairDeps, "random" | "send">,
 ): PeerRepair {
   return new PeerRepair({
     random,
     send: (to, group, message) => {
       const frame = controlFrame({ kind: "copy", group, message: encodeRepairMessage(message) });
-      net.send(to, message.kind === "answer" ? "bulk" : "main", frame);
+      net.send(to, message.kind === "response" ? "bulk" : "main", frame);
     },
-    ...outside,
+    ...deps,
   });
 }

@@ -92,7 +92,7 @@ type CallState =
 
 /** Routes this node's calls and serves the requests that peers forward to it. */
 export class Router {
-  readonly #outside: RouterDeps;
+  readonly #deps: RouterDeps;
   readonly #timeoutMs: number;
   readonly #callsMax: number;
   readonly #calls = new TransientMap<number, Call>();
@@ -115,15 +115,12 @@ export class Router {
   #nextExpiryMs = 0;
 
   /** A call fails with UNAVAILABLE after `timeoutMs`, in addition to any wait time of a receive. */
-  constructor(
-    limits: { readonly timeoutMs: number; readonly callsMax: number },
-    outside: RouterDeps,
-  ) {
+  constructor(limits: { readonly timeoutMs: number; readonly callsMax: number }, deps: RouterDeps) {
     this.#timeoutMs = limits.timeoutMs;
     this.#callsMax = limits.callsMax;
-    this.#outside = outside;
+    this.#deps = deps;
     // A response to the previous process may still be in flight, and must not match a call of this one.
-    this.#serial = outside.random.nextU32() * SERIALS_PER_PROCESS;
+    this.#serial = deps.random.nextU32() * SERIALS_PER_PROCESS;
   }
 
   /** The number of calls in flight. */
@@ -168,7 +165,7 @@ export class Router {
    * Starts an engine run. Calls made between runs were dated with the previous run's time, which is long past if the
    * process was paused, so their deadlines are shifted to count from now.
    */
-  beginTurn(nowMs: MonotonicMs): void {
+  beginRun(nowMs: MonotonicMs): void {
     const lateMs = nowMs - this.#nowMs;
     this.#nowMs = nowMs;
     for (const call of this.#newCalls) {
@@ -180,7 +177,7 @@ export class Router {
 
   run(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    this.#backlog.run(({ peer, frame }) => this.#outside.send(peer, frame, "patient"));
+    this.#backlog.run(({ peer, frame }) => this.#deps.send(peer, frame, "patient"));
     for (const call of this.#waiting) {
       if (call.state.kind === "waiting" && call.state.untilMs <= nowMs) this.#attempt(call);
     }
@@ -207,7 +204,7 @@ export class Router {
     }
     const sinceMs = this.#nowMs;
     const request = decodeRequest(frame.request, frame.terms);
-    const replica = this.#outside.replica(frame.group);
+    const replica = this.#deps.replica(frame.group);
     if (request === undefined) {
       this.#reply(requester, failure("MALFORMED_REQUEST", "the forwarded request is malformed"));
     } else if (replica === undefined || this.#forwarded.size >= this.#callsMax) {
@@ -219,14 +216,14 @@ export class Router {
           const isWanted = this.#forwarded.get(key)?.ticket === ticket;
           const lost = (): void => {
             if (reply.kind !== "granted") return;
-            this.#outside.released(reply.records);
+            this.#deps.released(reply.records);
             replica.undo(reply.grant);
           };
           const { callId } = frame;
           if (callId !== undefined && request !== undefined) {
             const answer = reply.kind === "failed" ? reply.code : reply.kind;
             const tookMs = this.#nowMs - sinceMs;
-            this.#outside.served?.({ callId, from, asked: request.kind, tookMs, answer });
+            this.#deps.served?.({ callId, from, asked: request.kind, tookMs, answer });
           }
           if (isWanted) {
             this.#forwarded.delete(key);
@@ -266,7 +263,7 @@ export class Router {
     const found = this.#forwarded.get(key);
     if (found === undefined) return;
     this.#forwarded.delete(key);
-    this.#outside.replica(found.group)?.cancel(found.ticket);
+    this.#deps.replica(found.group)?.cancel(found.ticket);
   }
 
   /** Tells a reconnected peer to retry the requests whose responses could not be sent. */
@@ -275,7 +272,7 @@ export class Router {
       if (requester.peer !== peer) continue;
       const frame = controlFrame({ kind: "reply", serial: requester.serial, reply: RETRY_REPLY });
       // The connection may have closed again. The remaining requests wait for the next one.
-      if (!this.#outside.send(peer, frame, "prompt")) return;
+      if (!this.#deps.send(peer, frame, "prompt")) return;
       this.#unsentReplies.delete(key);
     }
   }
@@ -293,7 +290,7 @@ export class Router {
     for (const { key, requester, group, ticket } of this.#forwarded.values()) {
       if (ticket.origin !== peer) continue;
       this.#forwarded.delete(key);
-      this.#outside.replica(group)?.cancel(ticket);
+      this.#deps.replica(group)?.cancel(ticket);
       this.#unsentReplies.set(key, requester);
     }
   }
@@ -325,7 +322,7 @@ export class Router {
   }
 
   #attempt(call: Call): void {
-    const replica = this.#outside.replica(call.group);
+    const replica = this.#deps.replica(call.group);
     const request = this.#withTimeLeft(call);
     if (replica?.isLeader === true) {
       const ticket: Ticket = {
@@ -340,9 +337,9 @@ export class Router {
       return;
     }
     const leader = replica?.role.leader ?? 0;
-    if (leader !== 0 && leader !== this.#outside.id) {
+    if (leader !== 0 && leader !== this.#deps.id) {
       const isSupported =
-        request.kind !== "look" || this.#outside.understands(leader, INSPECT_QUERIES);
+        request.kind !== "look" || this.#deps.understands(leader, INSPECT_QUERIES);
       if (isSupported !== true) {
         if (isSupported === false) this.#waitForInspectSupport(call, leader);
         else this.#retryLater(call);
@@ -354,10 +351,10 @@ export class Router {
         group: call.group,
         terms: "terms" in request ? request.terms : undefined,
         callId:
-          this.#outside.understands(leader, CALL_IDS) === true ? request.caller?.callId : undefined,
+          this.#deps.understands(leader, CALL_IDS) === true ? request.caller?.callId : undefined,
         request: encodeRequest(request),
       });
-      if (this.#outside.send(leader, frame, urgencyOf(frame))) {
+      if (this.#deps.send(leader, frame, urgencyOf(frame))) {
         this.#waiting.delete(call);
         call.state = { kind: "forwarded", node: leader };
         return;
@@ -385,7 +382,7 @@ export class Router {
 
   #retryLater(call: Call): void {
     if (call.state.kind !== "waiting") call.mayHaveExecuted = true;
-    const pause = between(this.#outside.random, RETRY_DELAY_MS.from, RETRY_DELAY_MS.to);
+    const pause = between(this.#deps.random, RETRY_DELAY_MS.from, RETRY_DELAY_MS.to);
     call.state = { kind: "waiting", untilMs: this.#nowMs + pause };
     this.#waiting.add(call);
   }
@@ -420,14 +417,14 @@ export class Router {
     // The outcome of a command must never be rejected for its size.
     const urgency = reply.kind === "outcome" ? "prompt" : urgencyOf(frame);
     const sent = (): void => {
-      if (reply.kind === "granted") this.#outside.released(reply.records);
+      if (reply.kind === "granted") this.#deps.released(reply.records);
     };
     const key = `${peer}/${serial}`;
-    if (this.#outside.send(peer, frame, urgency)) sent();
+    if (this.#deps.send(peer, frame, urgency)) sent();
     else if (urgency === "prompt" || !this.#backlog.add(key, { peer, serial, frame, sent, lost })) {
       lost();
       const rejection = controlFrame({ kind: "reply", serial, reply: encodeReply(BUSY) });
-      if (!this.#outside.send(peer, rejection, "prompt")) this.#unsentReplies.set(key, to);
+      if (!this.#deps.send(peer, rejection, "prompt")) this.#unsentReplies.set(key, to);
     }
   }
 
@@ -457,10 +454,10 @@ export class Router {
 
   #withdraw(call: Call): void {
     if (call.state.kind === "local") {
-      this.#outside.replica(call.group)?.cancel(call.state.ticket);
+      this.#deps.replica(call.group)?.cancel(call.state.ticket);
     } else if (call.state.kind === "forwarded") {
       const frame = controlFrame({ kind: "cancel", serial: call.serial });
-      this.#outside.send(call.state.node, frame, "prompt");
+      this.#deps.send(call.state.node, frame, "prompt");
     }
   }
 

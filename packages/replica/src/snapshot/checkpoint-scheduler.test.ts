@@ -69,7 +69,7 @@ class Bench {
         recordedMatches: () => [],
         status: () => ({ id: one, applied: logIndex(9), peers: this.peers }),
       },
-      keptRequests: { keep: () => this.log.push("persisted dedup") },
+      dedupStore: { persist: () => this.log.push("persisted dedup") },
     },
   );
 

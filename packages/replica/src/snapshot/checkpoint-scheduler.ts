@@ -41,7 +41,7 @@ export interface CheckpointSchedulerDeps {
     | "checkpoint"
     | "createSnapshot"
     | "firstIndex"
-    | "isWorthACheckpoint"
+    | "isCheckpointWorthwhile"
     | "latestCheckpoint"
     | "setNeededFrom"
   > & { stats(): Pick<GroupStoreStats, "checkpointRunning" | "uncheckpointedBytes"> };
@@ -50,7 +50,7 @@ export interface CheckpointSchedulerDeps {
       readonly peers: readonly Pick<PeerStatus, "id" | "active" | "match">[];
     };
   };
-  readonly keptRequests: Pick<DedupStore, "keep">;
+  readonly dedupStore: Pick<DedupStore, "persist">;
 }
 
 /** Decides when to checkpoint and how much of the log to keep. */
@@ -58,7 +58,7 @@ export class CheckpointScheduler {
   readonly #checkpointEveryBytes: number;
   readonly #store: CheckpointSchedulerDeps["store"];
   readonly #raft: CheckpointSchedulerDeps["raft"];
-  readonly #dedupStore: CheckpointSchedulerDeps["keptRequests"];
+  readonly #dedupStore: CheckpointSchedulerDeps["dedupStore"];
   #nextRunMs = 0;
   /** The match index of each full follower, and when it last changed. */
   #full = new Map<NodeId, { readonly match: LogIndex; readonly sinceMs: MonotonicMs }>();
@@ -70,7 +70,7 @@ export class CheckpointScheduler {
     this.#checkpointEveryBytes = limits.checkpointEveryBytes;
     this.#store = deps.store;
     this.#raft = deps.raft;
-    this.#dedupStore = deps.keptRequests;
+    this.#dedupStore = deps.dedupStore;
   }
 
   /** Requests a snapshot that covers at least index `from`. */
@@ -88,7 +88,7 @@ export class CheckpointScheduler {
     context.machine.sweep(SWEEP_PAGES);
     context.machine.drainReleasedBodies((entry, count) => this.#store.bodiesDied(entry, count));
     this.#compactLog(context, nowMs);
-    this.#dedupStore.keep(context.machine);
+    this.#dedupStore.persist(context.machine);
     const stats = this.#store.stats();
     if (stats.checkpointRunning) return;
     const isRequested = this.#serveSnapshotRequests(context.machine.appliedIndex);

@@ -24,14 +24,14 @@ const META: CheckpointMeta = {
 function offered(
   applied: number,
   past: boolean,
-  { pieces = 0, times = 1 }: { readonly pieces?: number; readonly times?: number } = {},
+  { chunks = 0, times = 1 }: { readonly chunks?: number; readonly times?: number } = {},
 ): readonly SnapshotMessage[] {
   const installer: SnapshotInstaller = {
     meta: META,
     id: ID,
-    chunkCount: pieces,
-    missingCount: pieces,
-    nextMissing: (from) => (from < pieces ? from : undefined),
+    chunkCount: chunks,
+    missingCount: chunks,
+    nextMissing: (from) => (from < chunks ? from : undefined),
     accept: () => undefined,
     install: () => undefined,
     abort: () => undefined,
@@ -76,7 +76,7 @@ function oneChunkFollower(): {
       return missing;
     },
     nextMissing: (from) => (from < missing ? from : undefined),
-    accept: (_piece, _bytes, done) =>
+    accept: (_chunk, _bytes, done) =>
       accepted.push(() => {
         missing = 0;
         done({ ok: true, value: { accepted: true } });
@@ -103,7 +103,7 @@ function oneChunkFollower(): {
 }
 
 const NOW = { ms: monotonic(0), term: term(2), applied: 70 };
-const PIECE: SnapshotMessage = { kind: "piece", id: ID, piece: 0, bytes: new Uint8Array(1) };
+const CHUNK: SnapshotMessage = { kind: "chunk", id: ID, chunk: 0, bytes: new Uint8Array(1) };
 
 function offerOf(byte: number): SnapshotMessage {
   return { kind: "offer", term: term(2), manifest: Uint8Array.of(byte) };
@@ -113,7 +113,7 @@ describe("receiving a snapshot", () => {
   test("a complete snapshot is installed even if the leader releases it, and no other transfer starts meanwhile", () => {
     const { receiving, begun, accepted, installs } = oneChunkFollower();
     receiving.onMessage(LEADER, offerOf(1), NOW);
-    receiving.onMessage(LEADER, PIECE, NOW);
+    receiving.onMessage(LEADER, CHUNK, NOW);
     accepted[0]?.();
     expect(installs).toHaveLength(1);
     receiving.onMessage(LEADER, { kind: "gone", id: ID }, NOW);
@@ -128,8 +128,8 @@ describe("receiving a snapshot", () => {
   test("a duplicated chunk is stored once", () => {
     const { receiving, accepted, installs } = oneChunkFollower();
     receiving.onMessage(LEADER, offerOf(1), NOW);
-    receiving.onMessage(LEADER, PIECE, NOW);
-    receiving.onMessage(LEADER, PIECE, NOW);
+    receiving.onMessage(LEADER, CHUNK, NOW);
+    receiving.onMessage(LEADER, CHUNK, NOW);
     expect(accepted).toHaveLength(1);
     accepted[0]?.();
     expect(installs).toHaveLength(1);
@@ -152,7 +152,7 @@ describe("snapshot offers", () => {
   });
 
   test("a repeated offer does not restart a transfer in progress", () => {
-    const sent = offered(70, true, { pieces: 2, times: 2 });
+    const sent = offered(70, true, { chunks: 2, times: 2 });
     expect(sent.map(({ kind }) => kind)).toEqual(["want", "want"]);
   });
 
@@ -183,7 +183,7 @@ class Bench {
       },
       send: (to, message) => {
         const more =
-          "piece" in message ? message.piece : "installed" in message && message.installed;
+          "chunk" in message ? message.chunk : "installed" in message && message.installed;
         this.log.push(`${message.kind} ${more} to ${to}`);
       },
       later: (task) => task(),
@@ -204,10 +204,10 @@ class Bench {
       get missingCount() {
         return missing.size;
       },
-      nextMissing: (from) => [...missing].find((piece) => piece >= from),
-      accept: (piece, _bytes, done) =>
+      nextMissing: (from) => [...missing].find((chunk) => chunk >= from),
+      accept: (chunk, _bytes, done) =>
         this.accepts.push((result) => {
-          if (result.ok && result.value.accepted) missing.delete(piece);
+          if (result.ok && result.value.accepted) missing.delete(chunk);
           done(result);
         }),
       install: (done) => this.installs.push(done),
@@ -225,8 +225,8 @@ class Bench {
     );
   }
 
-  piece(name: number, piece: number, ms = 0): void {
-    const message = { kind: "piece", id: ID.with(0, name), piece, bytes: ID } as const;
+  chunk(name: number, chunk: number, ms = 0): void {
+    const message = { kind: "chunk", id: ID.with(0, name), chunk, bytes: ID } as const;
     this.receiving.onMessage(LEADER, message, { ...NOW, ms: monotonic(ms) });
   }
 
@@ -240,8 +240,8 @@ class Bench {
   }
 }
 
-function wants(pieces: readonly number[], to = 1): string[] {
-  return pieces.map((piece) => `want ${piece} to ${to}`);
+function wants(chunks: readonly number[], to = 1): string[] {
+  return chunks.map((chunk) => `want ${chunk} to ${to}`);
 }
 
 describe("snapshot chunks", () => {
@@ -254,9 +254,9 @@ describe("snapshot chunks", () => {
   });
 
   test("chunks are requested four at a time and installed when all have arrived", () => {
-    for (const piece of [0, 1, 2, 3, 4, 5]) {
+    for (const chunk of [0, 1, 2, 3, 4, 5]) {
       expect(bench.installs).toHaveLength(0);
-      bench.piece(1, piece);
+      bench.chunk(1, chunk);
       bench.accepted();
     }
     expect(bench.take()).toEqual(wants([4, 5]));
@@ -266,8 +266,8 @@ describe("snapshot chunks", () => {
   });
 
   test("a snapshot that is being loaded is confirmed rather than fetched again", () => {
-    for (const piece of [0, 1, 2, 3, 4, 5]) {
-      bench.piece(1, piece);
+    for (const chunk of [0, 1, 2, 3, 4, 5]) {
+      bench.chunk(1, chunk);
       bench.accepted();
     }
     bench.take();
@@ -287,7 +287,7 @@ describe("snapshot chunks", () => {
   test("an overdue or invalid chunk is requested again", () => {
     bench.receiving.tick(monotonic(2_000));
     expect(bench.take()).toEqual([]);
-    bench.piece(1, 3, 1_000);
+    bench.chunk(1, 3, 1_000);
     bench.accepted(false);
     expect(bench.take()).toEqual(wants([3]));
     bench.receiving.tick(monotonic(2_001));
@@ -297,8 +297,8 @@ describe("snapshot chunks", () => {
   });
 
   test("unrequested chunks and messages about other snapshots are ignored", () => {
-    bench.piece(1, 5);
-    bench.piece(2, 0);
+    bench.chunk(1, 5);
+    bench.chunk(2, 0);
     bench.receiving.onMessage(LEADER, { kind: "gone", id: ID.with(0, 2) }, NOW);
     expect([bench.accepts.length, bench.receiving.busy]).toEqual([0, true]);
     bench.receiving.onMessage(LEADER, { kind: "gone", id: ID.with(0, 1) }, NOW);
@@ -308,7 +308,7 @@ describe("snapshot chunks", () => {
   test("an offer from a new leader replaces the transfer, and one from an earlier term is ignored", () => {
     bench.offer(2, { from: nodeId(3), term: 1 });
     expect(bench.opens).toHaveLength(0);
-    bench.piece(1, 0);
+    bench.chunk(1, 0);
     bench.offer(1, { from: nodeId(3) });
     bench.offer(2, { from: nodeId(3) });
     expect(bench.opens).toHaveLength(1);
@@ -320,7 +320,7 @@ describe("snapshot chunks", () => {
   });
 
   test("a transfer is abandoned on a disk error", () => {
-    bench.piece(1, 0);
+    bench.chunk(1, 0);
     bench.accepts.pop()?.({ ok: false, failure: FAILED });
     expect([bench.take(), bench.receiving.busy]).toEqual([[FAILED.message], false]);
     bench.offer(1);
@@ -336,8 +336,8 @@ describe("snapshot chunks", () => {
     bench.opens.pop()?.(true);
     bench.take();
     bench.mayBegin = false;
-    for (const piece of [0, 1, 2, 3, 4, 5]) {
-      bench.piece(1, piece);
+    for (const chunk of [0, 1, 2, 3, 4, 5]) {
+      bench.chunk(1, chunk);
       bench.accepted();
     }
     expect(bench.take()).toEqual([...wants([4, 5]), "discarded", "done false to 1"]);
@@ -345,8 +345,8 @@ describe("snapshot chunks", () => {
   });
 
   test("a failed installation is aborted and reported", () => {
-    for (const piece of [0, 1, 2, 3, 4, 5]) {
-      bench.piece(1, piece);
+    for (const chunk of [0, 1, 2, 3, 4, 5]) {
+      bench.chunk(1, chunk);
       bench.accepted();
     }
     bench.take();

@@ -38,7 +38,7 @@ interface Transfer {
   readonly requested: Map<number, MonotonicMs>;
   /** The chunks that have arrived and are being written. */
   readonly writing: Set<number>;
-  nextPiece: number;
+  nextChunk: number;
   installing: boolean;
   /** True once the snapshot is durable, while its state is being loaded. */
   isInstalled: boolean;
@@ -46,14 +46,14 @@ interface Transfer {
 
 /** Receives and installs one snapshot at a time. */
 export class IncomingSnapshot {
-  readonly #outside: IncomingSnapshotDeps;
+  readonly #deps: IncomingSnapshotDeps;
   #transfer: Transfer | undefined;
   #opening = false;
   #nowMs = 0;
   #backoffUntilMs = 0;
 
-  constructor(outside: IncomingSnapshotDeps) {
-    this.#outside = outside;
+  constructor(deps: IncomingSnapshotDeps) {
+    this.#deps = deps;
   }
 
   /** True from an offer until the state is replaced or the transfer is abandoned. */
@@ -71,7 +71,7 @@ export class IncomingSnapshot {
       case "offer":
         if (message.term >= now.term) this.#onOffer(from, message.manifest, now);
         return;
-      case "piece":
+      case "chunk":
         this.#onChunk(message, now.ms);
         return;
       case "gone":
@@ -95,8 +95,8 @@ export class IncomingSnapshot {
     this.#nowMs = nowMs;
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.installing) return;
-    for (const [piece, requestedMs] of transfer.requested) {
-      if (nowMs - requestedMs > CHUNK_TIMEOUT_MS) this.#requestChunk(transfer, piece, nowMs);
+    for (const [chunk, requestedMs] of transfer.requested) {
+      if (nowMs - requestedMs > CHUNK_TIMEOUT_MS) this.#requestChunk(transfer, chunk, nowMs);
     }
     this.#requestMore(transfer, nowMs);
   }
@@ -116,11 +116,11 @@ export class IncomingSnapshot {
     this.#opening = true;
     this.#transfer = undefined;
     const own = manifest.slice();
-    this.#outside.store.beginInstall(own, (result) => {
-      this.#outside.later(() => {
+    this.#deps.store.beginInstall(own, (result) => {
+      this.#deps.later(() => {
         this.#opening = false;
         if (!result.ok) {
-          this.#outside.failed(result.failure);
+          this.#deps.failed(result.failure);
           return;
         }
         const installer = result.value;
@@ -128,7 +128,7 @@ export class IncomingSnapshot {
           // This node already has the snapshot, so its response was lost. Report success, or the leader would keep
           // offering it because its log starts later.
           installer.abort();
-          this.#outside.send(from, { kind: "done", id: installer.id, installed: true });
+          this.#deps.send(from, { kind: "done", id: installer.id, installed: true });
           return;
         }
         const transfer: Transfer = {
@@ -137,7 +137,7 @@ export class IncomingSnapshot {
           installer,
           requested: new Map(),
           writing: new Set(),
-          nextPiece: 0,
+          nextChunk: 0,
           installing: false,
           isInstalled: false,
         };
@@ -148,24 +148,24 @@ export class IncomingSnapshot {
   }
 
   #onChunk(
-    message: { readonly id: Uint8Array; readonly piece: number; readonly bytes: Uint8Array },
+    message: { readonly id: Uint8Array; readonly chunk: number; readonly bytes: Uint8Array },
     nowMs: MonotonicMs,
   ): void {
     const transfer = this.#transfer;
     if (transfer === undefined || !this.#isCurrent(message.id)) return;
-    const { piece } = message;
-    if (!transfer.requested.has(piece) || transfer.writing.has(piece)) return;
-    transfer.writing.add(piece);
-    transfer.installer.accept(piece, message.bytes, (result) => {
-      this.#outside.later(() => {
+    const { chunk } = message;
+    if (!transfer.requested.has(chunk) || transfer.writing.has(chunk)) return;
+    transfer.writing.add(chunk);
+    transfer.installer.accept(chunk, message.bytes, (result) => {
+      this.#deps.later(() => {
         if (this.#transfer !== transfer) return;
-        transfer.writing.delete(piece);
+        transfer.writing.delete(chunk);
         if (!result.ok) {
           this.#failed(transfer, result.failure);
           return;
         }
-        if (result.value.accepted) transfer.requested.delete(piece);
-        else this.#requestChunk(transfer, piece, nowMs);
+        if (result.value.accepted) transfer.requested.delete(chunk);
+        else this.#requestChunk(transfer, chunk, nowMs);
         this.#requestMore(transfer, nowMs);
       });
     });
@@ -174,40 +174,40 @@ export class IncomingSnapshot {
   #requestMore(transfer: Transfer, nowMs: MonotonicMs): void {
     if (transfer.installing) return;
     while (transfer.requested.size < WINDOW_CHUNKS) {
-      const piece = transfer.installer.nextMissing(transfer.nextPiece);
-      if (piece === undefined) break;
-      transfer.nextPiece = piece + 1;
-      this.#requestChunk(transfer, piece, nowMs);
+      const chunk = transfer.installer.nextMissing(transfer.nextChunk);
+      if (chunk === undefined) break;
+      transfer.nextChunk = chunk + 1;
+      this.#requestChunk(transfer, chunk, nowMs);
     }
     if (transfer.requested.size === 0 && transfer.installer.missingCount === 0)
       this.#install(transfer);
   }
 
-  #requestChunk(transfer: Transfer, piece: number, nowMs: MonotonicMs): void {
-    transfer.requested.set(piece, nowMs);
-    this.#outside.send(transfer.from, { kind: "want", id: transfer.installer.id, piece });
+  #requestChunk(transfer: Transfer, chunk: number, nowMs: MonotonicMs): void {
+    transfer.requested.set(chunk, nowMs);
+    this.#deps.send(transfer.from, { kind: "want", id: transfer.installer.id, chunk });
   }
 
   #install(transfer: Transfer): void {
     const { installer } = transfer;
-    if (!this.#outside.begin(installer.meta)) {
+    if (!this.#deps.begin(installer.meta)) {
       this.#transfer = undefined;
       installer.abort();
-      const installed = this.#outside.isPast(installer.meta.index);
-      this.#outside.send(transfer.from, { kind: "done", id: installer.id, installed });
+      const installed = this.#deps.isPast(installer.meta.index);
+      this.#deps.send(transfer.from, { kind: "done", id: installer.id, installed });
       return;
     }
     transfer.installing = true;
     installer.install((result) => {
-      this.#outside.later(() => {
+      this.#deps.later(() => {
         if (!result.ok) {
-          this.#outside.aborted();
+          this.#deps.aborted();
           this.#failed(transfer, result.failure);
           return;
         }
         transfer.isInstalled = true;
-        this.#outside.installed(result.value);
-        this.#outside.send(transfer.from, { kind: "done", id: installer.id, installed: true });
+        this.#deps.installed(result.value);
+        this.#deps.send(transfer.from, { kind: "done", id: installer.id, installed: true });
       });
     });
   }
@@ -216,10 +216,10 @@ export class IncomingSnapshot {
     this.#transfer = undefined;
     if (failure.code === "no-space") {
       // Without a response, the leader would offer the same snapshot forever, even after its queues have drained.
-      this.#outside.send(from, { kind: "done", id: installer.id, installed: false });
+      this.#deps.send(from, { kind: "done", id: installer.id, installed: false });
       this.#backoffUntilMs = this.#nowMs + NO_SPACE_BACKOFF_MS;
     }
-    this.#outside.failed(failure);
+    this.#deps.failed(failure);
   }
 
   /** Confirms the installation again if the same snapshot is offered, because the first confirmation was lost. */
@@ -229,7 +229,7 @@ export class IncomingSnapshot {
     manifest: Uint8Array,
   ): void {
     if (!isInstalled || !equalBytes(own, manifest)) return;
-    this.#outside.send(from, { kind: "done", id: installer.id, installed: true });
+    this.#deps.send(from, { kind: "done", id: installer.id, installed: true });
   }
 
   #isCurrent(id: Uint8Array): boolean {

@@ -36,19 +36,19 @@ interface Transfer {
 
 /** The leader's snapshot transfers, at most one per follower. */
 export class OutgoingSnapshots {
-  readonly #outside: OutgoingSnapshotsDeps;
+  readonly #deps: OutgoingSnapshotsDeps;
   readonly #transfers = new Map<NodeId, Transfer>();
   /** The requested chunks, in order of arrival. */
   readonly #requested: {
     readonly to: NodeId;
     readonly sender: SnapshotSender;
-    readonly piece: number;
+    readonly chunk: number;
   }[] = [];
   /** When the rate limit allows the next chunk to be sent. */
   #nextSendMs = 0;
 
-  constructor(outside: OutgoingSnapshotsDeps) {
-    this.#outside = outside;
+  constructor(deps: OutgoingSnapshotsDeps) {
+    this.#deps = deps;
   }
 
   /** Starts a transfer to `to`. If there is no checkpoint yet, it fails and Raft requests it again. */
@@ -62,10 +62,10 @@ export class OutgoingSnapshots {
       hasEnded: false,
     };
     this.#transfers.set(to, transfer);
-    this.#outside.store.createSnapshot((result) => {
-      this.#outside.later(() => {
+    this.#deps.store.createSnapshot((result) => {
+      this.#deps.later(() => {
         if (!result.ok) {
-          this.#outside.failed(result.failure);
+          this.#deps.failed(result.failure);
           this.#end(to, false);
           return;
         }
@@ -74,7 +74,7 @@ export class OutgoingSnapshots {
           return;
         }
         transfer.sender = result.value;
-        this.#outside.send(to, { kind: "offer", term, manifest: result.value.manifest });
+        this.#deps.send(to, { kind: "offer", term, manifest: result.value.manifest });
       });
     });
   }
@@ -85,17 +85,17 @@ export class OutgoingSnapshots {
     if (message.kind === "want") {
       const sender = transfer?.sender;
       if (transfer === undefined || sender === undefined || !equalBytes(sender.id, message.id)) {
-        this.#outside.send(from, { kind: "gone", id: message.id });
+        this.#deps.send(from, { kind: "gone", id: message.id });
         return;
       }
       transfer.lastRequestMs = nowMs;
-      const { piece } = message;
-      if (piece >= sender.chunkCount) return;
+      const { chunk } = message;
+      if (chunk >= sender.chunkCount) return;
       // A follower repeats a request that is slow, so do not queue the same chunk twice.
       const isQueued = this.#requested.some(
-        (each) => each.to === from && each.sender === sender && each.piece === piece,
+        (each) => each.to === from && each.sender === sender && each.chunk === chunk,
       );
-      if (!isQueued) this.#requested.push({ to: from, sender, piece });
+      if (!isQueued) this.#requested.push({ to: from, sender, chunk });
       this.#sendChunks(nowMs);
     } else if (message.kind === "done") {
       if (transfer?.sender !== undefined && equalBytes(transfer.sender.id, message.id)) {
@@ -115,7 +115,7 @@ export class OutgoingSnapshots {
         nowMs - Math.max(transfer.lastRequestMs, transfer.lastOfferedMs) > OFFER_AGAIN_MS
       ) {
         transfer.lastOfferedMs = nowMs;
-        this.#outside.send(to, { kind: "offer", term, manifest: sender.manifest });
+        this.#deps.send(to, { kind: "offer", term, manifest: sender.manifest });
       }
     }
   }
@@ -129,22 +129,22 @@ export class OutgoingSnapshots {
     while (this.#nextSendMs <= nowMs) {
       const next = this.#requested.shift();
       if (next === undefined) return;
-      const { to, sender, piece } = next;
+      const { to, sender, chunk } = next;
       if (this.#transfers.get(to)?.sender !== sender) continue;
       const bytes = sender.bytes / sender.chunkCount;
       this.#nextSendMs = nowMs + (bytes * 1_000) / BYTES_PER_SECOND;
-      this.#read(to, sender, piece);
+      this.#read(to, sender, chunk);
     }
   }
 
-  #read(to: NodeId, sender: SnapshotSender, piece: number): void {
-    sender.readChunk(piece, (result) => {
-      this.#outside.later(() => {
+  #read(to: NodeId, sender: SnapshotSender, chunk: number): void {
+    sender.readChunk(chunk, (result) => {
+      this.#deps.later(() => {
         if (this.#transfers.get(to)?.sender !== sender) return;
         if (result.ok) {
-          this.#outside.send(to, { kind: "piece", id: sender.id, piece, bytes: result.value });
+          this.#deps.send(to, { kind: "chunk", id: sender.id, chunk, bytes: result.value });
         } else {
-          this.#outside.failed(result.failure);
+          this.#deps.failed(result.failure);
           this.#end(to, false);
         }
       });
@@ -157,6 +157,6 @@ export class OutgoingSnapshots {
     transfer.hasEnded = true;
     this.#transfers.delete(to);
     transfer.sender?.release();
-    this.#outside.ended(to, ok, transfer.sender?.meta.index ?? logIndex(0));
+    this.#deps.ended(to, ok, transfer.sender?.meta.index ?? logIndex(0));
   }
 }

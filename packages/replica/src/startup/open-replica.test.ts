@@ -75,7 +75,7 @@ function open(
     boot: 9,
     probation: false,
     founders: bootstrapMembership([one, two]),
-    namesMembers: true,
+    isMembershipPersisted: true,
     anchors: ports,
     nowMs: () => monotonic(0),
     ...more,
@@ -121,8 +121,8 @@ test("opening fails if the checkpoint's membership is unreadable or lists other 
   expect(open(written(members.slice(0, 9)))).toMatchObject({
     failure: { code: "io", message: expect.stringContaining("membership cannot be read") },
   });
-  const others = { namesMembers: false, founders: bootstrapMembership([one, three]) };
+  const others = { isMembershipPersisted: false, founders: bootstrapMembership([one, three]) };
   expect(open(written(members), others)).toEqual({ ok: false, others: [one, two] });
-  expect(open(written(members), { ...others, namesMembers: true })?.ok).toBe(true);
-  expect(open(written(members), { namesMembers: false })?.ok).toBe(true);
+  expect(open(written(members), { ...others, isMembershipPersisted: true })?.ok).toBe(true);
+  expect(open(written(members), { isMembershipPersisted: false })?.ok).toBe(true);
 });

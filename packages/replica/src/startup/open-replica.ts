@@ -23,8 +23,8 @@ export interface RecoveredReplica {
   readonly appliedTerm: Term;
   /** Undefined if no anchor has been stored. */
   readonly anchor: ClockAnchor | undefined;
-  readonly givenUp: DiscardedMessages;
-  readonly keptRequests: DedupStore;
+  readonly discarded: DiscardedMessages;
+  readonly dedupStore: DedupStore;
 }
 
 /** The recovered state, or the reason why the replica cannot be opened. */
@@ -45,7 +45,7 @@ export interface OpenReplicaOptions {
   /** The initial membership, which is used if there is no checkpoint. */
   readonly founders: Membership;
   /** True if the directory has a members file, which makes the membership check unnecessary. */
-  readonly namesMembers: boolean;
+  readonly isMembershipPersisted: boolean;
   /** The I/O for the clock anchor, the discarded messages and the deduplication files. */
   readonly anchors: AnchorPorts;
   nowMs(): MonotonicMs;
@@ -124,20 +124,20 @@ export function openReplica(
     const appliedTerm = term(meta?.term ?? 0);
     const finish = (): void =>
       readAnchor(options.anchors, store.group, (anchor) => {
-        openDiscardedMessages(options.anchors, store.group, (givenUp) => {
-          const keptRequests = new DedupStore(options.anchors, store.group);
-          keptRequests.load(machine, () => {
+        openDiscardedMessages(options.anchors, store.group, (discarded) => {
+          const dedupStore = new DedupStore(options.anchors, store.group);
+          dedupStore.load(machine, () => {
             const { base, last } = store.recovered;
             const after = meta?.index ?? base.index;
             findNewestVector(store, { after, last: last.index }, (newestVector) => {
               const raft = createRaft(options, { meta, group, newestVector });
-              const parts = { raft, machine, appliedTerm, anchor, givenUp, keptRequests };
+              const parts = { raft, machine, appliedTerm, anchor, discarded, dedupStore };
               done({ ok: true, parts });
             });
           });
         });
       });
-    if (options.namesMembers) finish();
+    if (options.isMembershipPersisted) finish();
     else {
       findMembershipMismatch(store, { founders: options.founders, group }, (others) => {
         if (others === undefined) finish();

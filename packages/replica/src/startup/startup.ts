@@ -43,8 +43,8 @@ export type Phase =
 
 /** The collaborators of {@link Startup}. */
 export interface StartupDeps {
-  readonly roster: Pick<AddressBook, "members" | "others" | "restore">;
-  readonly copies: Required<NodeStorageConfig>["repairPeers"];
+  readonly addressBook: Pick<AddressBook, "members" | "others" | "restore">;
+  readonly repair: Required<NodeStorageConfig>["repairPeers"];
   readonly nowMs: () => MonotonicMs;
   /** Schedules a task for the engine's next run. */
   readonly later: (task: () => void) => void;
@@ -53,7 +53,7 @@ export interface StartupDeps {
   readonly loaded: (store: GroupStore, parts: RecoveredReplica) => void;
   readonly loadFailed: (what: StoreFailure) => void;
   readonly storeFailed: (what: StoreFailure) => void;
-  readonly refuse: (refusal: OpenRejection) => void;
+  readonly reject: (rejection: OpenRejection) => void;
 }
 
 /** Takes a node from opening its data directory to running, and closes the directory on shutdown. */
@@ -62,19 +62,19 @@ export class Startup {
   readonly #raft: RaftConfig;
   readonly #ports: EnginePorts;
   readonly #events: NodeEvents;
-  readonly #outside: StartupDeps;
+  readonly #deps: StartupDeps;
   #phase: Phase = { kind: "opening" };
 
   constructor(
     config: NodeConfig,
     host: { readonly ports: EnginePorts; readonly events: NodeEvents },
-    outside: StartupDeps,
+    deps: StartupDeps,
   ) {
     this.#config = config;
     this.#raft = raftConfig(config.id, config.raft);
     this.#ports = host.ports;
     this.#events = host.events;
-    this.#outside = outside;
+    this.#deps = deps;
   }
 
   get phase(): Phase {
@@ -88,13 +88,13 @@ export class Startup {
 
   /** Describes to an operator what happens after corruption is found. */
   get #corruptionAdvice(): string {
-    return this.#outside.roster.others.length === 0 ? SINGLE_NODE_ADVICE : RESYNC_ADVICE;
+    return this.#deps.addressBook.others.length === 0 ? SINGLE_NODE_ADVICE : RESYNC_ADVICE;
   }
 
   /** Opens the data directory. Startup then proceeds in later runs. */
   open(): void {
     const config = this.#config;
-    const { later, copies: repairPeers, refuse, storeFailed, roster } = this.#outside;
+    const { later, repair: repairPeers, reject, storeFailed, addressBook } = this.#deps;
     openNodeStorage(
       {
         clusterId: config.clusterId,
@@ -106,7 +106,7 @@ export class Startup {
         limits: config.store,
         wal: { segmentBytes: config.walSegmentBytes, syncMode: config.walSyncMode() },
         // A node that bootstrapped alone has no peers in its configuration, so repair needs the stored members.
-        onMembers: (members) => later(() => roster.restore(members)),
+        onMembers: (members) => later(() => addressBook.restore(members)),
         repairPeers,
         onFailure: (what) => later(() => storeFailed(what)),
       },
@@ -114,7 +114,7 @@ export class Startup {
       (result) =>
         later(() => {
           if (result.ok) this.#opened(result.storage);
-          else refuse(result.rejection);
+          else reject(result.rejection);
         }),
     );
   }
@@ -130,7 +130,7 @@ export class Startup {
   /** Repeats the greeting to all peers while the bootstrap decision is pending. */
   repeatGreeting(): void {
     if (this.#phase.kind !== "greeting") return;
-    for (const peer of this.#outside.roster.others) this.greet(peer);
+    for (const peer of this.#deps.addressBook.others) this.greet(peer);
     this.#decide();
   }
 
@@ -138,7 +138,7 @@ export class Startup {
   greet(peer: NodeId): void {
     const { kind } = this.#phase;
     if (kind === "opening" || kind === "loading" || kind === "stopped") return;
-    const known = this.#outside.term();
+    const known = this.#deps.term();
     let state: DirectoryState = "fresh";
     if (kind === "running") state = known === 0 ? "new" : "member";
     const frame = controlFrame({ kind: "greet", state, term: known ?? term(0) });
@@ -157,21 +157,21 @@ export class Startup {
 
   #opened(storage: NodeStorage): void {
     this.#phase = { kind: "loading", storage };
-    const { roster, nowMs } = this.#outside;
-    roster.restore(storage.members);
-    this.#events.members?.(roster.members);
+    const { addressBook, nowMs } = this.#deps;
+    addressBook.restore(storage.members);
+    this.#events.members?.(addressBook.members);
     if (storage.corruption !== undefined) {
       const what = storage.corruption.message;
       this.#events.log("error", "storage.damaged", { what, next: this.#corruptionAdvice });
       this.#load(storage, true);
     } else if (storage.fresh && this.#config.joins === true) {
-      this.#events.log("info", "node.joining", { nodes: roster.members.length });
+      this.#events.log("info", "node.joining", { nodes: addressBook.members.length });
       this.#load(storage, true);
     } else if (storage.fresh) {
-      const bootstrap = new Bootstrap(roster.others);
+      const bootstrap = new Bootstrap(addressBook.others);
       this.#phase = { kind: "greeting", storage, bootstrap, sinceMs: nowMs() };
       this.#decide();
-      for (const peer of roster.others) this.greet(peer);
+      for (const peer of addressBook.others) this.greet(peer);
     } else {
       this.#load(storage, false);
     }
@@ -180,7 +180,7 @@ export class Startup {
   #decide(): void {
     if (this.#phase.kind !== "greeting") return;
     const { bootstrap, storage, sinceMs } = this.#phase;
-    const waitedMs = this.#outside.nowMs() - sinceMs;
+    const waitedMs = this.#deps.nowMs() - sinceMs;
     const decision = bootstrap.decide(this.#config.bootstrap, waitedMs);
     if (decision === "wait") return;
     if (decision === "probation") {
@@ -198,7 +198,7 @@ export class Startup {
     this.#phase = { kind: "loading", storage };
     const { addresses, groups } = this.#config;
     const founders = storage.members?.founders ?? this.#config.founders;
-    const { later, loaded, loadFailed, refuse, nowMs } = this.#outside;
+    const { later, loaded, loadFailed, reject, nowMs } = this.#deps;
     let remaining = groups.length;
     for (const group of groups) {
       const store = storage.group(group);
@@ -219,7 +219,7 @@ export class Startup {
           boot: storage.boot,
           probation: probation || isCorrupt,
           founders: initialMembership(founders),
-          namesMembers: addresses === undefined || storage.isMembershipPersisted,
+          isMembershipPersisted: addresses === undefined || storage.isMembershipPersisted,
           anchors: this.#ports,
           nowMs,
         },
@@ -230,7 +230,7 @@ export class Startup {
               remaining -= 1;
               if (remaining === 0) this.#running(storage);
             } else if ("failure" in result) loadFailed(result.failure);
-            else refuse(membershipMismatch(result.others, founders));
+            else reject(membershipMismatch(result.others, founders));
           }),
       );
     }
@@ -238,7 +238,7 @@ export class Startup {
 
   #running(storage: NodeStorage): void {
     this.#phase = { kind: "running", storage };
-    for (const peer of this.#outside.roster.others) this.greet(peer);
+    for (const peer of this.#deps.addressBook.others) this.greet(peer);
     this.#events.log("info", "node.running", { boot: storage.boot });
   }
 }

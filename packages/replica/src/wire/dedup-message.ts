@@ -24,12 +24,12 @@ export interface GenerationSummary extends GenerationId {
 
 /** A message of the deduplication sync. */
 export type DedupMessage =
-  | { readonly kind: "which" }
-  | { readonly kind: "ages"; readonly ages: readonly GenerationSummary[] }
-  | { readonly kind: "want"; readonly age: GenerationId; readonly chunk: number }
+  | { readonly kind: "list" }
+  | { readonly kind: "generations"; readonly generations: readonly GenerationSummary[] }
+  | { readonly kind: "want"; readonly generation: GenerationId; readonly chunk: number }
   | {
       readonly kind: "chunk";
-      readonly age: GenerationId;
+      readonly generation: GenerationId;
       readonly chunk: number;
       readonly records: Uint8Array;
     };
@@ -44,21 +44,21 @@ const KINDS: readonly (ArchivedGeneration["of"] | undefined)[] = [undefined, "ca
 export function encodeDedupMessage(message: DedupMessage): Uint8Array {
   const writer = new ByteWriter();
   switch (message.kind) {
-    case "which":
+    case "list":
       writer.u8(LIST);
       break;
-    case "ages":
+    case "generations":
       writer.u8(GENERATIONS);
-      for (const age of message.ages) {
-        writeId(writer, age);
-        writer.u48(age.endedAt);
-        writer.u16(age.chunks);
+      for (const generation of message.generations) {
+        writeId(writer, generation);
+        writer.u48(generation.endedAt);
+        writer.u16(generation.chunks);
       }
       break;
     case "want":
     case "chunk":
       writer.u8(message.kind === "want" ? WANT : CHUNK);
-      writeId(writer, message.age);
+      writeId(writer, message.generation);
       writer.u16(message.chunk);
       if (message.kind === "chunk") writer.raw(message.records);
       break;
@@ -71,29 +71,31 @@ export function decodeDedupMessage(bytes: Uint8Array): DedupMessage | undefined 
   const reader = new ByteReader(bytes);
   switch (reader.u8()) {
     case LIST:
-      return reader.ok && reader.remaining === 0 ? { kind: "which" } : undefined;
+      return reader.ok && reader.remaining === 0 ? { kind: "list" } : undefined;
     case GENERATIONS: {
-      const ages: GenerationSummary[] = [];
+      const generations: GenerationSummary[] = [];
       while (reader.remaining > 0 && reader.ok) {
         const id = readId(reader);
         const endedAt = reader.u48();
         const chunks = reader.u16();
         if (id === undefined) return undefined;
-        ages.push({ ...id, endedAt, chunks });
+        generations.push({ ...id, endedAt, chunks });
       }
-      return reader.ok ? { kind: "ages", ages } : undefined;
+      return reader.ok ? { kind: "generations", generations } : undefined;
     }
     case WANT: {
-      const age = readId(reader);
+      const generation = readId(reader);
       const chunk = reader.u16();
-      if (age === undefined || !reader.ok || reader.remaining > 0) return undefined;
-      return { kind: "want", age, chunk };
+      if (generation === undefined || !reader.ok || reader.remaining > 0) return undefined;
+      return { kind: "want", generation, chunk };
     }
     case CHUNK: {
-      const age = readId(reader);
+      const generation = readId(reader);
       const chunk = reader.u16();
       const records = reader.raw(reader.remaining);
-      return age === undefined || !reader.ok ? undefined : { kind: "chunk", age, chunk, records };
+      return generation === undefined || !reader.ok
+        ? undefined
+        : { kind: "chunk", generation, chunk, records };
     }
     default:
       return undefined;

@@ -125,8 +125,8 @@ const REQUESTS: Pinned<EngineRequest> = [
 
 const SNAPSHOTS: Pinned<SnapshotMessage> = [
   ["0102000000000000000506", { kind: "offer", term: term(2), manifest: data }],
-  ["02070707070707070707070707070707", { kind: "want", id: id16, piece: 7 }],
-  ["03070707070707070707070707070707", { kind: "piece", id: id16, piece: 7, bytes: data }],
+  ["02070707070707070707070707070707", { kind: "want", id: id16, chunk: 7 }],
+  ["03070707070707070707070707070707", { kind: "chunk", id: id16, chunk: 7, bytes: data }],
   ["04070707070707070707070707070707", { kind: "done", id: id16, installed: true }],
   ["04070707070707070707070707070707", { kind: "done", id: id16, installed: false }],
   ["05070707070707070707070707070707", { kind: "gone", id: id16 }],
@@ -135,33 +135,37 @@ const SNAPSHOTS: Pinned<SnapshotMessage> = [
 const REPAIR_MESSAGES: Pinned<RepairMessage> = [
   [
     "01010000000000000002000000000000",
-    { kind: "ask", serial: 1, wanted: { kind: "entry", entry: logIndex(2), length: 3, crc: 4 } },
+    {
+      kind: "request",
+      serial: 1,
+      target: { kind: "entry", entry: logIndex(2), length: 3, crc: 4 },
+    },
   ],
   [
     "02010000000000000002000000000000",
-    { kind: "ask", serial: 1, wanted: { kind: "body", entry: logIndex(2), offset: 3 } },
+    { kind: "request", serial: 1, target: { kind: "body", entry: logIndex(2), offset: 3 } },
   ],
-  ["0301000000000000000506", { kind: "answer", serial: 1, lent: data }],
-  ["040100000000000000", { kind: "answer", serial: 1, lent: undefined }],
-  ["050100000000000000", { kind: "answer", serial: 1, lent: "lost" }],
+  ["0301000000000000000506", { kind: "response", serial: 1, data }],
+  ["040100000000000000", { kind: "response", serial: 1, data: undefined }],
+  ["050100000000000000", { kind: "response", serial: 1, data: "lost" }],
 ];
 
 const CALLS = { of: "calls", startedAt: 60_000 } as const;
 const KEYS = { of: "keys", startedAt: 60_001 } as const;
 const DEDUP_MESSAGES: Pinned<DedupMessage> = [
-  ["01", { kind: "which" }],
+  ["01", { kind: "list" }],
   [
     "020160ea000000000900000000000300",
     {
       kind: "ages",
-      ages: [
+      generations: [
         { ...CALLS, endedAt: 9, chunks: 3 },
         { ...KEYS, endedAt: 0, chunks: 0 },
       ],
     },
   ],
-  ["030261ea000000000200", { kind: "want", age: KEYS, chunk: 2 }],
-  ["040160ea0000000002000506", { kind: "chunk", age: CALLS, chunk: 2, records: data }],
+  ["030261ea000000000200", { kind: "want", generation: KEYS, chunk: 2 }],
+  ["040160ea0000000002000506", { kind: "chunk", generation: CALLS, chunk: 2, records: data }],
 ];
 
 const META: GroupMeta = {
@@ -201,10 +205,14 @@ test("a message with an invalid enum value is rejected", () => {
   expectRejected(FRAME, { kind: "status", role: "leader", ...status }, 1);
   expectRejected(request, { kind: "look", question: { kind: "peek", ...peek } }, 8);
   expectRejected(request, { kind: "look", question: { kind: "figures", ...stats, limit: 1 } }, 5);
-  expectRejected(DEDUP, { kind: "ages", ages: [{ ...CALLS, endedAt: 9, chunks: 3 }] }, 1);
-  expectRejected(DEDUP, { kind: "want", age: CALLS, chunk: 1 }, 1, 0);
-  expectRejected(DEDUP, { kind: "chunk", age: CALLS, chunk: 1, records: data }, 1);
-  expectRejected(REPAIR, { kind: "ask", serial: 1, wanted: entry }, 0, 6);
+  expectRejected(
+    DEDUP,
+    { kind: "generations", generations: [{ ...CALLS, endedAt: 9, chunks: 3 }] },
+    1,
+  );
+  expectRejected(DEDUP, { kind: "want", generation: CALLS, chunk: 1 }, 1, 0);
+  expectRejected(DEDUP, { kind: "chunk", generation: CALLS, chunk: 1, records: data }, 1);
+  expectRejected(REPAIR, { kind: "request", serial: 1, target: entry }, 0, 6);
   expectRejected(GROUP_META, META, 21);
 });
 

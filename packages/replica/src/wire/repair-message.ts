@@ -12,8 +12,8 @@ import type { RepairResponse, RepairTarget } from "@kqueuey/storage";
 
 /** A repair request or its response. */
 export type RepairMessage =
-  | { readonly kind: "ask"; readonly serial: number; readonly wanted: RepairTarget }
-  | { readonly kind: "answer"; readonly serial: number; readonly lent: RepairResponse };
+  | { readonly kind: "request"; readonly serial: number; readonly target: RepairTarget }
+  | { readonly kind: "response"; readonly serial: number; readonly data: RepairResponse };
 
 const ENTRY = 1;
 const BODY = 2;
@@ -24,23 +24,23 @@ const LOST = 5;
 /** Encodes a repair message. */
 export function encodeRepairMessage(message: RepairMessage): Uint8Array {
   const writer = new ByteWriter();
-  if (message.kind === "answer") {
-    const { lent } = message;
-    const data = lent instanceof Uint8Array ? lent : undefined;
+  if (message.kind === "response") {
+    const { data: found } = message;
+    const data = found instanceof Uint8Array ? found : undefined;
     if (data !== undefined) writer.u8(DATA);
-    else writer.u8(lent === "lost" ? LOST : NONE);
+    else writer.u8(found === "lost" ? LOST : NONE);
     writer.u53(message.serial);
     if (data !== undefined) writer.raw(data);
     return writer.take();
   }
-  const { wanted, serial } = message;
-  writer.u8(wanted.kind === "entry" ? ENTRY : BODY);
+  const { target, serial } = message;
+  writer.u8(target.kind === "entry" ? ENTRY : BODY);
   writer.u53(serial);
-  writer.u53(wanted.entry);
-  if (wanted.kind === "entry") {
-    writer.u32(wanted.length);
-    writer.u32(wanted.crc);
-  } else writer.u32(wanted.offset);
+  writer.u53(target.entry);
+  if (target.kind === "entry") {
+    writer.u32(target.length);
+    writer.u32(target.crc);
+  } else writer.u32(target.offset);
   return writer.take();
 }
 
@@ -51,13 +51,13 @@ export function decodeRepairMessage(bytes: Uint8Array): RepairMessage | undefine
   const serial = reader.u53();
   if (kind === DATA) {
     const data = reader.raw(reader.remaining);
-    return reader.ok ? { kind: "answer", serial, lent: data } : undefined;
+    return reader.ok ? { kind: "response", serial, data } : undefined;
   }
   let message: RepairMessage | undefined;
-  if (kind === NONE) message = { kind: "answer", serial, lent: undefined };
-  else if (kind === LOST) message = { kind: "answer", serial, lent: "lost" };
+  if (kind === NONE) message = { kind: "response", serial, data: undefined };
+  else if (kind === LOST) message = { kind: "response", serial, data: "lost" };
   else if (kind === ENTRY || kind === BODY) {
-    message = { kind: "ask", serial, wanted: readWanted(reader, kind) };
+    message = { kind: "request", serial, target: readWanted(reader, kind) };
   }
   return reader.ok && reader.remaining === 0 ? message : undefined;
 }

@@ -302,19 +302,19 @@ describe("the wire formats", () => {
 
   test("snapshot messages survive a round trip", () => {
     const id = new Uint8Array(16).fill(3);
-    const piece = { kind: "piece", id, piece: 7, bytes: new Uint8Array([1, 2]) } as const;
-    expect(decodeSnapshotMessage(encodeSnapshotMessage(piece))).toEqual(piece);
+    const chunk = { kind: "chunk", id, chunk: 7, bytes: new Uint8Array([1, 2]) } as const;
+    expect(decodeSnapshotMessage(encodeSnapshotMessage(chunk))).toEqual(chunk);
     const offer = { kind: "offer", term: term(2), manifest: new Uint8Array([1]) } as const;
     expect(decodeSnapshotMessage(encodeSnapshotMessage(offer))).toEqual(offer);
   });
 
   test("deduplication sync messages survive a round trip", () => {
-    const age = { of: "keys", startedAt: 60_000 } as const;
+    const generation = { of: "keys", startedAt: 60_000 } as const;
     const messages: DedupMessage[] = [
-      { kind: "which" },
-      { kind: "ages", ages: [{ ...age, endedAt: 120_000, chunks: 3 }] },
-      { kind: "want", age, chunk: 2 },
-      { kind: "chunk", age, chunk: 2, records: Uint8Array.of(1, 2) },
+      { kind: "list" },
+      { kind: "generations", generations: [{ ...generation, endedAt: 120_000, chunks: 3 }] },
+      { kind: "want", generation, chunk: 2 },
+      { kind: "chunk", generation, chunk: 2, records: Uint8Array.of(1, 2) },
     ];
     for (const message of messages) {
       expect(decodeDedupMessage(encodeDedupMessage(message))).toEqual(message);
