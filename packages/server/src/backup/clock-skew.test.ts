@@ -34,7 +34,7 @@ async function backUp(
   store.nowMs = nowMs + 60_000 + repository;
   return backUpTo(store, {
     clusterId: "a",
-    copy: (run) => run({ node: 1, source: backupStreamOf(cluster, nowMs + node) }),
+    withSource: (run) => run({ node: 1, source: backupStreamOf(cluster, nowMs + node) }),
     signal: new AbortController().signal,
     progress: () => undefined,
   });

@@ -28,7 +28,7 @@ export interface BackupSource {
 export interface BackupPlan {
   readonly clusterId: string;
   /** Calls `run` with a backup stream, preferably from node `preferred`, and calls it again if the stream fails. */
-  readonly copy: <T>(
+  readonly withSource: <T>(
     run: (withSource: BackupSource) => Promise<T>,
     preferred: number | undefined,
   ) => Promise<T>;
@@ -61,7 +61,10 @@ export async function backUpTo(store: BackupStore, plan: BackupPlan): Promise<Ba
     await lock.waitForPrunes(plan.signal);
     const before = await scanRepository(store, plan.clusterId);
     const { known, node } = before;
-    const written = await plan.copy((copy) => writeChunks(store, { plan, known, copy }), node);
+    const written = await plan.withSource(
+      (copy) => writeChunks(store, { plan, known, copy }),
+      node,
+    );
     const summary = summaryOf(written, before, plan.clusterId);
     await lock.check();
     throwIfAborted(plan.signal);

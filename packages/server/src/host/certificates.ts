@@ -16,7 +16,7 @@ export interface Credentials {
   /** Undefined if client certificates are not required. */
   readonly ca: Buffer | undefined;
   /** The wall-clock time in ms at which the certificate or the CA expires, whichever is first. */
-  readonly endsAtMs: number;
+  readonly expiresAtMs: number;
 }
 
 /** The directory to load, and the callbacks for successful and failed reloads. */
@@ -84,7 +84,7 @@ function readCredentials({
   const expiries = [cert, ...(ca === undefined ? [] : [ca])].map((pem) =>
     Date.parse(new X509Certificate(pem).validTo),
   );
-  return { cert, key, ca, endsAtMs: Math.min(...expiries) };
+  return { cert, key, ca, expiresAtMs: Math.min(...expiries) };
 }
 
 function invalid(directory: string, what: string, cause: unknown): KQueueyError {

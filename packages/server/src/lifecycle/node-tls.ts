@@ -69,7 +69,7 @@ export class NodeTls {
 
   /** The wall-clock time at which the first certificate expires, or undefined without TLS. */
   get expiresAtMs(): number | undefined {
-    const ends = this.#folders.map(({ credentials }) => credentials.endsAtMs);
+    const ends = this.#folders.map(({ credentials }) => credentials.expiresAtMs);
     return ends.length === 0 ? undefined : Math.min(...ends);
   }
 
@@ -87,7 +87,7 @@ export class NodeTls {
     const { expiresAtMs } = this;
     const expiresSoon =
       expiresAtMs !== undefined && expiresAtMs - nodeClock.nowMs() < EXPIRY_WARNING_MS;
-    const fields = expiresAtMs === undefined ? {} : { endsAt: dateOf({ endsAtMs: expiresAtMs }) };
+    const fields = expiresAtMs === undefined ? {} : { endsAt: dateOf({ expiresAtMs }) };
     this.#conditions.set("certificate.ends", expiresSoon, fields);
   }
 }
@@ -95,6 +95,6 @@ export class NodeTls {
 const OPTIONAL_ADVICE =
   "plaintext is accepted as well as TLS: once all nodes have certificates and all clients use https, do a rolling restart without tlsOptional";
 
-function dateOf({ endsAtMs }: Pick<Credentials, "endsAtMs">): string {
-  return new Date(endsAtMs).toISOString();
+function dateOf({ expiresAtMs }: Pick<Credentials, "expiresAtMs">): string {
+  return new Date(expiresAtMs).toISOString();
 }

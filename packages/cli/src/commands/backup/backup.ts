@@ -113,7 +113,7 @@ async function backUpToRepository(
   const progress = new TransferProgress(context, "copied", options.json);
   const summary = await backUpTo(repository, {
     clusterId,
-    copy: (run, preferred) => cluster.withStream(run, preferred),
+    withSource: (run, preferred) => cluster.withStream(run, preferred),
     signal: context.signal,
     progress: (bytes, all) => progress.show(bytes, all),
   }).finally(() => progress.end());

@@ -22,7 +22,7 @@ async function newRepository(): Promise<string> {
   const folder = newFolder();
   await backUpTo(new FolderStore(folder), {
     clusterId: "dev",
-    copy: (run) => run({ node: 1, source: fs.createReadStream(BACKUP_FILE) }),
+    withSource: (run) => run({ node: 1, source: fs.createReadStream(BACKUP_FILE) }),
     signal: new AbortController().signal,
     progress: () => undefined,
   });
