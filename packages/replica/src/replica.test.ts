@@ -157,7 +157,7 @@ describe("a leader", () => {
     [
       "a snapshot chunk request",
       (it, nowMs) => {
-        const want = { kind: "want", id: new Uint8Array(16), chunk: 0 } as const;
+        const want = { kind: "want", id: new Uint8Array(16), piece: 0 } as const;
         it.replica.onSnapshotMessage(two, want, nowMs);
       },
     ],

@@ -71,7 +71,7 @@ export class IncomingSnapshot {
       case "offer":
         if (message.term >= now.term) this.#onOffer(from, message.manifest, now);
         return;
-      case "chunk":
+      case "piece":
         this.#onChunk(message, now.ms);
         return;
       case "gone":
@@ -95,8 +95,8 @@ export class IncomingSnapshot {
     this.#nowMs = nowMs;
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.installing) return;
-    for (const [chunk, requestedMs] of transfer.requested) {
-      if (nowMs - requestedMs > CHUNK_TIMEOUT_MS) this.#requestChunk(transfer, chunk, nowMs);
+    for (const [piece, requestedMs] of transfer.requested) {
+      if (nowMs - requestedMs > CHUNK_TIMEOUT_MS) this.#requestChunk(transfer, piece, nowMs);
     }
     this.#requestMore(transfer, nowMs);
   }
@@ -148,24 +148,24 @@ export class IncomingSnapshot {
   }
 
   #onChunk(
-    message: { readonly id: Uint8Array; readonly chunk: number; readonly bytes: Uint8Array },
+    message: { readonly id: Uint8Array; readonly piece: number; readonly bytes: Uint8Array },
     nowMs: MonotonicMs,
   ): void {
     const transfer = this.#transfer;
     if (transfer === undefined || !this.#isCurrent(message.id)) return;
-    const { chunk } = message;
-    if (!transfer.requested.has(chunk) || transfer.writing.has(chunk)) return;
-    transfer.writing.add(chunk);
-    transfer.installer.accept(chunk, message.bytes, (result) => {
+    const { piece } = message;
+    if (!transfer.requested.has(piece) || transfer.writing.has(piece)) return;
+    transfer.writing.add(piece);
+    transfer.installer.accept(piece, message.bytes, (result) => {
       this.#deps.later(() => {
         if (this.#transfer !== transfer) return;
-        transfer.writing.delete(chunk);
+        transfer.writing.delete(piece);
         if (!result.ok) {
           this.#failed(transfer, result.failure);
           return;
         }
-        if (result.value.accepted) transfer.requested.delete(chunk);
-        else this.#requestChunk(transfer, chunk, nowMs);
+        if (result.value.accepted) transfer.requested.delete(piece);
+        else this.#requestChunk(transfer, piece, nowMs);
         this.#requestMore(transfer, nowMs);
       });
     });
@@ -174,18 +174,18 @@ export class IncomingSnapshot {
   #requestMore(transfer: Transfer, nowMs: MonotonicMs): void {
     if (transfer.installing) return;
     while (transfer.requested.size < WINDOW_CHUNKS) {
-      const chunk = transfer.installer.nextMissing(transfer.nextChunk);
-      if (chunk === undefined) break;
-      transfer.nextChunk = chunk + 1;
-      this.#requestChunk(transfer, chunk, nowMs);
+      const piece = transfer.installer.nextMissing(transfer.nextChunk);
+      if (piece === undefined) break;
+      transfer.nextChunk = piece + 1;
+      this.#requestChunk(transfer, piece, nowMs);
     }
     if (transfer.requested.size === 0 && transfer.installer.missingCount === 0)
       this.#install(transfer);
   }
 
-  #requestChunk(transfer: Transfer, chunk: number, nowMs: MonotonicMs): void {
-    transfer.requested.set(chunk, nowMs);
-    this.#deps.send(transfer.from, { kind: "want", id: transfer.installer.id, chunk });
+  #requestChunk(transfer: Transfer, piece: number, nowMs: MonotonicMs): void {
+    transfer.requested.set(piece, nowMs);
+    this.#deps.send(transfer.from, { kind: "want", id: transfer.installer.id, piece });
   }
 
   #install(transfer: Transfer): void {

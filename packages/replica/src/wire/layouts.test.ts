@@ -125,8 +125,8 @@ const REQUESTS: Pinned<EngineRequest> = [
 
 const SNAPSHOTS: Pinned<SnapshotMessage> = [
   ["0102000000000000000506", { kind: "offer", term: term(2), manifest: data }],
-  ["02070707070707070707070707070707", { kind: "want", id: id16, chunk: 7 }],
-  ["03070707070707070707070707070707", { kind: "chunk", id: id16, chunk: 7, bytes: data }],
+  ["02070707070707070707070707070707", { kind: "want", id: id16, piece: 7 }],
+  ["03070707070707070707070707070707", { kind: "piece", id: id16, piece: 7, bytes: data }],
   ["04070707070707070707070707070707", { kind: "done", id: id16, installed: true }],
   ["04070707070707070707070707070707", { kind: "done", id: id16, installed: false }],
   ["05070707070707070707070707070707", { kind: "gone", id: id16 }],

@@ -302,7 +302,7 @@ describe("the wire formats", () => {
 
   test("snapshot messages survive a round trip", () => {
     const id = new Uint8Array(16).fill(3);
-    const chunk = { kind: "chunk", id, chunk: 7, bytes: new Uint8Array([1, 2]) } as const;
+    const chunk = { kind: "piece", id, piece: 7, bytes: new Uint8Array([1, 2]) } as const;
     expect(decodeSnapshotMessage(encodeSnapshotMessage(chunk))).toEqual(chunk);
     const offer = { kind: "offer", term: term(2), manifest: new Uint8Array([1]) } as const;
     expect(decodeSnapshotMessage(encodeSnapshotMessage(offer))).toEqual(offer);
