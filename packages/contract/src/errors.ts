@@ -180,7 +180,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
     http: 409,
     rpc: "failed_precondition",
     retryable: false,
-    doc: "Reserved for producer sessions, which no API opens.",
+    doc: "Reserved. The current APIs never return it.",
   },
   DEADLINE_EXCEEDED: {
     http: 504,

@@ -29,7 +29,7 @@ export interface BackupPlan {
   readonly clusterId: string;
   /** Calls `run` with a backup stream, preferably from node `preferred`, and calls it again if the stream fails. */
   readonly withSource: <T>(
-    run: (withSource: BackupSource) => Promise<T>,
+    run: (stream: BackupSource) => Promise<T>,
     preferred: number | undefined,
   ) => Promise<T>;
   readonly signal: AbortSignal;
@@ -62,7 +62,7 @@ export async function backUpTo(store: BackupStore, plan: BackupPlan): Promise<Ba
     const before = await scanRepository(store, plan.clusterId);
     const { known, node } = before;
     const written = await plan.withSource(
-      (copy) => writeChunks(store, { plan, known, copy }),
+      (stream) => writeChunks(store, { plan, known, stream }),
       node,
     );
     const summary = summaryOf(written, before, plan.clusterId);
@@ -81,10 +81,10 @@ export async function backUpTo(store: BackupStore, plan: BackupPlan): Promise<Ba
 
 async function writeChunks(
   store: BackupStore,
-  args: { readonly plan: BackupPlan; readonly known: KnownParts; readonly copy: BackupSource },
+  args: { readonly plan: BackupPlan; readonly known: KnownParts; readonly stream: BackupSource },
 ): Promise<Written> {
-  const { plan, known, copy } = args;
-  const reader = new BackupReader(copy.source);
+  const { plan, known, stream } = args;
+  const reader = new BackupReader(stream.source);
   const pieces = new ChunkWriter(store, known);
   const chunker = new Chunker((part) => pieces.add(part));
   const counter = new QueueCounter();
@@ -102,7 +102,7 @@ async function writeChunks(
     }
     for await (const frame of reader.keys()) await pieces.add(frame);
     const recipe = await pieces.finish();
-    return { head, node: copy.node, counter, recipe };
+    return { head, node: stream.node, counter, recipe };
   } catch (error) {
     await pieces.stop();
     throw error;

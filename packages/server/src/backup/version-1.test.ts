@@ -88,21 +88,21 @@ test.each([
   ["with keys", WITH_KEYS],
 ])(
   "a backup %s round-trips through a repository, even if the first node fails midway",
-  async (_, copy) => {
+  async (_, backup) => {
     const store = new MemoryStore();
     const preferredNodes: (number | undefined)[] = [];
     const plan = {
       clusterId: "a",
       signal: new AbortController().signal,
       progress: () => undefined,
-      copy: async <T>(
-        run: (copy: { node: number; source: AsyncIterable<Uint8Array> }) => Promise<T>,
+      withSource: async <T>(
+        run: (stream: { node: number; source: AsyncIterable<Uint8Array> }) => Promise<T>,
         preferred: number | undefined,
       ): Promise<T> => {
         preferredNodes.push(preferred);
-        const half = slices(copy.subarray(0, copy.length / 2));
+        const half = slices(backup.subarray(0, backup.length / 2));
         await expect(run({ node: 2, source: half })).rejects.toThrow("is truncated");
-        return run({ node: 3, source: slices(copy) });
+        return run({ node: 3, source: slices(backup) });
       },
     };
     const first = await backUpTo(store, plan);
@@ -112,6 +112,6 @@ test.each([
     expect(preferredNodes).toEqual([undefined, 3]);
     const parts: Uint8Array[] = [];
     for await (const part of readBackup(store, second.id)) parts.push(part);
-    expect(Buffer.concat(parts).equals(copy)).toBe(true);
+    expect(Buffer.concat(parts).equals(backup)).toBe(true);
   },
 );
