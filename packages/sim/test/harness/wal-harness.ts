@@ -391,7 +391,7 @@ export class WalHarness {
   #checkData(recovered: ReadonlyMap<GroupId, RecoveredGroup>): string | undefined {
     for (const [group, found] of recovered) {
       const model = this.#groups.get(group);
-      const lacking = new Set<number>(found.corruptEntries);
+      const corrupt = new Set<number>(found.corruptEntries);
       for (const { from, placements } of found.placements) {
         for (let i = 0; i < placements.count; i++) {
           const index = from + i;
@@ -403,7 +403,7 @@ export class WalHarness {
             placements.position(i),
             placements.length(i),
           );
-          if (lacking.has(index)) {
+          if (corrupt.has(index)) {
             // A corrupt entry must keep its original checksum so that peers can repair it, and must really be corrupt.
             if (crc32(entry.data) !== placements.crc(i))
               return `wrong checksum of corrupt entry ${index}`;

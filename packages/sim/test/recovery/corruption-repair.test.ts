@@ -138,10 +138,10 @@ test("every node reports a command that is corrupt on all disks, and restoring o
   for (const id of cluster.ids) {
     const reason = cluster.process(id)?.engine.unreadyReason();
     expect(reason).toMatch(
-      /^entry \d+ of the log is damaged here and on nodes \d, \d: no node has it/,
+      /^log entry \d+ is corrupt on this node and on nodes \d, \d: no node has an intact copy/,
     );
     const lines = cluster.trace.filter((line) => line.includes(` ${id} node.unready`));
-    expect(lines.some((line) => line.includes("no node has it"))).toBe(true);
+    expect(lines.some((line) => line.includes("no node has an intact copy"))).toBe(true);
   }
   cluster.crash(a, "process");
   cluster.disk(a).restore(image);

@@ -63,7 +63,7 @@ test("when a majority has stale disks, the leader logs which acknowledged entrie
   const lines = (): string[] => cluster.trace.filter((line) => line.includes("log.forgotten"));
   expect(world.runUntil(() => lines().length > 0, 30_000)).toBe(true);
   expect(lines()[0]).toMatch(
-    /"applied":\d+,"last":\d+,"next":"entries \d+ to \d+ were acknowledged/,
+    /"applied":\d+,"last":\d+,"next":"acknowledged entries \d+ to \d+ are missing/,
   );
 });
 
@@ -80,7 +80,7 @@ test("the only node that still has the data logs which peer is unreachable", () 
   world.runFor(20_000);
   const lines = cluster.trace.filter((line) => line.includes(` ${leader} node.unready`));
   expect(lines.length).toBe(1);
-  expect(lines[0]).toContain(`node ${gone} does not answer`);
+  expect(lines[0]).toContain(`node ${gone} is unreachable`);
 });
 
 test("disk images taken from running nodes at different times elect no leader, and the newest node logs why", () => {
@@ -101,6 +101,6 @@ test("disk images taken from running nodes at different times elect no leader, a
   const lines = cluster.trace.filter((line) => line.includes("node.unready"));
   expect(lines).toHaveLength(3);
   expect(lines.join("\n")).toContain(
-    "node 1 has an old copy of its data, node 2 has an old copy of its data; start these nodes with",
+    "node 1 has a stale copy of its data, node 2 has a stale copy of its data; start these nodes with",
   );
 });

@@ -248,7 +248,7 @@ describe("store corruption", () => {
     for (const path of filesLike(harness, /^wal\//)) harness.disk.loseFile(path);
     expect(isCorruptionDetected(harness)).toBe(true);
     expect(harness.storage?.fresh).toBe(false);
-    expect(harness.storage?.corruption?.message).toContain("the log is gone");
+    expect(harness.storage?.corruption?.message).toContain("the write-ahead log is missing");
   });
 
   test("corruption found at run time is persisted, and the next start quarantines the state", () => {

@@ -107,8 +107,8 @@ describe("corruption of confirmed WAL data", () => {
       const position = harness.random.between(0, reach - 1);
       harness.medium.flipBit(segmentFile(segment.id), position, harness.random.between(0, 7));
       const opened = harness.open();
-      const lacking = opened.kind === "open" ? [...opened.recovered.groups.values()] : [];
-      if (opened.kind === "damaged" || lacking.some((group) => group.corruptEntries.length > 0)) {
+      const recovered = opened.kind === "open" ? [...opened.recovered.groups.values()] : [];
+      if (opened.kind === "damaged" || recovered.some((group) => group.corruptEntries.length > 0)) {
         detected += 1;
       } else {
         const groups = opened.kind === "open" ? opened.recovered.groups : new Map();
@@ -137,10 +137,10 @@ describe("corruption of confirmed WAL data", () => {
       const again = harness.open();
       if (again.kind !== "open") throw new Error(`seed ${seed}: ${again.kind}`);
       const { groups } = again.recovered;
-      const lacking = [...groups.values()].flatMap((group) => group.corruptEntries);
-      expect(lacking, `seed ${seed}`).toHaveLength(1);
+      const corruptEntries = [...groups.values()].flatMap((group) => group.corruptEntries);
+      expect(corruptEntries, `seed ${seed}`).toHaveLength(1);
       for (const [id, group] of groups) {
-        expect({ ...group, lacking: [] }, `seed ${seed}`).toEqual(before.get(id));
+        expect({ ...group, corruptEntries: [] }, `seed ${seed}`).toEqual(before.get(id));
       }
     }
     expect(flips).toBeGreaterThan(20);
