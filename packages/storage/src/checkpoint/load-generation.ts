@@ -44,7 +44,8 @@ export interface LoadedGeneration {
 export function loadGeneration(
   deps: LoadDeps,
   which: {
-    readonly number: number /** With `receiving`, the snapshot root is kept so that the transfer can resume. */;
+    readonly number: number;
+    /** Keeps the snapshot root file, so that the transfer can resume. */
     readonly receiving: boolean;
   },
   done: StoreDone<LoadedGeneration>,
