@@ -142,25 +142,23 @@ describe("noisy groups", () => {
     ["enough to meet custom thresholds", 3, 5, { min: 3, percent: 59 }, true],
     ["less than a custom minimum count", 3, 3, { min: 4, percent: 59 }, false],
     ["no more than a custom percentage", 3, 5, { min: 3, percent: 60 }, false],
-  ])(
-    "a group that holds %s is classified by the thresholds",
-    (_, inFlight, all, settings, isNoisy) => {
-      const { queue, fair, messages } = setUp(2, 64);
-      const [noisy, quiet] = messages;
-      if (noisy === undefined || quiet === undefined) throw new Error("no messages");
-      const fairness = settings && { inFlightMin: settings.min, inFlightPercent: settings.percent };
-      queue.attributes = { ...DEFAULT_ATTRIBUTES, fairness };
-      for (let i = 0; i < inFlight; i++) fair.changeInFlight(noisy.tenant, 1);
-      queue.inFlight = all;
-      toggleReady(fair, noisy, false);
-      toggleReady(fair, quiet, false);
-      queue.available = 2;
-      expect(noisyTenants(queue)).toEqual(isNoisy ? [noisy.tenant] : []);
-      expect(viewFairness(queue)).toEqual(
-        isNoisy ? { noisyGroups: 1, availableQuiet: 1 } : { noisyGroups: 0, availableQuiet: 2 },
-      );
-    },
-  );
+  ])("a group that holds %s is classified by the thresholds", (_, ...row) => {
+    const [inFlight, all, settings, isNoisy] = row;
+    const { queue, fair, messages } = setUp(2, 64);
+    const [noisy, quiet] = messages;
+    if (noisy === undefined || quiet === undefined) throw new Error("no messages");
+    const fairness = settings && { inFlightMin: settings.min, inFlightPercent: settings.percent };
+    queue.attributes = { ...DEFAULT_ATTRIBUTES, fairness };
+    for (let i = 0; i < inFlight; i++) fair.changeInFlight(noisy.tenant, 1);
+    queue.inFlight = all;
+    toggleReady(fair, noisy, false);
+    toggleReady(fair, quiet, false);
+    queue.available = 2;
+    expect(noisyTenants(queue)).toEqual(isNoisy ? [noisy.tenant] : []);
+    expect(viewFairness(queue)).toEqual(
+      isNoisy ? { noisyGroups: 1, availableQuiet: 1 } : { noisyGroups: 0, availableQuiet: 2 },
+    );
+  });
 
   it("a queue without message groups has no noisy groups", () => {
     const queue = new QueueState(queueId(1));
