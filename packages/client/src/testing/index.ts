@@ -1,7 +1,6 @@
 /** In-process KQueuey clusters for testing programs that use the client. Start with {@link startTestCluster}. */
 export type { Duration } from "./duration.ts";
 export { ManualTime } from "./manual-time.ts";
-export type { TestRequest, Verdict } from "./proxy-connection.ts";
 export type {
   SdkRequest,
   SdkRequestHandler,
@@ -13,4 +12,4 @@ export type { LocalCluster, StartTestClusterOptions, TestFaults } from "./start-
 export { startTestCluster } from "./start-test-cluster.ts";
 export type { TestCluster, TestClusterOptions } from "./test-cluster.ts";
 export { createTestCluster } from "./test-cluster.ts";
-export type { TestNode } from "./test-node.ts";
+export type { TestNode, TestRequest, Verdict } from "./test-node.ts";

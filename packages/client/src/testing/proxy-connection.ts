@@ -27,27 +27,7 @@ import {
 import type { SocketEvents, StreamSocket, Timers } from "../api/transport.ts";
 import { noop } from "../async/noop.ts";
 import type { SharedEngine } from "./shared-engine.ts";
-
-/** A request that a node of a {@link TestCluster} has received. */
-export interface TestRequest {
-  /** The node that received the request. */
-  readonly nodeId: number;
-  readonly method: MethodName;
-  /** The queue name, or `""` if the request does not concern a queue. */
-  readonly queue: string;
-  /** The id that makes retries idempotent, or `""` if the request has none. */
-  readonly requestId: string;
-}
-
-/**
- * What a {@link TestCluster} does with a request.
- *
- * - `"answer"`: executes it and responds as usual.
- * - `"lose"`: executes it, but closes the connection instead of responding.
- * - `"ignore"`: neither executes it nor responds.
- * - An error: responds with that error without executing the request.
- */
-export type Verdict = "answer" | "lose" | "ignore" | KQueueyError;
+import type { TestRequest, Verdict } from "./test-node.ts";
 
 /** A node's identity and its view of the scripted cluster. */
 export interface ProxyDeps {

@@ -11,9 +11,9 @@ import { streamUrl } from "../rpc/endpoint.ts";
 import { webSocketTransport } from "../rpc/websocket-transport.ts";
 import { ManualTime } from "./manual-time.ts";
 import { deterministicRandom, failedSocket } from "./memory-transport.ts";
-import type { TestRequest, Verdict } from "./proxy-connection.ts";
+import { ScriptedNode } from "./scripted-node.ts";
 import { SharedEngine } from "./shared-engine.ts";
-import { TestNode } from "./test-node.ts";
+import type { TestNode, TestRequest, Verdict } from "./test-node.ts";
 
 /** Options of {@link createTestCluster}. */
 export interface TestClusterOptions {
@@ -85,7 +85,7 @@ class ScriptedCluster implements TestCluster {
     this.endpoints = Array.from({ length: nodes }, (_, i) => `http://node-${i + 1}.test:9324`);
     this.nodes = this.endpoints.map(
       (url, i) =>
-        new TestNode({
+        new ScriptedNode({
           engine: this.#engine,
           timers,
           isRealTime: this.#time === undefined,

@@ -1,74 +1,48 @@
-/** A scripted node of `createTestCluster`, which a test can crash, pause and restart. */
+/** The public types for the nodes of `createTestCluster` and the requests that they receive. */
+import type { KQueueyError, MethodName } from "@kqueuey/contract";
 import type { SocketEvents, StreamSocket } from "../api/transport.ts";
-import { failedSocket } from "./memory-transport.ts";
-import { ProxyConnection, type ProxyDeps } from "./proxy-connection.ts";
+
+/** A request that a node of a {@link TestCluster} has received. */
+export interface TestRequest {
+  /** The node that received the request. */
+  readonly nodeId: number;
+  readonly method: MethodName;
+  /** The queue name, or `""` if the request does not concern a queue. */
+  readonly queue: string;
+  /** The id that makes retries idempotent, or `""` if the request has none. */
+  readonly requestId: string;
+}
+
+/**
+ * What a {@link TestCluster} does with a request.
+ *
+ * - `"answer"`: executes it and responds as usual.
+ * - `"lose"`: executes it, but closes the connection instead of responding.
+ * - `"ignore"`: neither executes it nor responds.
+ * - An error: responds with that error without executing the request.
+ */
+export type Verdict = "answer" | "lose" | "ignore" | KQueueyError;
 
 /** One node of a {@link TestCluster}. It holds no data, so a crash affects only its connections. */
-export class TestNode {
-  readonly #deps: ProxyDeps;
-  readonly #connections = new Set<ProxyConnection>();
-  #isDown = false;
-  #isPaused = false;
-
-  constructor(deps: ProxyDeps) {
-    this.#deps = deps;
-  }
-
+export interface TestNode {
   /** The node id, counted from 1. */
-  get id(): number {
-    return this.#deps.nodeId;
-  }
-
+  readonly id: number;
   /** The node's endpoint. */
-  get url(): string {
-    return this.#deps.url;
-  }
-
+  readonly url: string;
   /** Whether the node is neither crashed nor paused. */
-  get healthy(): boolean {
-    return !this.#isDown && !this.#isPaused;
-  }
-
+  readonly healthy: boolean;
   /** The number of open client connections. */
-  get connections(): number {
-    return this.#connections.size;
-  }
-
+  readonly connections: number;
   /** Closes the node's connections and refuses new ones, as if its process had crashed. */
-  crash(): void {
-    this.#isDown = true;
-    for (const connection of [...this.#connections]) connection.close("connection reset");
-  }
-
+  crash(): void;
   /** Accepts connections again after `crash`. */
-  restart(): void {
-    this.#isDown = false;
-  }
-
+  restart(): void;
   /** Stalls the node: its connections stay open, but it neither reads nor sends anything. */
-  pause(): void {
-    this.#isPaused = true;
-  }
-
+  pause(): void;
   /** Continues after `pause`, starting with the frames that were held up in the meantime. */
-  resume(): void {
-    this.#isPaused = false;
-    for (const connection of [...this.#connections]) connection.flush();
-  }
-
+  resume(): void;
   /** Announces to the connected clients that the node is about to shut down. */
-  goAway(reason: string): void {
-    for (const connection of this.#connections) connection.goAway(reason);
-  }
-
+  goAway(reason: string): void;
   /** Opens a client connection to this node. */
-  connect(events: SocketEvents): StreamSocket {
-    if (this.#isDown) return failedSocket(events, "connection refused");
-    const connection = new ProxyConnection(this.#deps, events, {
-      isPaused: () => this.#isPaused,
-      onClosed: () => this.#connections.delete(connection),
-    });
-    this.#connections.add(connection);
-    return connection;
-  }
+  connect(events: SocketEvents): StreamSocket;
 }
