@@ -14,7 +14,7 @@ async function printedBy(page: string, lines: number): Promise<string[]> {
   });
   onTestFinished(() => log.mockRestore());
   const modules = { "@kqueuey/client": { ...library, createClient: () => kq.client() } };
-  for (const snippet of snippetsOf(new URL(`../../../docs/guides/${page}`, import.meta.url))) {
+  for (const snippet of snippetsOf(new URL(`../../../docs/${page}`, import.meta.url))) {
     await runSnippet(snippet, modules);
   }
   await kq.until(() => printed.length >= lines);
@@ -22,7 +22,7 @@ async function printedBy(page: string, lines: number): Promise<string[]> {
 }
 
 test("the FIFO guide keeps each group in order and deduplicates by key", async () => {
-  const printed = await printedBy("fifo.md", 3);
+  const printed = await printedBy("guides/fifo.md", 3);
   expect(printed.filter((line) => line.startsWith("account-7"))).toEqual([
     "account-7 open",
     "account-7 pay 100",
@@ -32,12 +32,12 @@ test("the FIFO guide keeps each group in order and deduplicates by key", async (
 
 test("the migration guide's worker processes its message", async () => {
   const listeners = process.listeners("SIGTERM");
-  expect(await printedBy("coming-from.md", 1)).toEqual(["order [object Object]"]);
+  expect(await printedBy("migrate/job-libraries.md", 1)).toEqual(["order [object Object]"]);
   for (const listener of process.listeners("SIGTERM")) {
     if (!listeners.includes(listener)) process.off("SIGTERM", listener);
   }
 });
 
 test("the idempotency guide stores a repeated send only once", async () => {
-  expect(await printedBy("effects-once.md", 1)).toEqual(["true"]);
+  expect(await printedBy("guides/effects-once.md", 1)).toEqual(["true"]);
 });
