@@ -272,7 +272,9 @@ export class RenewalThread {
     // Without the thread, leases must not be shortened below the queue's visibility timeout.
     this.#isConnected = false;
     this.close();
-    const text = `the lease renewal thread failed, so leases are not renewed while a handler blocks the event loop: ${String(error)}`;
+    const text =
+      "the lease renewal thread failed, so leases are not renewed while a handler " +
+      `blocks the event loop: ${String(error)}`;
     process.emitWarning(text, "KQueueyWorkerWarning");
   }
 }

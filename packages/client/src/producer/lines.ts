@@ -65,7 +65,7 @@ class PartialLine {
     this.bytes += piece.length;
     this.hasCr ||= piece.includes(CR);
     if (this.bytes <= LINE_BYTES_MAX) return;
-    const text = `line ${this.#number} has more than ${LINE_BYTES_MAX} bytes; check that the input has one message per line`;
+    const text = `line ${this.#number} has more than ${LINE_BYTES_MAX} bytes; check the input's line endings`;
     throw new KQueueyError("INVALID_MESSAGE", text);
   }
 

@@ -487,7 +487,7 @@ export class QueueWorker implements Worker {
   }
 
   #abortRunning(): void {
-    const text = `the worker is stopping and its stopTimeoutMs of ${this.#settings.stopTimeoutMs} ms has almost elapsed`;
+    const text = `the worker is stopping and stopTimeoutMs (${this.#settings.stopTimeoutMs} ms) has almost elapsed`;
     for (const running of [...this.#running.all])
       running.abort(new KQueueyError("CANCELLED", text));
   }
