@@ -11,7 +11,7 @@ const HOST = "127.0.0.1";
 const MIB = 1_048_576;
 
 /** A TCP proxy that can simulate a partition, in which it silently discards all data. */
-class Proxy {
+class FaultyProxy {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   #isCut = false;
@@ -76,7 +76,7 @@ class Proxy {
 
 interface Endpoint {
   readonly transport: Transport;
-  readonly wire: Proxy;
+  readonly wire: FaultyProxy;
   readonly events: string[];
   readonly frames: Uint8Array[];
 }
@@ -93,7 +93,7 @@ async function startPair(
 ): Promise<[Endpoint, Endpoint]> {
   const ports = new Map<NodeId, number>();
   const make = async (id: NodeId, peer: NodeId): Promise<Endpoint> => {
-    const wire = new Proxy(() => ports.get(peer) ?? 0);
+    const wire = new FaultyProxy(() => ports.get(peer) ?? 0);
     const [events, frames]: [string[], Uint8Array[]] = [[], []];
     const transport = new Transport(
       {
