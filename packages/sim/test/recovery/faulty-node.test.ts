@@ -6,7 +6,7 @@ import { SimCluster } from "../../src/cluster/cluster.ts";
 import { plainWorkload } from "../../src/workload/plan.ts";
 import { Workload } from "../../src/workload/workload.ts";
 
-/** Starts a cluster under load. A node that exits is recorded in `deaths` and restarted, as a supervisor would do. */
+/** Starts a cluster under load. A node that exits is recorded in `fatalExits` and restarted, as a supervisor would do. */
 function busyCluster(): {
   readonly cluster: SimCluster;
   readonly workload: Workload;
