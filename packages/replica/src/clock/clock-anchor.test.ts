@@ -95,7 +95,7 @@ describe("AnchorWriter", () => {
   test("an anchor is written when the leader's clock is synchronized and when the wall clock drifts", () => {
     const { clock, kept: written, tick, end } = leading();
     expect(tick(10, 5_010)).toBe(0);
-    clock.settle([], monotonic(20));
+    clock.synchronize([], monotonic(20));
     expect(tick(20, 5_020)).toBe(1);
     expect(written).toEqual([{ term: 3, clusterMs: 20, wallMs: 5_020 }]);
     end(true);
@@ -105,7 +105,7 @@ describe("AnchorWriter", () => {
 
   test("anchor writes run one at a time and at least a second apart", () => {
     const { clock, tick, end } = leading();
-    clock.settle([], monotonic(0));
+    clock.synchronize([], monotonic(0));
     expect(tick(0, 0)).toBe(1);
     expect(tick(60_000, 0)).toBe(1);
     end(true);
@@ -115,7 +115,7 @@ describe("AnchorWriter", () => {
 
   test("an anchor is written immediately when the wall clock is stepped", () => {
     const { clock, tick, end } = leading();
-    clock.settle([], monotonic(0));
+    clock.synchronize([], monotonic(0));
     expect(tick(0, 0)).toBe(1);
     end(true);
     expect(tick(10, 1_009)).toBe(1);
@@ -126,7 +126,7 @@ describe("AnchorWriter", () => {
 
   test("a failed anchor write is retried after a second", () => {
     const { clock, tick, end } = leading();
-    clock.settle([], monotonic(0));
+    clock.synchronize([], monotonic(0));
     tick(0, 0);
     end(false);
     expect(tick(999, 999)).toBe(1);
