@@ -141,7 +141,7 @@ test("a node whose WAL is missing logs it once and stays in probation", () => {
   cluster.start(node);
   cluster.pass(1_000);
   expect(node.engine.unreadyReason()).toMatch(/^in probation/);
-  expect(node.take("error storage.damaged")).toEqual([expect.stringContaining("the log is gone")]);
+  expect(node.take("error storage.damaged")).toEqual([expect.stringContaining("log is missing")]);
 });
 
 test("stop completes after all files are closed, and immediately if none are open", () => {

@@ -53,7 +53,7 @@ const FRAMES: Pinned<Frame> = [
   ["05010400000000000000", { kind: "greet", state: "new", term: term(4) }],
   ["0601000506", { kind: "snapshot", group: groupId(1), message: data }],
   ["0b01000506", { kind: "copy", group: groupId(1), message: data }],
-  ["0c01000506", { , group: groupId(1), message: data }],
+  ["0c01000506", { kind: "ages", group: groupId(1), message: data }],
   [
     "070100060000000000000003616263",
     { kind: "hash", group: groupId(1), index: logIndex(6), hash: "abc" },
@@ -157,7 +157,7 @@ const DEDUP_MESSAGES: Pinned<DedupMessage> = [
   [
     "020160ea000000000900000000000300",
     {
-      ,
+      kind: "generations",
       generations: [
         { ...CALLS, endedAt: 9, chunks: 3 },
         { ...KEYS, endedAt: 0, chunks: 0 },
