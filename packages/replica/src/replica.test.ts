@@ -233,6 +233,44 @@ describe("a leader", () => {
   });
 });
 
+describe("a change of leadership", () => {
+  /** Lets node 2 depose the leader. */
+  function depose(it: ReplicaHarness): void {
+    it.deliver(heartbeat(two, term(it.replica.role.term + 1)));
+  }
+
+  test("a deposed leader redirects new requests to its successor", () => {
+    const it = leading(3);
+    depose(it);
+    expect(it.submit(READ).replies).toMatchObject([{ kind: "not-leader", leader: two }]);
+    expect(it.replica.waitingPolls).toBe(0);
+  });
+
+  test("a re-elected leader measures queue rates from zero again", () => {
+    const it = leading(3);
+    const page = { sort: "name", descending: false, offset: 0, limit: 1 } as const;
+    const question = { kind: "figures", search: "", names: [], ...page } as const;
+    const idle = { answer: { total: { sent: 0 } } };
+    replyTo(it, sendOf(QUEUE));
+    expect(replyTo(it, { kind: "look", question })).not.toMatchObject(idle);
+    depose(it);
+    it.lead();
+    expect(replyTo(it, { kind: "look", question })).toMatchObject(idle);
+  });
+
+  test("a re-elected leader does not undo a grant from its previous leadership", () => {
+    const it = leading(3);
+    replyTo(it, sendOf(QUEUE));
+    const granted = replyTo(it, receiveOf(QUEUE));
+    if (granted?.kind !== "granted") throw new Error("expected a grant");
+    depose(it);
+    it.lead();
+    it.replica.undo(granted.grant);
+    it.passAcknowledged(100);
+    expect(it.replica.machine.describe(QUEUE)).toMatchObject({ available: 0, inFlight: 1 });
+  });
+});
+
 describe("command batching", () => {
   test("commands that arrive during a write are batched into the next entry", () => {
     const it = leading(1);

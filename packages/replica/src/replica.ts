@@ -6,7 +6,8 @@
  * On the leader, `submit` copies a command into the open entry, and `run` closes and proposes that entry. Raft's
  * `Ready` then has it written locally and sent to the followers in parallel. Once it is durable on a quorum, it is
  * committed and applied, and the caller gets its outcome. A receive takes the same path once messages are available,
- * and its response also waits for the bodies to be read.
+ * and its response also waits for the bodies to be read. The state for all this is in a `Leadership`, which exists only
+ * while this replica is the leader.
  */
 import type {
   ClusterTimeMs,
@@ -17,9 +18,9 @@ import type {
   Term,
   WallTimeMs,
 } from "@kqueuey/base";
-import { assert, logIndex } from "@kqueuey/base";
+import { logIndex } from "@kqueuey/base";
 import { type GrantedOutcome, type QueueMachine, readMatchVector } from "@kqueuey/queue";
-import type { Entry, Raft, RaftMessage, Ready, RecordedMatch, SoftState } from "@kqueuey/raft";
+import type { Entry, Raft, RaftMessage, Ready, SoftState } from "@kqueuey/raft";
 import type {
   BodyRef,
   CheckpointMeta,
@@ -38,20 +39,15 @@ import { ClusterClock } from "./clock/cluster-clock.ts";
 import { DedupSync } from "./dedup/dedup-sync.ts";
 import { DedupWindow } from "./dedup/dedup-window.ts";
 import { FullDiskPolicy } from "./health/full-disk-policy.ts";
-import { LoggedBoots, otherVoters } from "./health/voter-readiness.ts";
 import { WriteMonitor } from "./health/write-monitor.ts";
-import { RequestAdmission } from "./leader/admission.ts";
-import { LeaderTasks } from "./leader/leader-tasks.ts";
-import { PendingReads } from "./leader/pending-reads.ts";
-import type { PendingCommand } from "./leader/proposals.ts";
-import { Proposals } from "./leader/proposals.ts";
-import { ReceiveHandler } from "./receives/receive-handler.ts";
+import type { UnfinishedCheckTimer } from "./leader/leader-tasks.ts";
+import { Leadership } from "./leader/leadership.ts";
+import { ReceiveRegistry } from "./receives/receive-handler.ts";
 import { LostBodies } from "./repair/lost-bodies.ts";
 import { CheckpointScheduler } from "./snapshot/checkpoint-scheduler.ts";
 import { IncomingSnapshot } from "./snapshot/incoming-snapshot.ts";
 import { OutgoingSnapshots } from "./snapshot/outgoing-snapshots.ts";
 import type { RecoveredReplica } from "./startup/open-replica.ts";
-import { LEVEL_2 } from "./wire/features.ts";
 import type { RaftPacket } from "./wire/frame.ts";
 import { decodeGroupMeta } from "./wire/group-meta.ts";
 import type { SnapshotMessage } from "./wire/snapshot-message.ts";
@@ -77,24 +73,22 @@ export class Replica {
   readonly #applier: Applier;
   readonly #clock = new ClusterClock();
   readonly #anchorWriter: AnchorWriter;
-  readonly #proposals = new Proposals();
-  readonly #reads = new PendingReads();
-  readonly #receives: ReceiveHandler;
   readonly #lost: LostBodies;
-  readonly #requests: RequestAdmission;
   readonly #dedupWindow: DedupWindow;
-  readonly #tasks: LeaderTasks;
   readonly #checkpoints: CheckpointScheduler;
   readonly #fullDisks: FullDiskPolicy;
+  /** Exists in every role, because a former leader still responds to chunk requests. */
   readonly #snapshotSender: OutgoingSnapshots;
   readonly #snapshotReceiver: IncomingSnapshot;
   readonly #consistency: ConsistencyChecker;
-  readonly #loggedBoots = new LoggedBoots();
-  #hasUnloggedBoot = false;
+  readonly #writes = new WriteMonitor();
+  readonly #receiveRegistry = new ReceiveRegistry();
+  readonly #unfinishedCheck: UnfinishedCheckTimer = { dueMs: 0 };
+  /** Defined exactly while this replica is the leader. */
+  #leadership: Leadership | undefined;
   #role: SoftState;
   #nowMs: MonotonicMs;
   #wallMs: WallTimeMs;
-  readonly #writes = new WriteMonitor();
 
   constructor(
     limits: ReplicaLimits,
@@ -122,30 +116,13 @@ export class Replica {
       discarded: parts.discarded,
       machine: () => this.machine,
       leaderSince: () => this.#clock.leaderSince,
-      propose: (command, operations, pending) => this.#propose(command, operations, pending),
+      heldLeases: () => this.#leadership?.heldLeases,
+      propose: (command, operations, pending) =>
+        this.#leadership?.propose(command, operations, pending),
     });
-    this.#receives = new ReceiveHandler(limits.waitingPollsMax, {
-      machine: () => this.machine,
-      readResponseBodies: deps.readResponseBodies,
-      paused: deps.paused,
-      released: (records) => deps.released(records),
-      leaderSince: () => this.#clock.leaderSince,
-      lost: this.#lost,
-      propose: (command, operations, pending) => this.#propose(command, operations, pending),
-      later: (task) => deps.later(task),
-      failed: (what) => this.#storeFailed(what),
-    });
-    this.#requests = this.#makeRequests();
     this.#dedupWindow = new DedupWindow({
       members: () => parts.raft.status().membership.members,
       understands: (peer, feature) => deps.understands(peer, feature),
-    });
-    this.#tasks = new LeaderTasks({
-      group: this.group,
-      machine: () => this.machine,
-      propose: (command, operations, pending) => this.#propose(command, operations, pending),
-      randomBytes: (count) => deps.randomBytes(count),
-      allSupportLevel: () => this.#dedupWindow.allSupport(LEVEL_2),
     });
     this.#checkpoints = new CheckpointScheduler(limits, parts);
     this.#fullDisks = new FullDiskPolicy(parts, deps);
@@ -166,7 +143,9 @@ export class Replica {
     nowMs: MonotonicMs,
   ): Applier {
     const observers = {
-      proposals: this.#proposals,
+      proposals: {
+        take: (index: LogIndex, term: Term) => this.#leadership?.proposals.take(index, term),
+      },
       clock: this.#clock,
       consistency: this.#consistency,
     };
@@ -197,18 +176,24 @@ export class Replica {
     });
   }
 
-  #makeRequests(): RequestAdmission {
-    return new RequestAdmission(this.#limits, {
+  #createLeadership(): Leadership {
+    return new Leadership({
+      group: this.group,
+      limits: this.#limits,
+      node: this.#deps,
       raft: this.#raft,
-      receives: this.#receives,
-      reads: this.#reads,
+      applier: this.#applier,
+      clock: this.#clock,
+      dedupWindow: this.#dedupWindow,
+      fullDisks: this.#fullDisks,
+      writes: this.#writes,
+      lost: this.#lost,
+      receiveRegistry: this.#receiveRegistry,
+      unfinishedCheck: this.#unfinishedCheck,
       role: () => this.#role,
-      isReady: () => this.#isReady,
-      machine: () => this.machine,
-      proposedBytes: () => this.#proposals.bytes,
-      propose: (command, operations, pending) => this.#propose(command, operations, pending),
-      isStorageFull: () => !this.#fullDisks.acceptsSends,
-      allSupportLevel: () => this.#dedupWindow.allSupport(LEVEL_2),
+      nowMs: () => this.#nowMs,
+      wallMs: () => this.#wallMs,
+      storeFailed: (failure) => this.#storeFailed(failure),
     });
   }
 
@@ -239,12 +224,12 @@ export class Replica {
 
   /** Discards lost messages at an operator's request. `done` receives true once the request is durable. */
   discardLost(refs: readonly BodyRef[], done: (ok: boolean) => void): void {
-    this.#lost.discard(refs, this.isLeader, done);
+    this.#lost.discard(refs, done);
   }
 
   /** The number of long polls waiting on this node. */
   get waitingPolls(): number {
-    return this.#receives.waiting;
+    return this.#leadership?.receives.waiting ?? 0;
   }
 
   /** Returns the leader's cluster time, or its best lower bound. */
@@ -259,17 +244,13 @@ export class Replica {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
     this.#raft.tick(nowMs);
-    this.#receives.tick(nowMs);
-    if (this.isLeader) this.#lost.tick(nowMs);
+    this.#leadership?.tick(nowMs);
     this.#snapshotSender.tick(nowMs);
     this.#snapshotReceiver.tick(nowMs);
     this.#consistency.tick(nowMs);
     this.#fullDisks.tick(nowMs, this.isLeader);
     this.dedupSync.tick(nowMs);
     this.#anchorWriter.tick(nowMs, wallMs);
-    this.#hasUnloggedBoot =
-      this.isLeader &&
-      this.#loggedBoots.hasUnloggedBoot(this.#raft.matchVector(), this.#raft.recordedMatches());
     if (this.#writes.isSlow(nowMs, this.#limits.slowSyncMs)) {
       this.#deps.slowDisk();
       if (this.isLeader) this.#raft.stepDownFor("slow-disk");
@@ -323,7 +304,9 @@ export class Replica {
 
   /** Submits a request. The ticket gets one reply, possibly synchronously. */
   submit(ticket: Ticket, request: EngineRequest): void {
-    this.#requests.submit(ticket, request, this.#nowMs);
+    if (this.#leadership === undefined)
+      ticket.reply({ kind: "not-leader", leader: this.#role.leader });
+    else this.#leadership.admission.submit(ticket, request, this.#nowMs);
   }
 
   /**
@@ -331,17 +314,17 @@ export class Replica {
    */
   cancel(ticket: Ticket): void {
     ticket.cancelled = true;
-    this.#receives.cancel(ticket);
+    this.#leadership?.receives.cancel(ticket);
   }
 
   /** Undoes a grant that could not be delivered, which makes its messages available again. */
   undo(grant: GrantedOutcome): void {
-    if (this.isLeader && grant.count > 0) this.#receives.undo(grant);
+    if (grant.count > 0) this.#leadership?.receives.undo(grant);
   }
 
   /** Ends all long polls with an empty response, for shutdown. */
   endPolls(): void {
-    this.#receives.endAll();
+    this.#leadership?.receives.endAll();
   }
 
   /**
@@ -368,7 +351,7 @@ export class Replica {
     const upTo = isFull ? this.#store.stats().durableIndex : Number.POSITIVE_INFINITY;
     this.#applier.beginRun(nowMs, upTo);
     for (let round = 0; round < ROUNDS_MAX && this.#applier.canContinue; round++) {
-      if (this.isLeader) this.#lead();
+      this.#leadership?.run();
       const had = this.#raft.hasReady();
       if (had) this.#handle(this.#raft.ready());
       this.#fullDisks.entriesSubmitted();
@@ -395,61 +378,6 @@ export class Replica {
     this.#store.pump(bytesMax);
   }
 
-  /** True once this leader has applied all earlier terms and synchronized its clock. Requests wait until then. */
-  get #isReady(): boolean {
-    return this.isLeader && this.#clock.leaderSince < Number.POSITIVE_INFINITY;
-  }
-
-  /** Synchronizes a new leader's clock if enough voters have responded, and then admits the waiting requests. */
-  #synchronize(): boolean {
-    const others = otherVoters(this.#raft.status());
-    if (!this.#clock.canSynchronize(others, this.#nowMs)) return false;
-    this.#clock.synchronize(others, this.#nowMs);
-    // This entry tells the followers that the clock is synchronized.
-    this.#flush();
-    this.#requests.admit(this.#nowMs);
-    return true;
-  }
-
-  #lead(): void {
-    if (!this.#isReady) {
-      if (this.#applier.lastTerm < this.#role.term || !this.#synchronize()) return;
-    }
-    const clusterNow = this.#clock.now(this.#nowMs);
-    this.#receives.wake(this.#nowMs);
-    const wantsTimeEntry = this.#tasks.run(this.#nowMs, clusterNow, this.#proposals.inFlight);
-    const open = this.#proposals.hasOpen;
-    if (!open && !wantsTimeEntry && !this.#hasUnloggedBoot) return;
-    // While a write is in flight, the open entry keeps batching commands for the next write.
-    if (this.#writes.isIdle || this.#proposals.isFull) this.#flush();
-  }
-
-  #flush(): void {
-    const vector = this.#takeMatchVector();
-    const closed = this.#proposals.close({
-      clusterTimeMs: this.#clock.now(this.#nowMs),
-      wallTimeMs: this.#wallMs,
-      matchVector: vector,
-      isNarrow: this.#dedupWindow.isNarrow(this.#nowMs),
-    });
-    const result = this.#raft.propose([closed.data]);
-    if (!result.ok) {
-      this.#proposals.rejected(closed);
-      return;
-    }
-    this.#proposals.proposed(closed, result.firstIndex, result.term);
-    if (vector !== undefined) this.#loggedBoots.markLogged(vector);
-  }
-
-  /** Returns a match vector for the entry being closed, once a second and whenever a member has restarted. */
-  #takeMatchVector(): readonly RecordedMatch[] | undefined {
-    const vector = this.#hasUnloggedBoot
-      ? this.#raft.matchVector()
-      : this.#tasks.takeMatchVector(this.#nowMs, () => this.#raft.matchVector());
-    this.#hasUnloggedBoot = false;
-    return vector;
-  }
-
   #handle(ready: Ready): void {
     if (ready.softState !== undefined) this.#roleChanged(ready.softState);
     if (ready.writeId !== undefined) this.#write(ready, ready.writeId);
@@ -459,9 +387,10 @@ export class Replica {
       else this.#deps.sendRaft(message, undefined, this.#estimateFor(message));
     }
     if (ready.committed !== undefined) this.#applier.add(ready.committed);
-    for (const { context, index } of ready.readStates) this.#reads.confirmed(context, index);
+    const reads = this.#leadership?.reads;
+    for (const { context, index } of ready.readStates) reads?.confirmed(context, index);
     // The read index may be applied already, in which case no later apply would serve these reads.
-    if (ready.readStates.length > 0) this.#reads.serveUpTo(this.machine.appliedIndex);
+    if (ready.readStates.length > 0) reads?.serveUpTo(this.machine.appliedIndex);
     for (const request of ready.readEntries) {
       this.#store.readEntries(request, (result) =>
         this.#deps.later(() => {
@@ -506,20 +435,17 @@ export class Replica {
   }
 
   #roleChanged(state: SoftState): void {
-    const wasLeader = this.isLeader;
+    const previous = this.#leadership;
     this.#role = state;
     this.#store.setLeading(state.role === "leader", state.term);
-    if (state.role === "leader" && !wasLeader) {
+    if (state.role === "leader" && previous === undefined) {
       this.#clock.startLeading(state.term, this.#nowMs);
-      this.#tasks.startLeading();
-      this.#loggedBoots.reset();
-    } else if (state.role !== "leader" && wasLeader) {
+      this.#leadership = this.#createLeadership();
+    } else if (state.role !== "leader" && previous !== undefined) {
+      // Drop it first, because the callers that are notified below may submit new requests synchronously.
+      this.#leadership = undefined;
       this.#clock.stopLeading(this.#nowMs);
-      this.#proposals.loseAll();
-      this.#reads.loseAll();
-      this.#requests.loseAll(state.leader);
-      this.#receives.loseAll(state.leader);
-      this.#lost.clear();
+      previous.stepDown(state.leader);
       this.#snapshotSender.stopAll();
     }
     this.#deps.roleChanged(state);
@@ -528,18 +454,9 @@ export class Replica {
   #applySome(): boolean {
     const last = this.#applier.run();
     if (last === undefined) return false;
-    this.#reads.serveUpTo(last);
-    for (const queue of this.machine.drainWoken())
-      if (this.isLeader) this.#receives.markWoken(queue);
+    this.#leadership?.reads.serveUpTo(last);
+    for (const queue of this.machine.drainWoken()) this.#leadership?.receives.markWoken(queue);
     return true;
-  }
-
-  #propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void {
-    if (this.#proposals.isFull) this.#flush();
-    if (this.#proposals.add(command, operations, pending)) return;
-    this.#flush();
-    const added = this.#proposals.add(command, operations, pending);
-    assert(added, "a valid command must fit into an empty entry");
   }
 
   // --- snapshots and storage --------------------------------------------------------------------

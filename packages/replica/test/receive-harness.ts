@@ -18,7 +18,7 @@ import type { EngineReply } from "../src/api/engine-request.ts";
 import type { Ticket } from "../src/api/ticket.ts";
 import type { PendingCommand } from "../src/leader/proposals.ts";
 import { PausedQueues } from "../src/receives/paused-queues.ts";
-import { ReceiveHandler } from "../src/receives/receive-handler.ts";
+import { ReceiveHandler, ReceiveRegistry } from "../src/receives/receive-handler.ts";
 import { DiscardedMessages } from "../src/repair/discarded-messages.ts";
 import { LostBodies } from "../src/repair/lost-bodies.ts";
 import { creationOf, encoded, entryOf, sendOf } from "../src/testing/manual-log.ts";
@@ -37,7 +37,8 @@ type Read = (how: "read" | "lost" | "failed" | "dropped") => void;
 /** A receive handler on a queue with one message. Its proposals stay pending until the test commits them. */
 export class ReceiveHarness {
   readonly machine: QueueMachine = new QueueMachine({ group: groupId(0) });
-  readonly receives: ReceiveHandler;
+  receives: ReceiveHandler;
+  readonly #registry = new ReceiveRegistry();
   /** The kinds of the proposed commands. */
   readonly proposed: string[] = [];
   readonly #waiting: { command: Uint8Array; pending: PendingCommand | undefined }[] = [];
@@ -54,13 +55,28 @@ export class ReceiveHarness {
   #nowMs = 1_000;
 
   constructor() {
-    this.receives = new ReceiveHandler(10, {
+    this.receives = this.#createHandler();
+    this.#apply(creationOf(QUEUE, "orders"));
+    this.#apply(sendOf(QUEUE, [""]));
+  }
+
+  /** Steps down and starts a new period of leadership. Pending body reads continue. */
+  reelect(): void {
+    this.lose();
+    this.receives.loseAll(0);
+    this.receives = this.#createHandler();
+  }
+
+  #createHandler(): ReceiveHandler {
+    return new ReceiveHandler(10, {
+      registry: this.#registry,
       paused: this.paused,
       lost: new LostBodies({
         store: { lostBodies: () => [] },
         discarded: new DiscardedMessages([], () => undefined),
         machine: () => this.machine,
         leaderSince: () => 0,
+        heldLeases: () => new Map(),
         propose: () => undefined,
       }),
       machine: () => this.machine,
@@ -83,8 +99,6 @@ export class ReceiveHarness {
       },
       failed: (failure) => this.failures.push(failure),
     });
-    this.#apply(creationOf(QUEUE, "orders"));
-    this.#apply(sendOf(QUEUE, [""]));
   }
 
   /** Proposes a send of one message, in the same way as the replica does. */

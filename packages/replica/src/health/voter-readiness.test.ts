@@ -69,8 +69,7 @@ test("a boot is unlogged until an entry or a match record contains it", () => {
   boots.markLogged(vector);
   expect(boots.hasUnloggedBoot(vector, [])).toBe(false);
   expect(boots.hasUnloggedBoot([record(2, 1, 6)], vector)).toBe(true);
-  boots.reset();
-  expect(boots.hasUnloggedBoot(vector, [])).toBe(true);
+  expect(new LoggedBoots().hasUnloggedBoot(vector, [])).toBe(true);
 });
 
 test("otherVoters excludes this node and learners", () => {

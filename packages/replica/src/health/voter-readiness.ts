@@ -51,11 +51,6 @@ export function hasIntactHistory(
 export class LoggedBoots {
   readonly #logged = new Map<NodeId, string>();
 
-  /** Forgets the logged boots, because a previous leader's entries may have been truncated. */
-  reset(): void {
-    this.#logged.clear();
-  }
-
   /** Returns true if `vector` contains a boot that is neither logged by this leader nor in `recorded`. */
   hasUnloggedBoot(vector: readonly RecordedMatch[], recorded: readonly RecordedMatch[]): boolean {
     return vector.some((record) => {

@@ -58,7 +58,7 @@ class Leader {
     this.inspector.execute(request, (reply) => replies.push(reply));
     expect(replies).toHaveLength(1);
     const reply = must(replies[0], "a reply");
-    return reply.kind === "looked" ? reply.result : reply;
+    return reply.kind === "looked" ? reply.answer : reply;
   }
 
   peek(bodyBytes: number, queue = QUEUE): InspectResult | EngineReply {
@@ -155,8 +155,6 @@ describe("Inspector", () => {
     expect(leader.sent).toBe(0);
     leader.send(10);
     expect(leader.sent).toBe(2_000);
-    leader.inspector.clear();
-    expect(leader.sent).toBe(0);
   });
 
   test("queue statistics include the waiting receives and the time of the oldest message", () => {

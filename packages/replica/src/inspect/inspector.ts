@@ -34,12 +34,9 @@ export class Inspector {
     if (this.#rates.isDue(nowMs)) this.#rates.sample(nowMs, this.#deps.machine().stats());
   }
 
-  clear(): void {
-    this.#rates.clear();
-  }
-
+  /** Executes a query and replies once, after reading any bodies that it needs. */
   execute(query: InspectQuery, reply: Reply): void {
-    const respond = (execute: InspectResult): void => reply({ kind: "looked", answer: execute });
+    const respond = (result: InspectResult): void => reply({ kind: "looked", answer: result });
     switch (query.kind) {
       case "peek":
         this.#peek(query, respond, reply);
@@ -55,7 +52,7 @@ export class Inspector {
 
   #peek(
     query: Extract<InspectQuery, { kind: "peek" }>,
-    respond: (execute: InspectResult) => void,
+    respond: (result: InspectResult) => void,
     reply: Reply,
   ): void {
     const { queueId, bodyBytes, ...options } = query;
@@ -72,7 +69,7 @@ export class Inspector {
 
   #explain(
     { queueId, id }: Extract<InspectQuery, { kind: "explain" }>,
-    respond: (execute: InspectResult) => void,
+    respond: (result: InspectResult) => void,
     reply: Reply,
   ): void {
     const { receives } = this.#deps;

@@ -30,8 +30,6 @@ describe("LastReceiveTimes", () => {
     receive(2, 6);
     receive(1, 7);
     expect([1, 2, 3].map((id) => times.of(queueId(id)))).toEqual([7, 6, undefined]);
-    times.clear();
-    expect(isKnown(1)).toBe(false);
   });
 
   test("deleted queues are pruned once per thousand new queues", () => {

@@ -23,8 +23,4 @@ export class LastReceiveTimes {
   of(queue: QueueId): MonotonicMs | undefined {
     return this.#times.get(queue);
   }
-
-  clear(): void {
-    this.#times.clear();
-  }
 }

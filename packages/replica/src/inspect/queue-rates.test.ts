@@ -61,13 +61,4 @@ describe("QueueRates", () => {
     sample(11_000, queue(1, 100));
     expect(ratesAt(11_000, queue(1, 100)).sent).toBe(0);
   });
-
-  test("rates start from zero after the samples are cleared", () => {
-    for (const nowMs of [0, 5_000]) sample(nowMs, queue(1, 0));
-    rates.clear();
-    expect(ratesAt(6_000, queue(1, 100))).toEqual(zero);
-    expect(rates.isDue(monotonic(6_000))).toBe(true);
-    sample(6_000, queue(1, 100));
-    expect(ratesAt(7_000, queue(1, 101)).sent).toBe(1_000);
-  });
 });

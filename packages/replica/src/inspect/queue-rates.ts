@@ -57,10 +57,4 @@ export class QueueRates {
     const rate = (count: number): number => Math.round((count * 1_000_000) / elapsedMs);
     return { sent: rate(taken), received: rate(granted), deleted: rate(gone) };
   }
-
-  /** Drops all samples. */
-  clear(): void {
-    this.#before = undefined;
-    this.#last = undefined;
-  }
 }

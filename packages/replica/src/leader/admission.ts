@@ -66,11 +66,6 @@ export class RequestAdmission {
 
   /** Submits a request. The ticket gets one reply, possibly synchronously. */
   submit(ticket: Ticket, request: EngineRequest, nowMs: MonotonicMs): void {
-    const { role, leader } = this.#deps.role();
-    if (role !== "leader") {
-      ticket.reply({ kind: "not-leader", leader });
-      return;
-    }
     if (!this.#deps.isReady()) {
       this.#holdUntilReady(ticket, request);
       return;
@@ -121,8 +116,6 @@ export class RequestAdmission {
 
   /** Redirects the early requests to the next leader after a step-down. */
   loseAll(leader: NodeId | 0): void {
-    this.#earlyBytes = 0;
-    this.#inspector.clear();
     for (const { ticket } of this.#early.splice(0)) ticket.reply({ kind: "not-leader", leader });
   }
 

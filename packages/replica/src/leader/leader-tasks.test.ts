@@ -13,7 +13,7 @@ import {
 } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
-import { LeaderTasks } from "./leader-tasks.ts";
+import { LeaderTasks, type LeaderTasksDeps } from "./leader-tasks.ts";
 import type { PendingCommand } from "./proposals.ts";
 
 const QUEUE = queueId(1);
@@ -22,7 +22,8 @@ const ABOUT = { requestId: NO_REQUEST_ID, queueId: QUEUE };
 /** A leader whose proposals stay pending until the test commits or drops them. */
 class Leader {
   readonly log: ManualLog;
-  readonly duties: LeaderTasks;
+  tasks: LeaderTasks;
+  readonly #deps: LeaderTasksDeps;
   /** The kinds of the proposed commands. */
   readonly proposed: string[] = [];
   allSupportLevel = true;
@@ -33,8 +34,9 @@ class Leader {
 
   constructor(group = groupId(0)) {
     this.log = new ManualLog(group);
-    this.duties = new LeaderTasks({
+    this.#deps = {
       group,
+      unfinishedCheck: { dueMs: 0 },
       machine: () => this.log.machine,
       propose: (command, operations, pending) => {
         expect(operations).toBe(1);
@@ -44,8 +46,13 @@ class Leader {
       },
       randomBytes: (count) => new Uint8Array(count).fill(7),
       allSupportLevel: () => this.allSupportLevel,
-    });
-    this.duties.startLeading();
+    };
+    this.tasks = new LeaderTasks(this.#deps);
+  }
+
+  /** Starts a new period of leadership on the same log. */
+  reelect(): void {
+    this.tasks = new LeaderTasks(this.#deps);
   }
 
   /** Creates the leader of a cluster that is already initialised. */
@@ -59,7 +66,7 @@ class Leader {
   /** Runs the tasks at `nowMs` and returns the kinds of the commands that they propose. */
   run(nowMs: number): string[] {
     this.proposed.length = 0;
-    this.duties.run(monotonic(nowMs), clusterTime(this.log.nowMs), 0);
+    this.tasks.run(monotonic(nowMs), clusterTime(this.log.nowMs), 0);
     return [...this.proposed];
   }
 
@@ -100,7 +107,7 @@ describe("a new cluster", () => {
     const leader = new Leader();
     leader.run(0);
     leader.lose();
-    leader.duties.startLeading();
+    leader.reelect();
     expect(leader.run(10)).toEqual(["initCluster"]);
   });
 
@@ -137,7 +144,7 @@ describe("a new cluster", () => {
     const leader = new Leader();
     leader.run(0);
     leader.commit();
-    leader.duties.startLeading();
+    leader.reelect();
     expect(leader.run(10)).toEqual([]);
   });
 
@@ -207,7 +214,7 @@ describe("abandoned queue creations and deletions", () => {
     const leader = Leader.ofOldCluster();
     leader.reserve();
     leader.run(0);
-    leader.duties.startLeading();
+    leader.reelect();
     expect(leader.run(4_000)).toEqual([]);
     leader.log.write(creationOf(QUEUE, "orders"), encoded(encodeConfirmQueue, ABOUT));
     leader.run(5_000);
@@ -220,8 +227,8 @@ describe("abandoned queue creations and deletions", () => {
 
 describe("time entries", () => {
   /** Returns true if a time entry is needed at this cluster time. */
-  const wants = ({ duties }: Leader, clusterMs: number, inFlight = 0): boolean =>
-    duties.run(monotonic(0), clusterTime(clusterMs), inFlight);
+  const wants = ({ tasks }: Leader, clusterMs: number, inFlight = 0): boolean =>
+    tasks.run(monotonic(0), clusterTime(clusterMs), inFlight);
 
   test("no time entry is needed while no timer is pending", () => {
     expect(wants(Leader.ofOldCluster(), 10_000_000)).toBe(false);
@@ -256,10 +263,10 @@ describe("time entries", () => {
 });
 
 test("a match vector is logged once a second, and immediately by a new leader", () => {
-  const { duties } = new Leader();
+  const leader = new Leader();
   const takes = (nowMs: number): boolean =>
-    duties.takeMatchVector(monotonic(nowMs), () => []) !== undefined;
+    leader.tasks.takeMatchVector(monotonic(nowMs), () => []) !== undefined;
   expect([0, 999, 1_000, 1_999, 2_000].map(takes)).toEqual([true, false, true, false, true]);
-  duties.startLeading();
+  leader.reelect();
   expect(takes(2_001)).toBe(true);
 });

@@ -27,9 +27,15 @@ const UNFINISHED_AT_ONCE = 16;
 /** The nodes of a new cluster report their features within this time. After it, only an operator raises the level. */
 const LEVEL_WITHIN_MS = 30_000;
 
+/** When the next check for abandoned changes is due. The replica keeps it, so the rate limit spans re-elections. */
+export interface UnfinishedCheckTimer {
+  dueMs: number;
+}
+
 /** The collaborators of {@link LeaderTasks}. */
 export interface LeaderTasksDeps {
   readonly group: GroupId;
+  readonly unfinishedCheck: UnfinishedCheckTimer;
   machine(): QueueMachine;
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
   randomBytes(count: number): Uint8Array;
@@ -44,18 +50,10 @@ export class LeaderTasks {
   /** If this leader initialised the cluster, the deadline for raising it to the newest feature level. */
   #levelUntilMs = -Infinity;
   #lastVectorMs = -Infinity;
-  #nextUnfinishedMs = 0;
   readonly #unfinishedSince = new Map<QueueId, MonotonicMs>();
 
   constructor(deps: LeaderTasksDeps) {
     this.#deps = deps;
-  }
-
-  startLeading(): void {
-    this.#initProposed = false;
-    this.#levelUntilMs = -Infinity;
-    this.#lastVectorMs = -Infinity;
-    this.#unfinishedSince.clear();
   }
 
   /** Proposes the commands that are due. Returns true if an entry is needed only to advance cluster time. */
@@ -72,8 +70,9 @@ export class LeaderTasks {
       this.#levelUntilMs = nowMs + LEVEL_WITHIN_MS;
     }
     if (nowMs < this.#levelUntilMs && machine.secret !== undefined) this.#raiseLevel();
-    if (nowMs >= this.#nextUnfinishedMs) {
-      this.#nextUnfinishedMs = nowMs + UNFINISHED_CHECK_EVERY_MS;
+    const { unfinishedCheck } = this.#deps;
+    if (nowMs >= unfinishedCheck.dueMs) {
+      unfinishedCheck.dueMs = nowMs + UNFINISHED_CHECK_EVERY_MS;
       this.#resumeUnfinished(machine, nowMs);
     }
     if (entriesInFlight > 0) return false; // The next applied entry advances the time anyway.

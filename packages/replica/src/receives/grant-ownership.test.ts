@@ -40,13 +40,9 @@ describe("GrantOwnership", () => {
     expect([1, 2, 3, 4].map((n) => mayUndo(n))).toEqual([true, false, false, true]);
     ownership.share(QUEUE, grantOf(4, 1), log.machine);
     expect([1, 2, 3, 4].map((n) => mayUndo(n))).toEqual([true, false, false, false]);
-    ownership.clear();
-    expect([1, 2, 3, 4].map((n) => mayUndo(n))).toEqual([true, true, true, true]);
   });
 
   test("no earlier lease can be undone after the record of retried grants overflows", () => {
-    ownership.share(QUEUE, grantOf(100, 1), log.machine);
-    ownership.clear(); // Records from an earlier term do not count toward the limit.
     for (let i = 0; i < 10_000; i++) ownership.share(QUEUE, grantOf(100 + i, 1), log.machine);
     expect(mayUndo(1)).toBe(true);
     ownership.share(QUEUE, grantOf(2, 1), log.machine);
@@ -55,8 +51,6 @@ describe("GrantOwnership", () => {
     log.receive(QUEUE, 1);
     ownership.share(QUEUE, grantOf(3, 1), log.machine);
     expect(mayUndo(5)).toBe(true);
-    ownership.clear();
-    expect(mayUndo(1)).toBe(true);
   });
 
   test("a lookup examines only a logarithmic number of retried grants", () => {

@@ -28,7 +28,8 @@ export class GrantOwnership {
   /** Records that a retry received the grant, which may now have more than one holder. */
   share(queue: QueueId, grant: GrantOfRequest, machine: QueueMachine): void {
     if (this.#count >= SHARED_MAX) {
-      this.clear();
+      this.#shared.clear();
+      this.#count = 0;
       this.#untrackedUntil = machine.now;
     }
     const grants = this.#shared.get(queue) ?? [];
@@ -39,7 +40,7 @@ export class GrantOwnership {
     this.#count += 1;
   }
 
-  /** Whether an undelivered lease may be undone. `ledSince` is the cluster time at which this node became leader. */
+  /** Whether an undelivered lease may be undone. `leaderSince` is the cluster time when this node became leader. */
   mayUndo(
     queue: QueueId,
     lease: Lease,
@@ -51,13 +52,6 @@ export class GrantOwnership {
     const grants = this.#shared.get(queue) ?? [];
     const last = grants[indexAfter(grants, lease.token) - 1];
     return last === undefined || lease.token >= last.first + last.count;
-  }
-
-  /** Drops all records. The replica calls this when it loses leadership. */
-  clear(): void {
-    this.#shared.clear();
-    this.#count = 0;
-    this.#untrackedUntil = Number.NEGATIVE_INFINITY;
   }
 }
 

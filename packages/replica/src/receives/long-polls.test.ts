@@ -24,7 +24,7 @@ import { DiscardedMessages } from "../repair/discarded-messages.ts";
 import { LostBodies } from "../repair/lost-bodies.ts";
 import { creationOf, encoded, entryOf, sendOf } from "../testing/manual-log.ts";
 import { PausedQueues } from "./paused-queues.ts";
-import { ReceiveHandler } from "./receive-handler.ts";
+import { ReceiveHandler, ReceiveRegistry } from "./receive-handler.ts";
 
 const POLLS = 10_000;
 const WAIT_MS = 20_000;
@@ -46,6 +46,7 @@ class Counted {
 
   constructor() {
     this.#receives = new ReceiveHandler(POLLS, {
+      registry: new ReceiveRegistry(),
       paused: new PausedQueues(),
       released: () => undefined,
       leaderSince: () => 0,
@@ -54,6 +55,7 @@ class Counted {
         discarded: new DiscardedMessages([], () => undefined),
         machine: () => this.#machine,
         leaderSince: () => 0,
+        heldLeases: () => new Map(),
         propose: () => undefined,
       }),
       machine: () => {

@@ -2,7 +2,6 @@
 import { logIndex, monotonic, nodeId } from "@kqueuey/base";
 import { type GrantedOutcome, NO_REQUEST_ID, type Outcome, queueId } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { collectGarbage } from "../../test/heap.ts";
 import { FAILED, QUEUE, RETRIED_ID, ReceiveHarness } from "../../test/receive-harness.ts";
 import type { EngineReply } from "../api/engine-request.ts";
 import { LostBodies } from "../repair/lost-bodies.ts";
@@ -328,29 +327,31 @@ describe("receives without messages", () => {
     bench.lose();
     expect(replies).toMatchObject([{ kind: "not-leader", leader: 2 }]);
     expect(proposed).toMatchObject([{ kind: "not-leader", leader: 0 }]);
-    expect([bench.receives.waiting, bench.receives.lastReceiveMs(QUEUE)]).toEqual([0, undefined]);
+    expect(bench.receives.waiting).toBe(0);
   });
 });
 
-test("the record of retried grants is freed on a step-down", async () => {
+test("a retry after a re-election attaches to a receive whose bodies are still being read", () => {
   const bench = new ReceiveHarness();
-  const { machine } = bench;
-  const found: WeakRef<object>[] = [];
-  const find = machine.grantOfRequest.bind(machine);
-  machine.grantOfRequest = (command) => {
-    const grant = find(command);
-    if (grant !== undefined) found.push(new WeakRef(grant));
-    return grant;
-  };
-  bench.receive([]);
+  const first: EngineReply[] = [];
+  const second: EngineReply[] = [];
+  bench.receive(first);
   bench.commit();
+  bench.reelect();
+  bench.receive(second);
   bench.read();
-  bench.receive([]);
-  await collectGarbage();
-  expect(found.map((each) => each.deref()?.constructor)).toEqual([Object]);
-  bench.receives.loseAll(nodeId(2));
-  await collectGarbage();
-  expect(found.map((each) => each.deref())).toEqual([undefined]);
+  expect(bench.proposed).toEqual(["receive"]);
+  expect([grantIn(first)?.count, grantIn(second)?.count]).toEqual([0, 1]);
+});
+
+test("cancelling a receive from before a re-election does not affect a later receive", () => {
+  const bench = new ReceiveHarness();
+  const ticket = bench.receive([]);
+  bench.commit();
+  bench.reelect();
+  bench.receive([], { requestId: NO_REQUEST_ID, waitMs: 1_000 });
+  bench.cancel(ticket);
+  expect(bench.receives.waiting).toBe(1);
 });
 
 describe("reading the bodies of a grant", () => {
@@ -428,7 +429,7 @@ describe("reading the bodies of a grant", () => {
 });
 
 test("the hold time of a lost body includes the time spent reading it", () => {
-  const withholdLost = vi.spyOn(LostBodies.prototype, "sift");
+  const withholdLost = vi.spyOn(LostBodies.prototype, "withholdLost");
   const bench = new ReceiveHarness();
   bench.receive([]);
   bench.receives.tick(monotonic(1_000));

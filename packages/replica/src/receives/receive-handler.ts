@@ -27,6 +27,7 @@ import { type Waiter, Waiters } from "./waiters.ts";
 /** The collaborators of {@link ReceiveHandler}. */
 export interface ReceiveHandlerDeps {
   machine(): QueueMachine;
+  readonly registry: ReceiveRegistry;
   readonly readResponseBodies: BudgetedRead;
   readonly paused: Pick<PausedQueues, "has" | "takeResumed">;
   /** Returns bodies that are no longer needed to the response budget. */
@@ -60,22 +61,38 @@ interface Receive {
   waiter: Waiter;
 }
 
-/** The receives in progress on a leader. */
+/**
+ * The receives that have not been replied to yet. The replica keeps one registry across periods of leadership, because
+ * a body read can outlast a step-down. A retry after a re-election must still attach to that receive, and its serial
+ * must not be reused.
+ */
+export class ReceiveRegistry {
+  readonly bySerial: TransientMap<number, Receive> = new TransientMap();
+  readonly byRequest: TransientMap<string, Receive> = new TransientMap();
+  #serial = 0;
+
+  /** Returns an unused serial, starting at 1. */
+  nextSerial(): number {
+    this.#serial += 1;
+    return this.#serial;
+  }
+}
+
+/** Handles the receives of one period of leadership. */
 export class ReceiveHandler {
   readonly #deps: ReceiveHandlerDeps;
   readonly #waiters: Waiters;
-  readonly #bySerial = new TransientMap<number, Receive>();
-  readonly #byRequest = new TransientMap<string, Receive>();
+  readonly #registry: ReceiveRegistry;
   readonly #woken = new Set<QueueId>();
   /** The grants whose undo proposal was lost. They are retried on the next tick. */
-  #undoRetries: GrantedOutcome[] = [];
+  readonly #undoRetries: GrantedOutcome[] = [];
   readonly #ownership = new GrantOwnership();
   readonly #lastReceives = new LastReceiveTimes();
-  #serial = 0;
   #nowMs: MonotonicMs = monotonic(0);
 
   constructor(waitingMax: number, deps: ReceiveHandlerDeps) {
     this.#waiters = new Waiters(waitingMax);
+    this.#registry = deps.registry;
     this.#deps = deps;
   }
 
@@ -123,13 +140,12 @@ export class ReceiveHandler {
     const requestKey = requestKeyOf(request.command, { queue, attempt });
     const deadlineMs = monotonic(request.nowMs + request.waitMs);
     if (this.#attachRetry(requestKey, ticket, deadlineMs)) return;
-    this.#serial += 1;
     const waiter: Waiter = {
       queue,
       // On a FIFO queue, a receive reserves one message group, regardless of the group's size.
       maxMessages: machine.attributes(queue)?.fifo === undefined ? maxMessages : 1,
       deadlineMs,
-      serial: this.#serial,
+      serial: this.#registry.nextSerial(),
       state: "waiting",
       reserved: 0,
     };
@@ -168,7 +184,7 @@ export class ReceiveHandler {
    * wait time. Returns true if the retry was attached.
    */
   #attachRetry(requestKey: string | undefined, ticket: Ticket, untilMs: MonotonicMs): boolean {
-    const receive = requestKey === undefined ? undefined : this.#byRequest.get(requestKey);
+    const receive = requestKey === undefined ? undefined : this.#registry.byRequest.get(requestKey);
     if (receive === undefined) return false;
     const { ticket: earlier, waiter } = receive;
     if (this.#waiters.cancel(waiter)) {
@@ -233,7 +249,7 @@ export class ReceiveHandler {
         const available = machine.receivable(queue) + this.#waiters.incoming(queue);
         const waiter = this.#waiters.dispatch(queue, available);
         if (waiter === undefined) break;
-        const receive = this.#bySerial.get(waiter.serial);
+        const receive = this.#registry.bySerial.get(waiter.serial);
         if (receive !== undefined) this.#propose(receive);
       }
     }
@@ -261,7 +277,7 @@ export class ReceiveHandler {
 
   /** Drops a waiting receive whose caller has gone. */
   cancel(ticket: Ticket): void {
-    const receive = this.#bySerial.get(ticket.receive);
+    const receive = this.#registry.bySerial.get(ticket.receive);
     if (receive !== undefined && this.#waiters.cancel(receive.waiter)) this.#unregister(receive);
   }
 
@@ -273,32 +289,28 @@ export class ReceiveHandler {
   /** Redirects all waiting receives to the next leader after a step-down. */
   loseAll(leader: NodeId | 0): void {
     for (const waiter of this.#waiters.takeAll()) {
-      const receive = this.#bySerial.get(waiter.serial);
+      const receive = this.#registry.bySerial.get(waiter.serial);
       if (receive === undefined) continue;
       this.#unregister(receive);
       receive.ticket.reply({ kind: "not-leader", leader });
     }
-    this.#woken.clear();
-    this.#undoRetries = [];
-    this.#ownership.clear();
-    this.#lastReceives.clear();
   }
 
   #register(receive: Receive): void {
-    this.#bySerial.set(receive.waiter.serial, receive);
+    this.#registry.bySerial.set(receive.waiter.serial, receive);
     receive.ticket.receive = receive.waiter.serial;
-    if (receive.requestKey !== undefined) this.#byRequest.set(receive.requestKey, receive);
+    if (receive.requestKey !== undefined) this.#registry.byRequest.set(receive.requestKey, receive);
   }
 
   #unregister(receive: Receive): void {
-    this.#bySerial.delete(receive.waiter.serial);
+    this.#registry.bySerial.delete(receive.waiter.serial);
     receive.ticket.receive = 0;
-    if (receive.requestKey !== undefined) this.#byRequest.delete(receive.requestKey);
+    if (receive.requestKey !== undefined) this.#registry.byRequest.delete(receive.requestKey);
   }
 
   /** Replies to a receive that has been removed from its wait queue. */
   #reply(waiter: Waiter, reply: EngineReply): void {
-    const receive = this.#bySerial.get(waiter.serial);
+    const receive = this.#registry.bySerial.get(waiter.serial);
     if (receive === undefined) return;
     this.#unregister(receive);
     receive.ticket.reply(reply);

@@ -16,7 +16,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import type { PendingCommand } from "../leader/proposals.ts";
 import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
 import { DiscardedMessages } from "./discarded-messages.ts";
-import { LostBodies } from "./lost-bodies.ts";
+import { type HeldLeases, LostBodies } from "./lost-bodies.ts";
 
 const QUEUE = queueId(1);
 const BODY = Uint8Array.of(1);
@@ -36,6 +36,8 @@ class Leader {
   isTransferring = false;
   /** The cluster time since which only this node has made grants. */
   leaderSince = 0;
+  /** Undefined while this node is not the leader. */
+  heldLeases: HeldLeases | undefined = new Map();
   readonly discarded = new DiscardedMessages([], (_refs, done) => done(true));
   readonly bodies = new LostBodies({
     store: {
@@ -47,6 +49,7 @@ class Leader {
     discarded: this.discarded,
     machine: () => this.log.machine,
     leaderSince: () => this.leaderSince,
+    heldLeases: () => this.heldLeases,
     propose: (command, operations, pending) => {
       expect(operations).toBe(1);
       if (this.isTransferring) {
@@ -213,7 +216,7 @@ describe("LostBodies", () => {
 
   test("held leases are not undone after a step-down", () => {
     leader.receive(1);
-    leader.bodies.clear();
+    leader.heldLeases = undefined;
     leader.bodies.tick(monotonic(60_000));
     expect(leader.ended).toEqual([]);
   });
@@ -222,7 +225,7 @@ describe("LostBodies", () => {
     leader.receive(1);
     const notHeld = { entry: logIndex(3), offset: 0 };
     const results: boolean[] = [];
-    leader.bodies.discard([...leader.lost, notHeld], true, (ok) => results.push(ok));
+    leader.bodies.discard([...leader.lost, notHeld], (ok) => results.push(ok));
     expect(results).toEqual([true]);
     expect(leader.ended).toEqual(["tombstone"]);
     expect(leader.commit()).toEqual([3, 3]);
@@ -233,9 +236,10 @@ describe("LostBodies", () => {
 
   test("a message discarded on a follower is tombstoned when that node leads and a receive finds it", () => {
     leader.receive(1);
-    leader.bodies.discard(leader.lost, false, () => undefined);
+    leader.heldLeases = undefined;
+    leader.bodies.discard(leader.lost, () => undefined);
     expect(leader.ended).toEqual([]);
-    leader.bodies.clear();
+    leader.heldLeases = new Map();
     leader.log.nowMs += LEASE_MS;
     leader.log.write();
     expect(leader.receive(1)).toEqual([0, 2, 3]);
@@ -270,6 +274,7 @@ describe("LostBodies", () => {
       discarded: leader.discarded,
       machine: () => log.machine,
       leaderSince: () => 0,
+      heldLeases: () => undefined,
       propose: () => undefined,
     });
     expect(bodies.list(1)).toEqual([]);

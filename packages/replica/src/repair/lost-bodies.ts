@@ -33,6 +33,8 @@ export interface LostBodiesDeps {
   machine(): Pick<QueueMachine, "visitLiveBodies" | "describe" | "secret">;
   /** Returns the cluster time since which only this node has made grants, or infinity unless it is the leader. */
   leaderSince(): number;
+  /** Returns the leases that this node holds as leader, or undefined unless it is the leader. */
+  heldLeases(): HeldLeases | undefined;
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
 }
 
@@ -51,10 +53,12 @@ interface HeldLease extends BodyRef {
   isReturning: boolean;
 }
 
+/** The leases of lost messages that a leader holds, keyed by the location of the body. */
+export type HeldLeases = Map<string, HeldLease>;
+
 /** Lists lost messages and, on the leader, holds their leases. */
 export class LostBodies {
   readonly #deps: LostBodiesDeps;
-  readonly #held = new Map<string, HeldLease>();
   #nowMs = 0;
   #nextPollMs = 0;
 
@@ -62,18 +66,20 @@ export class LostBodies {
     this.#deps = deps;
   }
 
+  /** Undoes the held leases that are about to expire or whose bodies were found. The leader calls it on each tick. */
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    if (this.#held.size === 0) return;
+    const leases = this.#deps.heldLeases();
+    if (leases === undefined || leases.size === 0) return;
     const lost = this.#pollLost(nowMs);
-    for (const [key, held] of this.#held) {
+    for (const [key, held] of leases) {
       // Check the deadline on every tick, because a short lease may expire before the next poll.
       const isLost = lost?.has(key) ?? true;
       if (held.isReturning || (isLost && nowMs < held.untilMs)) continue;
       held.isReturning = true;
       this.#endLease(held, encodeUndelivered, {
         settled: () => {
-          if (this.#held.get(key) === held) this.#held.delete(key);
+          if (leases.get(key) === held) leases.delete(key);
         },
         // If the proposal is lost, hold the lease a little longer and retry.
         lost: () => {
@@ -91,19 +97,17 @@ export class LostBodies {
     return new Set(this.#deps.store.lostBodies().map(keyOf));
   }
 
-  /** Forgets all held leases after a step-down. Their messages become available when the leases expire. */
-  clear(): void {
-    this.#held.clear();
-  }
-
   /** Removes the messages with lost bodies from a grant that is `passedMs` old, and holds their leases. */
   withholdLost(grant: GrantedOutcome, records: readonly Uint8Array[], passedMs = 0): Granted {
+    const leases = this.#deps.heldLeases();
     const withheld = new Set<number>();
     for (let at = 0; at < records.length; at++) {
       if (records[at] === LOST_BODY) {
         this.#hold(grant, at, passedMs);
         withheld.add(at);
-      } else if (this.#held.size > 0 && !this.#releaseToClient(grant, at)) withheld.add(at);
+      } else if (leases !== undefined && leases.size > 0 && !releaseToClient(leases, grant, at)) {
+        withheld.add(at);
+      }
     }
     if (withheld.size === 0) return { kind: "granted", grant, records, checked: true };
     return {
@@ -112,15 +116,6 @@ export class LostBodies {
       records: records.filter((_, at) => !withheld.has(at)),
       checked: true,
     };
-  }
-
-  /** Passes a held lease to a retried receive that could read the body. Returns false if the lease is being undone. */
-  #releaseToClient(grant: GrantedOutcome, at: number): boolean {
-    const key = keyOf(refOf(grant, at));
-    const held = this.#held.get(key);
-    if (held?.isReturning === true && held.token === grant.tokens[at]) return false;
-    this.#held.delete(key);
-    return true;
   }
 
   get count(): number {
@@ -132,12 +127,12 @@ export class LostBodies {
     const machine = this.#deps.machine();
     const { secret } = machine;
     const lost = this.#deps.store.lostBodies().slice(0, limit);
-    const target = new Set(lost.map(keyOf));
+    const unlisted = new Set(lost.map(keyOf));
     const entries = new Set(lost.map(({ entry }) => entry));
     if (secret === undefined) return [];
     const messages: LostMessage[] = [];
     const visit = (entry: LogIndex, offset: number, queueId: QueueId, at: Sequence): void => {
-      if (!target.delete(keyOf({ entry, offset }))) return;
+      if (!unlisted.delete(keyOf({ entry, offset }))) return;
       const queue = machine.describe(queueId)?.name ?? "";
       messages.push({ entry, offset, queue, messageId: messageId(secret, queueId, at) });
     };
@@ -150,12 +145,13 @@ export class LostBodies {
    * and otherwise when a receive is granted it. Every node records the request because the leader may change. A message
    * whose body is found before then is still delivered. `done` receives true once the request is durable.
    */
-  discard(refs: readonly BodyRef[], isLeader: boolean, done: (ok: boolean) => void): void {
+  discard(refs: readonly BodyRef[], done: (ok: boolean) => void): void {
+    const leases = this.#deps.heldLeases();
     for (const ref of refs) {
       const key = keyOf(ref);
-      const held = isLeader ? this.#held.get(key) : undefined;
+      const held = leases?.get(key);
       if (held !== undefined) {
-        this.#held.delete(key);
+        leases?.delete(key);
         this.#endLease(held, encodeTombstone);
       }
     }
@@ -177,7 +173,7 @@ export class LostBodies {
     };
     if (this.#deps.discarded.has(ref)) this.#endLease(held, encodeTombstone);
     // A replayed grant may have reached the client earlier. If not, the lease is held already or will expire.
-    else if (!grant.replayed) this.#held.set(keyOf(ref), held);
+    else if (!grant.replayed) this.#deps.heldLeases()?.set(keyOf(ref), held);
   }
 
   #endLease(held: HeldLease, encode: typeof encodeTombstone, pending?: PendingCommand): void {
@@ -186,6 +182,15 @@ export class LostBodies {
     encode(writer, { requestId: NO_REQUEST_ID, queueId, leases: [{ sequence: at, token }] });
     this.#deps.propose(writer.take(), 1, pending);
   }
+}
+
+/** Passes a held lease to a retried receive that could read the body. Returns false if the lease is being undone. */
+function releaseToClient(leases: HeldLeases, grant: GrantedOutcome, at: number): boolean {
+  const key = keyOf(refOf(grant, at));
+  const held = leases.get(key);
+  if (held?.isReturning === true && held.token === grant.tokens[at]) return false;
+  leases.delete(key);
+  return true;
 }
 
 function refOf({ entries, offsets }: GrantedOutcome, at: number): BodyRef {

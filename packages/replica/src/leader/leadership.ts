@@ -1,0 +1,192 @@
+/**
+ * The state that a replica has only while it is the leader. The replica creates one `Leadership` when it wins an
+ * election and drops it when it steps down, so nothing in it has to be reset for the next period of leadership.
+ */
+import type { GroupId, MonotonicMs, NodeId, WallTimeMs } from "@kqueuey/base";
+import { assert } from "@kqueuey/base";
+import type { Raft, RecordedMatch, SoftState } from "@kqueuey/raft";
+import type { StoreFailure } from "@kqueuey/storage";
+import type { ReplicaDeps, ReplicaLimits } from "../api/replica-deps.ts";
+import type { Applier } from "../apply/applier.ts";
+import type { ClusterClock } from "../clock/cluster-clock.ts";
+import type { DedupWindow } from "../dedup/dedup-window.ts";
+import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
+import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
+import type { WriteMonitor } from "../health/write-monitor.ts";
+import { ReceiveHandler, type ReceiveRegistry } from "../receives/receive-handler.ts";
+import type { HeldLeases, LostBodies } from "../repair/lost-bodies.ts";
+import { LEVEL_2 } from "../wire/features.ts";
+import { RequestAdmission } from "./admission.ts";
+import { LeaderTasks, type UnfinishedCheckTimer } from "./leader-tasks.ts";
+import { PendingReads } from "./pending-reads.ts";
+import { type PendingCommand, Proposals } from "./proposals.ts";
+
+/** The parts of the replica that a leader uses. All of them outlive a period of leadership. */
+export interface LeadershipDeps {
+  readonly group: GroupId;
+  readonly limits: ReplicaLimits;
+  readonly node: Pick<
+    ReplicaDeps,
+    "readResponseBodies" | "paused" | "released" | "later" | "randomBytes"
+  >;
+  readonly raft: Raft;
+  readonly applier: Pick<Applier, "machine" | "lastTerm">;
+  readonly clock: ClusterClock;
+  readonly dedupWindow: DedupWindow;
+  readonly fullDisks: Pick<FullDiskPolicy, "acceptsSends">;
+  readonly writes: Pick<WriteMonitor, "isIdle">;
+  readonly lost: Pick<LostBodies, "tick" | "withholdLost">;
+  readonly receiveRegistry: ReceiveRegistry;
+  readonly unfinishedCheck: UnfinishedCheckTimer;
+  role(): SoftState;
+  /** Returns the time of the event that the replica is processing. */
+  nowMs(): MonotonicMs;
+  wallMs(): WallTimeMs;
+  storeFailed(failure: StoreFailure): void;
+}
+
+/** One period of leadership: the requests in progress, the batching of commands, and the background tasks. */
+export class Leadership {
+  readonly proposals: Proposals = new Proposals();
+  readonly reads: PendingReads = new PendingReads();
+  /** The leases of lost messages that this leader holds. After a step-down they simply expire. */
+  readonly heldLeases: HeldLeases = new Map();
+  readonly receives: ReceiveHandler;
+  readonly admission: RequestAdmission;
+  readonly #deps: LeadershipDeps;
+  readonly #tasks: LeaderTasks;
+  readonly #loggedBoots = new LoggedBoots();
+  /** True if the last tick found a member's boot that must be written to the log. */
+  #hasUnloggedBoot = false;
+
+  constructor(deps: LeadershipDeps) {
+    this.#deps = deps;
+    const { applier, clock, limits, node } = deps;
+    const machine = (): Applier["machine"] => applier.machine;
+    const propose: Leadership["propose"] = (command, operations, pending) =>
+      this.propose(command, operations, pending);
+    const allSupportLevel = (): boolean => deps.dedupWindow.allSupport(LEVEL_2);
+    this.receives = new ReceiveHandler(limits.waitingPollsMax, {
+      machine,
+      propose,
+      registry: deps.receiveRegistry,
+      readResponseBodies: node.readResponseBodies,
+      paused: node.paused,
+      released: (records) => node.released(records),
+      leaderSince: () => clock.leaderSince,
+      lost: deps.lost,
+      later: (task) => node.later(task),
+      failed: (failure) => deps.storeFailed(failure),
+    });
+    this.admission = new RequestAdmission(limits, {
+      machine,
+      propose,
+      allSupportLevel,
+      raft: deps.raft,
+      receives: this.receives,
+      reads: this.reads,
+      role: () => deps.role(),
+      isReady: () => this.#isReady,
+      proposedBytes: () => this.proposals.bytes,
+      isStorageFull: () => !deps.fullDisks.acceptsSends,
+    });
+    this.#tasks = new LeaderTasks({
+      machine,
+      propose,
+      allSupportLevel,
+      group: deps.group,
+      unfinishedCheck: deps.unfinishedCheck,
+      randomBytes: (count) => node.randomBytes(count),
+    });
+  }
+
+  /** Expires long polls, undoes held leases that are due, and checks for restarted members. */
+  tick(nowMs: MonotonicMs): void {
+    const { lost, raft } = this.#deps;
+    this.receives.tick(nowMs);
+    lost.tick(nowMs);
+    this.#hasUnloggedBoot = this.#loggedBoots.hasUnloggedBoot(
+      raft.matchVector(),
+      raft.recordedMatches(),
+    );
+  }
+
+  /** Wakes waiting receives, runs the background tasks, and proposes the open entry if it is due. */
+  run(): void {
+    const { applier, clock, writes } = this.#deps;
+    const nowMs = this.#deps.nowMs();
+    if (!this.#isReady) {
+      if (applier.lastTerm < this.#deps.role().term || !this.#synchronize(nowMs)) return;
+    }
+    const clusterNow = clock.now(nowMs);
+    this.receives.wake(nowMs);
+    const wantsTimeEntry = this.#tasks.run(nowMs, clusterNow, this.proposals.inFlight);
+    if (!this.proposals.hasOpen && !wantsTimeEntry && !this.#hasUnloggedBoot) return;
+    // While a write is in flight, the open entry keeps batching commands for the next write.
+    if (writes.isIdle || this.proposals.isFull) this.#flush();
+  }
+
+  /** Adds a validated command to the open entry, proposing that entry first if it is full. */
+  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void {
+    if (this.proposals.isFull) this.#flush();
+    if (this.proposals.add(command, operations, pending)) return;
+    this.#flush();
+    const added = this.proposals.add(command, operations, pending);
+    assert(added, "a valid command must fit into an empty entry");
+  }
+
+  /** Redirects every request in progress to `leader` (0 if unknown). This object must not be used afterwards. */
+  stepDown(leader: NodeId | 0): void {
+    this.proposals.loseAll();
+    this.reads.loseAll();
+    this.admission.loseAll(leader);
+    this.receives.loseAll(leader);
+  }
+
+  /** True once this leader has applied all earlier terms and synchronized its clock. Requests wait until then. */
+  get #isReady(): boolean {
+    return this.#deps.clock.leaderSince < Number.POSITIVE_INFINITY;
+  }
+
+  /** Synchronizes the clock if enough voters have responded, and then admits the waiting requests. */
+  #synchronize(nowMs: MonotonicMs): boolean {
+    const { clock, raft } = this.#deps;
+    const others = otherVoters(raft.status());
+    if (!clock.canSynchronize(others, nowMs)) return false;
+    clock.synchronize(others, nowMs);
+    // This entry tells the followers that the clock is synchronized.
+    this.#flush();
+    this.admission.admit(nowMs);
+    return true;
+  }
+
+  /** Closes the open entry and proposes it to Raft. */
+  #flush(): void {
+    const { clock, dedupWindow, raft } = this.#deps;
+    const nowMs = this.#deps.nowMs();
+    const vector = this.#takeMatchVector(nowMs);
+    const closed = this.proposals.close({
+      clusterTimeMs: clock.now(nowMs),
+      wallTimeMs: this.#deps.wallMs(),
+      matchVector: vector,
+      isNarrow: dedupWindow.isNarrow(nowMs),
+    });
+    const result = raft.propose([closed.data]);
+    if (!result.ok) {
+      this.proposals.rejected(closed);
+      return;
+    }
+    this.proposals.proposed(closed, result.firstIndex, result.term);
+    if (vector !== undefined) this.#loggedBoots.markLogged(vector);
+  }
+
+  /** Returns a match vector for the entry being closed, once a second and whenever a member has restarted. */
+  #takeMatchVector(nowMs: MonotonicMs): readonly RecordedMatch[] | undefined {
+    const { raft } = this.#deps;
+    const vector = this.#hasUnloggedBoot
+      ? raft.matchVector()
+      : this.#tasks.takeMatchVector(nowMs, () => raft.matchVector());
+    this.#hasUnloggedBoot = false;
+    return vector;
+  }
+}
