@@ -66,6 +66,7 @@ export class RaftLog {
     }
   }
 
+  /** The index just before the first entry, up to which the log is compacted. */
   get baseIndex(): number {
     return this.#baseIndex;
   }
@@ -83,6 +84,7 @@ export class RaftLog {
     return this.#lastIndex - (this.#tail.length - this.#head) + 1;
   }
 
+  /** The total size of the cached entries. */
   get tailBytes(): number {
     return this.#tailBytes;
   }

@@ -22,6 +22,7 @@ export class Outbox {
   sendSnapshots: SnapshotRequest[] = [];
   #waiting: Waiting[] = [];
 
+  /** True if there is nothing for the driver. Held messages do not count. */
   get isEmpty(): boolean {
     return (
       this.messages.length === 0 &&

@@ -134,6 +134,7 @@ export class NodeEngine {
     });
   }
 
+  /** Reports a new connection to a peer. Only the main channel matters. */
   onPeerUp(peer: NodeId, channel: Channel): void {
     if (channel !== "main") return;
     this.#later(() => {
@@ -143,6 +144,7 @@ export class NodeEngine {
     });
   }
 
+  /** Reports a closed connection to or from a peer. Only the main channel matters. */
   onPeerDown(peer: NodeId, channel: Channel): void {
     if (channel !== "main") return;
     this.#later(() => {
@@ -261,6 +263,7 @@ export class NodeEngine {
     return this.#replicas.get(groupId(0))?.raft.status().incarnation ?? incarnation(0);
   }
 
+  /** The current stage of the node's life cycle. */
   get phase(): Phase["kind"] {
     return this.#startup.phase.kind;
   }

@@ -197,6 +197,7 @@ export class Replica {
     });
   }
 
+  /** The queue state machine. Installing a snapshot replaces it, so callers must not cache it. */
   get machine(): QueueMachine {
     return this.#applier.machine;
   }
@@ -209,6 +210,7 @@ export class Replica {
     return this.#raft;
   }
 
+  /** The role, leader and term as of the last `Ready`. */
   get role(): SoftState {
     return this.#role;
   }
@@ -276,6 +278,7 @@ export class Replica {
     }
   }
 
+  /** Processes a snapshot message, which also counts as contact with its sender. */
   onSnapshotMessage(from: NodeId, message: SnapshotMessage, nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     this.#raft.heardFrom(nowMs, from);

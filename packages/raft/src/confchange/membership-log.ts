@@ -26,6 +26,7 @@ export class MembershipLog {
     return found;
   }
 
+  /** Adds the membership of a newly appended entry. */
   push(entry: MembershipAt): void {
     assert(entry.index > this.latest.index, "membership indexes must increase");
     this.#entries.push(entry);

@@ -26,6 +26,7 @@ export class ProgressTracker {
     this.#self = self;
   }
 
+  /** The progress of every peer, including learners and those that are leaving. */
   get peers(): Iterable<Progress> {
     return this.#peers.values();
   }

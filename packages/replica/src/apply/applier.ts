@@ -97,6 +97,7 @@ export class Applier {
     this.isInstalling = false;
   }
 
+  /** Queues a committed range from Raft. */
   add(committed: NonNullable<Ready["committed"]>): void {
     this.#committed.add(committed);
   }

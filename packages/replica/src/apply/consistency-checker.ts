@@ -61,6 +61,7 @@ export class ConsistencyChecker {
     this.#compare(index, hashes, nowMs);
   }
 
+  /** Stops a follower that has differed from the leader for too long without a majority. */
   tick(nowMs: MonotonicMs): void {
     if (this.#mismatch === undefined || nowMs - this.#mismatch.sinceMs < UNDECIDED_MS) return;
     const { index } = this.#mismatch;

@@ -21,6 +21,7 @@ export class AnchorWriter {
     this.#deps = deps;
   }
 
+  /** Starts a write if the anchor has changed and none is in flight. */
   tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
     this.#nowMs = nowMs;
     if (this.#isWriting) return;

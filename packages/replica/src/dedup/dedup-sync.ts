@@ -50,6 +50,7 @@ export class DedupSync {
     this.#listed.clear();
   }
 
+  /** Once a second, retries the current fetch or queries the peers that have not sent their list. */
   tick(nowMs: MonotonicMs): void {
     if (nowMs < this.#retryAtMs) return;
     this.#retryAtMs = nowMs + RETRY_MS;
@@ -66,6 +67,7 @@ export class DedupSync {
     }
   }
 
+  /** Handles a peer's message, ignoring it if it is malformed. */
   onMessage(from: NodeId, bytes: Uint8Array): void {
     const message = decodeDedupMessage(bytes);
     switch (message?.kind) {

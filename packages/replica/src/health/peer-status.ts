@@ -62,16 +62,19 @@ export class PeerStatusTracker {
     return this.#full;
   }
 
+  /** Records a peer's conditions, including whether its disk is full. */
   onConditions(from: NodeId, names: readonly string[]): void {
     if (names.includes(DISK_FULL)) this.#full.add(from);
     else this.#full.delete(from);
     this.#conditions.set(from, names);
   }
 
+  /** Records a peer's opaque node information. */
   onAbout(from: NodeId, text: string): void {
     this.#about.set(from, text);
   }
 
+  /** Starts timing a heartbeat if the peer is able to respond. */
   onHeartbeatSent(to: NodeId, nowMs: MonotonicMs): void {
     if (this.#open.has(to)) this.trips.sent(to, nowMs);
   }

@@ -25,6 +25,7 @@ interface Link {
 export class RoundTripTimes {
   readonly #links = new Map<NodeId, Link>();
 
+  /** Records a sent heartbeat, and times it unless another one is being timed. */
   sent(to: NodeId, nowMs: MonotonicMs): void {
     let link = this.#links.get(to);
     if (link === undefined || (link.timed !== undefined && nowMs - link.timed.sinceMs > LOST_MS)) {
@@ -36,6 +37,7 @@ export class RoundTripTimes {
     link.timed ??= { number: link.sent, sinceMs: nowMs };
   }
 
+  /** Records a heartbeat response. */
   responded(from: NodeId, nowMs: MonotonicMs): void {
     const link = this.#links.get(from);
     if (link === undefined) return;

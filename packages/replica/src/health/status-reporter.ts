@@ -34,6 +34,7 @@ export class StatusReporter {
     this.#deps = deps;
   }
 
+  /** Returns this node's current status. */
   build(): NodeReport {
     const status = this.#deps.status();
     return {
@@ -61,6 +62,7 @@ export class StatusReporter {
     return this.#reportedFull ? [DISK_FULL, ...others] : others;
   }
 
+  /** Sends the features and the status to `peers`, and the conditions to those that support them. */
   sendTo(peers: readonly NodeId[]): void {
     if (this.hasUrgentChange) this.#reportedFull = this.#deps.isStorageFull();
     const { net, features: known } = this.#deps;

@@ -10,6 +10,7 @@ export class WriteMonitor {
   #inFlight = 0;
   #beganMs: MonotonicMs | undefined;
 
+  /** True if no write is in flight. */
   get isIdle(): boolean {
     return this.#inFlight === 0;
   }
@@ -19,6 +20,7 @@ export class WriteMonitor {
     this.#beganMs ??= nowMs;
   }
 
+  /** Records a completed write, which restarts the timer for any remaining ones. */
   ended(nowMs: MonotonicMs): void {
     this.#inFlight -= 1;
     this.#beganMs = this.isIdle ? undefined : nowMs;

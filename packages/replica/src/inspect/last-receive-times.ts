@@ -11,6 +11,7 @@ const PRUNE_EVERY = 1_000;
 export class LastReceiveTimes {
   readonly #times = new Map<QueueId, MonotonicMs>();
 
+  /** Records a receive on `queue`, and occasionally prunes deleted queues. */
   record(queue: QueueId, nowMs: MonotonicMs, machine: Pick<QueueMachine, "queueIds">): void {
     const known = this.#times.size;
     this.#times.set(queue, nowMs);

@@ -36,6 +36,7 @@ export class QueueRates {
     return this.#last === undefined || nowMs - this.#last.atMs >= SAMPLE_INTERVAL_MS;
   }
 
+  /** Stores the current counters and drops the older of the two previous samples. */
   sample(nowMs: MonotonicMs, queues: readonly QueueStats[]): void {
     this.#before = this.#last;
     const counters = new Map(queues.map((queue) => [queue.id, queue]));

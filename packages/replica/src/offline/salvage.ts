@@ -68,6 +68,7 @@ export class Salvage {
     });
   }
 
+  /** Checkpoints the state with this node as the only member, and creates a snapshot from it. */
   createSnapshot(done: StoreDone<SnapshotSender>): void {
     const { machine, nodeId, store } = this.#source;
     const { index, term } = this.last;

@@ -77,6 +77,7 @@ export class DirectoryVerifier {
     this.#storage?.tick(nowMs);
   }
 
+  /** Starts the verification by reading the node's identity. */
   begin(): void {
     const { disk, crc32 } = this.#ports;
     readWholeFile(disk, "node.meta", (read) => {

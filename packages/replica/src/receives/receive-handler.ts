@@ -128,6 +128,7 @@ export class ReceiveHandler {
     );
   }
 
+  /** Proposes a receive, queues it as a long poll, or replies immediately. */
   submit(ticket: Ticket, request: ReceiveRequest): void {
     this.#nowMs = request.nowMs;
     // Messages that arrived since the last iteration belong to the waiting receives, which normally get them in one
@@ -265,6 +266,7 @@ export class ReceiveHandler {
     return this.#woken.has(queue) && this.#waiters.isAwaited(queue);
   }
 
+  /** Retries lost undo proposals and ends the long polls whose wait time has expired. */
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     for (const grant of this.#undoRetries.splice(0)) this.undo(grant);

@@ -79,6 +79,7 @@ export class ResponseBudget {
     this.#startWaiting();
   }
 
+  /** Releases the records that have been held for longer than the timeout. */
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     for (const [records, { untilMs }] of this.#held) {

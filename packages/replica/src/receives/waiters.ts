@@ -55,6 +55,7 @@ export class Waiters {
     return this.#waiting;
   }
 
+  /** True if the limit on waiting receives is reached. */
   get full(): boolean {
     return this.#waiting >= this.#limit;
   }

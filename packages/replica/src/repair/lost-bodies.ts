@@ -118,6 +118,7 @@ export class LostBodies {
     };
   }
 
+  /** The number of lost bodies. */
   get count(): number {
     return this.#deps.store.lostBodies().length;
   }

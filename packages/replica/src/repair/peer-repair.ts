@@ -81,6 +81,7 @@ export class PeerRepair {
     };
   }
 
+  /** Handles timeouts and retries, and logs a summary of recent repairs. */
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     for (const [serial, repair] of this.#pending) {
@@ -111,6 +112,7 @@ export class PeerRepair {
     }
   }
 
+  /** Serves a peer's repair request, or handles its response to one of this node's. */
   onMessage(from: NodeId, group: GroupId, message: RepairMessage): void {
     this.#silent.delete(from);
     if (message.kind === "response") {

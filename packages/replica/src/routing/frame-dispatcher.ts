@@ -42,6 +42,7 @@ export class FrameDispatcher {
     this.#deps = deps;
   }
 
+  /** Passes a frame to its handler. Frames for groups that this node does not host are dropped. */
   dispatch(
     source: { readonly from: NodeId; readonly channel: Channel },
     frame: Frame,

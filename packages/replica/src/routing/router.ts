@@ -175,6 +175,7 @@ export class Router {
     this.#newCalls = [];
   }
 
+  /** Sends buffered responses, retries the calls that are due, and fails those that timed out. */
   run(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     this.#backlog.run(({ peer, frame }) => this.#deps.send(peer, frame, "patient"));
@@ -241,6 +242,7 @@ export class Router {
     }
   }
 
+  /** Handles the response to a call that this node forwarded. */
   onReply(from: NodeId, serial: number, bytes: Uint8Array): void {
     const call = this.#calls.get(serial);
     const reply = decodeReply(new ByteReader(bytes));
@@ -257,6 +259,7 @@ export class Router {
     this.#complete(call, reply ?? failure("UNAVAILABLE", `node ${from} sent a malformed response`));
   }
 
+  /** Cancels a request that a peer forwarded to this node. */
   onCancel(from: NodeId, serial: number): void {
     const key = `${from}/${serial}`;
     this.#backlog.drop(key);

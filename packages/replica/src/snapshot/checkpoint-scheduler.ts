@@ -78,6 +78,7 @@ export class CheckpointScheduler {
     this.#snapshotRequests.push({ from, done });
   }
 
+  /** Returns true if the next maintenance run is due. */
   isDue(nowMs: MonotonicMs): boolean {
     return nowMs >= this.#nextRunMs;
   }

@@ -91,6 +91,7 @@ export class IncomingSnapshot {
     this.#transfer = undefined;
   }
 
+  /** Requests overdue chunks again and keeps the request window full. */
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     const transfer = this.#transfer;

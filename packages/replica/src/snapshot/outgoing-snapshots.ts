@@ -104,6 +104,7 @@ export class OutgoingSnapshots {
     }
   }
 
+  /** Sends rate-limited chunks, repeats unanswered offers, and abandons idle transfers. */
   tick(nowMs: MonotonicMs): void {
     this.#sendChunks(nowMs);
     for (const [to, transfer] of this.#transfers) {
