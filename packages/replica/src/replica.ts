@@ -92,28 +92,28 @@ export class Replica {
 
   constructor(
     limits: ReplicaLimits,
-    parts: RecoveredReplica & { readonly store: GroupStore },
+    recovered: RecoveredReplica & { readonly store: GroupStore },
     deps: ReplicaDeps,
     now: { readonly ms: MonotonicMs; readonly wallMs: WallTimeMs },
   ) {
-    this.group = parts.store.group;
+    this.group = recovered.store.group;
     this.#limits = limits;
     this.#deps = deps;
-    this.#store = parts.store;
-    this.#raft = parts.raft;
-    this.#consistency = new ConsistencyChecker({ group: this.group, raft: parts.raft }, deps);
-    this.#applier = this.#createApplier(parts, now.ms);
+    this.#store = recovered.store;
+    this.#raft = recovered.raft;
+    this.#consistency = new ConsistencyChecker({ group: this.group, raft: recovered.raft }, deps);
+    this.#applier = this.#createApplier(recovered, now.ms);
     this.#anchorWriter = new AnchorWriter(this.#clock, deps);
     this.dedupSync = new DedupSync(() => this.machine, deps);
     this.#nowMs = now.ms;
     this.#wallMs = now.wallMs;
-    const status = parts.raft.status();
+    const status = recovered.raft.status();
     this.#role = { role: status.role, leader: status.leader, term: status.term };
-    this.#clock.raiseFloor(parts.machine.now);
-    if (parts.anchor !== undefined) this.#clock.restoreAnchor(parts.anchor, now);
+    this.#clock.raiseFloor(recovered.machine.now);
+    if (recovered.anchor !== undefined) this.#clock.restoreAnchor(recovered.anchor, now);
     this.#lost = new LostBodies({
-      store: parts.store,
-      discarded: parts.discarded,
+      store: recovered.store,
+      discarded: recovered.discarded,
       machine: () => this.machine,
       leaderSince: () => this.#clock.leaderSince,
       heldLeases: () => this.#leadership?.heldLeases,
@@ -121,15 +121,15 @@ export class Replica {
         this.#leadership?.propose(command, operations, pending),
     });
     this.#dedupWindow = new DedupWindow({
-      members: () => parts.raft.status().membership.members,
+      members: () => recovered.raft.status().membership.members,
       understands: (peer, feature) => deps.understands(peer, feature),
     });
-    this.#checkpoints = new CheckpointScheduler(limits, parts);
-    this.#fullDisks = new FullDiskPolicy(parts, deps);
+    this.#checkpoints = new CheckpointScheduler(limits, recovered);
+    this.#fullDisks = new FullDiskPolicy(recovered, deps);
     const later = (task: () => void): void => deps.later(task);
     const failed = (what: StoreFailure): void => this.#storeFailed(what);
     this.#snapshotSender = new OutgoingSnapshots({
-      store: parts.store,
+      store: recovered.store,
       send: (to, message) => deps.sendSnapshot(to, message),
       ended: (to, ok, index) => this.#raft.snapshotSent(to, ok ? index : undefined),
       later,
@@ -139,7 +139,7 @@ export class Replica {
   }
 
   #createApplier(
-    parts: RecoveredReplica & { readonly store: GroupStore },
+    recovered: RecoveredReplica & { readonly store: GroupStore },
     nowMs: MonotonicMs,
   ): Applier {
     const observers = {
@@ -151,7 +151,7 @@ export class Replica {
     };
     const deps = this.#deps;
     return new Applier(
-      parts,
+      recovered,
       observers,
       {
         applied: (entry, machine) => deps.applied(entry, machine),

@@ -107,8 +107,8 @@ export class DirectoryVerifier {
       }
       this.#storage = opened.storage;
       const store = opened.storage.group(GROUP);
-      const damage = opened.storage.corruption ?? store.recovered.corruption;
-      if (damage !== undefined) this.#fail(damage);
+      const corruption = opened.storage.corruption ?? store.recovered.corruption;
+      if (corruption !== undefined) this.#fail(corruption);
       else {
         loadMachine(store, (loaded) => {
           if ("machine" in loaded) this.#apply(store, loaded.machine);

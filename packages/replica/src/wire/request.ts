@@ -55,18 +55,18 @@ export function encodeRequest(request: EngineRequest): Uint8Array {
  * Decodes a request, which shares memory with `bytes`, or returns undefined if they are malformed. Commands are not
  * validated. `precondition` comes from the enclosing frame.
  */
-export function decodeRequest(bytes: Uint8Array, terms?: number): EngineRequest | undefined {
+export function decodeRequest(bytes: Uint8Array, precondition?: number): EngineRequest | undefined {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();
   switch (kind) {
     case COMMAND: {
       const command = reader.raw(reader.remaining);
-      return reader.ok ? { kind: "command", command, terms } : undefined;
+      return reader.ok ? { kind: "command", command, terms: precondition } : undefined;
     }
     case RECEIVE: {
       const waitMs = reader.u32();
       const command = reader.raw(reader.remaining);
-      return reader.ok ? { kind: "receive", command, waitMs, terms } : undefined;
+      return reader.ok ? { kind: "receive", command, waitMs, terms: precondition } : undefined;
     }
     case DESCRIBE:
     case MOVE_TASKS: {
