@@ -1,6 +1,7 @@
 /**
- * Runs one target: samples first, then input after input made of them, until the budget is spent or a promise
- * is broken. A failing input is minimised in fresh sessions, so that it can be replayed alone.
+ * Runs a fuzzing campaign against one target: first the target's samples, then mutations of them, until the budget is
+ * spent or a property is violated. A failing input is minimised in fresh sessions, so that it can be replayed on its
+ * own.
  */
 import { Prng } from "@kqueuey/base";
 import { Coverage } from "./coverage.ts";
@@ -11,23 +12,26 @@ import { Strays } from "./strays.ts";
 import { BrokenPromise, type Session, type Target } from "./target.ts";
 import type { Watchdog } from "./watchdog.ts";
 
+/** The limits of one campaign. It ends when either limit is reached. */
 export interface Budget {
   readonly inputs: number;
   readonly seconds: number;
-  /** Whether inputs that run new code are kept: slower for each input, and much better at finding its way. */
+  /** Whether inputs that reach new code are added to the corpus. This is slower per input but explores much further. */
   readonly guided: boolean;
 }
 
+/** A property violation, with the original and the minimised input that cause it. */
 export interface Failure {
   readonly error: Error;
   readonly input: Uint8Array;
   readonly minimised: Uint8Array;
 }
 
+/** The result and statistics of one campaign. */
 export interface Outcome {
   readonly inputs: number;
   readonly tookMs: number;
-  /** Blocks of our code that were run; 0 when nobody counted. */
+  /** The number of coverage features reached in product code. It is 0 when coverage guidance is off. */
   readonly features: number;
   readonly corpus: number;
   readonly failure: Failure | undefined;
@@ -35,9 +39,10 @@ export interface Outcome {
 
 const CORPUS_BYTES_MAX: number = 8 * 1_048_576;
 const MINIMISE_MS = 30_000;
-/** Coverage is counted for the first part of every period: the rest of it, inputs run at full speed. */
+/** Coverage is collected during the first part of each period. For the rest, inputs run at full speed. */
 const GUIDED_MS = { of: 1_000, outOf: 3_000 } as const;
 
+/** Fuzzes `target` until the budget is spent or an input fails. The seed determines the generated inputs. */
 export async function campaign(
   target: Target,
   seed: number,
@@ -51,7 +56,7 @@ export async function campaign(
   }
 }
 
-/** Runs one input in a fresh session; what it broke, or undefined. */
+/** Runs one input in a fresh session and returns the error that it caused, if any. */
 export async function replay(
   target: Target,
   seed: number,
@@ -120,7 +125,7 @@ class Run {
     this.#coverage?.close();
   }
 
-  /** All inputs, and what the first that broke something broke. */
+  /** Runs the samples and then mutated inputs, and returns the first failure. */
   async #feed(session: Session, endMs: number): Promise<Failure | undefined> {
     for (const sample of session.samples) {
       this.#coverage?.start();
@@ -152,14 +157,14 @@ class Run {
     let error: Error | undefined;
     try {
       const running = session.run(input.slice());
-      // Most targets answer at once: no turn of the event loop for those.
+      // //
       if (running !== undefined) await running;
       this.#strays.rethrow();
     } catch (thrown) {
       error = toError(thrown);
     }
     this.#watchdog.end();
-    // A loop without a pause would never hear of what was thrown outside of `run`.
+    // Yield to the event loop periodically. Otherwise errors thrown outside `run` would never be delivered.
     if (this.#inputs % 1_000 === 0) error ??= await attempt(() => this.#strays.settle());
     if (error === undefined && this.#coverage?.counting === true) this.#learn(input);
     return error;
@@ -214,7 +219,7 @@ function toError(thrown: unknown): Error {
   return thrown instanceof Error ? thrown : new Error(String(thrown));
 }
 
-/** Two errors of one kind are one bug: the numbers in them differ. */
+/** Identifies a failure by its message without the numbers, so that a smaller input counts as the same bug. */
 function kindOf(error: Error): string {
   return `${error.name}: ${error.message.split("\n", 1).join("").replace(/\d+/g, "#").slice(0, 120)}`;
 }

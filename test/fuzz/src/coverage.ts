@@ -1,9 +1,10 @@
 /**
- * Which code an input ran, as V8 itself counts it: what makes the fuzzer find its way. An input that runs a
- * block that none ran before, or runs one much more often, is kept and mutated further.
+ * Collects V8's block coverage for each input, which guides the fuzzer. An input that reaches a new block, or runs a
+ * block far more often than before, is added to the corpus and mutated further.
  */
 import { type Profiler, Session } from "node:inspector";
 
+/** Tracks which blocks of product code have run, through the V8 inspector. */
 export class Coverage {
   readonly #session = new Session();
   readonly #seen = new Set<string>();
@@ -14,7 +15,7 @@ export class Coverage {
     this.#session.post("Profiler.enable");
   }
 
-  /** Begins to count. Code runs several times slower meanwhile, and each `take` costs about a millisecond. */
+  /** Starts collecting. Code runs several times slower while this is on, and each `take` costs about a millisecond. */
   start(): void {
     if (this.#counting) return;
     this.#counting = true;
@@ -31,7 +32,7 @@ export class Coverage {
     return this.#counting;
   }
 
-  /** How many features (a block, with the magnitude of its count) ran since the last call that never ran before. */
+  /** Returns the number of new features since the last call. A feature is a block and the log2 of its hit count. */
   take(): number {
     const before = this.#seen.size;
     for (const script of this.#counts()) {
@@ -51,7 +52,7 @@ export class Coverage {
     this.#session.disconnect();
   }
 
-  /** The session is in this thread: it answers before `post` returns. */
+  /** The inspector session is on this thread, so the callback runs before `post` returns. */
   #counts(): readonly Profiler.ScriptCoverage[] {
     let counts: readonly Profiler.ScriptCoverage[] = [];
     this.#session.post("Profiler.takePreciseCoverage", (error, taken) => {

@@ -1,11 +1,14 @@
-/** Damage to files as decisions: what bad sectors, cut files and lost names do, and what a forger would. */
+/**
+ * Corrupts files on a simulated disk as the fuzz input directs: flipped bits, overwritten or zeroed ranges, truncation,
+ * deletion and misdirected writes.
+ */
 import type { SimulatedDisk } from "../../../packages/sim/src/disk/disk.ts";
 import type { Decisions } from "./decisions.ts";
 
-/** One thing done to one file. */
+/** Describes one corruption of one file. */
 export interface Damage {
   readonly path: string;
-  /** `small`: a few bytes of one block were changed and nothing else, as far as this damage goes. */
+  /** Whether the corruption changed only a few bytes within one block. */
   readonly small: boolean;
 }
 
@@ -13,7 +16,7 @@ const KINDS = 8;
 const BLOCK_BYTES = 4_096;
 const SMALL_BYTES_MAX = 64;
 
-/** Does the next damage to one of `paths`. */
+/** Applies the next corruption that `decisions` describes to one of `paths`. */
 export function damageNext(
   disk: SimulatedDisk,
   paths: readonly string[],
@@ -44,7 +47,7 @@ export function damageNext(
       disk.loseFile(path);
       return { path, small: false };
     case 6: {
-      // A write that went to the wrong place: a block of another file, or of this one.
+      // A misdirected write: a block of this or another file lands at the wrong offset.
       const from = disk.contents(decisions.pick(paths) ?? path);
       const block = blockAt(from, decisions.below(Math.ceil(from.length / BLOCK_BYTES)));
       disk.overwrite(path, decisions.below(Math.ceil(length / BLOCK_BYTES)) * BLOCK_BYTES, block);

@@ -1,4 +1,6 @@
-/** Reads bytes as decisions: for targets whose input is more than bytes. Past the end every answer is 0. */
+/** Interprets a fuzz input as a sequence of choices, for targets that need structured input. */
+
+/** Reads numbers and byte ranges from a fuzz input. Past the end of the input, every number is 0. */
 export class Decisions {
   readonly #bytes: Uint8Array;
   #at = 0;
@@ -17,12 +19,12 @@ export class Decisions {
     return byte;
   }
 
-  /** 0 … 2^32 - 1. */
+  /** Reads an integer from 0 to 2^32 - 1. */
   word(): number {
     return this.byte() + this.byte() * 0x100 + this.byte() * 0x1_0000 + this.byte() * 0x100_0000;
   }
 
-  /** 0 … `limit` - 1; 0 when there is nothing to choose from. */
+  /** Reads an integer from 0 to `limit` - 1. Returns 0 without consuming input if `limit` is at most 1. */
   below(limit: number): number {
     if (limit <= 1) return 0;
     return (limit <= 0x100 ? this.byte() : this.word()) % limit;
@@ -32,7 +34,7 @@ export class Decisions {
     return items[this.below(items.length)];
   }
 
-  /** Up to `length` bytes. */
+  /** Reads up to `length` bytes. */
   take(length: number): Uint8Array {
     const piece = this.#bytes.slice(this.#at, this.#at + length);
     this.#at += length;

@@ -1,24 +1,27 @@
-/** One HTTP request, over connections that are kept; a caller that hangs up when it takes too long. */
+/** A minimal keep-alive HTTP client for the fuzz targets. It aborts requests that take too long. */
 import { Agent, request as send } from "node:http";
 
+/** The status and body of a response. */
 export interface HttpAnswer {
-  /** 0 when there was no answer: this caller hung up, or the node closed the connection. */
+  /** 0 if there was no response, because the request timed out or the node closed the connection. */
   readonly status: number;
   readonly text: string;
 }
 
+/** A POST request. */
 export interface HttpRequest {
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array;
 }
 
-/** A mutated long poll waits for longer than a fuzzer has time. */
+/** A mutated long poll can wait far longer than the fuzzer can afford. */
 const PATIENCE_MS = 250;
 const NO_ANSWER: HttpAnswer = { status: 0, text: "" };
 
 const agent = new Agent({ keepAlive: true, maxSockets: 4 });
 
+/** Sends a POST request to a local port. It never rejects. */
 export function request(port: number, { path, headers, body }: HttpRequest): Promise<HttpAnswer> {
   return new Promise((resolve) => {
     const options = { host: "127.0.0.1", port, path, method: "POST", headers, agent };

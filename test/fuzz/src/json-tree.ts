@@ -1,4 +1,4 @@
-/** Hostile JSON made of valid JSON: values of other types, numbers from the edges, deep nests, members twice. */
+/** Structure-aware JSON mutation: wrong types, boundary numbers, deep nesting and duplicate keys. */
 import type { Prng } from "@kqueuey/base";
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
 import { INPUT_BYTES_MAX, type Mutator } from "./mutate.ts";
@@ -9,11 +9,11 @@ const LEAVES: readonly unknown[] = [
   ...["9007199254740993", "18446744073709551616", "AAAA", "====", [], {}, [null], [[]], { a: 1 }],
 ];
 const NEST_DEPTHS = [10, 101, 1_000, 20_000] as const;
-/** Stands for a nest of the depth and the kind that follow. */
+/** A placeholder that is followed by a depth and a bracket. `expandNesting` replaces it with the nested value. */
 const NEST_MARK = "nest of depth ";
 const LONG = [1_000, 30_000] as const;
 
-/** A change of the document, or undefined when the bytes are none that can be changed so. */
+/** Returns a mutated document, or undefined if `bytes` is not JSON that can be parsed and serialised again. */
 export function mutateJson(bytes: Uint8Array, mutator: Mutator): Uint8Array | undefined {
   const text = decodeUtf8(bytes);
   if (text === undefined) return undefined;
@@ -25,14 +25,14 @@ export function mutateJson(bytes: Uint8Array, mutator: Mutator): Uint8Array | un
     for (let i = 0; i < times; i++) value = changeSomewhere(value, random);
     written = nestInText(JSON.stringify(value) ?? "null");
   } catch {
-    // No JSON, or a nest that is too deep for the host to write.
+    // The input is not JSON, or it is nested too deeply for `JSON.stringify`.
     return undefined;
   }
   const doubled = random.chance(1, 8) ? doubleMember(written, random) : written;
   return encodeUtf8(doubled).slice(0, INPUT_BYTES_MAX);
 }
 
-/** Goes down a random way and changes what is at its end. */
+/** Descends along a random path and mutates the value at its end. */
 function changeSomewhere(value: unknown, random: Prng): unknown {
   const stops = random.chance(1, 4);
   if (!stops && Array.isArray(value) && value.length > 0) {
@@ -70,7 +70,7 @@ function change(value: unknown, random: Prng): unknown {
   }
 }
 
-/** Values as deep as that can't be written down by the host itself, so they are put into the text. */
+/** Expands the nesting placeholders in the text, because `JSON.stringify` overflows the stack on such deep values. */
 function nestInText(text: string): string {
   return text.replace(new RegExp(`"${NEST_MARK}(\\d+)([[{])"`, "g"), (_, depth, bracket) => {
     const count = Number(depth);
@@ -95,7 +95,7 @@ function withOneMore(value: unknown, random: Prng): unknown {
   return { ...value, [random.pick(["unknown", "toString", "", "queue", "requestId"])]: extra };
 }
 
-/** `{"a":1}` as `{"a":1,"a":1}`, in the text: no value has a member twice. */
+/** Turns `{"a":1}` into `{"a":1,"a":1}`. This works on the text, because an object cannot hold a key twice. */
 function doubleMember(text: string, random: Prng): string {
   const members = [...text.matchAll(/"[^"\\]*":(?:"[^"\\]*"|-?\d+|true|false|null)/g)];
   if (members.length === 0) return text;

@@ -1,4 +1,4 @@
-/** `npm run fuzz`: hostile bytes at every door. */
+/** The entry point of `npm run fuzz`, which fuzzes every component that parses external input. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -73,7 +73,7 @@ async function main(): Promise<number> {
   return failed === 0 ? 0 : 1;
 }
 
-/** Every target for a moment, always with the same inputs; and the canary, which must be caught. */
+/** Runs every target briefly with a fixed seed. The canary target must fail and all others must pass. */
 async function smoke(): Promise<number> {
   let wrong = 0;
   for (const target of TARGETS) {

@@ -1,13 +1,13 @@
-/** Whether memory grows with the number of inputs. What is held after garbage collection counts, nothing else. */
+/** Detects memory leaks during a campaign by measuring the memory that is retained after garbage collection. */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-/** Generous: caches fill up, and code is compiled. A leak of one byte in an input's every byte is more. */
+/** The limit is generous because caches fill and code is compiled. Retaining the inputs would still exceed it. */
 const GROWTH_BYTES_MAX: number = 64 * 1_048_576;
 
 const collect = findCollector();
 
-/** Bytes that the program holds, on the heap and outside of it. */
+/** Returns the bytes retained on and off the heap after garbage collection. */
 export function heldBytes(): number {
   collect();
   collect();
@@ -15,7 +15,7 @@ export function heldBytes(): number {
   return heapUsed + external;
 }
 
-/** What is wrong with the growth from `before` to now, beyond `expected` bytes that the runner itself keeps. */
+/** Returns an error message if memory grew too much since `before`, not counting the fuzzer's own `expected` bytes. */
 export function describeGrowth(before: number, expected: number): string | undefined {
   const grown = heldBytes() - before - expected;
   if (grown <= GROWTH_BYTES_MAX) return undefined;

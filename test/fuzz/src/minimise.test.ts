@@ -1,3 +1,4 @@
+/** Tests the fuzzer's input minimiser and byte mutator. */
 import { Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { minimise } from "./minimise.ts";

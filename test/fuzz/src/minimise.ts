@@ -1,12 +1,12 @@
 /**
- * A failing input made smaller while it keeps failing: pieces are cut out, large ones first, then what is left
- * is made plain byte by byte.
+ * Minimises a failing input. It removes chunks, largest first, and then zeroes the remaining bytes one by one, keeping
+ * each change after which the input still fails.
  */
 
-/** How often the failing code may be run. */
+/** The maximum number of candidates to run. */
 const ATTEMPTS_MAX = 3_000;
 
-/** `fails` says whether an input still fails in the same way. */
+/** Returns the smallest input found for which `fails` still reports the same failure. */
 export async function minimise(
   input: Uint8Array,
   fails: (input: Uint8Array) => Promise<boolean>,

@@ -1,13 +1,13 @@
 /**
- * Makes hostile bytes of valid ones: flipped bits, numbers from the edges, lengths that lie, huge
- * varints, pieces cut, doubled, moved or taken from another input. Seeded; integers only.
+ * Byte-level mutation of fuzz inputs: flipped bits, boundary numbers, wrong lengths, oversized varints, and ranges that
+ * are removed, repeated, moved or spliced in from another input. It is seeded and uses only integer arithmetic.
  */
 import type { Prng } from "@kqueuey/base";
 
-/** Inputs do not grow beyond this. */
+/** The maximum size of a mutated input. */
 export const INPUT_BYTES_MAX: number = 64 * 1024;
 
-/** Numbers at which programs go wrong. */
+/** Boundary values that often trigger bugs. */
 const EDGES: readonly number[] = [
   ...[0, 1, 2, 3, 4, 7, 8, 15, 16, 31, 32, 63, 64, 100, 127, 128, 255, 256, 1_000, 1_001, 4_095],
   ...[4_096, 32_767, 32_768, 65_535, 65_536, 1_048_576, 16_777_216],
@@ -17,17 +17,18 @@ const EDGES: readonly number[] = [
 
 type Change = (bytes: Uint8Array, mutator: Mutator) => Uint8Array;
 
+/** Applies seeded random mutations to byte strings. */
 export class Mutator {
   readonly random: Prng;
   readonly #corpus: () => readonly Uint8Array[];
 
-  /** `corpus` gives the inputs that pieces may be taken from. */
+  /** `corpus` returns the inputs from which ranges may be spliced. */
   constructor(random: Prng, corpus: () => readonly Uint8Array[]) {
     this.random = random;
     this.#corpus = corpus;
   }
 
-  /** One to several changes of `input`, which stays as it is. */
+  /** Returns a copy of `input` with one or more mutations applied. */
   bytes(input: Uint8Array): Uint8Array {
     let bytes: Uint8Array = input.slice();
     const changes = this.random.pick([1, 1, 1, 2, 2, 3, 5, 9]);
@@ -35,31 +36,31 @@ export class Mutator {
     return bytes.length > INPUT_BYTES_MAX ? bytes.slice(0, INPUT_BYTES_MAX) : bytes;
   }
 
-  /** A place in `bytes`, its end included. */
+  /** Returns a random offset in `bytes`, which may equal its length. */
   place(bytes: Uint8Array): number {
     return this.random.between(0, bytes.length);
   }
 
-  /** A length for a piece: mostly short. */
+  /** Returns a random range length up to `most`, biased towards short ranges. */
   length(most: number): number {
     if (most <= 0) return 0;
     const short = Math.min(most, this.random.pick([1, 2, 4, 8, 16, 64]));
     return this.random.chance(3, 4) ? this.random.between(1, short) : this.random.between(1, most);
   }
 
-  /** A number from the edges of what types hold, or next to one. */
+  /** Returns a boundary value or one of its neighbours. */
   edge(): number {
     const edge = this.random.pick(EDGES);
     return Math.max(0, edge + this.random.pick([-1, 0, 0, 0, 1]));
   }
 
-  /** Another input. */
+  /** Returns a random input from the corpus. */
   other(): Uint8Array {
     const corpus = this.#corpus();
     return corpus.length === 0 ? NOTHING : this.random.pick(corpus);
   }
 
-  /** Bytes without any sense. */
+  /** Returns random bytes. */
   noise(length: number): Uint8Array {
     return Uint8Array.from({ length }, () => this.random.nextU32() & 0xff);
   }
@@ -67,7 +68,7 @@ export class Mutator {
 
 const NOTHING: Uint8Array = new Uint8Array(0);
 
-/** `bytes` with `count` bytes at `at` replaced by `by`. */
+/** Returns a copy of `bytes` in which the `count` bytes at offset `at` are replaced with `by`. */
 export function replaced(bytes: Uint8Array, at: number, count: number, by: Uint8Array): Uint8Array {
   const result = new Uint8Array(bytes.length - count + by.length);
   result.set(bytes.subarray(0, at));
@@ -76,7 +77,7 @@ export function replaced(bytes: Uint8Array, at: number, count: number, by: Uint8
   return result;
 }
 
-/** The low `width` bytes of `value`. */
+/** Encodes the low `width` bytes of `value`. */
 export function numberBytes(value: number, width: number, order: "little" | "big"): Uint8Array {
   const bytes = new Uint8Array(width);
   let rest = value;
@@ -87,7 +88,7 @@ export function numberBytes(value: number, width: number, order: "little" | "big
   return bytes;
 }
 
-/** A protobuf varint of `value`. */
+/** Encodes `value` as a protobuf varint. */
 export function varintBytes(value: number): Uint8Array {
   const bytes: number[] = [];
   let rest = value;
@@ -119,7 +120,7 @@ function setByte(bytes: Uint8Array, { random }: Mutator): Uint8Array {
   return bytes;
 }
 
-/** Adds or subtracts a little: a length or a count that is nearly right. */
+/** Adds or subtracts a small amount, which produces lengths and counts that are slightly wrong. */
 function nudgeByte(bytes: Uint8Array, { random }: Mutator): Uint8Array {
   if (bytes.length === 0) return bytes;
   const at = random.between(0, bytes.length - 1);

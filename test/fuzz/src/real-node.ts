@@ -1,6 +1,6 @@
 /**
- * A whole node on a directory of its own, in this process, with a message in it that must survive everything.
- * What the node itself calls a fault is kept, and breaks the promise.
+ * A complete single-node server that runs in the fuzzer's process on a temporary directory. It holds a sentinel message
+ * that must survive every input. Any internal error that the node logs counts as a failure.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,13 +10,14 @@ import { freePorts } from "../../system/harness/ports.ts";
 import { at, call, listAt, textAt } from "../../system/harness/rpc.ts";
 import { promise } from "./target.ts";
 
-/** What the workload may use; nothing else is in the way of the survivor. */
+/** The queue that fuzz inputs address. The sentinel message is in a different queue. */
 export const QUEUE = "orders";
 const SURVIVOR_QUEUE = "survivor";
 const SURVIVOR = "a message that nobody may lose";
-/** What nodes write when something happened that should not have. */
+/** Matches the log events that report an internal error. */
 const FAULT_EVENTS = /"event":"(rpc\.fault|sqs\.fault|http\.fault|engine\.\w+|storage\.damaged)"/;
 
+/** A running server for the targets that fuzz its network ports. */
 export class RealNode {
   readonly url: string;
   readonly clientPort: number;
@@ -63,18 +64,18 @@ export class RealNode {
     return node;
   }
 
-  /** Throws when the node called something a fault since the last time. */
+  /** Throws if the node has logged an internal error since the last call. */
   checkFaults(): void {
     const [first] = this.#faults.splice(0);
     promise(first === undefined, `the node reports a fault: ${first ?? ""}`);
   }
 
-  /** A request of the native API that must be answered well. */
+  /** Calls a method of the native API, and throws unless it succeeds. */
   async ask(method: string, body: unknown): Promise<unknown> {
     return await call(this.url, `QueueService/${method}`, body);
   }
 
-  /** Receipts of messages of `QUEUE` that are leased. */
+  /** Sends and receives `count` messages in `QUEUE` and returns their receipt handles. */
   async lease(count: number): Promise<readonly string[]> {
     const messages = Array.from({ length: count }, (_, i) => ({ text: `message ${i}` }));
     await this.ask("Send", { queue: QUEUE, messages });
@@ -82,7 +83,7 @@ export class RealNode {
     return listAt(answer, "messages").map((message) => textAt(message, "receiptHandle"));
   }
 
-  /** The survivor is where it was and can be worked on; then the node stops in order. */
+  /** Checks that the sentinel message is intact and can be acknowledged, then shuts the node down. */
   async close(): Promise<void> {
     try {
       const answer = await this.ask("Receive", { queue: SURVIVOR_QUEUE, maxMessages: 10 });

@@ -1,4 +1,4 @@
-/** Every fuzz target there is. A new door gets one here; the smoke run and `all` take it from this list. */
+/** The list of fuzz targets. Add one for each new parser of external input; `smoke` and `all` run this list. */
 import type { Target } from "./target.ts";
 import { bodyRecords } from "./targets/body-records.ts";
 import { canary } from "./targets/canary.ts";
@@ -21,6 +21,7 @@ import { store } from "./targets/store.ts";
 import { streamFrames } from "./targets/stream-frames.ts";
 import { wal } from "./targets/wal.ts";
 
+/** All fuzz targets, in the order in which they run. */
 export const TARGETS: readonly Target[] = [
   canary,
   peerFrames,

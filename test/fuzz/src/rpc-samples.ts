@@ -1,4 +1,6 @@
-/** A right request of every method of the native API, as a JSON value: the schema makes the other forms of it. */
+/**
+ * Valid requests for the methods of the native API. They are written as JSON, and the schema derives the binary form.
+ */
 import { type DescMessage, fromJson, type JsonObject, toBinary } from "@bufbuild/protobuf";
 import {
   CancelMoveTaskRequestSchema,
@@ -20,17 +22,18 @@ import {
   TombstoneRequestSchema,
 } from "@kqueuey/contract";
 
+/** One valid request in its JSON and protobuf encodings. */
 export interface RpcSample {
   readonly method: Method;
-  /** `QueueService/Send` and the like. */
+  /** The service and method, for example `QueueService/Send`. */
   readonly path: string;
   readonly schema: DescMessage;
   readonly body: JsonObject;
-  /** `body` in the schema's binary form. */
+  /** The protobuf encoding of `body`. */
   readonly binary: Uint8Array;
 }
 
-/** `receipts` are of leases of messages in `queue`; at least one. */
+/** Returns the sample requests. `receipts` must hold at least one receipt handle of a leased message in `queue`. */
 export function rpcSamples(queue: string, receipts: readonly string[]): readonly RpcSample[] {
   return [...messageSamples(queue, receipts), ...queueSamples(queue)];
 }

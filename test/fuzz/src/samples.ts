@@ -1,4 +1,4 @@
-/** Valid values of what nodes say to each other: where mutations begin. */
+/** Valid values of the peer protocol and of body records. They seed the fuzzer's corpus. */
 import {
   ByteWriter,
   clusterTime,
@@ -25,7 +25,7 @@ import type { EngineReply, EngineRequest } from "@kqueuey/replica";
 import { encodeCommand } from "../../../packages/queue/test/commands.ts";
 import { crc32 } from "../../../packages/sim/src/digests.ts";
 
-/** `chunks` one after another. */
+/** Concatenates `chunks`. */
 export function joined(chunks: readonly Uint8Array[]): Uint8Array {
   let length = 0;
   for (const chunk of chunks) length += chunk.length;
@@ -38,6 +38,7 @@ export function joined(chunks: readonly Uint8Array[]): Uint8Array {
   return all;
 }
 
+/** Two body records: one with every field set and one that is empty. */
 export const BODY_RECORDS: readonly BodyRecord[] = [
   {
     sentAtMs: wallTime(1_700_000_000_000),
@@ -60,6 +61,7 @@ export const BODY_RECORDS: readonly BodyRecord[] = [
   },
 ];
 
+/** Encodes a body record with its checksum. */
 export function bodyRecordBytes(record: BodyRecord): Uint8Array {
   const writer = new ByteWriter(128);
   encodeBodyRecord(writer, record, crc32);
@@ -72,7 +74,7 @@ const ENTRIES: readonly Entry[] = [
   { term: term(2), index: logIndex(7), kind: "commands", data: Uint8Array.of(1, 2, 3) },
 ];
 
-/** One message of every kind, as node 2 would send it to node 1 in term 2. */
+/** Returns a Raft message of every kind, as node 2 would send it to node 1 in term 2. */
 export function raftMessages(): readonly RaftMessage[] {
   const head = { from: nodeId(2), to: nodeId(1), term: term(2) };
   const last = { lastIndex: logIndex(5), lastTerm: term(1) };
@@ -96,6 +98,7 @@ export function raftMessages(): readonly RaftMessage[] {
   ];
 }
 
+/** Returns sample requests that a follower forwards to the leader. */
 export function engineRequests(): readonly EngineRequest[] {
   const send = encodeCommand({ op: "send", queue: 1, messages: [{ size: 10 }], id: "request" });
   const grouped = { size: 10, group: "x", deduplicationId: "id" };
@@ -111,6 +114,7 @@ export function engineRequests(): readonly EngineRequest[] {
   ];
 }
 
+/** Returns sample replies to forwarded requests. */
 export function engineReplies(): readonly EngineReply[] {
   const attributes = {
     ...DEFAULT_ATTRIBUTES,

@@ -1,6 +1,7 @@
-/** What is thrown where nobody catches it: in a timer, in an event, in a promise that nobody waits for. */
+/** Captures uncaught exceptions and unhandled rejections, so that the fuzzer can report them as failures. */
 import { setImmediate as turn } from "node:timers/promises";
 
+/** Listens for uncaught errors on the process until it is closed. */
 export class Strays {
   readonly #thrown: unknown[] = [];
   readonly #keep = (error: unknown): void => {
@@ -12,14 +13,14 @@ export class Strays {
     process.on("unhandledRejection", this.#keep);
   }
 
-  /** Throws what was thrown, if anything. */
+  /** Throws the first captured error, if there is one. */
   rethrow(): void {
     if (this.#thrown.length === 0) return;
     const [first] = this.#thrown.splice(0);
     throw first instanceof Error ? first : new Error(String(first));
   }
 
-  /** Lets what is in line run, then throws what was thrown. */
+  /** Lets pending callbacks run, then throws the first captured error. */
   async settle(): Promise<void> {
     await turn();
     await turn();

@@ -1,40 +1,43 @@
 /**
- * What a fuzz target is: a door that bytes come in by, and the promise that must hold whatever they are.
- * Every input is one run of bytes, also where the door takes more than that (a damaged disk, a series of
- * commands): then the bytes are read as decisions. So one runner mutates, minimises and replays them all.
+ * Defines a fuzz target: a component that accepts external input, and a property that must hold for any input.
+ *
+ * Every input is a byte string. A target that needs structured input, such as disk corruptions or a series of commands,
+ * interprets the bytes as choices (see `Decisions`). One runner can therefore mutate, minimise and replay all inputs.
  */
 import type { Prng } from "@kqueuey/base";
 import type { Mutator } from "./mutate.ts";
 
+/** A component to fuzz and the property to check. */
 export interface Target {
   readonly name: string;
-  /** One sentence: which door, and what must hold. */
+  /** One sentence that names the input and the property that must hold. */
   readonly promise: string;
-  /** How many inputs the smoke run gives it: about a second's worth. */
+  /** The number of inputs in the smoke run, chosen to take about a second. */
   readonly smokeInputs: number;
-  /** Whether it is there to fail: it proves that a failure is seen. */
+  /** Whether the target has a planted bug, which proves that the fuzzer detects failures. */
   readonly canary?: boolean;
-  /** Builds what is attacked. Everything random about it is drawn from `random`. */
+  /** Creates the system under test. All of its randomness must come from `random`. */
   open(random: Prng): Session | Promise<Session>;
 }
 
+/** One instance of a target's system under test. */
 export interface Session {
-  /** Valid inputs to begin from; at least one. */
+  /** Valid inputs that seed the corpus. There must be at least one. */
   readonly samples: readonly Uint8Array[];
-  /** Another input made of `input`. Unless given, bytes are mutated without knowing what they are. */
+  /** Mutates an input with knowledge of its structure. By default, inputs are mutated as plain bytes. */
   mutate?(input: Uint8Array, mutator: Mutator): Uint8Array;
-  /** Feeds one input; throws when the promise is broken. The bytes are the session's to keep. */
+  /** Runs one input and throws if the property is violated. The session may keep or modify the bytes. */
   run(input: Uint8Array): void | Promise<void>;
-  /** Checks what can only be seen at the end (is everything still well?) and lets go of everything. */
+  /** Runs the final checks and releases all resources. */
   close?(): void | Promise<void>;
 }
 
-/** A broken promise. */
+/** The error thrown when a target's property does not hold. */
 export class BrokenPromise extends Error {
   override readonly name = "BrokenPromise";
 }
 
-/** Throws unless `holds`. */
+/** Throws a `PropertyViolation` with the given message unless `holds` is true. */
 export function promise(holds: boolean, what: string): asserts holds {
   if (!holds) throw new BrokenPromise(what);
 }

@@ -1,6 +1,6 @@
 /**
- * Three engines over disks in memory, with the frames between them in reach: what they say can be recorded, and
- * anything at all can be said to one of them. Virtual time, no faults of its own.
+ * A cluster of three engines with in-memory disks and virtual time. Tests can record the frames between the nodes and
+ * inject arbitrary ones. The cluster injects no faults itself.
  */
 import { assert, type GroupId, groupId, monotonic, nodeId, Prng, wallTime } from "@kqueuey/base";
 import { type EngineReply, type EngineRequest, NodeEngine } from "@kqueuey/replica";
@@ -8,6 +8,7 @@ import { MemoryDisk } from "@kqueuey/storage/testing";
 import { crc32, digest16 } from "../../../packages/sim/src/digests.ts";
 import { joined } from "./samples.ts";
 
+/** The cluster's only Raft group. */
 export const GROUP: GroupId = groupId(0);
 const TICK_MS = 10;
 const WALL_MS = 1_700_000_000_000;
@@ -19,10 +20,11 @@ interface Frame {
   readonly bytes: Uint8Array;
 }
 
+/** Runs three `NodeEngine` instances and carries the frames between them. */
 export class Trio {
-  /** Frames of the main channel that were delivered, the last ones. */
+  /** The main-channel frames that were delivered while `recording` was on. */
   readonly recorded: Frame[] = [];
-  /** What an engine ended with, if one did. */
+  /** The first fatal error of any engine, if there was one. */
   death: string | undefined;
   recording = true;
   readonly #engines = new Map<number, NodeEngine>();
@@ -47,7 +49,7 @@ export class Trio {
     return engine;
   }
 
-  /** The node that leads in the highest term; 0 while none does. */
+  /** The id of the leader with the highest term, or 0 if there is no leader. */
   get leader(): number {
     let best = { id: 0, term: -1 };
     for (const id of IDS) {
@@ -57,29 +59,29 @@ export class Trio {
     return best.id;
   }
 
-  /** Time passes; everything that is due happens. */
+  /** Advances virtual time and processes everything that becomes due. */
   run(durationMs: number): void {
     const end = this.#nowMs + durationMs;
     while (this.#nowMs < end && this.death === undefined) {
       this.#nowMs += TICK_MS;
-      // A few rounds, so that a request can go to and fro within one tick.
+      // Several rounds let a request and its response complete within one tick.
       for (let round = 0; round < 4; round++) this.#round();
     }
   }
 
-  /** Runs until `condition` holds; false when it does not within `limitMs`. */
+  /** Runs until `condition` holds. Returns false if it does not hold within `limitMs`. */
   runUntil(condition: () => boolean, limitMs: number): boolean {
     const end = this.#nowMs + limitMs;
     while (!condition() && this.#nowMs < end && this.death === undefined) this.run(TICK_MS);
     return condition();
   }
 
-  /** Says `bytes` to node `to` in the name of node `from`. */
+  /** Delivers `bytes` to node `to` as a frame from node `from`. */
   say(from: number, to: number, bytes: Uint8Array): void {
     this.engine(to).onFrame(nodeId(from), "main", bytes);
   }
 
-  /** A request at node `at`, and its answer, if one comes within `limitMs`. */
+  /** Submits a request to node `at` and returns the reply, or undefined if none arrives within `limitMs`. */
   ask(at: number, request: EngineRequest, limitMs: number): EngineReply | undefined {
     let answer: EngineReply | undefined;
     this.engine(at).call(GROUP, request, (reply) => {

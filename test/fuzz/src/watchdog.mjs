@@ -1,6 +1,6 @@
 /**
- * The watchdog's thread: when the runner has stayed with one input for too long, it keeps that input in a
- * file and ends the process, which can't end itself. Plain JavaScript, because a thread's first file is.
+ * The watchdog thread. When the main thread spends too long on one input, it saves that input to a file and kills the
+ * process. It is plain JavaScript because Node loads a worker's entry file without the TypeScript loader.
  */
 import { writeFileSync, writeSync } from "node:fs";
 import { workerData } from "node:worker_threads";

@@ -1,16 +1,17 @@
-/** Ends the process when one input takes far too long, and keeps that input. */
+/** Detects hangs: if one input runs for too long, a worker thread saves it and kills the process. */
 import { Worker } from "node:worker_threads";
 import { INPUT_BYTES_MAX } from "./mutate.ts";
 
 const HANG_MS = 20_000;
 
+/** The main thread's handle on the watchdog thread. Call `begin` and `end` around each input. */
 export class Watchdog {
   readonly #worker: Worker;
-  /** Turn, length of the input, whether one is under way. */
+  /** Shared with the thread: the input counter, the input's length, and whether an input is running. */
   readonly #words: Int32Array;
   readonly #bytes: Uint8Array;
 
-  /** `path`: where an input goes that hangs. */
+  /** `path` is the file to which a hanging input is saved. */
   constructor(path: string) {
     const state = new SharedArrayBuffer(12);
     const bytes = new SharedArrayBuffer(INPUT_BYTES_MAX);

@@ -1,8 +1,8 @@
-/** Which mutants are tried: drawn from all there are, each as likely as the next, the same for a seed. */
+/** Selects the mutants to test: a uniform random sample of all possible mutants, determined by a seed. */
 import { Prng } from "@kqueuey/base";
 import { type Mutant, mutantsOf } from "./mutate.ts";
 
-/** Where consensus, queues and what keeps them are decided. */
+/** The folders that are mutated: consensus, the queue state machine, storage, replication and the broker. */
 export const FOLDERS: readonly string[] = [
   "packages/raft/src",
   "packages/queue/src",
@@ -13,6 +13,7 @@ export const FOLDERS: readonly string[] = [
 
 const NOT_PRODUCT = /\.test\.ts$|\/testing\/|\/index\.ts$|\/describe\.ts$/;
 
+/** Draws up to `count` mutants of the product code in `files`, without replacement. */
 export function draw(
   files: readonly string[],
   read: (file: string) => string,

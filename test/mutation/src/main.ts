@@ -1,4 +1,4 @@
-/** `npm run mutants`: how many small wrong changes do our checks find? */
+/** The entry point of `npm run mutants`, which measures how many small code mutations the tests detect. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import process from "node:process";
@@ -57,7 +57,7 @@ function chosen(): Mutant[] {
   });
 }
 
-/** What an earlier run came to, a line for each mutant. */
+/** Loads the results of an earlier run for `--resume`. The file has one JSON line per mutant. */
 function earlier(path: string): Map<string, Result> {
   const results = new Map<string, Result>();
   if (!values.resume || !existsSync(path)) return results;
@@ -77,7 +77,7 @@ function describe({ file, line, found, replacement }: Mutant): string {
   return `${file}:${line}  ${short(found)}  ->  ${short(replacement)}`;
 }
 
-/** Those of a file one after the other, since a process that runs tests serves one file. */
+/** Groups the mutants by file, because a test process is set up for one mutated file. */
 function byFile(mutants: readonly Mutant[]): Mutant[][] {
   const groups = new Map<string, Mutant[]>();
   for (const mutant of mutants) {

@@ -1,4 +1,4 @@
-/** Bodies as they are stored: a damaged one is told from a whole one, and a forged one is still only a body. */
+/** Fuzzes the decoder of stored message bodies, with corrupt records and with records whose checksum was recomputed. */
 import { isDeepStrictEqual } from "node:util";
 import { ByteWriter } from "@kqueuey/base";
 import { bodyRecordLength, decodeBodyRecord, encodeBodyRecord } from "@kqueuey/queue";
@@ -9,6 +9,7 @@ import { promise, type Target } from "../target.ts";
 
 const PREFIX_BYTES = 8;
 
+/** The `body-records` fuzz target. */
 export const bodyRecords: Target = {
   name: "body-records",
   promise: "A body record is read whole or not at all; a changed byte never passes its checksum.",
@@ -34,7 +35,7 @@ export const bodyRecords: Target = {
   },
 };
 
-/** Whatever has a right length and checksum: it is a record that an edge wrote, or none. */
+/** A record with a correct length and checksum must either be rejected or survive an encoding round trip. */
 function runForged(bytes: Uint8Array): void {
   const read = decodeBodyRecord(bytes, nodeCrc32);
   if (read === undefined) return;
@@ -49,7 +50,7 @@ function sumsUp(bytes: Uint8Array): boolean {
   return sum === nodeCrc32(bytes.subarray(PREFIX_BYTES));
 }
 
-/** The same bytes under the length and the checksum that they should have. */
+/** Returns a copy of `bytes` with a correct length and checksum. */
 function forge(bytes: Uint8Array): Uint8Array {
   if (bytes.length < PREFIX_BYTES) return bytes;
   const forged = bytes.slice();

@@ -1,8 +1,8 @@
-/** A target with a planted bug, which every run must find: a fuzzer that finds nothing may be asleep. */
+/** A target with a planted bug that every smoke run must find. It shows that the fuzzer can detect failures. */
 import type { Target } from "../target.ts";
 import { promise } from "../target.ts";
 
-/** A record: a length, and as many bytes. The bug: a length beyond the record is believed. */
+/** The input is a length followed by that many bytes. The planted bug is that the length is not bounds-checked. */
 export const canary: Target = {
   name: "canary",
   promise: "is broken on purpose: a run that does not catch it is no run.",

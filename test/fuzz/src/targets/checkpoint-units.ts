@@ -1,4 +1,4 @@
-/** Units of a checkpoint, as a snapshot of a liar may have them: they make one state, or a text says why not. */
+/** Fuzzes the loading of checkpoint units, which a faulty peer could send in a snapshot. */
 import { groupId, logIndex } from "@kqueuey/base";
 import { QueueMachine } from "@kqueuey/queue";
 import {
@@ -12,6 +12,7 @@ import { numberBytes } from "../mutate.ts";
 import { joined } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
 
+/** The `checkpoint-units` fuzz target. */
 export const checkpointUnits: Target = {
   name: "checkpoint-units",
   promise: "Units make one whole state, or the machine says why they do not; it never throws.",
@@ -19,14 +20,14 @@ export const checkpointUnits: Target = {
   open: () => ({ samples: samples(), run }),
 };
 
-/** The input: units of a key, a length and bytes. */
+/** The input is a sequence of units, each with a key, a length and its bytes. */
 function run(input: Uint8Array): void {
   const machine = new QueueMachine({ group: groupId(0) });
   const decisions = new Decisions(input);
   while (!decisions.empty) {
     const key = decisions.word() + decisions.word() * 2 ** 32;
     const bytes = decisions.take(decisions.byte() + decisions.byte() * 0x100);
-    // Storage hands over keys that it wrote: never one beyond what numbers hold.
+    // Storage only returns keys that it wrote, and those are always safe integers.
     if (!Number.isSafeInteger(key)) continue;
     if (machine.loadUnit(key, bytes) !== undefined) return;
   }
@@ -53,7 +54,7 @@ function samples(): readonly Uint8Array[] {
   return [unitsOf(empty), unitsOf(full), unitsOf(inOrder())];
 }
 
-/** A FIFO queue with messages in flight, an attempt and a repetition. */
+/** Builds a FIFO queue with in-flight messages, a receive attempt id and a deduplicated send. */
 function inOrder(): Driver {
   const driver = new Driver();
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;

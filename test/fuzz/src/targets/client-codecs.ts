@@ -1,4 +1,4 @@
-/** The hand-written codecs of the stream beside the schema's own: both take the same bytes for the same message. */
+/** Differential fuzzing of the stream protocol's hand-written codecs against the codecs generated from the schema. */
 
 import { isDeepStrictEqual } from "node:util";
 import { type DescMessage, fromBinary, toBinary } from "@bufbuild/protobuf";
@@ -42,6 +42,7 @@ const CODECS: readonly Codec[] = [
   { what: "frame", schema: undefined, decode: decodeFrame },
 ];
 
+/** The `client-codecs` fuzz target. */
 export const clientCodecs: Target = {
   name: "client-codecs",
   promise:
@@ -58,7 +59,7 @@ export const clientCodecs: Target = {
 function check({ what, schema, decode }: Codec, input: Uint8Array): void {
   const ours = attempt(() => decode(input));
   if (schema === undefined || ours.error !== undefined) return;
-  // What we take, the schema takes too, and its own writing of it means the same to us.
+  // The generated codec must accept whatever ours accepts, and its re-encoding must decode to the same value.
   const theirs = attempt(() => toBinary(schema, fromBinary(schema, input)));
   promise(
     theirs.error === undefined,
@@ -68,14 +69,14 @@ function check({ what, schema, decode }: Codec, input: Uint8Array): void {
   promise(isDeepStrictEqual(again.value, ours.value), `a ${what} that means something else`);
 }
 
-/** A refusal is an answer; anything else that is thrown goes through. */
+/** Returns an expected decoding error as a value, and rethrows any other error. */
 function attempt<T>(work: () => T): { readonly value?: T; readonly error?: Error } {
   try {
     return { value: work() };
   } catch (error) {
     if (error instanceof KQueueyError && error.code === "MALFORMED_REQUEST") return { error };
     if (error instanceof Error && !(error instanceof KQueueyError)) {
-      // The schema's own reader throws plain errors; ours never does.
+      // The generated decoder throws plain errors. The hand-written one must not.
       if (/bufbuild/.test(error.stack ?? "") && !/\/contract\/src\/wire\//.test(error.stack ?? ""))
         return { error };
     }

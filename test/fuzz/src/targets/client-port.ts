@@ -1,4 +1,4 @@
-/** Raw bytes on the port for clients: what is no HTTP, nearly HTTP, HTTP/2, and WebSocket frames of all kinds. */
+/** Fuzzes the client port with raw bytes: malformed HTTP/1.1, HTTP/2, WebSocket frames and a TLS handshake. */
 import { connect } from "node:net";
 import { encodeUtf8 } from "@kqueuey/base";
 import { STREAM_PATH } from "@kqueuey/contract";
@@ -8,6 +8,7 @@ import { promise, type Target } from "../target.ts";
 
 const PATIENCE_MS = 25;
 
+/** The `client-port` fuzz target. */
 export const clientPort: Target = {
   name: "client-port",
   promise:
@@ -27,7 +28,7 @@ export const clientPort: Target = {
   },
 };
 
-/** Writes everything, waits until the node ends the connection or is silent for a moment; gives what it said. */
+/** Writes `bytes` to a local port and returns what the node sent before it closed the connection or went idle. */
 export function pour(port: number, bytes: Uint8Array): Promise<string> {
   return new Promise((resolve) => {
     const heard: Uint8Array[] = [];
@@ -47,7 +48,7 @@ const UPGRADE =
   `GET ${STREAM_PATH} HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: websocket\r\n` +
   "sec-websocket-version: 13\r\nsec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
 const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/** An empty SETTINGS frame, then one with a table size, a PING and a HEADERS frame that is cut short. */
+/** An empty SETTINGS frame, a SETTINGS frame with a table size, a PING, and a truncated HEADERS frame. */
 const HTTP2_FRAMES = Uint8Array.of(
   ...[0, 0, 0, 4, 0, 0, 0, 0, 0],
   ...[0, 0, 6, 4, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0],

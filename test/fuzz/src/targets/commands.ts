@@ -1,6 +1,7 @@
 /**
- * Commands as a peer or an edge may hand them in: what is no command is refused before the log, and what is one
- * can be applied, whatever it asks for, with the same result on every replica and after every restore.
+ * Fuzzes the queue commands that a peer or an API handler submits. An invalid command must be rejected before it
+ * reaches the log. A valid one must apply with the same result on every replica, and the state must survive a
+ * checkpoint and restore.
  */
 import { clusterTime, groupId, logIndex, wallTime } from "@kqueuey/base";
 import {
@@ -22,6 +23,7 @@ const ENTRIES_MAX = 60;
 const GROUP = groupId(0);
 const CHECKED_EVERY = 8;
 
+/** The `commands` fuzz target. */
 export const commands: Target = {
   name: "commands",
   promise:
@@ -34,20 +36,20 @@ export const commands: Target = {
       run(input) {
         inputs += 1;
         const machines = apply(input);
-        // The dear checks are made of a part of the inputs: they are the same for all.
+        // The checkpoint round trip is expensive, so it runs on only a fraction of the inputs.
         if (inputs % CHECKED_EVERY === 0) compareRestored(machines.leader);
       },
     };
   },
 };
 
-/** A replica whose outcomes somebody waits for, and one without. */
+/** Two replicas: the leader collects command outcomes and the follower does not. */
 interface Machines {
   readonly leader: QueueMachine;
   readonly follower: QueueMachine;
 }
 
-/** The input: entries of a byte of time, a length and a command. */
+/** The input is a sequence of entries, each with a one-byte time step, a length and a command. */
 function apply(input: Uint8Array): Machines {
   const machines = {
     leader: new QueueMachine({ group: GROUP }),
@@ -176,7 +178,7 @@ const STORY: readonly TestCommand[] = [
   { op: "purge", queue: 5 },
   { op: "delete", queue: 2 },
 ];
-/** What makes the queues that the rest is about. */
+/** The number of leading commands in `SCENARIO` that initialise the state and create the queues. */
 const CREATIONS = 6;
 
 function dead(queue: number, group: number): DeadLetter {

@@ -1,4 +1,4 @@
-/** Flags, variables and the YAML file: a configuration is read, or refused in words that name what is wrong. */
+/** Fuzzes configuration loading from flags, environment variables and the YAML file. */
 import { isDeepStrictEqual } from "node:util";
 import { encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -14,27 +14,26 @@ import { promise, type Target } from "../target.ts";
 
 const decoder = new TextDecoder();
 
+/** The `configuration` fuzz target. */
 export const configuration: Target = {
   name: "configuration",
   promise: "A configuration is read or refused by name, at once; what was read, prints as it is.",
   smokeInputs: 400,
   open: () => {
-    // The YAML reader warns of odd documents by the process's own warnings: thousands of them here.
+    // The YAML parser emits a process warning for each unusual document, which would flood the output.
     process.removeAllListeners("warning");
     return { samples: SAMPLES.map(encodeUtf8), run };
   },
 };
 
-/**
- * The input is text: lines of `flag key value` and `env NAME value`, and after a line `---` the YAML file.
- */
+/** The input is text: lines of `flag key value` and `env NAME value`, then a `---` line and the YAML file. */
 function run(input: Uint8Array): void {
   const sources = sourcesOf(decoder.decode(input));
   const loaded = load(sources);
   if (loaded === undefined) return;
   const fromFlags = load({ flags: flagsOf(configToFlags(loaded.config)), env: {}, readFile });
   promise(fromFlags !== undefined, "its own flags are refused");
-  // Texts may have been made plainer by then (a URL without its usual port), but not twice.
+  // The first round trip may normalise values (such as a URL's default port), but the second must change nothing.
   const again = load({ flags: flagsOf(configToFlags(fromFlags.config)), env: {}, readFile });
   promise(isDeepStrictEqual(again?.config, fromFlags.config), "its flags mean something else");
   const printed = printConfig(fromFlags);
@@ -67,7 +66,7 @@ function sourcesOf(text: string): ConfigSources {
   return { flags, env, readFile: () => file.join("---\n") };
 }
 
-/** As the command line's parser would give them. */
+/** Converts arguments to the object that the command-line parser would produce. */
 function flagsOf(args: readonly string[]): Record<string, unknown> {
   const flags: Record<string, unknown> = {};
   for (let i = 0; i < args.length; i++) {

@@ -1,4 +1,4 @@
-/** The first bytes of a connection between nodes, and the cutting of the rest into frames. */
+/** Fuzzes the handshake of a peer connection and the splitting of the following bytes into frames. */
 import { equalBytes, incarnation, nodeId } from "@kqueuey/base";
 import { FrameReader } from "../../../../packages/server/src/transport/frame-reader.ts";
 import {
@@ -15,6 +15,7 @@ import { promise, type Target } from "../target.ts";
 
 const FRAME_BYTES_MAX = 4_096;
 
+/** The `handshake` fuzz target. */
 export const handshake: Target = {
   name: "handshake",
   promise:

@@ -1,6 +1,6 @@
 /**
- * Data of log entries: what a leader of another version, or a liar, may have put into the log. Applying never
- * throws but for an unknown version, which stops the machine on purpose.
+ * Fuzzes the payload of Raft log entries, as a faulty leader or one of another version could write it. Applying an
+ * entry must never throw, except for an unknown entry version, which deliberately stops the state machine.
  */
 import { groupId, logIndex } from "@kqueuey/base";
 import { QueueMachine, readEntryHeader, readMatchVector } from "@kqueuey/queue";
@@ -11,9 +11,10 @@ import { joined } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
 
 const ENTRIES_MAX = 30;
-/** Entries of a newer version stop the machine on purpose. */
+/** The newest known entry version. The target skips newer entries, because they deliberately stop the state machine. */
 const VERSION_MAX = 2;
 
+/** The `log-entries` fuzz target. */
 export const logEntries: Target = {
   name: "log-entries",
   promise:

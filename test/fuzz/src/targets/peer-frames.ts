@@ -1,4 +1,4 @@
-/** What a peer's bytes may be: frames and everything that is inside of them. */
+/** Fuzzes the decoders of peer frames and of every message type that the frames carry. */
 import { isDeepStrictEqual } from "node:util";
 import {
   ByteReader,
@@ -47,11 +47,11 @@ import { promise, type Target } from "../target.ts";
 interface Codec {
   readonly what: string;
   decode(bytes: Uint8Array): unknown;
-  /** Decodes and encodes again; undefined when the bytes are none. */
+  /** Decodes and re-encodes the bytes. Returns undefined if they are invalid. */
   again(bytes: Uint8Array): Uint8Array | undefined;
 }
 
-/** A codec whose decoder answers undefined for what it does not take. */
+/** Wraps a decoder that returns undefined for invalid input, together with its encoder. */
 function codec<T>(
   what: string,
   decode: (bytes: Uint8Array) => T | undefined,
@@ -81,6 +81,7 @@ const CODECS: readonly Codec[] = [
   codec("membership at an index", decodeMembershipAt, encodeMembershipAt),
 ];
 
+/** The `peer-frames` fuzz target. */
 export const peerFrames: Target = {
   name: "peer-frames",
   promise:

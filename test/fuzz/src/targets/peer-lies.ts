@@ -1,7 +1,9 @@
 /**
- * Frames of a peer that proved who it is, into a running cluster: real ones, changed. No node stops for them, and
- * what was acknowledged before is there after. Raft believes its leader, so a changed entry of the leader's is
- * not among them: nothing short of signatures could tell it from a true one.
+ * Injects mutated copies of real frames from an authenticated peer into a running cluster. No node may stop, and
+ * acknowledged messages must survive.
+ *
+ * Raft is not Byzantine fault tolerant: a forged entry from the leader cannot be told from a real one without
+ * signatures. Frames that Raft must trust are therefore excluded.
  */
 import { assert, groupId } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
@@ -18,6 +20,7 @@ const FRAMES_MAX = 12;
 const MESSAGES = 5;
 const ANSWER_LIMIT_MS = 60_000;
 
+/** The `peer-lies` fuzz target. */
 export const peerLies: Target = {
   name: "peer-lies",
   promise: "A peer's changed frames stop no node, and what was acknowledged is still there.",
@@ -25,7 +28,7 @@ export const peerLies: Target = {
   open: () => ({ samples: samples(), run }),
 };
 
-/** The input: for each frame who says it to whom, how long it is, and the frame. */
+/** The input is a sequence of frames, each with a byte that selects sender and receiver, a length and the bytes. */
 function run(input: Uint8Array): void {
   const trio = founded();
   trio.recording = false;
@@ -52,8 +55,8 @@ function run(input: Uint8Array): void {
 }
 
 /**
- * What raft takes from its leader as true: entries, and how far they are committed. A request of a peer counts too
- * if it is a command: it is carried out, as it would be for any client.
+ * Returns whether the receiver must trust the frame: log replication and its acknowledgements, state hashes, and
+ * forwarded requests, which are executed as they would be for any client.
  */
 function isBelieved(bytes: Uint8Array): boolean {
   const frame = decodeFrame(bytes);
@@ -66,7 +69,7 @@ function isBelieved(bytes: Uint8Array): boolean {
   });
 }
 
-/** A cluster with a queue and messages in it. The same each time. */
+/** Builds the same cluster on every call, with one queue that holds messages. */
 function founded(): Trio {
   const trio = new Trio(3);
   assert(
@@ -85,7 +88,7 @@ function founded(): Trio {
   return trio;
 }
 
-/** What the three said to each other, each frame once, alone and several in a row. */
+/** Returns one recorded frame of each kind and direction, and two sequences of them. */
 function samples(): readonly Uint8Array[] {
   const trio = founded();
   const kinds = new Map<string, Uint8Array>();

@@ -1,4 +1,4 @@
-/** Raw bytes on the port for the other nodes, with and without a handshake that is right. */
+/** Fuzzes the peer port with raw bytes, with and without a valid handshake. */
 import { createHash } from "node:crypto";
 import { incarnation, nodeId } from "@kqueuey/base";
 import { encodeHello } from "../../../../packages/server/src/transport/handshake.ts";
@@ -7,9 +7,10 @@ import { joined } from "../samples.ts";
 import type { Target } from "../target.ts";
 import { pour } from "./client-port.ts";
 
-/** Clusters without a name of their own have this one. */
+/** The default cluster id. */
 const CLUSTER_ID = "kqueuey";
 
+/** The `peer-port` fuzz target. */
 export const peerPort: Target = {
   name: "peer-port",
   promise:

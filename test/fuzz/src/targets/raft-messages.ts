@@ -1,4 +1,4 @@
-/** Consensus among liars: a node that is told anything at all stays up and takes nothing back. */
+/** Feeds arbitrary Raft messages to one node, which must keep running and never decrease its term or commit index. */
 import { incarnation, logIndex, monotonic, nodeId, Prng, term } from "@kqueuey/base";
 import { bootstrapMembership, type RaftMessage, raftConfig } from "@kqueuey/raft";
 import { createDisk, SimNode } from "../../../../packages/raft/test/sim-node.ts";
@@ -11,7 +11,7 @@ import { numberBytes } from "../mutate.ts";
 import { joined, raftMessages } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
 
-/** A message is preceded by what happens before it: a byte of time and of doings, and its length. */
+/** The maximum number of steps per input. A step is a time byte, an action byte, a length and a message. */
 const MESSAGES_MAX = 60;
 const NOBODY = {
   onReady: () => undefined,
@@ -20,6 +20,7 @@ const NOBODY = {
   onRead: () => undefined,
 };
 
+/** The `raft-messages` fuzz target. */
 export const raftMessagesTarget: Target = {
   name: "raft-messages",
   promise: "Whatever messages a member of a group gets, it stays up and never takes back a commit.",
@@ -62,7 +63,7 @@ function samples(): readonly Uint8Array[] {
   return [...follower, joined(follower), joined(leaderStory())];
 }
 
-/** Silence until the node campaigns, then votes for it and acknowledgements of what it proposes. */
+/** Lets time pass until the node campaigns, then grants it votes and acknowledges its proposals. */
 function leaderStory(): readonly Uint8Array[] {
   const silence = Array.from({ length: 4 }, () => step(200, 1, undefined));
   const identity = { incarnation: incarnation(1), boot: 5, bootLastIndex: logIndex(0) };

@@ -1,4 +1,4 @@
-/** Receipt handles: what a client makes up is never taken for one that the cluster gave. */
+/** Fuzzes receipt handle validation. A forged handle must never be accepted as one that the cluster issued. */
 import { clusterTime, decodeUtf8, duration, encodeUtf8, groupId } from "@kqueuey/base";
 import { parseReceiptHandle } from "@kqueuey/contract";
 import { type GrantedOutcome, queueId, type Receipt } from "@kqueuey/queue";
@@ -8,9 +8,10 @@ import { promise, type Session, type Target } from "../target.ts";
 const QUEUE = queueId(5);
 const COUNT = 20;
 const GROUP = groupId(0);
-/** First tokens of the grants that were made. */
+/** The first fencing token of each grant that the target issues. */
 const FIRSTS = [100, 2 ** 47] as const;
 
+/** The `receipts` fuzz target. */
 export const receipts: Target = {
   name: "receipts",
   promise: "A receipt that passes is of a grant that the cluster made, and only for its queue.",
@@ -25,7 +26,7 @@ export const receipts: Target = {
     return {
       samples: [...handles, ...foreign].map(encodeUtf8),
       run(input) {
-        // As over HTTP, where bytes that are no UTF-8 come in as replacement characters.
+        // As over HTTP, invalid UTF-8 becomes replacement characters.
         const text = decodeUtf8(input) ?? new TextDecoder().decode(input);
         parseReceiptHandle(text);
         const read = ours.read(text, QUEUE);
@@ -40,8 +41,9 @@ export const receipts: Target = {
 };
 
 /**
- * One MAC serves all receipts of a grant, so its holder can name any message under one of its tokens. The state
- * machine refuses what is not the pair that it gave; tokens of other grants can't be named at all.
+ * Returns whether the receipt belongs to an issued grant. All receipts of a grant share one MAC, so the holder can pair
+ * any message with one of the grant's tokens; the state machine rejects pairs that it did not issue. Tokens of other
+ * grants cannot be forged.
  */
 function isGranted({ group, queueId: queue, token, grantFirst, grantCount }: Receipt): boolean {
   const made = FIRSTS.some((first) => first === grantFirst) && grantCount === COUNT;

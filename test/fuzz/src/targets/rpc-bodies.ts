@@ -1,4 +1,4 @@
-/** Bodies of the native API over HTTP, JSON and protobuf, at a whole node. */
+/** Fuzzes JSON and protobuf request bodies of the native API over HTTP, against a running node. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { Decisions } from "../decisions.ts";
 import { request } from "../http.ts";
@@ -14,9 +14,10 @@ const TYPES = [
   ...["text/plain", "application/connect+json", "application/json; charset=latin1"],
 ];
 const ENCODINGS = ["", "", "", "", "gzip", "br", "identity"];
-/** Which method, which content type, which encoding; the body follows. */
+/** The input starts with three bytes that select the method, content type and encoding. The body follows. */
 const HEAD_BYTES = 3;
 
+/** The `rpc-bodies` fuzz target. */
 export const rpcBodies: Target = {
   name: "rpc-bodies",
   promise:

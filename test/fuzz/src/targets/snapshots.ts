@@ -1,4 +1,4 @@
-/** A snapshot from a peer that may say anything: only what its manifest describes is installed, whole, or nothing. */
+/** Fuzzes snapshot installation. The receiver installs exactly what the manifest describes, or nothing. */
 import { assert, Prng } from "@kqueuey/base";
 import type { CheckpointMeta, SnapshotInstaller, SnapshotSender } from "@kqueuey/storage";
 import { StoreHarness } from "../../../../packages/sim/test/harness/store-harness.ts";
@@ -8,13 +8,14 @@ import { promise, type Target } from "../target.ts";
 
 const PIECES_CHANGED_MAX = 4;
 
-/** What a peer sent: the manifest and its pieces. */
+/** A snapshot as the sender produced it: the manifest and its chunks. */
 interface Sent {
   readonly sender: StoreHarness;
   readonly manifest: Uint8Array;
   readonly pieces: readonly Uint8Array[];
 }
 
+/** The `snapshots` fuzz target. */
 export const snapshots: Target = {
   name: "snapshots",
   promise:
@@ -89,7 +90,7 @@ function offerWrongPieces(
 ): void {
   const { sent, receiver, installer } = at;
   const count = decisions.below(PIECES_CHANGED_MAX + 1);
-  // Of a piece that is here already, nothing is looked at.
+  // The installer ignores a chunk that it already has, so each chunk is offered only until it is accepted.
   const here = new Set<number>();
   for (let i = 0; i < count; i++) {
     const number = decisions.below(sent.pieces.length);
@@ -114,7 +115,7 @@ function accept(
   return answer.ok && answer.value.accepted;
 }
 
-/** Large things are changed by a generator of their own, so that the input stays small. */
+/** Mutates `bytes` with a generator seeded from the input, so that the input stays small even for large data. */
 function changed(bytes: Uint8Array, decisions: Decisions): Uint8Array {
   const mutator = new Mutator(new Prng(decisions.word()), () => [bytes]);
   if (decisions.below(2) === 0) return mutator.bytes(bytes);

@@ -1,4 +1,4 @@
-/** Requests of the SQS API, in both of its protocols, at a whole node. */
+/** Fuzzes requests in the JSON and query protocols of the SQS API, against a running node. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { Decisions } from "../decisions.ts";
 import { request } from "../http.ts";
@@ -9,7 +9,7 @@ import { promise, type Target } from "../target.ts";
 
 const JSON_TYPE = "application/x-amz-json-1.0";
 const FORM_TYPE = "application/x-www-form-urlencoded";
-/** Which action, and in which protocol; the body follows. */
+/** The input starts with two bytes that select the action and the protocol. The body follows. */
 const HEAD_BYTES = 2;
 
 interface Sample {
@@ -17,6 +17,7 @@ interface Sample {
   readonly input: Readonly<Record<string, unknown>>;
 }
 
+/** The `sqs-bodies` fuzz target. */
 export const sqsBodies: Target = {
   name: "sqs-bodies",
   promise: "Any request of the SQS API is answered as SQS would, never with a fault of ours.",
@@ -107,7 +108,7 @@ function samplesOf({ action, input }: Sample, index: number): readonly Uint8Arra
   ];
 }
 
-/** Lists are numbered from 1, members joined by dots, as the older SDKs write them. */
+/** Encodes a value in the query protocol, as older SDKs do: list items count from 1 and names are joined by dots. */
 function addParameter(form: URLSearchParams, name: string, value: unknown): void {
   if (Array.isArray(value)) {
     value.forEach((item: unknown, i) => {

@@ -1,6 +1,6 @@
 /**
- * Everything a node keeps, damaged while it was down: checkpoints, manifests, pages, bodies, identity, log. It
- * opens or refuses; damage that matters is named before anything is given out; what is given out is as written.
+ * Corrupts the files of a stopped node: checkpoints, manifests, pages, bodies, identity and WAL. The store must then
+ * refuse to open, report the corruption before it returns affected data, or return exactly what was written.
  */
 import { assert, Prng } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
@@ -13,6 +13,7 @@ import { promise, type Target } from "../target.ts";
 const DAMAGES_MAX = 3;
 const STORIES = 2;
 
+/** The `store` fuzz target. */
 export const store: Target = {
   name: "store",
   promise:
@@ -35,7 +36,7 @@ export const store: Target = {
   },
 };
 
-/** A node that lived, and what its model knew when it went down. */
+/** The disk image of a stopped node, with the state of the reference model at that time. */
 interface Story {
   readonly image: DiskImage;
   readonly entries: readonly (readonly [number, Entry])[];
@@ -44,7 +45,9 @@ interface Story {
   readonly lastTerm: number;
 }
 
-/** A checkpoint, bodies in the log, bodies that were moved out of it, and a tail after the checkpoint. */
+/**
+ * Builds a store with a checkpoint, bodies in the WAL, bodies compacted out of it, and entries after the checkpoint.
+ */
 function lived(seed: number): Story {
   const harness = new StoreHarness(new Prng(seed), { cacheBytesMax: 0 });
   harness.start();
@@ -99,11 +102,11 @@ function runDamaged(story: Story, decisions: Decisions): void {
     promise(harness.store.recovered.last.index === 0, "a damaged store shows its log");
     return;
   }
-  // Several damages, or a large one, may leave an older state of the store, which is for raft to notice.
+  // Large or multiple corruptions may roll the store back to an older valid state, which Raft has to detect.
   if (count <= 1 && small) compare(harness);
 }
 
-/** Reads everything; what is read is compared with the model, unless the damage is met and named first. */
+/** Reads all data and compares it with the model. A read may fail only if the store reports corruption. */
 function compare(harness: StoreHarness): void {
   promise(harness.store.recovered.last.index === harness.last, "durable entries are gone");
   try {

@@ -1,4 +1,4 @@
-/** Frames of the stream: the WebSocket's messages, in order, after a hello that may be none. */
+/** Fuzzes the WebSocket stream protocol with sequences of frames, with and without a valid hello. */
 
 import { setImmediate as turn } from "node:timers/promises";
 import { create, toBinary } from "@bufbuild/protobuf";
@@ -12,11 +12,12 @@ import { joined } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
 
 const FRAMES_MAX = 40;
-/** How long a connection that is not closed is listened to. */
+/** How long to wait for the node to close the connection before terminating it. */
 const PATIENCE_MS = 25;
-/** Close codes that the stream's description knows. */
+/** The WebSocket close codes that the stream protocol allows. */
 const CLOSES: ReadonlySet<number> = new Set([1000, 1001, 1002, 1003, 1005, 1006, 1007, 1008, 1009]);
 
+/** The `stream-frames` fuzz target. */
 export const streamFrames: Target = {
   name: "stream-frames",
   promise:
@@ -36,7 +37,7 @@ export const streamFrames: Target = {
   },
 };
 
-/** The input: frames of a length of two bytes; the length's highest bit makes a text of it. */
+/** The input is a sequence of frames, each with a two-byte length. The length's top bit selects a text frame. */
 async function talk(node: RealNode, decisions: Decisions): Promise<void> {
   const url = `${node.url.replace("http", "ws")}${STREAM_PATH}`;
   const socket = new WebSocket(url, { perMessageDeflate: false });

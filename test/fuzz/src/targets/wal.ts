@@ -1,6 +1,6 @@
 /**
- * The log's files, damaged while nobody ran. The log opens or says that it is damaged; what it opens with is
- * what was written. A few changed bytes anywhere are met, or cost nothing that was reported durable.
+ * Corrupts the files of a closed write-ahead log. The WAL must either report corruption or open with data that was
+ * actually written. A small corruption must be detected or lose nothing that was reported as durable.
  */
 import { assert } from "@kqueuey/base";
 import { crc32 } from "../../../../packages/sim/src/digests.ts";
@@ -18,13 +18,14 @@ const BLOCK_BYTES = 4_096;
 const CRC_AT = HEADER_BYTES - 4;
 const DIRECTORY_CRC_AT = 52;
 
+/** The `wal` fuzz target. */
 export const wal: Target = {
   name: "wal",
   promise:
     "A damaged log opens with what was written, or says that it is damaged; it never guesses.",
   smokeInputs: 50,
   open: () => ({
-    // A story, then damages: the random rest of the bytes says which.
+    // The first byte selects a scenario, and the remaining bytes select the corruptions.
     samples: Array.from({ length: STORIES }, (_, i) =>
       Uint8Array.of(i, 0, i * 3, 0, 9, 1, 0, 0, 3),
     ),
@@ -39,7 +40,7 @@ function run(input: Uint8Array): void {
   else runDamaged(harness, decisions);
 }
 
-/** A log of some segments, everything in it durable and confirmed, and the process gone. */
+/** Builds a WAL of several segments in which every write is durable and confirmed. */
 function written(story: number): WalHarness {
   const harness = new WalHarness({ seed: 100 + story, actions: 0 });
   const opened = harness.open();
@@ -63,7 +64,7 @@ function runDamaged(harness: WalHarness, decisions: Decisions): void {
     const damage = damageNext(harness.medium, pathsOf(harness), decisions);
     if (damage !== undefined) damages.push(damage);
   }
-  // One small damage costs nothing durable; of more, the log may look like an older one of itself.
+  // One small corruption must lose no durable data. Larger or multiple ones may look like an older valid WAL.
   const [only] = damages;
   if (damages.length <= 1 && only?.small !== false) harness.replayDurable();
   harness.crash("process");
@@ -77,7 +78,7 @@ function runDamaged(harness: WalHarness, decisions: Decisions): void {
   goOn(harness);
 }
 
-/** The log that came back takes more, and keeps it. */
+/** Checks that the recovered WAL accepts new writes and keeps them across a power failure. */
 function goOn(harness: WalHarness): void {
   for (let i = 0; i < 3; i++) harness.appendSomething();
   harness.settle();
@@ -86,7 +87,7 @@ function goOn(harness: WalHarness): void {
   promise(wrong === undefined, `the reopened log forgot: ${wrong}`);
 }
 
-/** A group changed by somebody who knows the format: whatever it says, opening ends, with one answer or another. */
+/** Modifies a write group and recomputes its checksums. Opening the WAL must terminate, with any result. */
 function runForged(harness: WalHarness, decisions: Decisions): void {
   harness.crash("process");
   const path = decisions.pick(pathsOf(harness));
@@ -100,7 +101,7 @@ function runForged(harness: WalHarness, decisions: Decisions): void {
   harness.open();
 }
 
-/** Changes bytes of the header or of the directory and sums both up again. */
+/** Changes bytes of the group's header or directory and recomputes both checksums. */
 function forge(group: Uint8Array, decisions: Decisions): void {
   const view = new DataView(group.buffer, group.byteOffset, group.length);
   const directory = group.subarray(HEADER_BYTES, HEADER_BYTES + view.getUint32(40, true));
