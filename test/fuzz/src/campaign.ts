@@ -46,9 +46,9 @@ const GUIDED_MS = { of: 1_000, outOf: 3_000 } as const;
 export async function campaign(
   target: Target,
   seed: number,
-  parts: { readonly budget: Budget; readonly watchdog: Watchdog },
+  deps: { readonly budget: Budget; readonly watchdog: Watchdog },
 ): Promise<Outcome> {
-  const run = new Run(target, seed, parts);
+  const run = new Campaign(target, seed, deps);
   try {
     return await run.go();
   } finally {
@@ -62,28 +62,28 @@ export async function replay(
   seed: number,
   input: Uint8Array,
 ): Promise<Error | undefined> {
-  const strays = new Strays();
+  const uncaught = new Strays();
   try {
     const session = await target.open(new Prng(seed));
     const error = await attempt(async () => {
       await session.run(input.slice());
-      await strays.settle();
+      await uncaught.settle();
     });
-    const closing = await attempt(async () => session.close?.());
-    return error ?? closing;
+    const closeError = await attempt(async () => session.close?.());
+    return error ?? closeError;
   } finally {
-    strays.close();
+    uncaught.close();
   }
 }
 
-class Run {
+class Campaign {
   readonly #target: Target;
   readonly #seed: number;
   readonly #budget: Budget;
   readonly #watchdog: Watchdog;
   readonly #random: Prng;
   readonly #mutator: Mutator;
-  readonly #strays = new Strays();
+  readonly #uncaught = new Strays();
   readonly #coverage: Coverage | undefined;
   readonly #corpus: Uint8Array[] = [];
   #corpusBytes = 0;
@@ -93,35 +93,36 @@ class Run {
   constructor(
     target: Target,
     seed: number,
-    parts: { readonly budget: Budget; readonly watchdog: Watchdog },
+    deps: { readonly budget: Budget; readonly watchdog: Watchdog },
   ) {
     this.#target = target;
     this.#seed = seed;
-    this.#budget = parts.budget;
-    this.#watchdog = parts.watchdog;
+    this.#budget = deps.budget;
+    this.#watchdog = deps.watchdog;
     this.#random = new Prng(seed);
     this.#mutator = new Mutator(this.#random.fork(), () => this.#corpus);
-    this.#coverage = parts.budget.guided ? new Coverage() : undefined;
+    this.#coverage = deps.budget.guided ? new Coverage() : undefined;
   }
 
   async go(): Promise<Outcome> {
     const startedMs = performance.now();
     const session = await this.#target.open(new Prng(this.#seed));
-    for (const sample of session.samples) this.#keep(sample);
+    for (const sample of session.samples) this.#addToCorpus(sample);
     const failure = await this.#feed(session, startedMs + this.#budget.seconds * 1_000);
-    const closing = await attempt(async () => session.close?.());
-    const whole = failure ?? (closing === undefined ? undefined : unreplayable(closing));
+    const closeError = await attempt(async () => session.close?.());
+    const finalFailure =
+      failure ?? (closeError === undefined ? undefined : unreplayable(closeError));
     return {
       inputs: this.#inputs,
       tookMs: performance.now() - startedMs,
       features: this.#features,
       corpus: this.#corpus.length,
-      failure: whole,
+      failure: finalFailure,
     };
   }
 
   end(): void {
-    this.#strays.close();
+    this.#uncaught.close();
     this.#coverage?.close();
   }
 
@@ -129,8 +130,8 @@ class Run {
   async #feed(session: Session, endMs: number): Promise<Failure | undefined> {
     for (const sample of session.samples) {
       this.#coverage?.start();
-      const error = await this.#try(session, sample);
-      if (error !== undefined) return await this.#shrink(error, sample);
+      const error = await this.#runInput(session, sample);
+      if (error !== undefined) return await this.#minimiseFailure(error, sample);
     }
     let baseline: { readonly held: number; readonly corpusBytes: number } | undefined;
     const warmMs = performance.now() + (endMs - performance.now()) / 5;
@@ -142,16 +143,16 @@ class Run {
       this.#switchCoverage();
       const parent = this.#random.pick(this.#corpus);
       const input = session.mutate?.(parent, this.#mutator) ?? this.#mutator.bytes(parent);
-      const error = await this.#try(session, input);
-      if (error !== undefined) return await this.#shrink(error, input);
+      const error = await this.#runInput(session, input);
+      if (error !== undefined) return await this.#minimiseFailure(error, input);
     }
     if (baseline === undefined) return undefined;
-    const ours = this.#corpusBytes - baseline.corpusBytes + this.#features * 200;
-    const growth = describeGrowth(baseline.held, ours);
+    const fuzzerBytes = this.#corpusBytes - baseline.corpusBytes + this.#features * 200;
+    const growth = describeGrowth(baseline.held, fuzzerBytes);
     return growth === undefined ? undefined : unreplayable(new BrokenPromise(growth));
   }
 
-  async #try(session: Session, input: Uint8Array): Promise<Error | undefined> {
+  async #runInput(session: Session, input: Uint8Array): Promise<Error | undefined> {
     this.#inputs += 1;
     this.#watchdog.begin(input);
     let error: Error | undefined;
@@ -159,14 +160,14 @@ class Run {
       const running = session.run(input.slice());
       // //
       if (running !== undefined) await running;
-      this.#strays.rethrow();
+      this.#uncaught.rethrow();
     } catch (thrown) {
       error = toError(thrown);
     }
     this.#watchdog.end();
     // Yield to the event loop periodically. Otherwise errors thrown outside `run` would never be delivered.
-    if (this.#inputs % 1_000 === 0) error ??= await attempt(() => this.#strays.settle());
-    if (error === undefined && this.#coverage?.counting === true) this.#learn(input);
+    if (this.#inputs % 1_000 === 0) error ??= await attempt(() => this.#uncaught.settle());
+    if (error === undefined && this.#coverage?.counting === true) this.#keepIfNewCoverage(input);
     return error;
   }
 
@@ -175,13 +176,13 @@ class Run {
     else this.#coverage?.stop();
   }
 
-  #learn(input: Uint8Array): void {
+  #keepIfNewCoverage(input: Uint8Array): void {
     const found = this.#coverage?.take() ?? 0;
     this.#features += found;
-    if (found > 0) this.#keep(input);
+    if (found > 0) this.#addToCorpus(input);
   }
 
-  #keep(input: Uint8Array): void {
+  #addToCorpus(input: Uint8Array): void {
     this.#corpus.push(input);
     this.#corpusBytes += input.length;
     while (this.#corpusBytes > CORPUS_BYTES_MAX && this.#corpus.length > 1) {
@@ -190,13 +191,13 @@ class Run {
     }
   }
 
-  async #shrink(error: Error, input: Uint8Array): Promise<Failure> {
-    const kind = kindOf(error);
+  async #minimiseFailure(error: Error, input: Uint8Array): Promise<Failure> {
+    const kind = failureSignature(error);
     const endMs = performance.now() + MINIMISE_MS;
     const minimised = await minimise(input, async (candidate) => {
       if (performance.now() > endMs) return false;
       const found = await replay(this.#target, this.#seed, candidate);
-      return found !== undefined && kindOf(found) === kind;
+      return found !== undefined && failureSignature(found) === kind;
     });
     return { error, input, minimised };
   }
@@ -220,6 +221,6 @@ function toError(thrown: unknown): Error {
 }
 
 /** Identifies a failure by its message without the numbers, so that a smaller input counts as the same bug. */
-function kindOf(error: Error): string {
+function failureSignature(error: Error): string {
   return `${error.name}: ${error.message.split("\n", 1).join("").replace(/\d+/g, "#").slice(0, 120)}`;
 }

@@ -35,8 +35,10 @@ export function damageNext(
     case 2:
     case 3: {
       const at = decisions.below(length);
-      const room = BLOCK_BYTES - (at % BLOCK_BYTES);
-      const bytes = decisions.take(Math.min(room, 1 + decisions.below(SMALL_BYTES_MAX)));
+      const bytesLeftInBlock = BLOCK_BYTES - (at % BLOCK_BYTES);
+      const bytes = decisions.take(
+        Math.min(bytesLeftInBlock, 1 + decisions.below(SMALL_BYTES_MAX)),
+      );
       disk.overwrite(path, at, bytes);
       return { path, small: true };
     }

@@ -36,9 +36,9 @@ export class Decisions {
 
   /** Reads up to `length` bytes. */
   take(length: number): Uint8Array {
-    const piece = this.#bytes.slice(this.#at, this.#at + length);
+    const chunk = this.#bytes.slice(this.#at, this.#at + length);
     this.#at += length;
-    return piece;
+    return chunk;
   }
 
   rest(): Uint8Array {

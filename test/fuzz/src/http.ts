@@ -16,8 +16,8 @@ export interface HttpRequest {
 }
 
 /** A mutated long poll can wait far longer than the fuzzer can afford. */
-const PATIENCE_MS = 250;
-const NO_ANSWER: HttpAnswer = { status: 0, text: "" };
+const TIMEOUT_MS = 250;
+const NO_RESPONSE: HttpAnswer = { status: 0, text: "" };
 
 const agent = new Agent({ keepAlive: true, maxSockets: 4 });
 
@@ -31,10 +31,10 @@ export function request(port: number, { path, headers, body }: HttpRequest): Pro
       response.on("end", () =>
         resolve({ status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString("utf8") }),
       );
-      response.on("error", () => resolve(NO_ANSWER));
+      response.on("error", () => resolve(NO_RESPONSE));
     });
-    sent.setTimeout(PATIENCE_MS, () => sent.destroy());
-    sent.on("error", () => resolve(NO_ANSWER));
+    sent.setTimeout(TIMEOUT_MS, () => sent.destroy());
+    sent.on("error", () => resolve(NO_RESPONSE));
     sent.end(body);
   });
 }

@@ -11,7 +11,7 @@ const LEAVES: readonly unknown[] = [
 const NEST_DEPTHS = [10, 101, 1_000, 20_000] as const;
 /** A placeholder that is followed by a depth and a bracket. `expandNesting` replaces it with the nested value. */
 const NEST_MARK = "nest of depth ";
-const LONG = [1_000, 30_000] as const;
+const LONG_STRING_LENGTHS = [1_000, 30_000] as const;
 
 /** Returns a mutated document, or undefined if `bytes` is not JSON that can be parsed and serialised again. */
 export function mutateJson(bytes: Uint8Array, mutator: Mutator): Uint8Array | undefined {
@@ -23,12 +23,12 @@ export function mutateJson(bytes: Uint8Array, mutator: Mutator): Uint8Array | un
     let value: unknown = JSON.parse(text);
     const times = random.pick([1, 1, 1, 2, 3]);
     for (let i = 0; i < times; i++) value = changeSomewhere(value, random);
-    written = nestInText(JSON.stringify(value) ?? "null");
+    written = expandNesting(JSON.stringify(value) ?? "null");
   } catch {
     // The input is not JSON, or it is nested too deeply for `JSON.stringify`.
     return undefined;
   }
-  const doubled = random.chance(1, 8) ? doubleMember(written, random) : written;
+  const doubled = random.chance(1, 8) ? duplicateMember(written, random) : written;
   return encodeUtf8(doubled).slice(0, INPUT_BYTES_MAX);
 }
 
@@ -60,7 +60,7 @@ function change(value: unknown, random: Prng): unknown {
     case 3:
       return `${NEST_MARK}${random.pick(NEST_DEPTHS)}${random.pick(["[", "{"])}`;
     case 4:
-      return "x".repeat(random.pick(LONG));
+      return "x".repeat(random.pick(LONG_STRING_LENGTHS));
     case 5:
       return Array.from({ length: random.pick([2, 11, 101, 1_001]) }, () => value);
     case 6:
@@ -71,7 +71,7 @@ function change(value: unknown, random: Prng): unknown {
 }
 
 /** Expands the nesting placeholders in the text, because `JSON.stringify` overflows the stack on such deep values. */
-function nestInText(text: string): string {
+function expandNesting(text: string): string {
   return text.replace(new RegExp(`"${NEST_MARK}(\\d+)([[{])"`, "g"), (_, depth, bracket) => {
     const count = Number(depth);
     if (bracket === "[") return `${"[".repeat(count)}1${"]".repeat(count)}`;
@@ -96,7 +96,7 @@ function withOneMore(value: unknown, random: Prng): unknown {
 }
 
 /** Turns `{"a":1}` into `{"a":1,"a":1}`. This works on the text, because an object cannot hold a key twice. */
-function doubleMember(text: string, random: Prng): string {
+function duplicateMember(text: string, random: Prng): string {
   const members = [...text.matchAll(/"[^"\\]*":(?:"[^"\\]*"|-?\d+|true|false|null)/g)];
   if (members.length === 0) return text;
   const member = random.pick(members);

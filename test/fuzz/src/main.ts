@@ -9,19 +9,19 @@ import type { Target } from "./target.ts";
 import { Watchdog } from "./watchdog.ts";
 
 const SMOKE_SEED = 1;
-const FOLDER = fileURLToPath(new URL("../../../.kqueuey/fuzz/", import.meta.url));
+const OUTPUT_FOLDER = fileURLToPath(new URL("../../../.kqueuey/fuzz/", import.meta.url));
 
 const HELP = `npm run fuzz -- TARGET|all|smoke [flags]
 
-Feeds a reader of bytes from outside with inputs that grow from those that reach new code. A failing one is made as
-small as it gets and kept in a file; the line that replays it is printed.
+Runs a coverage-guided fuzzer against a component that parses external input. A failing input is minimised and
+saved to a file, and the command that replays it is printed.
 
-  --list            the targets, and what each promises
-  --seconds COUNT   for each target (60)
-  --inputs COUNT    at most so many for each target
-  --seed SEED       makes the same inputs again
-  --input FILE      replays one
-  --blind           does not look which code an input reached
+  --list            list the targets and the property that each checks
+  --seconds COUNT   time limit per target (default 60)
+  --inputs COUNT    maximum number of inputs per target
+  --seed SEED       seed of the input generator (default random)
+  --input FILE      replay one saved input
+  --blind           turn off coverage guidance
 
 Examples:
   npm run fuzz -- all --seconds 60
@@ -47,14 +47,14 @@ async function main(): Promise<number> {
     for (const target of TARGETS) console.log(`${target.name.padEnd(18)}${target.promise}`);
     return flags.list ? 0 : 2;
   }
-  mkdirSync(FOLDER, { recursive: true });
+  mkdirSync(OUTPUT_FOLDER, { recursive: true });
   if (name === "smoke") return await smoke();
   const chosen = TARGETS.filter((one) =>
     name === "all" ? one.canary !== true : one.name === name,
   );
   const [first] = chosen;
   if (first === undefined) {
-    return exitWithUsageError(`there is no target "${name}": --list shows them all`);
+    return exitWithUsageError(`unknown target "${name}": run with --list to see all targets`);
   }
   const seed =
     flags.seed === undefined
@@ -69,42 +69,47 @@ async function main(): Promise<number> {
   for (const target of chosen) {
     if ((await fuzz(target, seed, budget)).failure !== undefined) failed += 1;
   }
-  console.log(`${chosen.length - failed} targets held, ${failed} failed`);
+  console.log(`${chosen.length - failed} targets passed, ${failed} failed`);
   return failed === 0 ? 0 : 1;
 }
 
 /** Runs every target briefly with a fixed seed. The canary target must fail and all others must pass. */
 async function smoke(): Promise<number> {
-  let wrong = 0;
+  let unexpected = 0;
   for (const target of TARGETS) {
     const budget = { inputs: target.smokeInputs, seconds: 60, guided: false };
     const { failure } = await fuzz(target, SMOKE_SEED, budget);
     const caught = failure !== undefined;
     if (caught === (target.canary === true)) continue;
-    wrong += 1;
-    if (!caught) console.error(`${target.name} was not caught: the fuzzer sees nothing`);
+    unexpected += 1;
+    if (!caught)
+      console.error(
+        `the planted bug in ${target.name} was not found: the fuzzer is not detecting failures`,
+      );
   }
-  console.log(`${TARGETS.length - wrong} targets as they should be, ${wrong} not`);
-  return wrong === 0 ? 0 : 1;
+  console.log(
+    `${TARGETS.length - unexpected} targets had the expected result, ${unexpected} did not`,
+  );
+  return unexpected === 0 ? 0 : 1;
 }
 
 async function fuzz(target: Target, seed: number, budget: Budget): Promise<Outcome> {
-  const watchdog = new Watchdog(join(FOLDER, `${target.name}-${seed}-hangs.bin`));
+  const watchdog = new Watchdog(join(OUTPUT_FOLDER, `${target.name}-${seed}-hangs.bin`));
   const outcome = await campaign(target, seed, { budget, watchdog });
   await watchdog.close();
-  tell(target, seed, outcome);
+  printOutcome(target, seed, outcome);
   return outcome;
 }
 
-function tell(target: Target, seed: number, outcome: Outcome): void {
+function printOutcome(target: Target, seed: number, outcome: Outcome): void {
   const { inputs, tookMs, features, corpus, failure } = outcome;
   const expected = target.canary === true;
-  const verdict = failure === undefined ? "held" : expected ? "caught" : "FAILED";
+  const verdict = failure === undefined ? "passed" : expected ? "caught" : "FAILED";
   const rate = `${inputs} inputs in ${(tookMs / 1_000).toFixed(1)} s`;
-  const learnt = features === 0 ? "" : `, ${features} code features, corpus of ${corpus}`;
-  console.log(`${target.name.padEnd(18)}${verdict.padEnd(8)}seed ${seed}, ${rate}${learnt}`);
+  const coverage = features === 0 ? "" : `, ${features} coverage features, corpus of ${corpus}`;
+  console.log(`${target.name.padEnd(18)}${verdict.padEnd(8)}seed ${seed}, ${rate}${coverage}`);
   if (failure === undefined) return;
-  const path = join(FOLDER, `${target.name}-${seed}.bin`);
+  const path = join(OUTPUT_FOLDER, `${target.name}-${seed}.bin`);
   writeFileSync(path, failure.minimised);
   writeFileSync(`${path}.whole`, failure.input);
   if (expected) return;
@@ -115,6 +120,6 @@ function tell(target: Target, seed: number, outcome: Outcome): void {
 
 async function replayFile(target: Target, seed: number, path: string): Promise<number> {
   const error = await replay(target, seed, new Uint8Array(readFileSync(path)));
-  console.log(error === undefined ? `${target.name} held` : (error.stack ?? error.message));
+  console.log(error === undefined ? `${target.name} passed` : (error.stack ?? error.message));
   return error === undefined ? 0 : 1;
 }

@@ -19,7 +19,7 @@ export function heldBytes(): number {
 export function describeGrowth(before: number, expected: number): string | undefined {
   const grown = heldBytes() - before - expected;
   if (grown <= GROWTH_BYTES_MAX) return undefined;
-  return `memory grew by ${Math.round(grown / 1_048_576)} MiB and stayed`;
+  return `possible leak: retained memory grew by ${Math.round(grown / 1_048_576)} MiB`;
 }
 
 function findCollector(): () => void {

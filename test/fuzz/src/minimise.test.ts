@@ -4,23 +4,23 @@ import { describe, expect, test } from "vitest";
 import { minimise } from "./minimise.ts";
 import { Mutator, replaced, varintBytes } from "./mutate.ts";
 
-describe("a failing input", () => {
-  test("loses everything that it does not need to fail", async () => {
+describe("minimise", () => {
+  test("minimising removes every byte that the failure does not depend on", async () => {
     const input = Uint8Array.from({ length: 500 }, (_, i) => i % 251);
     const fails = async (bytes: Uint8Array): Promise<boolean> =>
       bytes.includes(7) && bytes.includes(200);
     expect(await minimise(input, fails)).toEqual(Uint8Array.of(7, 200));
   });
 
-  test("stays as it is when every byte counts", async () => {
+  test("minimising leaves an input unchanged when the failure depends on every byte", async () => {
     const input = Uint8Array.of(1, 2, 3);
     const fails = async (bytes: Uint8Array): Promise<boolean> => bytes.join() === "1,2,3";
     expect(await minimise(input, fails)).toEqual(input);
   });
 });
 
-describe("mutations", () => {
-  test("are the same for the same seed, and leave the input alone", () => {
+describe("Mutator", () => {
+  test("the same seed produces the same mutations, and the original input is not modified", () => {
     const input = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8);
     const run = (): string[] => {
       const mutator = new Mutator(new Prng(5), () => [input, Uint8Array.of(9, 9)]);
@@ -31,7 +31,7 @@ describe("mutations", () => {
     expect(input.join()).toBe("1,2,3,4,5,6,7,8");
   });
 
-  test("replace, insert and cut", () => {
+  test("the byte helpers replace a range, append bytes and encode a varint", () => {
     const bytes = Uint8Array.of(1, 2, 3);
     expect(replaced(bytes, 1, 1, Uint8Array.of(8, 9)).join()).toBe("1,8,9,3");
     expect(replaced(bytes, 3, 0, Uint8Array.of(4)).join()).toBe("1,2,3,4");

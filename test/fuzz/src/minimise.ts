@@ -13,7 +13,7 @@ export async function minimise(
 ): Promise<Uint8Array> {
   let best = input;
   let attempts = 0;
-  const take = async (candidate: Uint8Array): Promise<boolean> => {
+  const tryCandidate = async (candidate: Uint8Array): Promise<boolean> => {
     attempts += 1;
     if (attempts > ATTEMPTS_MAX || !(await fails(candidate))) return false;
     best = candidate;
@@ -25,14 +25,14 @@ export async function minimise(
       const shorter = new Uint8Array(best.length - Math.min(size, best.length - at));
       shorter.set(best.subarray(0, at));
       shorter.set(best.subarray(at + size), at);
-      if (!(await take(shorter))) at += size;
+      if (!(await tryCandidate(shorter))) at += size;
     }
   }
   for (let at = 0; at < best.length && attempts <= ATTEMPTS_MAX; at++) {
     if (best[at] === 0) continue;
-    const plainer = best.slice();
-    plainer[at] = 0;
-    await take(plainer);
+    const zeroed = best.slice();
+    zeroed[at] = 0;
+    await tryCandidate(zeroed);
   }
   return best;
 }

@@ -8,14 +8,14 @@ import type { Prng } from "@kqueuey/base";
 export const INPUT_BYTES_MAX: number = 64 * 1024;
 
 /** Boundary values that often trigger bugs. */
-const EDGES: readonly number[] = [
+const BOUNDARY_VALUES: readonly number[] = [
   ...[0, 1, 2, 3, 4, 7, 8, 15, 16, 31, 32, 63, 64, 100, 127, 128, 255, 256, 1_000, 1_001, 4_095],
   ...[4_096, 32_767, 32_768, 65_535, 65_536, 1_048_576, 16_777_216],
   ...[2 ** 31 - 1, 2 ** 31, 2 ** 32 - 1, 2 ** 32, 2 ** 40, 2 ** 47, 2 ** 48 - 1, 2 ** 48],
   ...[2 ** 52, 2 ** 53 - 1, 2 ** 53, 2 ** 63],
 ];
 
-type Change = (bytes: Uint8Array, mutator: Mutator) => Uint8Array;
+type Mutation = (bytes: Uint8Array, mutator: Mutator) => Uint8Array;
 
 /** Applies seeded random mutations to byte strings. */
 export class Mutator {
@@ -32,7 +32,7 @@ export class Mutator {
   bytes(input: Uint8Array): Uint8Array {
     let bytes: Uint8Array = input.slice();
     const changes = this.random.pick([1, 1, 1, 2, 2, 3, 5, 9]);
-    for (let i = 0; i < changes; i++) bytes = this.random.pick(CHANGES)(bytes, this);
+    for (let i = 0; i < changes; i++) bytes = this.random.pick(MUTATIONS)(bytes, this);
     return bytes.length > INPUT_BYTES_MAX ? bytes.slice(0, INPUT_BYTES_MAX) : bytes;
   }
 
@@ -50,14 +50,14 @@ export class Mutator {
 
   /** Returns a boundary value or one of its neighbours. */
   edge(): number {
-    const edge = this.random.pick(EDGES);
-    return Math.max(0, edge + this.random.pick([-1, 0, 0, 0, 1]));
+    const boundaryValue = this.random.pick(BOUNDARY_VALUES);
+    return Math.max(0, boundaryValue + this.random.pick([-1, 0, 0, 0, 1]));
   }
 
   /** Returns a random input from the corpus. */
   other(): Uint8Array {
     const corpus = this.#corpus();
-    return corpus.length === 0 ? NOTHING : this.random.pick(corpus);
+    return corpus.length === 0 ? EMPTY : this.random.pick(corpus);
   }
 
   /** Returns random bytes. */
@@ -66,7 +66,7 @@ export class Mutator {
   }
 }
 
-const NOTHING: Uint8Array = new Uint8Array(0);
+const EMPTY: Uint8Array = new Uint8Array(0);
 
 /** Returns a copy of `bytes` in which the `count` bytes at offset `at` are replaced with `by`. */
 export function replaced(bytes: Uint8Array, at: number, count: number, by: Uint8Array): Uint8Array {
@@ -128,7 +128,7 @@ function nudgeByte(bytes: Uint8Array, { random }: Mutator): Uint8Array {
   return bytes;
 }
 
-function writeEdge(bytes: Uint8Array, mutator: Mutator): Uint8Array {
+function writeBoundaryValue(bytes: Uint8Array, mutator: Mutator): Uint8Array {
   const { random } = mutator;
   const width = random.pick([1, 2, 4, 4, 6, 8]);
   if (bytes.length < width) return bytes;
@@ -149,36 +149,36 @@ function writeVarint(bytes: Uint8Array, mutator: Mutator): Uint8Array {
   return replaced(bytes, at, old, varint);
 }
 
-function cutEnd(bytes: Uint8Array, mutator: Mutator): Uint8Array {
+function truncate(bytes: Uint8Array, mutator: Mutator): Uint8Array {
   return bytes.slice(0, mutator.place(bytes));
 }
 
-function cutPiece(bytes: Uint8Array, mutator: Mutator): Uint8Array {
+function removeRange(bytes: Uint8Array, mutator: Mutator): Uint8Array {
   const at = mutator.place(bytes);
-  return replaced(bytes, at, mutator.length(bytes.length - at), NOTHING);
+  return replaced(bytes, at, mutator.length(bytes.length - at), EMPTY);
 }
 
-function doublePiece(bytes: Uint8Array, mutator: Mutator): Uint8Array {
+function repeatRange(bytes: Uint8Array, mutator: Mutator): Uint8Array {
   const at = mutator.place(bytes);
-  const piece = bytes.slice(at, at + mutator.length(bytes.length - at));
+  const range = bytes.slice(at, at + mutator.length(bytes.length - at));
   let result = bytes;
   const times = mutator.random.pick([1, 1, 1, 2, 4, 16]);
-  for (let i = 0; i < times; i++) result = replaced(result, at, 0, piece);
+  for (let i = 0; i < times; i++) result = replaced(result, at, 0, range);
   return result;
 }
 
-function movePiece(bytes: Uint8Array, mutator: Mutator): Uint8Array {
+function moveRange(bytes: Uint8Array, mutator: Mutator): Uint8Array {
   const at = mutator.place(bytes);
-  const piece = bytes.slice(at, at + mutator.length(bytes.length - at));
-  const rest = replaced(bytes, at, piece.length, NOTHING);
-  return replaced(rest, mutator.place(rest), 0, piece);
+  const range = bytes.slice(at, at + mutator.length(bytes.length - at));
+  const rest = replaced(bytes, at, range.length, EMPTY);
+  return replaced(rest, mutator.place(rest), 0, range);
 }
 
 function insertNoise(bytes: Uint8Array, mutator: Mutator): Uint8Array {
   return replaced(bytes, mutator.place(bytes), 0, mutator.noise(mutator.length(300)));
 }
 
-function overwritePiece(bytes: Uint8Array, mutator: Mutator): Uint8Array {
+function overwriteRange(bytes: Uint8Array, mutator: Mutator): Uint8Array {
   const at = mutator.place(bytes);
   const length = mutator.length(bytes.length - at);
   const plain = mutator.random.chance(2, 3);
@@ -190,10 +190,10 @@ function overwritePiece(bytes: Uint8Array, mutator: Mutator): Uint8Array {
 function splice(bytes: Uint8Array, mutator: Mutator): Uint8Array {
   const other = mutator.other();
   const from = mutator.place(other);
-  const piece = other.slice(from, from + mutator.length(other.length - from));
+  const range = other.slice(from, from + mutator.length(other.length - from));
   const at = mutator.place(bytes);
-  const over = mutator.random.chance(1, 2) ? Math.min(piece.length, bytes.length - at) : 0;
-  return replaced(bytes, at, over, piece);
+  const over = mutator.random.chance(1, 2) ? Math.min(range.length, bytes.length - at) : 0;
+  return replaced(bytes, at, over, range);
 }
 
 function crossOver(bytes: Uint8Array, mutator: Mutator): Uint8Array {
@@ -202,7 +202,25 @@ function crossOver(bytes: Uint8Array, mutator: Mutator): Uint8Array {
   return replaced(other, 0, mutator.place(other), head);
 }
 
-const CHANGES: readonly Change[] = [
-  ...[flipBit, flipBit, setByte, nudgeByte, nudgeByte, writeEdge, writeEdge, writeVarint],
-  ...[cutEnd, cutPiece, doublePiece, movePiece, insertNoise, overwritePiece, splice, crossOver],
+const MUTATIONS: readonly Mutation[] = [
+  ...[
+    flipBit,
+    flipBit,
+    setByte,
+    nudgeByte,
+    nudgeByte,
+    writeBoundaryValue,
+    writeBoundaryValue,
+    writeVarint,
+  ],
+  ...[
+    truncate,
+    removeRange,
+    repeatRange,
+    moveRange,
+    insertNoise,
+    overwriteRange,
+    splice,
+    crossOver,
+  ],
 ];

@@ -12,8 +12,8 @@ import { promise } from "./target.ts";
 
 /** The queue that fuzz inputs address. The sentinel message is in a different queue. */
 export const QUEUE = "orders";
-const SURVIVOR_QUEUE = "survivor";
-const SURVIVOR = "a message that nobody may lose";
+const SENTINEL_QUEUE = "sentinel";
+const SENTINEL = "a sentinel message that must not be lost";
 /** Matches the log events that report an internal error. */
 const FAULT_EVENTS = /"event":"(rpc\.fault|sqs\.fault|http\.fault|engine\.\w+|storage\.damaged)"/;
 
@@ -28,12 +28,12 @@ export class RealNode {
 
   private constructor(
     server: RunningServer,
-    about: { readonly folder: string; readonly peerPort: number; readonly faults: string[] },
+    state: { readonly folder: string; readonly peerPort: number; readonly faults: string[] },
   ) {
     this.#server = server;
-    this.#folder = about.folder;
-    this.#faults = about.faults;
-    this.peerPort = about.peerPort;
+    this.#folder = state.folder;
+    this.#faults = state.faults;
+    this.peerPort = state.peerPort;
     this.url = server.clientUrl;
     this.clientPort = Number(new URL(server.clientUrl).port);
   }
@@ -60,14 +60,14 @@ export class RealNode {
     const logger = createLogger({ level: "warn", format: "json", fields: {}, write });
     const server = await startServer({ config, logger });
     const node = new RealNode(server, { folder, peerPort, faults });
-    await node.#leave();
+    await node.#createQueuesAndSentinel();
     return node;
   }
 
   /** Throws if the node has logged an internal error since the last call. */
   checkFaults(): void {
     const [first] = this.#faults.splice(0);
-    promise(first === undefined, `the node reports a fault: ${first ?? ""}`);
+    promise(first === undefined, `the node logged an internal error: ${first ?? ""}`);
   }
 
   /** Calls a method of the native API, and throws unless it succeeds. */
@@ -79,21 +79,27 @@ export class RealNode {
   async lease(count: number): Promise<readonly string[]> {
     const messages = Array.from({ length: count }, (_, i) => ({ text: `message ${i}` }));
     await this.ask("Send", { queue: QUEUE, messages });
-    const answer = await this.ask("Receive", { queue: QUEUE, maxMessages: count });
-    return listAt(answer, "messages").map((message) => textAt(message, "receiptHandle"));
+    const response = await this.ask("Receive", { queue: QUEUE, maxMessages: count });
+    return listAt(response, "messages").map((message) => textAt(message, "receiptHandle"));
   }
 
   /** Checks that the sentinel message is intact and can be acknowledged, then shuts the node down. */
   async close(): Promise<void> {
     try {
-      const answer = await this.ask("Receive", { queue: SURVIVOR_QUEUE, maxMessages: 10 });
-      const messages = listAt(answer, "messages");
-      promise(messages.length === 1, `${messages.length} messages survived, and not the one`);
-      promise(textAt(messages[0], "text") === SURVIVOR, "the survivor's body changed");
+      const response = await this.ask("Receive", { queue: SENTINEL_QUEUE, maxMessages: 10 });
+      const messages = listAt(response, "messages");
+      promise(
+        messages.length === 1,
+        `expected exactly one sentinel message, received ${messages.length}`,
+      );
+      promise(textAt(messages[0], "text") === SENTINEL, "the body of the sentinel message changed");
       const receiptHandles = [textAt(messages[0], "receiptHandle")];
-      const ended = await this.ask("Tombstone", { queue: SURVIVOR_QUEUE, receiptHandles });
-      const [result] = listAt(ended, "results");
-      promise(at(result, "outcome") === "effective", "the survivor can't be tombstoned");
+      const acknowledged = await this.ask("Tombstone", { queue: SENTINEL_QUEUE, receiptHandles });
+      const [result] = listAt(acknowledged, "results");
+      promise(
+        at(result, "outcome") === "effective",
+        "the sentinel message could not be acknowledged",
+      );
       this.checkFaults();
     } finally {
       await this.#server.stop();
@@ -101,10 +107,10 @@ export class RealNode {
     }
   }
 
-  async #leave(): Promise<void> {
-    for (const queue of [QUEUE, SURVIVOR_QUEUE]) {
+  async #createQueuesAndSentinel(): Promise<void> {
+    for (const queue of [QUEUE, SENTINEL_QUEUE]) {
       await this.ask("CreateQueue", { queue, attributes: { visibilityTimeoutMs: 30_000 } });
     }
-    await this.ask("Send", { queue: SURVIVOR_QUEUE, messages: [{ text: SURVIVOR }] });
+    await this.ask("Send", { queue: SENTINEL_QUEUE, messages: [{ text: SENTINEL }] });
   }
 }

@@ -4,13 +4,13 @@ import { setImmediate as turn } from "node:timers/promises";
 /** Listens for uncaught errors on the process until it is closed. */
 export class Strays {
   readonly #thrown: unknown[] = [];
-  readonly #keep = (error: unknown): void => {
+  readonly #capture = (error: unknown): void => {
     this.#thrown.push(error);
   };
 
   constructor() {
-    process.on("uncaughtException", this.#keep);
-    process.on("unhandledRejection", this.#keep);
+    process.on("uncaughtException", this.#capture);
+    process.on("unhandledRejection", this.#capture);
   }
 
   /** Throws the first captured error, if there is one. */
@@ -28,7 +28,7 @@ export class Strays {
   }
 
   close(): void {
-    process.off("uncaughtException", this.#keep);
-    process.off("unhandledRejection", this.#keep);
+    process.off("uncaughtException", this.#capture);
+    process.off("unhandledRejection", this.#capture);
   }
 }

@@ -34,10 +34,10 @@ export interface Session {
 
 /** The error thrown when a target's property does not hold. */
 export class BrokenPromise extends Error {
-  override readonly name = "BrokenPromise";
+  override readonly name = "PropertyViolation";
 }
 
 /** Throws a `PropertyViolation` with the given message unless `holds` is true. */
-export function promise(holds: boolean, what: string): asserts holds {
-  if (!holds) throw new BrokenPromise(what);
+export function promise(holds: boolean, message: string): asserts holds {
+  if (!holds) throw new BrokenPromise(message);
 }

@@ -45,7 +45,7 @@ export class Trio {
 
   engine(id: number): NodeEngine {
     const engine = this.#engines.get(id);
-    assert(engine !== undefined, "one of the three");
+    assert(engine !== undefined, "the node id is 1, 2 or 3");
     return engine;
   }
 
@@ -83,12 +83,12 @@ export class Trio {
 
   /** Submits a request to node `at` and returns the reply, or undefined if none arrives within `limitMs`. */
   ask(at: number, request: EngineRequest, limitMs: number): EngineReply | undefined {
-    let answer: EngineReply | undefined;
+    let response: EngineReply | undefined;
     this.engine(at).call(GROUP, request, (reply) => {
-      answer = reply;
+      response = reply;
     });
-    this.runUntil(() => answer !== undefined, limitMs);
-    return answer;
+    this.runUntil(() => response !== undefined, limitMs);
+    return response;
   }
 
   #round(): void {
@@ -146,8 +146,8 @@ export class Trio {
         fatal: (reason) => {
           this.death ??= `node ${id}: ${reason}`;
         },
-        refused: (refusal) => {
-          this.death ??= `node ${id} refuses its directory: ${refusal.kind}`;
+        refused: (rejection) => {
+          this.death ??= `node ${id} rejected its data directory: ${rejection.kind}`;
         },
         log: () => undefined,
         roleChanged: () => undefined,

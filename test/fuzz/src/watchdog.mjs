@@ -11,13 +11,13 @@ let seen = -1;
 let sinceMs = performance.now();
 
 setInterval(() => {
-  const [turn = 0, length = 0, busy = 0] = words;
-  if (turn !== seen || busy === 0) {
-    seen = turn;
+  const [inputNumber = 0, length = 0, busy = 0] = words;
+  if (inputNumber !== seen || busy === 0) {
+    seen = inputNumber;
     sinceMs = performance.now();
   } else if (performance.now() - sinceMs > limitMs) {
     writeFileSync(path, new Uint8Array(bytes).slice(0, length));
-    writeSync(2, `HANGS: no answer within ${limitMs} ms; the input is in ${path}\n`);
+    writeSync(2, `HANG: an input did not finish within ${limitMs} ms; it was saved to ${path}\n`);
     process.kill(process.pid, "SIGKILL");
   }
 }, 500);

@@ -12,23 +12,24 @@ import { KnownTests, type Result, Trials } from "./trials.ts";
 
 const HELP = `npm run mutants -- [flags]
 
-Makes small wrong changes to the code, one at a time and in memory only, and tells which of them no check finds.
+Runs mutation testing. Applies small changes to the code, one at a time and only in memory, and lists the
+mutants that survive the tests.
 
-  --count COUNT     how many, drawn at random (60)
-  --seed SEED       draws the same ones again (1)
-  --in PATH         only files whose path begins so
-  --seeds COUNT     simulated clusters for each that no test found (5)
-  --tests COUNT     test files for each, the closest first (20)
-  --workers COUNT   tried side by side, each by a process of its own (1)
-  --resume          goes on with an earlier run of the same seed
-  --sample          a few that were found before: all must be found again
-  --json            the results as JSON
+  --count COUNT     number of mutants, drawn at random (default 60)
+  --seed SEED       seed that selects the mutants (default 1)
+  --in PATH         mutate only files whose path starts with PATH
+  --seeds COUNT     simulation seeds for each mutant that survives the tests (default 5)
+  --tests COUNT     maximum test files per mutant, closest first (default 20)
+  --workers COUNT   number of mutants tested in parallel processes (default 1)
+  --resume          continue an interrupted run with the same seed
+  --sample          test a fixed sample of mutants, all of which must be killed
+  --json            print the results as JSON
 
 Examples:
   npm run mutants -- --count 300 --seed 7
   npm run mutants -- --in packages/raft/src/election.ts --count 20
 
-It ends with 0; with --sample, with 3 when one lives.`;
+The exit code is 0, or 3 if a mutant survives with --sample.`;
 
 const { values } = readFlags(HELP, {
   options: {
@@ -47,7 +48,7 @@ const { values } = readFlags(HELP, {
 const root = fileURLToPath(new URL("../../..", import.meta.url)).replace(/\/$/, "");
 const read = readFrom(root);
 
-function chosen(): Mutant[] {
+function selectMutants(): Mutant[] {
   if (values.sample) return sampleOf(KNOWN, read);
   const files = FOLDERS.flatMap((folder) => sourcesBelow(root, folder));
   const inside = files.filter((file) => file.startsWith(values.in));
@@ -58,7 +59,7 @@ function chosen(): Mutant[] {
 }
 
 /** Loads the results of an earlier run for `--resume`. The file has one JSON line per mutant. */
-function earlier(path: string): Map<string, Result> {
+function loadEarlierResults(path: string): Map<string, Result> {
   const results = new Map<string, Result>();
   if (!values.resume || !existsSync(path)) return results;
   for (const line of readFileSync(path, "utf8").split("\n")) {
@@ -94,11 +95,11 @@ async function run(): Promise<void> {
     seeds: values.sample ? 0 : integerFlag("seeds", values.seeds),
     testsMax: integerFlag("tests", values.tests),
   };
-  const mutants = chosen();
+  const mutants = selectMutants();
   const name = `${values.seed}-${values.in.replaceAll("/", "_")}.jsonl`;
   const path = join(root, ".kqueuey", "mutants", values.sample ? "sample.jsonl" : name);
   mkdirSync(dirname(path), { recursive: true });
-  const known = earlier(path);
+  const known = loadEarlierResults(path);
   if (known.size === 0) rmSync(path, { force: true });
   const packages = sourcesBelow(root, "packages");
   const imports = new Imports(packages, read);
@@ -115,7 +116,7 @@ async function run(): Promise<void> {
           appendFileSync(path, `${JSON.stringify(result)}\n`);
         }
         results.push(result);
-        const outcome = result.foundBy === undefined ? "LIVES" : "found";
+        const outcome = result.foundBy === undefined ? "SURVIVED" : "killed";
         const done = `${results.length}/${mutants.length}`;
         if (!values.json)
           console.log(`${done}  ${outcome}  ${result.seconds} s  ${describe(mutant)}`);
@@ -128,14 +129,14 @@ async function run(): Promise<void> {
 }
 
 function report(results: readonly Result[]): void {
-  const living = results.filter(({ foundBy }) => foundBy === undefined);
-  const found = results.length - living.length;
+  const survivors = results.filter(({ foundBy }) => foundBy === undefined);
+  const found = results.length - survivors.length;
   if (values.json) console.log(JSON.stringify({ tried: results.length, found, results }, null, 2));
   else {
-    console.log(`\n${found} of ${results.length} found`);
-    for (const { mutant } of living) console.log(`  ${describe(mutant)}`);
+    console.log(`\n${found} of ${results.length} mutants killed`);
+    for (const { mutant } of survivors) console.log(`  ${describe(mutant)}`);
   }
-  if (values.sample && living.length > 0) process.exitCode = 3;
+  if (values.sample && survivors.length > 0) process.exitCode = 3;
 }
 
 await run();

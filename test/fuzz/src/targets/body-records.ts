@@ -12,7 +12,8 @@ const PREFIX_BYTES = 8;
 /** The `body-records` fuzz target. */
 export const bodyRecords: Target = {
   name: "body-records",
-  promise: "A body record is read whole or not at all; a changed byte never passes its checksum.",
+  promise:
+    "A body record decodes completely or not at all, and a changed byte never passes the checksum.",
   smokeInputs: 5_000,
   open: () => {
     const samples = BODY_RECORDS.map(bodyRecordBytes);
@@ -22,7 +23,7 @@ export const bodyRecords: Target = {
       run(input) {
         const read = decodeBodyRecord(input, nodeCrc32);
         if (read !== undefined && !known.has(Buffer.from(input).toString("hex"))) {
-          promise(sumsUp(input), "a damaged body was taken for a whole one");
+          promise(hasValidChecksum(input), "a corrupt body record was accepted as valid");
         }
         const length = bodyRecordLength(input, 0);
         promise(
@@ -42,10 +43,10 @@ function runForged(bytes: Uint8Array): void {
   const writer = new ByteWriter(bytes.length);
   encodeBodyRecord(writer, read, nodeCrc32);
   const again = decodeBodyRecord(writer.view(), nodeCrc32);
-  promise(isDeepStrictEqual(read, again), "a body record was read, and written as another");
+  promise(isDeepStrictEqual(read, again), "a body record changed in an encoding round trip");
 }
 
-function sumsUp(bytes: Uint8Array): boolean {
+function hasValidChecksum(bytes: Uint8Array): boolean {
   const sum = new DataView(bytes.buffer, bytes.byteOffset).getUint32(4, true);
   return sum === nodeCrc32(bytes.subarray(PREFIX_BYTES));
 }

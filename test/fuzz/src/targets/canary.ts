@@ -5,14 +5,14 @@ import { promise } from "../target.ts";
 /** The input is a length followed by that many bytes. The planted bug is that the length is not bounds-checked. */
 export const canary: Target = {
   name: "canary",
-  promise: "is broken on purpose: a run that does not catch it is no run.",
+  promise: "Has a planted bug. A smoke run that does not find it fails.",
   smokeInputs: 2_000,
   canary: true,
   open: () => ({
     samples: [Uint8Array.of(3, 10, 20, 30)],
     run(input) {
       const [length = 0] = input;
-      promise(length < input.length || input.length === 0, "a length was believed");
+      promise(length < input.length || input.length === 0, "the length exceeds the record");
     },
   }),
 };

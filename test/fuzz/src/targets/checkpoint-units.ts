@@ -15,7 +15,8 @@ import { promise, type Target } from "../target.ts";
 /** The `checkpoint-units` fuzz target. */
 export const checkpointUnits: Target = {
   name: "checkpoint-units",
-  promise: "Units make one whole state, or the machine says why they do not; it never throws.",
+  promise:
+    "Checkpoint units load into a consistent state or are rejected with a reason. Loading never throws.",
   smokeInputs: 400,
   open: () => ({ samples: samples(), run }),
 };
@@ -32,12 +33,15 @@ function run(input: Uint8Array): void {
     if (machine.loadUnit(key, bytes) !== undefined) return;
   }
   if (machine.finishLoad() !== undefined) return;
-  const wrong = machine.checkInvariants();
-  promise(wrong === undefined, `units were taken for a state that has none: ${wrong}`);
+  const violation = machine.checkInvariants();
+  promise(violation === undefined, `the units loaded into an inconsistent state: ${violation}`);
   const next = logIndex(machine.appliedIndex + 1);
   machine.apply(next, encodeEntry([{ op: "receive", queue: 1, limit: 10 }], 2_000), undefined);
   const after = machine.checkInvariants();
-  promise(after === undefined, `a loaded state breaks at its next entry: ${after}`);
+  promise(
+    after === undefined,
+    `the loaded state became inconsistent after the next entry: ${after}`,
+  );
 }
 
 function samples(): readonly Uint8Array[] {
@@ -51,11 +55,11 @@ function samples(): readonly Uint8Array[] {
   full.run([{ op: "send", queue: 1, messages: Array.from({ length: 8 }, () => one), id: "a" }]);
   full.run([{ op: "receive", queue: 1, limit: 3, id: "b" }]);
   full.run([{ op: "tombstone", queue: 1, leases: [[1, 1]] }]);
-  return [unitsOf(empty), unitsOf(full), unitsOf(inOrder())];
+  return [unitsOf(empty), unitsOf(full), unitsOf(fifoState())];
 }
 
 /** Builds a FIFO queue with in-flight messages, a receive attempt id and a deduplicated send. */
-function inOrder(): Driver {
+function fifoState(): Driver {
   const driver = new Driver();
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
   const [a, b, c] = ["x", "y", "x"].map((group, i) => ({

@@ -35,9 +35,9 @@ const CODECS: readonly Codec[] = [
   { what: "tombstone", schema: TombstoneRequestSchema, decode: decodeTombstoneRequest },
   { what: "extend", schema: ExtendRequestSchema, decode: decodeExtendRequest },
   { what: "release", schema: ReleaseRequestSchema, decode: decodeReleaseRequest },
-  { what: "send's answer", schema: undefined, decode: decodeSendResponse },
-  { what: "receive's answer", schema: undefined, decode: decodeReceiveResponse },
-  { what: "receipts' answer", schema: undefined, decode: decodeReceiptResponse },
+  { what: "send response", schema: undefined, decode: decodeSendResponse },
+  { what: "receive response", schema: undefined, decode: decodeReceiveResponse },
+  { what: "receipt response", schema: undefined, decode: decodeReceiptResponse },
   { what: "error", schema: undefined, decode: decodeErrorPayload },
   { what: "frame", schema: undefined, decode: decodeFrame },
 ];
@@ -46,7 +46,7 @@ const CODECS: readonly Codec[] = [
 export const clientCodecs: Target = {
   name: "client-codecs",
   promise:
-    "Hand-written codecs take any bytes, throw nothing but refusals, and agree with the schema.",
+    "The hand-written codecs throw only MALFORMED_REQUEST, and they agree with the generated codecs.",
   smokeInputs: 2_000,
   open: () => ({
     samples: rpcSamples("orders", ["receipt-1", "receipt-2"]).map(({ binary }) => binary),
@@ -63,10 +63,13 @@ function check({ what, schema, decode }: Codec, input: Uint8Array): void {
   const theirs = attempt(() => toBinary(schema, fromBinary(schema, input)));
   promise(
     theirs.error === undefined,
-    `a ${what} that the schema refuses: ${theirs.error?.message}`,
+    `the generated codec rejects a ${what} request that ours accepts: ${theirs.error?.message}`,
   );
   const again = attempt(() => decode(theirs.value ?? input));
-  promise(isDeepStrictEqual(again.value, ours.value), `a ${what} that means something else`);
+  promise(
+    isDeepStrictEqual(again.value, ours.value),
+    `the two codecs decode a ${what} request differently`,
+  );
 }
 
 /** Returns an expected decoding error as a value, and rethrows any other error. */

@@ -6,21 +6,24 @@ import { RealNode } from "../real-node.ts";
 import { joined } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
 
-const PATIENCE_MS = 25;
+const IDLE_TIMEOUT_MS = 25;
 
 /** The `client-port` fuzz target. */
 export const clientPort: Target = {
   name: "client-port",
   promise:
-    "Bytes that are no HTTP end a connection at most; the node goes on and keeps what it had.",
+    "Malformed HTTP at most closes its connection. The node keeps running and loses no data.",
   smokeInputs: 40,
   open: async () => {
     const node = await RealNode.start();
     return {
       samples: SAMPLES,
       run: async (input) => {
-        const answered = await pour(node.clientPort, input);
-        promise(!/^HTTP\/1.1 500/m.test(answered), `answered 500: ${answered.slice(0, 300)}`);
+        const response = await pour(node.clientPort, input);
+        promise(
+          !/^HTTP\/1.1 500/m.test(response),
+          `the node responded with status 500: ${response.slice(0, 300)}`,
+        );
         node.checkFaults();
       },
       close: () => node.close(),
@@ -31,12 +34,12 @@ export const clientPort: Target = {
 /** Writes `bytes` to a local port and returns what the node sent before it closed the connection or went idle. */
 export function pour(port: number, bytes: Uint8Array): Promise<string> {
   return new Promise((resolve) => {
-    const heard: Uint8Array[] = [];
+    const received: Uint8Array[] = [];
     const socket = connect(port, "127.0.0.1");
-    socket.setTimeout(PATIENCE_MS, () => socket.destroy());
-    socket.on("data", (chunk: Uint8Array) => heard.push(chunk));
+    socket.setTimeout(IDLE_TIMEOUT_MS, () => socket.destroy());
+    socket.on("data", (chunk: Uint8Array) => received.push(chunk));
     socket.on("error", () => undefined);
-    socket.once("close", () => resolve(Buffer.concat(heard).toString("latin1")));
+    socket.once("close", () => resolve(Buffer.concat(received).toString("latin1")));
     socket.write(bytes);
   });
 }

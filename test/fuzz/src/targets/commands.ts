@@ -27,7 +27,7 @@ const CHECKED_EVERY = 8;
 export const commands: Target = {
   name: "commands",
   promise:
-    "What is no command is refused; what is one is applied alike everywhere, and counters stay true.",
+    "Invalid commands are rejected. Valid ones apply identically on all replicas and keep the invariants.",
   smokeInputs: 400,
   open: () => {
     let inputs = 0;
@@ -73,19 +73,19 @@ function apply(input: Uint8Array): Machines {
     };
     machines.leader.apply(logIndex(index), data, sink);
     machines.follower.apply(logIndex(index), data, undefined);
-    promise(outcomes === 1, "a valid command has one outcome");
+    promise(outcomes === 1, "a valid command did not produce exactly one outcome");
   }
   const { leader, follower } = machines;
-  const wrong = leader.checkInvariants();
-  promise(wrong === undefined, `an invariant is broken: ${wrong}`);
-  promise(leader.chainHash === follower.chainHash, "two replicas differ");
+  const violation = leader.checkInvariants();
+  promise(violation === undefined, `an invariant is violated: ${violation}`);
+  promise(leader.chainHash === follower.chainHash, "the leader and the follower diverged");
   return machines;
 }
 
 function entryOf(command: Uint8Array, operations: number, timeMs: number): Uint8Array {
   const builder = new EntryBuilder();
   const ordinal = builder.append(command, operations);
-  promise(ordinal === 0, "an empty entry takes any valid command");
+  promise(ordinal === 0, "an empty entry did not accept a valid command");
   return builder.finish({
     clusterTimeMs: clusterTime(timeMs),
     wallTimeMs: wallTime(1_700_000_000_000 + timeMs),
@@ -96,19 +96,22 @@ function compareRestored(machine: QueueMachine): void {
   const units: UnitStore = new Map();
   checkpoint(machine, units, { mode: "full" });
   const restored = restore(units);
-  promise(typeof restored !== "string", `a checkpoint does not load: ${String(restored)}`);
-  promise(restored.stateHash() === machine.stateHash(), "a checkpoint holds another state");
-  const wrong = restored.checkInvariants();
-  promise(wrong === undefined, `a restored invariant is broken: ${wrong}`);
+  promise(typeof restored !== "string", `the checkpoint failed to load: ${String(restored)}`);
+  promise(
+    restored.stateHash() === machine.stateHash(),
+    "the restored state differs from the checkpointed state",
+  );
+  const violation = restored.checkInvariants();
+  promise(violation === undefined, `an invariant is violated after the restore: ${violation}`);
 }
 
 const one = { size: 20 } as const;
-const STORY: readonly TestCommand[] = [
+const SCENARIO: readonly TestCommand[] = [
   { op: "init", secret: 7 },
   { op: "create", queue: 1, attributes: { retentionMs: 60_000, visibilityTimeoutMs: 2_000 } },
-  { op: "create", queue: 2, attributes: { deadLetter: dead(1, 0), delayMs: 300 } },
-  { op: "create", queue: 3, attributes: { deadLetter: dead(99, 7) } },
-  { op: "create", queue: 5, attributes: { fifo: fifo("queue"), deadLetter: dead(6, 0) } },
+  { op: "create", queue: 2, attributes: { deadLetter: deadLetterTo(1, 0), delayMs: 300 } },
+  { op: "create", queue: 3, attributes: { deadLetter: deadLetterTo(99, 7) } },
+  { op: "create", queue: 5, attributes: { fifo: fifo("queue"), deadLetter: deadLetterTo(6, 0) } },
   { op: "create", queue: 6, attributes: { fifo: fifo("messageGroup"), delayMs: 400 } },
   { op: "send", queue: 1, messages: [one, one, { size: 0, delayMs: 5_000 }], id: "a" },
   { op: "send", queue: 2, messages: Array.from({ length: 40 }, () => one) },
@@ -181,7 +184,7 @@ const STORY: readonly TestCommand[] = [
 /** The number of leading commands in `SCENARIO` that initialise the state and create the queues. */
 const CREATIONS = 6;
 
-function dead(queue: number, group: number): DeadLetter {
+function deadLetterTo(queue: number, group: number): DeadLetter {
   return { queueId: queueId(queue), group: groupId(group), maximumReceives: 1 };
 }
 
@@ -197,7 +200,7 @@ function grouped(
 }
 
 function samples(): readonly Uint8Array[] {
-  const all = STORY.map((command) => step(20, encodeCommand(command)));
+  const all = SCENARIO.map((command) => step(20, encodeCommand(command)));
   const creations = all.slice(0, CREATIONS);
   return [joined(all), ...all.slice(CREATIONS).map((command) => joined([...creations, command]))];
 }

@@ -17,7 +17,8 @@ const decoder = new TextDecoder();
 /** The `configuration` fuzz target. */
 export const configuration: Target = {
   name: "configuration",
-  promise: "A configuration is read or refused by name, at once; what was read, prints as it is.",
+  promise:
+    "A configuration loads or fails promptly with CONFIG_INVALID, and a loaded one survives printing.",
   smokeInputs: 400,
   open: () => {
     // The YAML parser emits a process warning for each unusual document, which would flood the output.
@@ -32,13 +33,19 @@ function run(input: Uint8Array): void {
   const loaded = load(sources);
   if (loaded === undefined) return;
   const fromFlags = load({ flags: flagsOf(configToFlags(loaded.config)), env: {}, readFile });
-  promise(fromFlags !== undefined, "its own flags are refused");
+  promise(fromFlags !== undefined, "the flags generated from a valid configuration were rejected");
   // The first round trip may normalise values (such as a URL's default port), but the second must change nothing.
   const again = load({ flags: flagsOf(configToFlags(fromFlags.config)), env: {}, readFile });
-  promise(isDeepStrictEqual(again?.config, fromFlags.config), "its flags mean something else");
+  promise(
+    isDeepStrictEqual(again?.config, fromFlags.config),
+    "the configuration changed in a round trip through flags",
+  );
   const printed = printConfig(fromFlags);
   const file = load({ flags: { config: "file" }, env: {}, readFile: () => printed });
-  promise(isDeepStrictEqual(file?.config, fromFlags.config), "its print means something else");
+  promise(
+    isDeepStrictEqual(file?.config, fromFlags.config),
+    "the configuration changed in a round trip through YAML",
+  );
 }
 
 function readFile(): string {

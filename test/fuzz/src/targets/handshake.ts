@@ -19,7 +19,7 @@ const FRAME_BYTES_MAX = 4_096;
 export const handshake: Target = {
   name: "handshake",
   promise:
-    "A stranger's first bytes are a hello or none, and a stream is cut the same however it arrives.",
+    "A handshake round-trips or is rejected, and framing does not depend on how the stream is chunked.",
   smokeInputs: 5_000,
   open: () => ({ samples: samples(), run }),
 };
@@ -28,35 +28,47 @@ function run(input: Uint8Array): void {
   const hello = decodeHello(input);
   if (hello !== undefined) {
     const bytes = encodeHello(hello);
-    promise(equalBytes(bytes, input.subarray(0, HELLO_BYTES)), "a hello was read as another");
+    promise(
+      equalBytes(bytes, input.subarray(0, HELLO_BYTES)),
+      "a hello changed in an encoding round trip",
+    );
   }
-  const answer = decodeHelloReply(input);
-  if (answer !== undefined) {
-    const bytes = encodeHelloReply(answer);
-    promise(equalBytes(bytes, input.subarray(0, bytes.length)), "an answer was read as another");
+  const reply = decodeHelloReply(input);
+  if (reply !== undefined) {
+    const bytes = encodeHelloReply(reply);
+    promise(
+      equalBytes(bytes, input.subarray(0, bytes.length)),
+      "a hello reply changed in an encoding round trip",
+    );
   }
   const decisions = new Decisions(input);
   const step = 1 + decisions.below(40);
   const stream = decisions.rest();
-  const whole = cut(stream, stream.length);
-  const pieces = cut(stream, step);
-  promise(whole.sound === pieces.sound, "a stream is garbage or not, depending on its chunks");
-  promise(equalBytes(joined(whole.frames), joined(pieces.frames)), "frames depend on the chunks");
+  const whole = splitIntoFrames(stream, stream.length);
+  const chunked = splitIntoFrames(stream, step);
+  promise(whole.sound === chunked.sound, "the validity of a stream depends on how it is chunked");
+  promise(
+    equalBytes(joined(whole.frames), joined(chunked.frames)),
+    "the frames depend on how the stream is chunked",
+  );
   for (const frame of whole.frames) {
     promise(
       frame.length > 0 && frame.length <= FRAME_BYTES_MAX,
-      "a frame over the limit came through",
+      "an empty or oversized frame was accepted",
     );
-    promise(frame.buffer.byteLength === frame.length, "a frame holds more memory than its own");
+    promise(
+      frame.buffer.byteLength === frame.length,
+      "a frame retains a buffer that is larger than the frame",
+    );
   }
 }
 
-interface Cut {
+interface SplitResult {
   readonly sound: boolean;
   readonly frames: readonly Uint8Array[];
 }
 
-function cut(stream: Uint8Array, step: number): Cut {
+function splitIntoFrames(stream: Uint8Array, step: number): SplitResult {
   const reader = new FrameReader(FRAME_BYTES_MAX);
   const frames: Uint8Array[] = [];
   for (let at = 0; at < stream.length; at += Math.max(1, step)) {

@@ -18,7 +18,7 @@ const VERSION_MAX = 2;
 export const logEntries: Target = {
   name: "log-entries",
   promise:
-    "An entry of a known version is applied whatever is in it, alike everywhere, and invariants hold.",
+    "Any entry of a known version applies identically on all replicas and keeps the invariants.",
   smokeInputs: 400,
   open: () => ({ samples: samples(), run }),
 };
@@ -37,9 +37,9 @@ function run(input: Uint8Array): void {
     leader.apply(index, data, sink);
     follower.apply(index, data, undefined);
   }
-  const wrong = leader.checkInvariants();
-  promise(wrong === undefined, `an invariant is broken: ${wrong}`);
-  promise(leader.chainHash === follower.chainHash, "two replicas differ");
+  const violation = leader.checkInvariants();
+  promise(violation === undefined, `an invariant is violated: ${violation}`);
+  promise(leader.chainHash === follower.chainHash, "the leader and the follower diverged");
 }
 
 function isKnown(version: number): boolean {
@@ -48,7 +48,7 @@ function isKnown(version: number): boolean {
 
 function samples(): readonly Uint8Array[] {
   const one = { size: 30 } as const;
-  const story = [
+  const scenario = [
     encodeEntry(
       [
         { op: "init", secret: 3 },
@@ -90,7 +90,7 @@ function samples(): readonly Uint8Array[] {
     encodeEntry([], 40_000),
     encodeEntry([{ op: "delete", queue: 1 }], 50_000),
   ].map(framed);
-  return [joined(story), ...story.map((entry) => joined([...story.slice(0, 2), entry]))];
+  return [joined(scenario), ...scenario.map((entry) => joined([...scenario.slice(0, 2), entry]))];
 }
 
 const FIFO = { deduplicationScope: "messageGroup", contentBasedDeduplication: false } as const;

@@ -75,8 +75,8 @@ const CODECS: readonly Codec[] = [
   codec("request", decodeRequest, encodeRequest),
   codec("reply", (bytes) => decodeReply(new ByteReader(bytes)), encodeReply),
   codec("snapshot message", decodeSnapshotMessage, encodeSnapshotMessage),
-  codec("age message", decodeDedupMessage, encodeDedupMessage),
-  codec("checkpoint's facts", decodeGroupMeta, encodeGroupMeta),
+  codec("deduplication sync message", decodeDedupMessage, encodeDedupMessage),
+  codec("checkpoint metadata record", decodeGroupMeta, encodeGroupMeta),
   codec("membership", decodeMembership, encodeMembership),
   codec("membership at an index", decodeMembershipAt, encodeMembershipAt),
 ];
@@ -85,7 +85,7 @@ const CODECS: readonly Codec[] = [
 export const peerFrames: Target = {
   name: "peer-frames",
   promise:
-    "Bytes of a peer are a frame or are none: no decoder throws, and what it takes, it writes alike.",
+    "No peer protocol decoder throws, and every accepted value survives an encoding round trip.",
   smokeInputs: 5_000,
   open: () => ({ samples: samples(), run }),
 };
@@ -99,7 +99,7 @@ function run(input: Uint8Array): void {
     const bytes = again(input);
     if (bytes === undefined) continue;
     const [first, second] = [decode(input), decode(bytes)];
-    promise(isDeepStrictEqual(first, second), `a ${what} was read, and written as another`);
+    promise(isDeepStrictEqual(first, second), `a ${what} changed in an encoding round trip`);
   }
 }
 

@@ -18,47 +18,50 @@ import { Trio } from "../trio.ts";
 
 const FRAMES_MAX = 12;
 const MESSAGES = 5;
-const ANSWER_LIMIT_MS = 60_000;
+const RESPONSE_TIMEOUT_MS = 60_000;
 
 /** The `peer-lies` fuzz target. */
 export const peerLies: Target = {
   name: "peer-lies",
-  promise: "A peer's changed frames stop no node, and what was acknowledged is still there.",
+  promise: "Mutated frames from a peer stop no node and lose no acknowledged message.",
   smokeInputs: 8,
   open: () => ({ samples: samples(), run }),
 };
 
 /** The input is a sequence of frames, each with a byte that selects sender and receiver, a length and the bytes. */
 function run(input: Uint8Array): void {
-  const trio = founded();
-  trio.recording = false;
+  const cluster = bootstrapCluster();
+  cluster.recording = false;
   const decisions = new Decisions(input);
   for (let count = 0; count < FRAMES_MAX && !decisions.empty; count++) {
-    const way = decisions.byte();
+    const route = decisions.byte();
     const bytes = decisions.take(decisions.byte() + decisions.byte() * 0x100);
-    const from = 1 + (way % 3);
-    const to = 1 + ((way + 1 + (Math.floor(way / 3) % 2)) % 3);
-    if (!isBelieved(bytes)) trio.say(from, to, bytes);
-    trio.run(20 + (way % 8) * 40);
+    const from = 1 + (route % 3);
+    const to = 1 + ((route + 1 + (Math.floor(route / 3) % 2)) % 3);
+    if (!isTrusted(bytes)) cluster.say(from, to, bytes);
+    cluster.run(20 + (route % 8) * 40);
   }
-  promise(trio.death === undefined, `a node stopped: ${trio.death}`);
-  const settled = (): boolean => trio.leader !== 0;
-  promise(trio.runUntil(settled, ANSWER_LIMIT_MS), "no leader is found any more");
-  const reply = trio.ask(1, { kind: "describe", queueId: queueId(1) }, ANSWER_LIMIT_MS);
+  promise(cluster.death === undefined, `a node stopped: ${cluster.death}`);
+  const hasLeader = (): boolean => cluster.leader !== 0;
+  promise(
+    cluster.runUntil(hasLeader, RESPONSE_TIMEOUT_MS),
+    "the cluster no longer elects a leader",
+  );
+  const reply = cluster.ask(1, { kind: "describe", queueId: queueId(1) }, RESPONSE_TIMEOUT_MS);
   promise(
     reply?.kind === "described",
-    `the queue can't be described: ${reply?.kind ?? "no answer"}`,
+    `describing the queue failed: ${reply?.kind ?? "no response"}`,
   );
   const waiting = (reply.view?.available ?? 0) + (reply.view?.inFlight ?? 0);
-  promise(waiting >= MESSAGES, `${waiting} of ${MESSAGES} messages are there`);
-  promise(trio.death === undefined, `a node stopped: ${trio.death}`);
+  promise(waiting >= MESSAGES, `only ${waiting} of ${MESSAGES} messages remain`);
+  promise(cluster.death === undefined, `a node stopped: ${cluster.death}`);
 }
 
 /**
  * Returns whether the receiver must trust the frame: log replication and its acknowledgements, state hashes, and
  * forwarded requests, which are executed as they would be for any client.
  */
-function isBelieved(bytes: Uint8Array): boolean {
+function isTrusted(bytes: Uint8Array): boolean {
   const frame = decodeFrame(bytes);
   if (frame?.kind === "request") return true;
   if (frame?.kind === "hash") return true;
@@ -70,32 +73,32 @@ function isBelieved(bytes: Uint8Array): boolean {
 }
 
 /** Builds the same cluster on every call, with one queue that holds messages. */
-function founded(): Trio {
-  const trio = new Trio(3);
+function bootstrapCluster(): Trio {
+  const cluster = new Trio(3);
   assert(
-    trio.runUntil(() => trio.leader !== 0, 30_000),
-    "a leader in time",
+    cluster.runUntil(() => cluster.leader !== 0, 30_000),
+    "a leader is elected in time",
   );
-  const story: readonly TestCommand[] = [
+  const setup: readonly TestCommand[] = [
     { op: "create", queue: 1, attributes: {} },
     { op: "send", queue: 1, messages: Array.from({ length: MESSAGES }, () => ({ size: 20 })) },
   ];
-  for (const command of story) {
+  for (const command of setup) {
     const request = { kind: "command", command: encodeCommand(command) } as const;
-    const reply = trio.ask(2, request, 30_000);
-    assert(reply?.kind === "outcome", `the story goes on: ${JSON.stringify(reply)}`);
+    const reply = cluster.ask(2, request, 30_000);
+    assert(reply?.kind === "outcome", `the setup command succeeds: ${JSON.stringify(reply)}`);
   }
-  return trio;
+  return cluster;
 }
 
 /** Returns one recorded frame of each kind and direction, and two sequences of them. */
 function samples(): readonly Uint8Array[] {
-  const trio = founded();
+  const cluster = bootstrapCluster();
   const kinds = new Map<string, Uint8Array>();
-  for (const { from, to, bytes } of trio.recorded) {
-    const way = from - 1 + ((to - from + 3) % 3 === 1 ? 0 : 3);
-    const step = joined([Uint8Array.of(way), numberBytes(bytes.length, 2, "little"), bytes]);
-    kinds.set(`${kindOf(bytes)}/${way}`, step);
+  for (const { from, to, bytes } of cluster.recorded) {
+    const route = from - 1 + ((to - from + 3) % 3 === 1 ? 0 : 3);
+    const step = joined([Uint8Array.of(route), numberBytes(bytes.length, 2, "little"), bytes]);
+    kinds.set(`${kindOf(bytes)}/${route}`, step);
   }
   const all = [...kinds.values()];
   return [...all, joined(all.slice(0, 6)), joined(all.slice(-6))];

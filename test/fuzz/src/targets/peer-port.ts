@@ -13,8 +13,7 @@ const CLUSTER_ID = "kqueuey";
 /** The `peer-port` fuzz target. */
 export const peerPort: Target = {
   name: "peer-port",
-  promise:
-    "A stranger on the port for nodes is refused, whatever it says; the node keeps what it had.",
+  promise: "The peer port rejects any input from a non-member, and the node loses no data.",
   smokeInputs: 40,
   open: async () => {
     const node = await RealNode.start();

@@ -13,7 +13,7 @@ import { promise, type Target } from "../target.ts";
 
 /** The maximum number of steps per input. A step is a time byte, an action byte, a length and a message. */
 const MESSAGES_MAX = 60;
-const NOBODY = {
+const NOOP_OBSERVER = {
   onReady: () => undefined,
   onSend: () => undefined,
   onApply: () => undefined,
@@ -23,7 +23,7 @@ const NOBODY = {
 /** The `raft-messages` fuzz target. */
 export const raftMessagesTarget: Target = {
   name: "raft-messages",
-  promise: "Whatever messages a member of a group gets, it stays up and never takes back a commit.",
+  promise: "No sequence of Raft messages stops a node or decreases its term or commit index.",
   smokeInputs: 1_500,
   open: () => ({ samples: samples(), run }),
 };
@@ -32,45 +32,45 @@ function run(input: Uint8Array): void {
   const ids = [1, 2, 3].map(nodeId);
   const disk = createDisk(bootstrapMembership(ids), 1);
   const config = raftConfig(nodeId(1), { tailBytesMax: 1_000, windowEntriesMax: 3 });
-  const node = new SimNode({ config, disk, random: new Prng(1) }, NOBODY);
+  const node = new SimNode({ config, disk, random: new Prng(1) }, NOOP_OBSERVER);
   const decisions = new Decisions(input);
   let nowMs = 0;
   node.start(nowMs);
   let commit = 0;
-  let at = 0;
+  let lastTerm = 0;
   for (let count = 0; count < MESSAGES_MAX && !decisions.empty; count++) {
     nowMs += decisions.byte() * 8;
-    const doing = decisions.byte();
-    if (doing % 4 === 1) node.raft?.tick(monotonic(nowMs));
-    if (doing % 16 === 2) node.raft?.propose([new Uint8Array(3)]);
-    if (doing % 16 === 3) node.raft?.readIndex(count);
+    const action = decisions.byte();
+    if (action % 4 === 1) node.raft?.tick(monotonic(nowMs));
+    if (action % 16 === 2) node.raft?.propose([new Uint8Array(3)]);
+    if (action % 16 === 3) node.raft?.readIndex(count);
     const message = decodeRaftMessage(decisions.take(decisions.byte() + decisions.byte() * 0x100));
     if (message !== undefined) node.raft?.step(monotonic(nowMs), message);
     node.process();
     while (node.pending.length > 0) node.finishWrite();
     const status = node.raft?.status();
-    promise(status !== undefined, "the node is gone");
-    promise(status.commit >= commit, "the commit index went back");
-    promise(status.term >= at, "the term went back");
+    promise(status !== undefined, "the node stopped");
+    promise(status.commit >= commit, "the commit index decreased");
+    promise(status.term >= lastTerm, "the term decreased");
     commit = status.commit;
-    at = status.term;
+    lastTerm = status.term;
   }
 }
 
 function samples(): readonly Uint8Array[] {
   const all = raftMessages();
   const follower = all.map((message) => step(20, 1, message));
-  return [...follower, joined(follower), joined(leaderStory())];
+  return [...follower, joined(follower), joined(leaderScenario())];
 }
 
 /** Lets time pass until the node campaigns, then grants it votes and acknowledges its proposals. */
-function leaderStory(): readonly Uint8Array[] {
-  const silence = Array.from({ length: 4 }, () => step(200, 1, undefined));
+function leaderScenario(): readonly Uint8Array[] {
+  const idleSteps = Array.from({ length: 4 }, () => step(200, 1, undefined));
   const identity = { incarnation: incarnation(1), boot: 5, bootLastIndex: logIndex(0) };
   const head = { from: nodeId(2), to: nodeId(1), term: term(1) };
   const hint = { hintIndex: logIndex(1), hintTerm: term(1) };
   return [
-    ...silence,
+    ...idleSteps,
     step(1, 0, { kind: "pre-vote-response", ...head, granted: true, identity }),
     step(1, 0, { kind: "vote-response", ...head, granted: true, identity }),
     step(1, 2, { kind: "append-accepted", ...head, match: logIndex(1), identity }),
@@ -80,7 +80,7 @@ function leaderStory(): readonly Uint8Array[] {
   ];
 }
 
-function step(timeSteps: number, doing: number, message: RaftMessage | undefined): Uint8Array {
+function step(timeSteps: number, action: number, message: RaftMessage | undefined): Uint8Array {
   const bytes = joined(message === undefined ? [] : encodeRaftMessage(message));
-  return joined([Uint8Array.of(timeSteps, doing), numberBytes(bytes.length, 2, "little"), bytes]);
+  return joined([Uint8Array.of(timeSteps, action), numberBytes(bytes.length, 2, "little"), bytes]);
 }

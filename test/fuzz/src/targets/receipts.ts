@@ -9,20 +9,21 @@ const QUEUE = queueId(5);
 const COUNT = 20;
 const GROUP = groupId(0);
 /** The first fencing token of each grant that the target issues. */
-const FIRSTS = [100, 2 ** 47] as const;
+const FIRST_TOKENS = [100, 2 ** 47] as const;
 
 /** The `receipts` fuzz target. */
 export const receipts: Target = {
   name: "receipts",
-  promise: "A receipt that passes is of a grant that the cluster made, and only for its queue.",
+  promise:
+    "An accepted receipt handle belongs to a grant that the cluster issued, and only to that grant's queue.",
   smokeInputs: 5_000,
   open(random): Session {
     const secret = Uint8Array.from({ length: 32 }, () => random.nextU32() & 0xff);
     const ours = new Receipts(secret);
     const other = new Receipts(new Uint8Array(32));
-    const handles = FIRSTS.flatMap((first) => ours.make(GROUP, grantOf(first)));
-    const foreign = other.make(GROUP, grantOf(FIRSTS[0]));
-    const made = new Set(handles);
+    const handles = FIRST_TOKENS.flatMap((first) => ours.make(GROUP, grantOf(first)));
+    const foreign = other.make(GROUP, grantOf(FIRST_TOKENS[0]));
+    const issued = new Set(handles);
     return {
       samples: [...handles, ...foreign].map(encodeUtf8),
       run(input) {
@@ -30,11 +31,15 @@ export const receipts: Target = {
         const text = decodeUtf8(input) ?? new TextDecoder().decode(input);
         parseReceiptHandle(text);
         const read = ours.read(text, QUEUE);
-        const taken = !(read instanceof Error);
-        promise(taken || !made.has(text), "a receipt was refused");
-        if (taken) promise(isGranted(read), "a receipt of a grant that nobody made was taken");
+        const accepted = !(read instanceof Error);
+        promise(accepted || !issued.has(text), "a valid receipt handle was rejected");
+        if (accepted)
+          promise(
+            isGranted(read),
+            "a receipt handle was accepted for a grant that was never issued",
+          );
         const elsewhere = ours.read(text, queueId(6));
-        promise(elsewhere instanceof Error, "a receipt was taken for another queue");
+        promise(elsewhere instanceof Error, "a receipt handle was accepted for a different queue");
       },
     };
   },
@@ -46,9 +51,9 @@ export const receipts: Target = {
  * grants cannot be forged.
  */
 function isGranted({ group, queueId: queue, token, grantFirst, grantCount }: Receipt): boolean {
-  const made = FIRSTS.some((first) => first === grantFirst) && grantCount === COUNT;
+  const issued = FIRST_TOKENS.some((first) => first === grantFirst) && grantCount === COUNT;
   const inside = token >= grantFirst && token < grantFirst + grantCount;
-  return made && inside && group === GROUP && queue === QUEUE;
+  return issued && inside && group === GROUP && queue === QUEUE;
 }
 
 function grantOf(first: number): GrantedOutcome {

@@ -20,8 +20,7 @@ const HEAD_BYTES = 3;
 /** The `rpc-bodies` fuzz target. */
 export const rpcBodies: Target = {
   name: "rpc-bodies",
-  promise:
-    "Any body of the native API is answered, never with a fault, and the node keeps what it had.",
+  promise: "No request body of the native API causes an internal error or data loss.",
   smokeInputs: 100,
   open: async () => {
     const node = await RealNode.start();
@@ -35,7 +34,7 @@ export const rpcBodies: Target = {
         return joined([input.subarray(0, HEAD_BYTES), changed]);
       },
       run: async (input) => {
-        await ask(node, methods, new Decisions(input));
+        await sendAndCheck(node, methods, new Decisions(input));
         node.checkFaults();
       },
       close: () => node.close(),
@@ -43,7 +42,7 @@ export const rpcBodies: Target = {
   },
 };
 
-async function ask(
+async function sendAndCheck(
   node: RealNode,
   methods: readonly RpcSample[],
   decisions: Decisions,
@@ -51,13 +50,19 @@ async function ask(
   const method = decisions.pick(methods);
   const type = decisions.pick(TYPES) ?? "";
   const encoding = decisions.pick(ENCODINGS) ?? "";
-  const answer = await request(node.clientPort, {
+  const response = await request(node.clientPort, {
     path: `/kqueuey.v1.${method?.path}`,
     headers: encoding === "" ? { "content-type": type } : contentOf(type, encoding),
     body: decisions.rest(),
   });
-  promise(answer.status !== 500, `answered 500: ${answer.text.slice(0, 200)}`);
-  promise(!answer.text.includes('"INTERNAL"'), `an internal error: ${answer.text.slice(0, 200)}`);
+  promise(
+    response.status !== 500,
+    `the node responded with status 500: ${response.text.slice(0, 200)}`,
+  );
+  promise(
+    !response.text.includes('"INTERNAL"'),
+    `the node responded with an internal error: ${response.text.slice(0, 200)}`,
+  );
 }
 
 function contentOf(type: string, encoding: string): Readonly<Record<string, string>> {

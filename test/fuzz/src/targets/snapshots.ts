@@ -6,7 +6,7 @@ import { Decisions } from "../decisions.ts";
 import { Mutator, replaced } from "../mutate.ts";
 import { promise, type Target } from "../target.ts";
 
-const PIECES_CHANGED_MAX = 4;
+const MUTATED_CHUNKS_MAX = 4;
 
 /** A snapshot as the sender produced it: the manifest and its chunks. */
 interface Sent {
@@ -19,7 +19,7 @@ interface Sent {
 export const snapshots: Target = {
   name: "snapshots",
   promise:
-    "A snapshot's changed manifest or piece is refused; what is installed is the sender's state.",
+    "A modified snapshot manifest or chunk is rejected, and the installed state equals the sender's.",
   smokeInputs: 25,
   open: () => {
     const sent = send();
@@ -44,14 +44,14 @@ function send(): Sent {
   }
   sender.finishCheckpoint();
   const made = sender.call<SnapshotSender>((done) => sender.store.createSnapshot(done));
-  assert(made.ok, "a snapshot is made");
+  assert(made.ok, "the snapshot is created");
   const snapshot = made.value;
-  const pieces = Array.from({ length: snapshot.chunkCount }, (_, number) => {
+  const chunks = Array.from({ length: snapshot.chunkCount }, (_, number) => {
     const read = sender.call<Uint8Array>((done) => snapshot.readChunk(number, done));
-    assert(read.ok, "a piece is read");
+    assert(read.ok, "the snapshot chunk is read");
     return read.value.slice();
   });
-  return { sender, manifest: snapshot.manifest.slice(), pieces };
+  return { sender, manifest: snapshot.manifest.slice(), pieces: chunks };
 }
 
 function receive(sent: Sent, input: Uint8Array): void {
@@ -59,28 +59,28 @@ function receive(sent: Sent, input: Uint8Array): void {
   const receiver = new StoreHarness(new Prng(9), { cacheBytesMax: 4_096 });
   receiver.start();
   const changesManifest = decisions.below(2) === 1;
-  const manifest = changesManifest ? changed(sent.manifest, decisions) : sent.manifest;
+  const manifest = changesManifest ? mutated(sent.manifest, decisions) : sent.manifest;
   const same = Buffer.compare(manifest, sent.manifest) === 0;
   const begun = receiver.call<SnapshotInstaller>((done) =>
     receiver.store.beginInstall(manifest, done),
   );
-  promise(begun.ok || !same, "a whole manifest is refused");
-  promise(!begun.ok || same, "a changed manifest is taken");
+  promise(begun.ok || !same, "an intact manifest was rejected");
+  promise(!begun.ok || same, "a modified manifest was accepted");
   if (!begun.ok) return;
   const installer = begun.value;
-  offerWrongPieces({ sent, receiver, installer }, decisions);
+  offerMutatedChunks({ sent, receiver, installer }, decisions);
   sent.pieces.forEach((piece, number) => {
-    promise(accept(receiver, installer, { number, piece }), "a whole piece is refused");
+    promise(accept(receiver, installer, { number, piece }), "an intact chunk was rejected");
   });
-  promise(installer.missingCount === 0, "pieces are missing that were taken");
+  promise(installer.missingCount === 0, "accepted chunks are reported as missing");
   const installed = receiver.call<CheckpointMeta>((done) => installer.install(done));
-  promise(installed.ok, "a whole snapshot is not installed");
+  promise(installed.ok, "an intact snapshot was not installed");
   receiver.adoptModel(sent.sender, installed.value.index);
   receiver.restore();
   receiver.checkBodies();
 }
 
-function offerWrongPieces(
+function offerMutatedChunks(
   at: {
     readonly sent: Sent;
     readonly receiver: StoreHarness;
@@ -89,18 +89,21 @@ function offerWrongPieces(
   decisions: Decisions,
 ): void {
   const { sent, receiver, installer } = at;
-  const count = decisions.below(PIECES_CHANGED_MAX + 1);
+  const count = decisions.below(MUTATED_CHUNKS_MAX + 1);
   // The installer ignores a chunk that it already has, so each chunk is offered only until it is accepted.
-  const here = new Set<number>();
+  const received = new Set<number>();
   for (let i = 0; i < count; i++) {
     const number = decisions.below(sent.pieces.length);
-    const right = sent.pieces[number];
-    if (right === undefined || here.has(number)) continue;
-    const piece = changed(right, decisions);
-    const same = Buffer.compare(piece, right) === 0;
-    const taken = accept(receiver, installer, { number, piece });
-    if (taken) here.add(number);
-    promise(taken === same, taken ? "a changed piece is taken" : "a whole piece is refused");
+    const original = sent.pieces[number];
+    if (original === undefined || received.has(number)) continue;
+    const piece = mutated(original, decisions);
+    const same = Buffer.compare(piece, original) === 0;
+    const accepted = accept(receiver, installer, { number, piece });
+    if (accepted) received.add(number);
+    promise(
+      accepted === same,
+      accepted ? "a modified chunk was accepted" : "an intact chunk was rejected",
+    );
   }
 }
 
@@ -109,14 +112,14 @@ function accept(
   installer: SnapshotInstaller,
   offered: { readonly number: number; readonly piece: Uint8Array },
 ): boolean {
-  const answer = receiver.call<{ readonly accepted: boolean }>((done) =>
+  const result = receiver.call<{ readonly accepted: boolean }>((done) =>
     installer.accept(offered.number, offered.piece, done),
   );
-  return answer.ok && answer.value.accepted;
+  return result.ok && result.value.accepted;
 }
 
 /** Mutates `bytes` with a generator seeded from the input, so that the input stays small even for large data. */
-function changed(bytes: Uint8Array, decisions: Decisions): Uint8Array {
+function mutated(bytes: Uint8Array, decisions: Decisions): Uint8Array {
   const mutator = new Mutator(new Prng(decisions.word()), () => [bytes]);
   if (decisions.below(2) === 0) return mutator.bytes(bytes);
   const at = decisions.below(bytes.length);

@@ -20,7 +20,7 @@ interface Sample {
 /** The `sqs-bodies` fuzz target. */
 export const sqsBodies: Target = {
   name: "sqs-bodies",
-  promise: "Any request of the SQS API is answered as SQS would, never with a fault of ours.",
+  promise: "No SQS request causes an internal error or data loss.",
   smokeInputs: 100,
   open: async () => {
     const node = await RealNode.start();
@@ -34,7 +34,7 @@ export const sqsBodies: Target = {
         return joined([input.subarray(0, HEAD_BYTES), changed]);
       },
       run: async (input) => {
-        await ask(node, actions, new Decisions(input));
+        await sendAndCheck(node, actions, new Decisions(input));
         node.checkFaults();
       },
       close: () => node.close(),
@@ -42,20 +42,26 @@ export const sqsBodies: Target = {
   },
 };
 
-async function ask(
+async function sendAndCheck(
   node: RealNode,
   actions: readonly Sample[],
   decisions: Decisions,
 ): Promise<void> {
   const sample = decisions.pick(actions);
   const type = decisions.below(2) === 0 ? JSON_TYPE : FORM_TYPE;
-  const answer = await request(node.clientPort, {
+  const response = await request(node.clientPort, {
     path: "/",
     headers: { "content-type": type, "x-amz-target": `AmazonSQS.${sample?.action}` },
     body: decisions.rest(),
   });
-  promise(answer.status !== 500, `answered 500: ${answer.text.slice(0, 200)}`);
-  promise(!answer.text.includes("InternalFailure"), `a fault: ${answer.text.slice(0, 200)}`);
+  promise(
+    response.status !== 500,
+    `the node responded with status 500: ${response.text.slice(0, 200)}`,
+  );
+  promise(
+    !response.text.includes("InternalFailure"),
+    `the node responded with InternalFailure: ${response.text.slice(0, 200)}`,
+  );
 }
 
 function actionsOf(node: RealNode, receipts: readonly string[]): readonly Sample[] {

@@ -10,34 +10,34 @@ import { damageNext } from "../damage.ts";
 import { Decisions } from "../decisions.ts";
 import { promise, type Target } from "../target.ts";
 
-const DAMAGES_MAX = 3;
-const STORIES = 2;
+const CORRUPTIONS_MAX = 3;
+const SCENARIOS = 2;
 
 /** The `store` fuzz target. */
 export const store: Target = {
   name: "store",
   promise:
-    "A node with damaged files refuses, or names the damage, or gives out exactly what was written.",
+    "A store with corrupt files refuses to open, reports corruption, or returns exactly what was written.",
   smokeInputs: 25,
   open: () => {
-    const stories = Array.from({ length: STORIES }, (_, i) => lived(i + 1));
+    const scenarios = Array.from({ length: SCENARIOS }, (_, i) => buildScenario(i + 1));
     return {
-      samples: stories.flatMap((_, i) => [
+      samples: scenarios.flatMap((_, i) => [
         Uint8Array.of(i, 0, 0, 0, 0),
         Uint8Array.of(i, 0, 3, 4, 200, 1, 0, 0, 5),
         Uint8Array.of(i, 1, 7, 5, 9, 4, 30),
       ]),
       run(input) {
         const decisions = new Decisions(input);
-        const story = decisions.pick(stories);
-        if (story !== undefined) runDamaged(story, decisions);
+        const scenario = decisions.pick(scenarios);
+        if (scenario !== undefined) runCorrupted(scenario, decisions);
       },
     };
   },
 };
 
 /** The disk image of a stopped node, with the state of the reference model at that time. */
-interface Story {
+interface Scenario {
   readonly image: DiskImage;
   readonly entries: readonly (readonly [number, Entry])[];
   readonly everAppended: readonly (readonly [string, Entry])[];
@@ -48,7 +48,7 @@ interface Story {
 /**
  * Builds a store with a checkpoint, bodies in the WAL, bodies compacted out of it, and entries after the checkpoint.
  */
-function lived(seed: number): Story {
+function buildScenario(seed: number): Scenario {
   const harness = new StoreHarness(new Prng(seed), { cacheBytesMax: 0 });
   harness.start();
   for (let round = 0; round < 30; round++) {
@@ -77,29 +77,29 @@ function lived(seed: number): Story {
   };
 }
 
-function runDamaged(story: Story, decisions: Decisions): void {
+function runCorrupted(scenario: Scenario, decisions: Decisions): void {
   const harness = new StoreHarness(new Prng(decisions.byte()), { cacheBytesMax: 0 });
-  harness.disk.restore(story.image);
-  for (const [index, entry] of story.entries) harness.entries.set(index, entry);
-  for (const [key, entry] of story.everAppended) harness.everAppended.set(key, entry);
-  harness.last = story.last;
-  harness.durable = story.last;
-  harness.lastTerm = story.lastTerm;
-  const count = decisions.below(DAMAGES_MAX + 1);
+  harness.disk.restore(scenario.image);
+  for (const [index, entry] of scenario.entries) harness.entries.set(index, entry);
+  for (const [key, entry] of scenario.everAppended) harness.everAppended.set(key, entry);
+  harness.last = scenario.last;
+  harness.durable = scenario.last;
+  harness.lastTerm = scenario.lastTerm;
+  const count = decisions.below(CORRUPTIONS_MAX + 1);
   let small = true;
   for (let i = 0; i < count; i++) {
     const paths = harness.disk.files().map((file) => file.path);
-    const damage = damageNext(harness.disk, paths, decisions);
-    if (damage?.small === false) small = false;
+    const corruption = damageNext(harness.disk, paths, decisions);
+    if (corruption?.small === false) small = false;
   }
   const opened = harness.open();
   if (!opened.ok) {
-    promise(count > 0, `an unhurt store is refused: ${JSON.stringify(opened.rejection)}`);
+    promise(count > 0, `an intact store refused to open: ${JSON.stringify(opened.rejection)}`);
     return;
   }
   if (harness.store.recovered.corruption !== undefined) {
-    promise(count > 0, "an unhurt store is called damaged");
-    promise(harness.store.recovered.last.index === 0, "a damaged store shows its log");
+    promise(count > 0, "an intact store was reported as corrupt");
+    promise(harness.store.recovered.last.index === 0, "a corrupt store exposes its log");
     return;
   }
   // Large or multiple corruptions may roll the store back to an older valid state, which Raft has to detect.
@@ -108,14 +108,17 @@ function runDamaged(story: Story, decisions: Decisions): void {
 
 /** Reads all data and compares it with the model. A read may fail only if the store reports corruption. */
 function compare(harness: StoreHarness): void {
-  promise(harness.store.recovered.last.index === harness.last, "durable entries are gone");
+  promise(harness.store.recovered.last.index === harness.last, "durable entries were lost");
   try {
     harness.restore();
     harness.checkBodies();
     harness.checkEntries(1);
   } catch (error) {
     harness.run(100);
-    const named = harness.failure?.code === "damaged";
-    assert(named, `neither right nor named as damaged: ${String(error)}`);
+    const reported = harness.failure?.code === "damaged";
+    assert(
+      reported,
+      `the store neither returned correct data nor reported corruption: ${String(error)}`,
+    );
   }
 }

@@ -13,15 +13,17 @@ import { promise, type Target } from "../target.ts";
 
 const FRAMES_MAX = 40;
 /** How long to wait for the node to close the connection before terminating it. */
-const PATIENCE_MS = 25;
+const CLOSE_TIMEOUT_MS = 25;
 /** The WebSocket close codes that the stream protocol allows. */
-const CLOSES: ReadonlySet<number> = new Set([1000, 1001, 1002, 1003, 1005, 1006, 1007, 1008, 1009]);
+const ALLOWED_CLOSE_CODES: ReadonlySet<number> = new Set([
+  1000, 1001, 1002, 1003, 1005, 1006, 1007, 1008, 1009,
+]);
 
 /** The `stream-frames` fuzz target. */
 export const streamFrames: Target = {
   name: "stream-frames",
   promise:
-    "Any frames of the stream are answered or end the stream with a reason; never with a fault.",
+    "The node responds to stream frames or closes with a documented code, and never has an internal error.",
   smokeInputs: 40,
   open: async () => {
     const node = await RealNode.start();
@@ -29,7 +31,7 @@ export const streamFrames: Target = {
     return {
       samples: samplesOf(methods),
       run: async (input) => {
-        await talk(node, new Decisions(input));
+        await sendFrames(node, new Decisions(input));
         node.checkFaults();
       },
       close: () => node.close(),
@@ -38,7 +40,7 @@ export const streamFrames: Target = {
 };
 
 /** The input is a sequence of frames, each with a two-byte length. The length's top bit selects a text frame. */
-async function talk(node: RealNode, decisions: Decisions): Promise<void> {
+async function sendFrames(node: RealNode, decisions: Decisions): Promise<void> {
   const url = `${node.url.replace("http", "ws")}${STREAM_PATH}`;
   const socket = new WebSocket(url, { perMessageDeflate: false });
   const closed = new Promise<number>((resolve) => {
@@ -51,10 +53,10 @@ async function talk(node: RealNode, decisions: Decisions): Promise<void> {
     socket.send(decisions.take(head & 0x7fff), { binary: head < 0x8000 });
     if (count % 8 === 7) await turn();
   }
-  const timer = setTimeout(() => socket.terminate(), PATIENCE_MS);
+  const timer = setTimeout(() => socket.terminate(), CLOSE_TIMEOUT_MS);
   const code = await closed;
   clearTimeout(timer);
-  promise(CLOSES.has(code), `the stream was closed with ${code}`);
+  promise(ALLOWED_CLOSE_CODES.has(code), `the stream was closed with the unexpected code ${code}`);
 }
 
 function samplesOf(methods: readonly RpcSample[]): readonly Uint8Array[] {

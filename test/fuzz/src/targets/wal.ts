@@ -11,9 +11,9 @@ import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
 import { promise, type Target } from "../target.ts";
 
-const STORIES = 6;
+const SCENARIOS = 6;
 const APPENDS = 24;
-const DAMAGES_MAX = 4;
+const CORRUPTIONS_MAX = 4;
 const BLOCK_BYTES = 4_096;
 const CRC_AT = HEADER_BYTES - 4;
 const DIRECTORY_CRC_AT = 52;
@@ -22,11 +22,11 @@ const DIRECTORY_CRC_AT = 52;
 export const wal: Target = {
   name: "wal",
   promise:
-    "A damaged log opens with what was written, or says that it is damaged; it never guesses.",
+    "A corrupt WAL opens with data that was written or reports corruption. It never returns wrong data.",
   smokeInputs: 50,
   open: () => ({
     // The first byte selects a scenario, and the remaining bytes select the corruptions.
-    samples: Array.from({ length: STORIES }, (_, i) =>
+    samples: Array.from({ length: SCENARIOS }, (_, i) =>
       Uint8Array.of(i, 0, i * 3, 0, 9, 1, 0, 0, 3),
     ),
     run,
@@ -35,16 +35,16 @@ export const wal: Target = {
 
 function run(input: Uint8Array): void {
   const decisions = new Decisions(input);
-  const harness = written(decisions.below(STORIES));
+  const harness = buildWal(decisions.below(SCENARIOS));
   if (decisions.below(4) === 3) runForged(harness, decisions);
-  else runDamaged(harness, decisions);
+  else runCorrupted(harness, decisions);
 }
 
 /** Builds a WAL of several segments in which every write is durable and confirmed. */
-function written(story: number): WalHarness {
-  const harness = new WalHarness({ seed: 100 + story, actions: 0 });
+function buildWal(scenario: number): WalHarness {
+  const harness = new WalHarness({ seed: 100 + scenario, actions: 0 });
   const opened = harness.open();
-  assert(opened.kind === "open", "a new log opens");
+  assert(opened.kind === "open", "a new WAL opens");
   for (let i = 0; i < APPENDS; i++) {
     harness.appendSomething();
     if (i % 5 === 0) harness.world.runFor(20);
@@ -57,34 +57,37 @@ function written(story: number): WalHarness {
   return harness;
 }
 
-function runDamaged(harness: WalHarness, decisions: Decisions): void {
-  const damages: { readonly small: boolean }[] = [];
-  const count = 1 + decisions.below(DAMAGES_MAX);
+function runCorrupted(harness: WalHarness, decisions: Decisions): void {
+  const corruptions: { readonly small: boolean }[] = [];
+  const count = 1 + decisions.below(CORRUPTIONS_MAX);
   for (let i = 0; i < count; i++) {
-    const damage = damageNext(harness.medium, pathsOf(harness), decisions);
-    if (damage !== undefined) damages.push(damage);
+    const corruption = damageNext(harness.medium, pathsOf(harness), decisions);
+    if (corruption !== undefined) corruptions.push(corruption);
   }
   // One small corruption must lose no durable data. Larger or multiple ones may look like an older valid WAL.
-  const [only] = damages;
-  if (damages.length <= 1 && only?.small !== false) harness.replayDurable();
+  const [only] = corruptions;
+  if (corruptions.length <= 1 && only?.small !== false) harness.replayDurable();
   harness.crash("process");
   const result = harness.open();
   if (result.kind !== "open") {
-    promise(result.kind !== "failed", `the log is neither open nor damaged: ${result.kind}`);
+    promise(
+      result.kind !== "failed",
+      `the WAL neither opened nor reported corruption: ${result.kind}`,
+    );
     return;
   }
-  const wrong = harness.check(result.recovered.groups);
-  promise(wrong === undefined, `the log says what was never written: ${wrong}`);
-  goOn(harness);
+  const violation = harness.check(result.recovered.groups);
+  promise(violation === undefined, `the WAL returned data that was never written: ${violation}`);
+  checkFurtherWrites(harness);
 }
 
 /** Checks that the recovered WAL accepts new writes and keeps them across a power failure. */
-function goOn(harness: WalHarness): void {
+function checkFurtherWrites(harness: WalHarness): void {
   for (let i = 0; i < 3; i++) harness.appendSomething();
   harness.settle();
   harness.crash("power");
-  const wrong = harness.reopen();
-  promise(wrong === undefined, `the reopened log forgot: ${wrong}`);
+  const violation = harness.reopen();
+  promise(violation === undefined, `the reopened WAL lost data: ${violation}`);
 }
 
 /** Modifies a write group and recomputes its checksums. Opening the WAL must terminate, with any result. */
