@@ -91,16 +91,16 @@ describe("RaftLog", () => {
 
   test("hasTermsAfter detects a term that has no entry in the log", () => {
     const log = logOf(1, 1, 2, 3, 5);
-    expect([1, 2, 3, 4, 5].map((upTo) => log.hasTermsAfter(1, upTo))).toEqual([
+    expect([1, 2, 3, 4, 5].map((upTo) => log.hasEveryTermAfter(1, upTo))).toEqual([
       true,
       true,
       true,
       false,
       false,
     ]);
-    expect([log.hasTermsAfter(4, 5), log.hasTermsAfter(4, 6)]).toEqual([true, false]);
+    expect([log.hasEveryTermAfter(4, 5), log.hasEveryTermAfter(4, 6)]).toEqual([true, false]);
     log.compact(4);
-    expect([log.hasTermsAfter(3, 3), log.hasTermsAfter(3, 5)]).toEqual([true, false]);
+    expect([log.hasEveryTermAfter(3, 3), log.hasEveryTermAfter(3, 5)]).toEqual([true, false]);
   });
 
   test("a log restored from storage knows the terms of entries that are not in memory", () => {

@@ -93,7 +93,7 @@ export class RaftLog {
    * Returns true if every term after `since` and up to `upTo` has an entry in this log. The leader of each such term
    * then had all the preceding entries.
    */
-  hasTermsAfter(since: number, upTo: number): boolean {
+  hasEveryTermAfter(since: number, upTo: number): boolean {
     let missing = upTo;
     for (let at = this.#runTerm.length - 1; missing > since && at >= 0; at--) {
       // Recovery may split the entries of one term into several runs.

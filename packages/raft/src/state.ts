@@ -141,7 +141,7 @@ export function provenRecords(
     isFromVectorTerm: (at) => log.termAt(at) === entry.term,
     // The commit index proves nothing if the entry was replaced here, or if a later leader may have lacked it.
     committed:
-      log.matches(entry.index, entry.term) && log.hasTermsAfter(entry.term, term) ? commit : 0,
+      log.matches(entry.index, entry.term) && log.hasEveryTermAfter(entry.term, term) ? commit : 0,
   });
 }
 

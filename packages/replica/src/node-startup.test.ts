@@ -427,12 +427,12 @@ test("a wiped node responds 'lost' to repair requests until it has caught up", (
     onFrame.mockClear();
     const target = { kind: "entry", entry: logIndex(1_000), length: 3, crc: 9 } as const;
     const message = encodeRepairMessage({ kind: "request", serial: 7, target });
-    const frame = controlFrame({ kind: "copy", group: GROUP, message });
+    const frame = controlFrame({ kind: "repair", group: GROUP, message });
     node.engine.onFrame(requester.id, "main", new Uint8Array(Buffer.concat(frame)));
     cluster.pass(20);
     const frames = onFrame.mock.calls.map(([, , bytes]) => decodeFrame(bytes));
-    const answer = frames.find((frame) => frame?.kind === "copy");
-    return answer?.kind === "copy" ? decodeRepairMessage(answer.message) : undefined;
+    const answer = frames.find((frame) => frame?.kind === "repair");
+    return answer?.kind === "repair" ? decodeRepairMessage(answer.message) : undefined;
   };
   const answer = { kind: "response", serial: 7 };
   expect(ask()).toEqual({ ...answer, data: undefined });

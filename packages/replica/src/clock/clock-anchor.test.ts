@@ -89,11 +89,11 @@ describe("AnchorWriter", () => {
       writer.tick(monotonic(nowMs), wallTime(wallMs));
       return written.length;
     };
-    return { clock, kept: written, tick, end: (ok: boolean) => ends.shift()?.(ok) };
+    return { clock, written, tick, end: (ok: boolean) => ends.shift()?.(ok) };
   };
 
   test("an anchor is written when the leader's clock is synchronized and when the wall clock drifts", () => {
-    const { clock, kept: written, tick, end } = leading();
+    const { clock, written, tick, end } = leading();
     expect(tick(10, 5_010)).toBe(0);
     clock.synchronize([], monotonic(20));
     expect(tick(20, 5_020)).toBe(1);

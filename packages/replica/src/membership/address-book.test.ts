@@ -20,29 +20,29 @@ function bookOf(founders: readonly MemberAddress[] = FOUNDERS): {
   readonly log: { now: MembershipAt | undefined };
   readonly reached: Set<NodeId>;
   readonly removed: Set<string>;
-  readonly kept: (readonly [string, number])[];
+  readonly persisted: (readonly [string, number])[];
   readonly changes: { count: number };
 } {
   const log: { now: MembershipAt | undefined } = { now: membershipOf(0, [one, two, three]) };
   const changes = { count: 0 };
   const reached = new Set<NodeId>();
   const removed = new Set<string>();
-  const kept: (readonly [string, number])[] = [];
+  const persisted: (readonly [string, number])[] = [];
   const book = new AddressBook(one, founders, {
     membership: () => log.now,
     isSet: (name) => removed.has(name),
     isReachable: (peer) => reached.has(peer),
     persist: (members, index) =>
-      kept.push([members.map(({ id, address }) => `${id}@${address}`).join(" "), index]),
+      persisted.push([members.map(({ id, address }) => `${id}@${address}`).join(" "), index]),
     changed: () => {
       changes.count += 1;
     },
   });
-  return { book, log, reached, removed, kept, changes };
+  return { book, log, reached, removed, persisted, changes };
 }
 
 test("an added member is known immediately, and a removed one is dropped only when the node is up to date", () => {
-  const { book, log, kept } = bookOf();
+  const { book, log, persisted } = bookOf();
   book.recordAddresses(two, [at(two, "b:1"), at(four, "d:1")]);
   expect(book.others).toEqual([two, three]);
   log.now = membershipOf(9, [one, two, four]);
@@ -50,7 +50,7 @@ test("an added member is known immediately, and a removed one is dropped only wh
   expect(book.others).toEqual([two, three, four]);
   book.pruneRemoved();
   expect(book.others).toEqual([two, four]);
-  expect(kept.at(-1)).toEqual(["1@a:1 2@b:1 4@d:1", 9]);
+  expect(persisted.at(-1)).toEqual(["1@a:1 2@b:1 4@d:1", 9]);
   // The membership entry is truncated.
   log.now = membershipOf(8, [one, two, three]);
   book.addLogMembers();
@@ -90,16 +90,16 @@ test("unknown and removed nodes are rejected, and a node with a later incarnatio
 });
 
 test("a change of members or addresses is reported once and persisted", () => {
-  const { book, kept, changes } = bookOf();
+  const { book, persisted, changes } = bookOf();
   book.restore(undefined);
   book.restore({ members: FOUNDERS });
   book.recordAddresses(two, FOUNDERS);
-  expect([kept, changes.count]).toEqual([[], 0]);
+  expect([persisted, changes.count]).toEqual([[], 0]);
   book.restore({ members: [at(four, "d:1"), at(one, "a:1")] });
-  expect([kept, changes.count]).toEqual([[["1@a:1 4@d:1", 0]], 1]);
+  expect([persisted, changes.count]).toEqual([[["1@a:1 4@d:1", 0]], 1]);
   expect(book.others).toEqual([four]);
   book.recordAddresses(four, [at(four, "e:1")]);
-  expect([kept.at(-1), changes.count]).toEqual([["1@a:1 4@e:1", 0], 2]);
+  expect([persisted.at(-1), changes.count]).toEqual([["1@a:1 4@e:1", 0], 2]);
 });
 
 test("outgoing members keep their addresses, and no member is dropped before the log has a membership entry", () => {

@@ -480,9 +480,9 @@ test("cancelling a finished or replaced receive does not affect other receives",
   bench.receive([], named(1, 1_000));
   const replaced = bench.receive([], named(2, 1_000));
   bench.receive([], named(2, 1_000));
-  const answered = bench.receive([], named(3, 500));
+  const expired = bench.receive([], named(3, 500));
   bench.receives.tick(monotonic(500));
-  for (const ticket of [replaced, answered]) {
+  for (const ticket of [replaced, expired]) {
     bench.cancel(ticket);
     expect(bench.receives.waiting).toBe(2);
   }

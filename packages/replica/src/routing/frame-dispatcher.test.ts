@@ -37,7 +37,7 @@ describe("FrameDispatcher", () => {
     [{ kind: "cancel", serial: 6 }, ["cancel", PEER, 6]],
     [{ kind: "greet", state: "fresh", term: term(0) }, ["greeted", PEER, "fresh"]],
     [{ kind: "hash", group: GROUP, index: logIndex(9), hash: "ab" }, ["hash", GROUP, PEER, "ab"]],
-    [{ kind: "ages", group: GROUP, message: LATER }, ["ages", GROUP, PEER, LATER]],
+    [{ kind: "dedup", group: GROUP, message: LATER }, ["dedup", GROUP, PEER, LATER]],
     [{ kind: "conditions", names: ["slow"] }, ["conditions", PEER, ["slow"]]],
   ])("a frame is passed to its handler: %o", (frame, expected) => {
     expect(dispatch(frame)).toEqual([expected]);
@@ -89,8 +89,8 @@ describe("FrameDispatcher", () => {
 
   test("a repair frame is dispatched if it decodes and dropped otherwise", () => {
     const message = encodeRepairMessage({ kind: "response", serial: 1, data: undefined });
-    const frame = { kind: "copy", group: GROUP, message } as const;
-    expect(dispatch(frame)).toEqual([["copy", PEER, GROUP, "response"]]);
+    const frame = { kind: "repair", group: GROUP, message } as const;
+    expect(dispatch(frame)).toEqual([["repair", PEER, GROUP, "response"]]);
     expect(dispatch({ ...frame, message: GARBAGE })).toEqual([]);
   });
 
@@ -112,7 +112,7 @@ describe("FrameDispatcher", () => {
     const message = encodeSnapshotMessage({ kind: "gone", id: new Uint8Array(16) });
     const group = groupId(9);
     expect(dispatch({ kind: "snapshot", group, message }, "bulk")).toEqual([]);
-    expect(dispatch({ kind: "ages", group, message })).toEqual([]);
+    expect(dispatch({ kind: "dedup", group, message })).toEqual([]);
     expect(dispatch({ kind: "hash", group, index: logIndex(1), hash: "" })).toEqual([]);
   });
 });
@@ -134,7 +134,7 @@ function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
     },
     addressBook: { recordAddresses: (from) => record("members", from) },
     repair: () => ({
-      onMessage: (from, group, { kind }) => record("copy", from, group, kind),
+      onMessage: (from, group, { kind }) => record("repair", from, group, kind),
       peerAvailable: (peer) => record("welcome", peer),
     }),
     replica: (group) => {
@@ -143,7 +143,7 @@ function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
         onMessage: ({ kind }, _packet, nowMs) => record("raft", group, kind, nowMs),
         onSnapshotMessage: (from, { kind }, nowMs) => record("snapshot", group, from, kind, nowMs),
         onHash: (from, { hash }) => record("hash", group, from, hash),
-        dedupSync: { onMessage: (from, message) => record("ages", group, from, message) },
+        dedupSync: { onMessage: (from, message) => record("dedup", group, from, message) },
       };
     },
     greeted: (from, { state }) => record("greeted", from, state),

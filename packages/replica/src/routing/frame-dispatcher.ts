@@ -74,12 +74,12 @@ export class FrameDispatcher {
           this.#deps.reportUnknownKind(from, "snapshot messages", newerSnapshotKind(frame.message));
         return;
       }
-      case "copy": {
+      case "repair": {
         const message = decodeRepairMessage(frame.message);
         if (message !== undefined) this.#deps.repair().onMessage(from, frame.group, message);
         return;
       }
-      case "ages":
+      case "dedup":
         replica(frame.group)?.dedupSync.onMessage(from, frame.message);
         return;
       case "hash":

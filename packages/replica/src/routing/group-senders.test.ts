@@ -47,8 +47,8 @@ test("large messages use the bulk channel and all others use the main channel", 
     "3 bulk snapshot 3",
     "2 main hash 3",
     "3 main hash 3",
-    "2 main ages 3",
-    "2 bulk ages 3",
+    "2 main dedup 3",
+    "2 bulk dedup 3",
   ]);
 });
 
@@ -82,5 +82,5 @@ test("repair requests use the main channel and repair responses use the bulk cha
   group.fetch({ target, where: "", isRequired: true, isValid: () => true }, () => undefined);
   group.serveFrom((_, done) => done("lost"));
   repair.onMessage(three, GROUP, { kind: "request", serial: 1, target });
-  expect(sent).toEqual(["2 main copy 3", "3 bulk copy 3"]);
+  expect(sent).toEqual(["2 main repair 3", "3 bulk repair 3"]);
 });

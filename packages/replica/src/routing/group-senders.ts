@@ -40,7 +40,7 @@ export function createGroupSenders(
       for (const peer of others()) net.send(peer, "main", frame);
     },
     sendDedup: (to, message) => {
-      const frame = controlFrame({ kind: "ages", group, message: encodeDedupMessage(message) });
+      const frame = controlFrame({ kind: "dedup", group, message: encodeDedupMessage(message) });
       net.send(to, message.kind === "chunk" ? "bulk" : "main", frame);
     },
   };
@@ -54,7 +54,7 @@ export function createPeerRepair(
   return new PeerRepair({
     random,
     send: (to, group, message) => {
-      const frame = controlFrame({ kind: "copy", group, message: encodeRepairMessage(message) });
+      const frame = controlFrame({ kind: "repair", group, message: encodeRepairMessage(message) });
       net.send(to, message.kind === "response" ? "bulk" : "main", frame);
     },
     ...deps,

@@ -72,7 +72,7 @@ export type Frame =
   | { readonly kind: "greet"; readonly state: DirectoryState; readonly term: Term }
   | { readonly kind: "snapshot"; readonly group: GroupId; readonly message: Uint8Array }
   | {
-      readonly kind: "copy" | "ages";
+      readonly kind: "repair" | "dedup";
       readonly group: GroupId;
       readonly message: Uint8Array;
     }
@@ -114,7 +114,7 @@ const CONDITIONS = 10;
 const REPAIR = 11;
 const DEDUP = 12;
 const TRACED_REQUEST = 13;
-const CARRIERS = { snapshot: SNAPSHOT, copy: REPAIR, ages: DEDUP } as const;
+const CARRIERS = { snapshot: SNAPSHOT, repair: REPAIR, dedup: DEDUP } as const;
 const FROM_LEADER = 1;
 const ESTIMATED = 2;
 /** Older versions write their remaining wait time, which is always lower, into this field, and never read it. */
@@ -182,8 +182,8 @@ export function controlFrame(frame: Exclude<Frame, { kind: "raft" }>): Uint8Arra
       head.u53(frame.term);
       return [head.take()];
     case "snapshot":
-    case "copy":
-    case "ages":
+    case "repair":
+    case "dedup":
       head.u8(CARRIERS[frame.kind]);
       head.u16(frame.group);
       return [head.take(), frame.message];
@@ -247,9 +247,9 @@ export function decodeFrame(bytes: Uint8Array): Frame | undefined {
     case SNAPSHOT:
       return decodeCarrier(reader, "snapshot");
     case REPAIR:
-      return decodeCarrier(reader, "copy");
+      return decodeCarrier(reader, "repair");
     case DEDUP:
-      return decodeCarrier(reader, "ages");
+      return decodeCarrier(reader, "dedup");
     case HASH: {
       const group = reader.u16();
       const index = reader.u53();

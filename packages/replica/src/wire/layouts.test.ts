@@ -52,8 +52,8 @@ const FRAMES: Pinned<Frame> = [
   ["040300000000000000", { kind: "cancel", serial: 3 }],
   ["05010400000000000000", { kind: "greet", state: "new", term: term(4) }],
   ["0601000506", { kind: "snapshot", group: groupId(1), message: data }],
-  ["0b01000506", { kind: "copy", group: groupId(1), message: data }],
-  ["0c01000506", { kind: "ages", group: groupId(1), message: data }],
+  ["0b01000506", { kind: "repair", group: groupId(1), message: data }],
+  ["0c01000506", { kind: "dedup", group: groupId(1), message: data }],
   [
     "070100060000000000000003616263",
     { kind: "hash", group: groupId(1), index: logIndex(6), hash: "abc" },
