@@ -423,7 +423,7 @@ test("a wiped node responds 'lost' to repair requests until it has caught up", (
   const { cluster, followers } = runningCluster();
   const [node, requester] = followers;
   const onFrame = vi.spyOn(requester.engine, "onFrame");
-  const ask = (): unknown => {
+  const requestRepair = (): unknown => {
     onFrame.mockClear();
     const target = { kind: "entry", entry: logIndex(1_000), length: 3, crc: 9 } as const;
     const message = encodeRepairMessage({ kind: "request", serial: 7, target });
@@ -431,18 +431,18 @@ test("a wiped node responds 'lost' to repair requests until it has caught up", (
     node.engine.onFrame(requester.id, "main", new Uint8Array(Buffer.concat(frame)));
     cluster.pass(20);
     const frames = onFrame.mock.calls.map(([, , bytes]) => decodeFrame(bytes));
-    const answer = frames.find((frame) => frame?.kind === "repair");
-    return answer?.kind === "repair" ? decodeRepairMessage(answer.message) : undefined;
+    const response = frames.find((frame) => frame?.kind === "repair");
+    return response?.kind === "repair" ? decodeRepairMessage(response.message) : undefined;
   };
-  const answer = { kind: "response", serial: 7 };
-  expect(ask()).toEqual({ ...answer, data: undefined });
+  const response = { kind: "response", serial: 7 };
+  expect(requestRepair()).toEqual({ ...response, data: undefined });
   cluster.kill(node);
   wipe(node);
   cluster.start(node);
   cluster.pass(50);
-  expect(ask()).toEqual({ ...answer, data: "lost" });
+  expect(requestRepair()).toEqual({ ...response, data: "lost" });
   expect(cluster.pass(20_000, () => node.engine.unreadyReason() === undefined)).toBe(true);
-  expect(ask()).toEqual({ ...answer, data: undefined });
+  expect(requestRepair()).toEqual({ ...response, data: undefined });
 });
 
 test("a wiped node restarts with the initial members configured after the cluster has grown", () => {

@@ -410,11 +410,11 @@ export class NodeEngine {
         nowMs: () => this.#nowMs,
         later: (task) => this.#later(task),
         term: () => this.#replicas.get(groupId(0))?.raft.status().term,
-        loaded: (store, parts) => {
+        loaded: (store, recovered) => {
           const { group } = store;
           const now = { ms: this.#nowMs, wallMs: this.#wallMs };
           const deps = this.#replicaDeps(group, store);
-          const replica = new Replica(this.#config.limits, { ...parts, store }, deps, now);
+          const replica = new Replica(this.#config.limits, { ...recovered, store }, deps, now);
           this.#replicas.set(group, replica);
         },
         loadFailed: (what) => this.#loadFailed(what),

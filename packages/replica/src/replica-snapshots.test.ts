@@ -189,16 +189,16 @@ describe("a message whose body is lost", () => {
   } {
     const it = new ReplicaHarness(size);
     it.lead();
-    const ask = (request: EngineRequest): readonly EngineReply[] => {
+    const execute = (request: EngineRequest): readonly EngineReply[] => {
       const { replies } = it.submit(request);
       it.acknowledge();
       return replies;
     };
-    ask(createOf(QUEUE, "orders"));
-    ask({ kind: "command", command: textOf(QUEUE, ["a message"], { crc32 }) });
-    for (let i = 0; i < 6; i++) ask(sendOf(queueId(9), 20_000));
+    execute(createOf(QUEUE, "orders"));
+    execute({ kind: "command", command: textOf(QUEUE, ["a message"], { crc32 }) });
+    for (let i = 0; i < 6; i++) execute(sendOf(queueId(9), 20_000));
     corrupt(it, "a message");
-    expect(ask(receiveOf(QUEUE))).toMatchObject([{ kind: "granted", grant: { count: 0 } }]);
+    expect(execute(receiveOf(QUEUE))).toMatchObject([{ kind: "granted", grant: { count: 0 } }]);
     expect(it.replica.lost.count).toBe(1);
     const available = (): number | undefined => it.replica.machine.describe(QUEUE)?.available;
     expect(available()).toBe(0);

@@ -116,7 +116,7 @@ export class ReplicaHarness {
       ...more.limits,
     };
     const now = { ms: this.now, wallMs: this.wall };
-    this.replica = new Replica(bounds, { ...opened.parts, store }, this.#deps(), now);
+    this.replica = new Replica(bounds, { ...opened.recovered, store }, this.#deps(), now);
   }
 
   get now(): MonotonicMs {

@@ -34,7 +34,7 @@ describe("Applier", () => {
       const settled = ({ kind }: { kind: string }) => events.push(`${kind} in ${index}`);
       return at === 2 ? [undefined, { settled, lost: () => undefined }] : undefined;
     };
-    const parts = {
+    const state = {
       machine,
       appliedTerm: term(1),
       store: {
@@ -65,7 +65,7 @@ describe("Applier", () => {
       later: () => undefined,
       failed: () => undefined,
     };
-    return new Applier(parts, observers, deps, monotonic(0));
+    return new Applier(state, observers, deps, monotonic(0));
   }
 
   /** Commits entries with this data. An undefined item becomes a no-op entry. */

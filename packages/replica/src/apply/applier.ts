@@ -59,20 +59,20 @@ export class Applier {
   #operations = 0;
 
   constructor(
-    parts: ApplierState,
+    state: ApplierState,
     observers: EntryObservers,
     deps: ApplierDeps,
     nowMs: MonotonicMs,
   ) {
-    this.#store = parts.store;
-    this.#raft = parts.raft;
-    this.#machine = parts.machine;
-    this.#lastTerm = parts.appliedTerm;
+    this.#store = state.store;
+    this.#raft = state.raft;
+    this.#machine = state.machine;
+    this.#lastTerm = state.appliedTerm;
     this.#observers = observers;
     this.#deps = deps;
     this.#nowMs = nowMs;
     this.#committed = new CommittedEntries({
-      store: parts.store,
+      store: state.store,
       later: (task) => deps.later(task),
       failed: (what) => deps.failed(what),
     });

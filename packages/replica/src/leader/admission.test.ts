@@ -253,21 +253,21 @@ describe("a command", () => {
 });
 
 describe("a receive", () => {
-  const ask = (command: Uint8Array): string | undefined =>
+  const submitReceive = (command: Uint8Array): string | undefined =>
     bench.immediateReply({ kind: "receive", command, waitMs: 7 });
 
   test("a valid receive is passed to the receive handler", () => {
-    expect(ask(RECEIVE)).toBeUndefined();
+    expect(submitReceive(RECEIVE)).toBeUndefined();
     const submitted = { queue: QUEUE, maxMessages: 2, waitMs: 7, nowMs: 5 };
     expect(bench.receives).toEqual([{ command: RECEIVE, ...submitted }]);
   });
 
   test("a malformed or throttled receive is not passed to the receive handler", () => {
     for (const command of [new Uint8Array(0), new Uint8Array([...RECEIVE, 0]), PURGE]) {
-      expect(ask(command)).toBe("MALFORMED_REQUEST");
+      expect(submitReceive(command)).toBe("MALFORMED_REQUEST");
     }
     bench.proposedBytes = PROPOSED_BYTES_MAX;
-    expect(ask(RECEIVE)).toBe("THROTTLED");
+    expect(submitReceive(RECEIVE)).toBe("THROTTLED");
     expect(bench.receives).toHaveLength(0);
   });
 });
@@ -293,11 +293,11 @@ describe("a read", () => {
     ],
   ];
 
-  test.each(READS)("%o is served once leadership is confirmed", (request, answer) => {
+  test.each(READS)("%o is served once leadership is confirmed", (request, expected) => {
     const { replies } = bench.submit(request);
     expect(replies).toHaveLength(0);
     bench.reads.get(0)?.serve();
-    expect(replies).toMatchObject([answer]);
+    expect(replies).toMatchObject([expected]);
   });
 
   test("the send rate is zero at the first request and is measured from there", () => {

@@ -192,8 +192,8 @@ export class DirectoryVerifier {
       return { name: queue.name, messages, damaged: damaged.get(id) ?? 0 };
     });
     const own = queues.filter(({ name }) => !name.startsWith(SETTING_PREFIX));
-    const parts = { storage, store, machine, nodeId: nodeId(this.#nodeId) };
-    const salvage = new Salvage(parts, this.#ports);
+    const source = { storage, store, machine, nodeId: nodeId(this.#nodeId) };
+    const salvage = new Salvage(source, this.#ports);
     this.#end({ kind: "read", node: this.#nodeId, queues: own, salvage });
   }
 

@@ -180,7 +180,7 @@ test("peers of an older version get no request, and the repair fails after the t
 
 describe("starting a repair", () => {
   /** Starts a repair with a fixed random number, and returns the immediate messages and results. */
-  const ask = (drawn: number, peers: readonly number[]) => {
+  const startRepair = (drawn: number, peers: readonly number[]) => {
     const sent: RepairMessage[] = [];
     const responses: (Uint8Array | undefined)[] = [];
     const exchange = new PeerRepair({
@@ -198,13 +198,13 @@ describe("starting a repair", () => {
   };
 
   test("each process uses its own range of 2^20 request serials", () => {
-    const serials = [0, 1, 2].map((drawn) => ask(drawn, [2]).sent[0]?.serial);
+    const serials = [0, 1, 2].map((drawn) => startRepair(drawn, [2]).sent[0]?.serial);
     expect(serials).toEqual([1, 1_048_577, 2_097_153]);
   });
 
   test("a repair on a node without peers fails immediately", () => {
-    expect(ask(0, []).responses).toEqual([undefined]);
-    expect(ask(0, [2]).responses).toEqual([]);
+    expect(startRepair(0, []).responses).toEqual([undefined]);
+    expect(startRepair(0, [2]).responses).toEqual([]);
   });
 });
 

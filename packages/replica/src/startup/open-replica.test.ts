@@ -91,7 +91,7 @@ function open(
 function opened(...how: Parameters<typeof open>) {
   const result = open(...how);
   if (result?.ok !== true) throw new Error("expected the replica to open");
-  return { ...result.parts, status: result.parts.raft.status() };
+  return { ...result.recovered, status: result.recovered.raft.status() };
 }
 
 test("an initial member starts empty with incarnation 1, or with incarnation 0 in probation", () => {

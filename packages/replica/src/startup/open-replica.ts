@@ -29,7 +29,7 @@ export interface RecoveredReplica {
 
 /** The recovered state, or the reason why the replica cannot be opened. */
 export type OpenReplicaResult =
-  | { readonly ok: true; readonly parts: RecoveredReplica }
+  | { readonly ok: true; readonly recovered: RecoveredReplica }
   | { readonly ok: false; readonly failure: StoreFailure }
   /** The data belongs to a cluster with these other members. */
   | { readonly ok: false; readonly others: readonly NodeId[] };
@@ -131,8 +131,8 @@ export function openReplica(
             const after = meta?.index ?? base.index;
             findNewestVector(store, { after, last: last.index }, (newestVector) => {
               const raft = createRaft(options, { meta, group, newestVector });
-              const parts = { raft, machine, appliedTerm, anchor, discarded, dedupStore };
-              done({ ok: true, parts });
+              const recovered = { raft, machine, appliedTerm, anchor, discarded, dedupStore };
+              done({ ok: true, recovered });
             });
           });
         });

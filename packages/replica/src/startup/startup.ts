@@ -50,7 +50,7 @@ export interface StartupDeps {
   readonly later: (task: () => void) => void;
   /** Returns the term of group 0's replica, once it is loaded. */
   readonly term: () => Term | undefined;
-  readonly loaded: (store: GroupStore, parts: RecoveredReplica) => void;
+  readonly loaded: (store: GroupStore, recovered: RecoveredReplica) => void;
   readonly loadFailed: (what: StoreFailure) => void;
   readonly storeFailed: (what: StoreFailure) => void;
   readonly reject: (rejection: OpenRejection) => void;
@@ -226,7 +226,7 @@ export class Startup {
         (result) =>
           later(() => {
             if (result.ok) {
-              loaded(store, result.parts);
+              loaded(store, result.recovered);
               remaining -= 1;
               if (remaining === 0) this.#running(storage);
             } else if ("failure" in result) loadFailed(result.failure);
