@@ -46,7 +46,7 @@ describe("usage messages", () => {
       "kqueuey: INVALID_ARGUMENT: --wait is 1m; it must be from 0s to 20s",
     );
     expect(await firstLine("queue set q --visibility-timeout 13h")).toBe(
-      "kqueuey: INVALID_ARGUMENT: --visibility-timeout is 13h; it must be from 0s to 12h",
+      "kqueuey: INVALID_ATTRIBUTE: --visibility-timeout is 13h; it must be from 0s to 12h",
     );
     const exists = await firstLine("queue create q --delay 5s");
     expect(exists).toMatch(/^kqueuey: QUEUE_EXISTS: .* --delay$/);

@@ -38,7 +38,7 @@ test.each<[string, RequestListener]>([
   });
   onTestFinished(bucket.close);
   const { signal } = new AbortController();
-  const options = { url: "s3://backups/orders", endpoint: bucket.url, signal, silenceMsMax: 300 };
+  const options = { url: "s3://backups/orders", endpoint: bucket.url, signal, idleTimeoutMs: 300 };
   const store = await S3Store.open(options);
   expect(Buffer.from((await store.read("piece")) ?? [])).toEqual(CHUNK);
   // On a busy machine the second response may time out too.

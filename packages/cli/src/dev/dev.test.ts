@@ -63,7 +63,7 @@ describe("planDev", () => {
 
   it("a plan with clashing ports is rejected, and the error names them", () => {
     expect(() => planDev({ ...OPTIONS, peerPortBase: 9_334 }, "/x")).toThrow(
-      "127.0.0.1:9334 stands twice, for nodes 1 and 2",
+      "127.0.0.1:9334 is used by both nodes 1 and 2",
     );
     expect(() => planDev({ ...OPTIONS, peerPortBase: 9_324 }, "/x")).toThrow(
       "peerListen is 127.0.0.1:9324, the same as clientListen",

@@ -12,10 +12,10 @@ async function createOrders(t: CommandLine, ...others: string[]): Promise<Client
 }
 
 test("dlq list shows each dead-letter queue with its message count and oldest message", async () => {
-  const t = setUp();
+  const t = setUp({}, { now: new Date(1_700_000_000_000) });
   const client = await createOrders(t);
   await client.queue("failed").sendBatch(["a", "b", { body: "c", delayMs: 600_000 }]);
-  await (await t.cluster()).advance(60_500);
+  await (await t.cluster()).advance("1m");
   expect((await t.run("dlq", "list")).out).toBe(
     "QUEUE   DEAD-LETTER QUEUE  MESSAGES  OLDEST\norders  failed                    3   1m 1s\n",
   );

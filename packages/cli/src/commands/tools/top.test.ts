@@ -27,13 +27,13 @@ function onTerminal(): { readonly t: CommandLine; readonly press: (keys: string)
 }
 
 test("top prints the state once when there is no keyboard", async () => {
-  const t = setUp();
+  const t = setUp({}, { now: new Date(1_700_000_000_000) });
   const client = await t.client("orders");
   const orders = client.queue("orders");
   await orders.sendBatch(Array.from({ length: 1_207 }, () => "a"));
   await orders.sendBatch(["a", "b", "c"].map((body) => ({ body, delayMs: 600_000 })));
   await orders.receive({ maxMessages: 7, visibilityTimeoutMs: 600_000 });
-  await (await t.cluster()).advance(60_500);
+  await (await t.cluster()).advance("1m");
   const { out } = await t.run("top", "--sort", "in-flight");
   expect(out).toMatch(/^orders +1,200 +7 +3 +1m 1s /m);
   expect(out).toContain(
