@@ -30,7 +30,7 @@ type FailedResponse =
       /** The request was received and may still take effect. */
       readonly isOutcomeUnknown?: boolean;
     }
-  | { readonly kind: "refused"; readonly message: string };
+  | { readonly kind: "rejected"; readonly message: string };
 
 /** The member list, or the reason why this node does not provide it. */
 export type MembersResponse =
@@ -141,7 +141,7 @@ async function callMembersApi({
     const why = message ?? "The cluster has no leader.";
     return { kind: "elsewhere", leaderUrl: undefined, message: why, isOutcomeUnknown };
   }
-  return { kind: "refused", message: message ?? "Your access key lacks the admin right." };
+  return { kind: "rejected", message: message ?? "Your access key lacks the admin right." };
 }
 
 function memberOf(value: unknown): Member {

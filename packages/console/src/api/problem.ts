@@ -17,7 +17,7 @@ export type ProblemKind =
   | "no-queue"
   /** The node's version does not support the call. */
   | "unsupported"
-  | "refused";
+  | "rejected";
 
 /** A failed call, ready for display. */
 export interface Problem {
@@ -51,7 +51,7 @@ const UNKNOWN_OUTCOME_CODES: ReadonlySet<string> = new Set([
 export interface ErrorToast {
   readonly title: string;
   readonly description: string;
-  readonly type: "refused";
+  readonly type: "rejected";
 }
 
 /** Builds the toast for a failed operation. It has the given title only if the operation certainly had no effect. */
@@ -70,7 +70,7 @@ export function errorToast(
   description: string,
 ): ErrorToast {
   const title = isOutcomeUnknown ? "The outcome is unknown" : rejectedTitle;
-  return { title, description, type: "refused" };
+  return { title, description, type: "rejected" };
 }
 
 /** Errors without a KQueuey error detail, which come from the HTTP layer or from the RPC library. */
@@ -95,6 +95,6 @@ function kindOf(code: string, retryable: boolean): ProblemKind {
     case "UNSUPPORTED":
       return "unsupported";
     default:
-      return retryable ? "retry" : "refused";
+      return retryable ? "retry" : "rejected";
   }
 }

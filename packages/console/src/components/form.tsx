@@ -36,7 +36,7 @@ export function Form(props: FormProps): ReactNode {
   return (
     <form className="form" onSubmit={(event) => void submit(event)} noValidate>
       <div className="form__fields">{children}</div>
-      <p className="field__refusal" role="alert">
+      <p className="field__error" role="alert">
         {errorText}
       </p>
       <div className="form__actions">

@@ -83,7 +83,7 @@ function ManagementHint({
           <a href={`${response.leaderUrl}/console/cluster`}>the leader’s console</a>.
         </p>
       );
-    case "refused":
+    case "rejected":
       return <p className="quiet">Nodes cannot be drained or removed here: {response.message}</p>;
   }
 }

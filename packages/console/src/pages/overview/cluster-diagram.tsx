@@ -64,7 +64,7 @@ function NodeCard({ node, leading }: NodeCardProps): ReactNode {
         {isHere && <span className="tag">this node</span>}
       </p>
       <p className="node__state">{zone === "" ? state : `${state}, in zone ${zone}`}</p>
-      <p className="node__place">
+      <p className="node__address">
         <span>{hostOf(clientUrl || peerAddress)}</span>
         {healthy && diskFreeBytes !== undefined && <span>{bytes(Number(diskFreeBytes))} free</span>}
       </p>

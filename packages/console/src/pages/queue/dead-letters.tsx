@@ -77,7 +77,7 @@ function DeadLetterList({ peeking, peek, tasks, where, isHere }: DeadLetterListP
     try {
       if (destination !== undefined && !(await allComeFrom(destination, where))) {
         const description = `Not all of them came from ${destination}. To move them anyway, run kqueuey queue redrive ${where} --to ${destination}.`;
-        toasts.add({ title: "Redrive not started", description, type: "refused" });
+        toasts.add({ title: "Redrive not started", description, type: "rejected" });
         return;
       }
       await queueApi.startMoveTask({
