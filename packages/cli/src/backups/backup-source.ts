@@ -70,12 +70,12 @@ export class BackupSource {
   }
 
   /** Records a completed backup in the cluster. Failures are ignored, because the backup is valid regardless. */
-  async recordBackup(place: string, madeAtMs: number): Promise<void> {
+  async recordBackup(location: string, madeAtMs: number): Promise<void> {
     const headers = authHeadersFor(this.#context, this.#options);
     const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(RECORD_TIMEOUT_MS)]);
     try {
       const [node] = this.#candidates(await this.#status(), undefined);
-      const query = new URLSearchParams({ place, madeAtMs: String(madeAtMs) });
+      const query = new URLSearchParams({ place: location, madeAtMs: String(madeAtMs) });
       const url = new URL(`/backup?${query}`, node?.clientUrl);
       await (await fetch(url, { method: "POST", headers, signal })).arrayBuffer();
     } catch {

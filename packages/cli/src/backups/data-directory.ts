@@ -42,13 +42,13 @@ export async function verifyDataDirectory(
 ): Promise<void> {
   const result = await readDataDirectory(context, path, "checked");
   if (result.kind === "read") {
-    const damaged = result.queues.filter((queue) => queue.damaged > 0);
+    const corrupt = result.queues.filter((queue) => queue.damaged > 0);
     const lines =
-      damaged.length === 0 ? [intactLine(path, result)] : corruptionLines(path, damaged);
+      corrupt.length === 0 ? [intactLine(path, result)] : corruptionLines(path, corrupt);
     const { node, queues } = result;
-    const json = { directory: path, node, isWhole: damaged.length === 0, queues };
+    const json = { directory: path, node, isWhole: corrupt.length === 0, queues };
     print(context, options, { json, text: `${lines.join("\n")}\n` });
-    if (damaged.length === 0) return;
+    if (corrupt.length === 0) return;
   } else {
     const problem =
       result.kind === "refused" ? rejectionText(result.refusal) : result.failure.message;

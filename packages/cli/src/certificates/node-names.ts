@@ -18,10 +18,10 @@ export function parseNodeNames(texts: readonly string[]): readonly NodeNames[] {
     const list = hosts.split(",").map((host) => host.trim().replace(/^\[(.*)\]$/, "$1"));
     const named = list.filter((host) => host !== "");
     const isId = /^\d{1,5}$/.test(id) && Number(id) >= 1 && Number(id) <= 65_535;
-    const wrong = named.find((host) => isIP(host) === 0 && !HOST.test(host));
-    if (!isId || wrong !== undefined) {
+    const invalidHost = named.find((host) => isIP(host) === 0 && !HOST.test(host));
+    if (!isId || invalidHost !== undefined) {
       const what = isId
-        ? `"${wrong}" is not a host name or IP address`
+        ? `"${invalidHost}" is not a host name or IP address`
         : `"${id}" is not a node id`;
       throw new UsageError(`${what}: write 1=10.0.0.1,kq1.example.org, without ports`);
     }

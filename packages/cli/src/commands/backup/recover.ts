@@ -41,7 +41,7 @@ export function addRecover(program: Command, context: CliContext): void {
 }
 
 async function recover(context: CliContext, directory: string, options: Options): Promise<void> {
-  const { node, queues, salvage } = await inspect(context, directory);
+  const { node, queues, salvage } = await readOrThrow(context, directory);
   const { term, index } = salvage.last;
   const writtenAtMs = await lastWriteOf(salvage);
   const writtenAt = writtenAtMs === undefined ? undefined : formatTime(writtenAtMs);
@@ -61,12 +61,12 @@ async function recover(context: CliContext, directory: string, options: Options)
     const head = await saveBackupFile(source, to, progress).finally(() => progress.end());
     lines.push(`copied ${describeHead(head)} to ${to}`, ...RESTORE_ADVICE);
   }
-  const about = { directory, node, term, entry: index, writtenAt, messages, damaged, queues };
+  const summary = { directory, node, term, entry: index, writtenAt, messages, damaged, queues };
   const file = to === undefined ? {} : { file: to };
-  print(context, { json }, { json: { ...about, ...file }, text: `${lines.join("\n")}\n` });
+  print(context, { json }, { json: { ...summary, ...file }, text: `${lines.join("\n")}\n` });
 }
 
-async function inspect(context: CliContext, directory: string) {
+async function readOrThrow(context: CliContext, directory: string) {
   if (!isDataDirectory(directory)) {
     const text = `${directory} is not a data directory: pass the node's --storage-directory`;
     throw new KQueueyError("INVALID_ARGUMENT", text);

@@ -48,7 +48,7 @@ export function addVerify(program: Command, context: CliContext): void {
     }
     const repository = await openRepository(context, path, options);
     if (repository !== undefined) {
-      await verifyPlace(context, repository, options);
+      await verifyRepository(context, repository, options);
       return;
     }
     const progress = new TransferProgress(context, "checked", options.json);
@@ -59,7 +59,7 @@ export function addVerify(program: Command, context: CliContext): void {
   });
 }
 
-async function verifyPlace(
+async function verifyRepository(
   context: CliContext,
   repository: BackupStore,
   options: Options,

@@ -155,8 +155,8 @@ async function invite(
   const ends = formatTime(Number(endsMs));
   // In a clone of the repository the program is only available through npx.
   const program = context.env["npm_command"] === "exec" ? "npx kqueuey" : "kqueuey";
-  const newcomer = { program, token: String(token), id: Number(nodeId), replaces };
-  const { command, notes } = joinCommand(nodes, newcomer);
+  const newNode = { program, token: String(token), id: Number(nodeId), replaces };
+  const { command, notes } = joinCommand(nodes, newNode);
   const replacement = replaces === undefined ? "" : ` and replaces node ${replaces}`;
   const first = `Run this on the new machine before ${ends}; it joins as node ${nodeId}${replacement}:`;
   const last = `Then watch it catch up: ${program} cluster nodes`;
@@ -219,14 +219,14 @@ async function waitForVoter(
  */
 function joinCommand(
   nodes: readonly ClusterNode[],
-  newcomer: {
+  newNode: {
     readonly program: string;
     readonly token: string;
     readonly id: number;
     readonly replaces: number | undefined;
   },
 ): { readonly command: string; readonly notes: readonly string[] } {
-  const { program, token, id, replaces } = newcomer;
+  const { program, token, id, replaces } = newNode;
   const leader =
     nodes.find(({ role }) => role === "leader")?.clientUrl ?? nodes[0]?.clientUrl ?? "";
   const ports = nodes.flatMap(({ clientUrl, peerAddress }) => [

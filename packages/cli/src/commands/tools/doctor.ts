@@ -33,10 +33,10 @@ export function addDoctor(parent: Command, context: CliContext): void {
   addClusterOptions(command, [
     "kqueuey doctor",
     "kqueuey doctor --json | jq '.findings[] | select(.severity != \"ok\")'",
-  ]).action((options: ClusterOptions) => examine(context, options));
+  ]).action((options: ClusterOptions) => runChecks(context, options));
 }
 
-async function examine(context: CliContext, options: ClusterOptions): Promise<void> {
+async function runChecks(context: CliContext, options: ClusterOptions): Promise<void> {
   const status = await withClient(
     context,
     { ...options, timeout: options.timeout ?? TIMEOUT_MS },
@@ -100,7 +100,7 @@ function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): read
   return findings;
 }
 
-const MARKS = { ok: "OK  ", warning: "WARN", critical: "FAIL" } as const;
+const LABELS = { ok: "OK  ", warning: "WARN", critical: "FAIL" } as const;
 
 /** Renders the findings, most severe first, followed by a summary line. */
 function renderFindings(findings: readonly Finding[]): string {
@@ -109,7 +109,7 @@ function renderFindings(findings: readonly Finding[]): string {
   );
   const width = Math.max(...sorted.map(({ where }) => where.length));
   const lines = sorted.map(({ severity, where, what, next }) => {
-    const line = `${MARKS[severity]}  ${where.padEnd(width)}  ${escapeControls(what)}\n`;
+    const line = `${LABELS[severity]}  ${where.padEnd(width)}  ${escapeControls(what)}\n`;
     return next === undefined
       ? line
       : `${line}${" ".repeat(width + 8)}next: ${escapeControls(next)}\n`;

@@ -27,11 +27,11 @@ export function DeadLetters({
   const { peek, problem } = peeking;
   const tasks = useMoveTasks(target ?? queue, peeking.again);
   if (peek === undefined) return <Loading text="Loading messages …" problem={problem} />;
-  const letters =
+  const deadLetters =
     target === undefined
       ? peek.messages.filter((one) => sourceOf(one) !== undefined)
       : peek.messages;
-  if (letters.length === 0 && target === undefined && !tasks.value?.length) {
+  if (deadLetters.length === 0 && target === undefined && !tasks.value?.length) {
     return (
       <Empty title="This queue has no dead-letter queue">
         <p>
@@ -51,7 +51,7 @@ export function DeadLetters({
   return (
     <DeadLetterList
       peeking={peeking}
-      peek={{ ...peek, messages: letters }}
+      peek={{ ...peek, messages: deadLetters }}
       tasks={tasks}
       where={target ?? queue}
       isHere={target === undefined}
