@@ -5,11 +5,11 @@
  */
 import { Prng } from "@kqueuey/base";
 import { Coverage } from "./coverage.ts";
-import { describeGrowth, heldBytes } from "./memory.ts";
+import { describeGrowth, retainedBytes } from "./memory.ts";
 import { minimise } from "./minimise.ts";
 import { Mutator } from "./mutate.ts";
-import { Strays } from "./strays.ts";
-import { BrokenPromise, type Session, type Target } from "./target.ts";
+import { UncaughtErrors } from "./strays.ts";
+import { PropertyViolation, type Session, type Target } from "./target.ts";
 import type { Watchdog } from "./watchdog.ts";
 
 /** The limits of one campaign. It ends when either limit is reached. */
@@ -43,7 +43,7 @@ const MINIMISE_MS = 30_000;
 const GUIDED_MS = { of: 1_000, outOf: 3_000 } as const;
 
 /** Fuzzes `target` until the budget is spent or an input fails. The seed determines the generated inputs. */
-export async function campaign(
+export async function runCampaign(
   target: Target,
   seed: number,
   deps: { readonly budget: Budget; readonly watchdog: Watchdog },
@@ -62,7 +62,7 @@ export async function replay(
   seed: number,
   input: Uint8Array,
 ): Promise<Error | undefined> {
-  const uncaught = new Strays();
+  const uncaught = new UncaughtErrors();
   try {
     const session = await target.open(new Prng(seed));
     const error = await attempt(async () => {
@@ -83,7 +83,7 @@ class Campaign {
   readonly #watchdog: Watchdog;
   readonly #random: Prng;
   readonly #mutator: Mutator;
-  readonly #uncaught = new Strays();
+  readonly #uncaught = new UncaughtErrors();
   readonly #coverage: Coverage | undefined;
   readonly #corpus: Uint8Array[] = [];
   #corpusBytes = 0;
@@ -138,7 +138,7 @@ class Campaign {
     while (this.#inputs < this.#budget.inputs && performance.now() < endMs) {
       const warm = this.#inputs >= this.#budget.inputs / 5 || performance.now() >= warmMs;
       if (baseline === undefined && warm) {
-        baseline = { held: heldBytes(), corpusBytes: this.#corpusBytes };
+        baseline = { held: retainedBytes(), corpusBytes: this.#corpusBytes };
       }
       this.#switchCoverage();
       const parent = this.#random.pick(this.#corpus);
@@ -149,7 +149,7 @@ class Campaign {
     if (baseline === undefined) return undefined;
     const fuzzerBytes = this.#corpusBytes - baseline.corpusBytes + this.#features * 200;
     const growth = describeGrowth(baseline.held, fuzzerBytes);
-    return growth === undefined ? undefined : unreplayable(new BrokenPromise(growth));
+    return growth === undefined ? undefined : unreplayable(new PropertyViolation(growth));
   }
 
   async #runInput(session: Session, input: Uint8Array): Promise<Error | undefined> {

@@ -6,7 +6,7 @@ import type { SimulatedDisk } from "../../../packages/sim/src/disk/disk.ts";
 import type { Decisions } from "./decisions.ts";
 
 /** Describes one corruption of one file. */
-export interface Damage {
+export interface Corruption {
   readonly path: string;
   /** Whether the corruption changed only a few bytes within one block. */
   readonly small: boolean;
@@ -17,11 +17,11 @@ const BLOCK_BYTES = 4_096;
 const SMALL_BYTES_MAX = 64;
 
 /** Applies the next corruption that `decisions` describes to one of `paths`. */
-export function damageNext(
+export function corruptNext(
   disk: SimulatedDisk,
   paths: readonly string[],
   decisions: Decisions,
-): Damage | undefined {
+): Corruption | undefined {
   const path = decisions.pick(paths);
   if (path === undefined) return undefined;
   const kind = decisions.below(KINDS);

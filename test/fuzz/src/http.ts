@@ -2,7 +2,7 @@
 import { Agent, request as send } from "node:http";
 
 /** The status and body of a response. */
-export interface HttpAnswer {
+export interface HttpResponse {
   /** 0 if there was no response, because the request timed out or the node closed the connection. */
   readonly status: number;
   readonly text: string;
@@ -17,12 +17,12 @@ export interface HttpRequest {
 
 /** A mutated long poll can wait far longer than the fuzzer can afford. */
 const TIMEOUT_MS = 250;
-const NO_RESPONSE: HttpAnswer = { status: 0, text: "" };
+const NO_RESPONSE: HttpResponse = { status: 0, text: "" };
 
 const agent = new Agent({ keepAlive: true, maxSockets: 4 });
 
 /** Sends a POST request to a local port. It never rejects. */
-export function request(port: number, { path, headers, body }: HttpRequest): Promise<HttpAnswer> {
+export function request(port: number, { path, headers, body }: HttpRequest): Promise<HttpResponse> {
   return new Promise((resolve) => {
     const options = { host: "127.0.0.1", port, path, method: "POST", headers, agent };
     const sent = send(options, (response) => {

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { exitWithUsageError, integerFlag, readFlags } from "../../../scripts/flags.ts";
-import { type Budget, campaign, type Outcome, replay } from "./campaign.ts";
+import { type Budget, type Outcome, replay, runCampaign } from "./campaign.ts";
 import { TARGETS } from "./registry.ts";
 import type { Target } from "./target.ts";
 import { Watchdog } from "./watchdog.ts";
@@ -44,7 +44,7 @@ process.exitCode = await main();
 async function main(): Promise<number> {
   const [name] = positionals;
   if (flags.list || name === undefined) {
-    for (const target of TARGETS) console.log(`${target.name.padEnd(18)}${target.promise}`);
+    for (const target of TARGETS) console.log(`${target.name.padEnd(18)}${target.property}`);
     return flags.list ? 0 : 2;
   }
   mkdirSync(OUTPUT_FOLDER, { recursive: true });
@@ -95,7 +95,7 @@ async function smoke(): Promise<number> {
 
 async function fuzz(target: Target, seed: number, budget: Budget): Promise<Outcome> {
   const watchdog = new Watchdog(join(OUTPUT_FOLDER, `${target.name}-${seed}-hangs.bin`));
-  const outcome = await campaign(target, seed, { budget, watchdog });
+  const outcome = await runCampaign(target, seed, { budget, watchdog });
   await watchdog.close();
   printOutcome(target, seed, outcome);
   return outcome;

@@ -8,7 +8,7 @@ const GROWTH_BYTES_MAX: number = 64 * 1_048_576;
 const collect = findCollector();
 
 /** Returns the bytes retained on and off the heap after garbage collection. */
-export function heldBytes(): number {
+export function retainedBytes(): number {
   collect();
   collect();
   const { heapUsed, external } = process.memoryUsage();
@@ -17,7 +17,7 @@ export function heldBytes(): number {
 
 /** Returns an error message if memory grew too much since `before`, not counting the fuzzer's own `expected` bytes. */
 export function describeGrowth(before: number, expected: number): string | undefined {
-  const grown = heldBytes() - before - expected;
+  const grown = retainedBytes() - before - expected;
   if (grown <= GROWTH_BYTES_MAX) return undefined;
   return `possible leak: retained memory grew by ${Math.round(grown / 1_048_576)} MiB`;
 }

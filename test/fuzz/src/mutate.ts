@@ -37,7 +37,7 @@ export class Mutator {
   }
 
   /** Returns a random offset in `bytes`, which may equal its length. */
-  place(bytes: Uint8Array): number {
+  offset(bytes: Uint8Array): number {
     return this.random.between(0, bytes.length);
   }
 
@@ -49,7 +49,7 @@ export class Mutator {
   }
 
   /** Returns a boundary value or one of its neighbours. */
-  edge(): number {
+  boundaryValue(): number {
     const boundaryValue = this.random.pick(BOUNDARY_VALUES);
     return Math.max(0, boundaryValue + this.random.pick([-1, 0, 0, 0, 1]));
   }
@@ -133,7 +133,7 @@ function writeBoundaryValue(bytes: Uint8Array, mutator: Mutator): Uint8Array {
   const width = random.pick([1, 2, 4, 4, 6, 8]);
   if (bytes.length < width) return bytes;
   bytes.set(
-    numberBytes(mutator.edge(), width, random.pick(["little", "little", "big"])),
+    numberBytes(mutator.boundaryValue(), width, random.pick(["little", "little", "big"])),
     random.between(0, bytes.length - width),
   );
   return bytes;
@@ -141,25 +141,25 @@ function writeBoundaryValue(bytes: Uint8Array, mutator: Mutator): Uint8Array {
 
 function writeVarint(bytes: Uint8Array, mutator: Mutator): Uint8Array {
   const { random } = mutator;
-  const at = mutator.place(bytes);
+  const at = mutator.offset(bytes);
   const huge = new Uint8Array(random.between(1, 12)).fill(0xff);
   huge[huge.length - 1] = random.pick([0x00, 0x01, 0x7f, 0xff]);
-  const varint = random.chance(1, 4) ? huge : varintBytes(mutator.edge());
+  const varint = random.chance(1, 4) ? huge : varintBytes(mutator.boundaryValue());
   const old = random.chance(1, 2) ? Math.min(bytes.length - at, random.between(0, 3)) : 0;
   return replaced(bytes, at, old, varint);
 }
 
 function truncate(bytes: Uint8Array, mutator: Mutator): Uint8Array {
-  return bytes.slice(0, mutator.place(bytes));
+  return bytes.slice(0, mutator.offset(bytes));
 }
 
 function removeRange(bytes: Uint8Array, mutator: Mutator): Uint8Array {
-  const at = mutator.place(bytes);
+  const at = mutator.offset(bytes);
   return replaced(bytes, at, mutator.length(bytes.length - at), EMPTY);
 }
 
 function repeatRange(bytes: Uint8Array, mutator: Mutator): Uint8Array {
-  const at = mutator.place(bytes);
+  const at = mutator.offset(bytes);
   const range = bytes.slice(at, at + mutator.length(bytes.length - at));
   let result = bytes;
   const times = mutator.random.pick([1, 1, 1, 2, 4, 16]);
@@ -168,18 +168,18 @@ function repeatRange(bytes: Uint8Array, mutator: Mutator): Uint8Array {
 }
 
 function moveRange(bytes: Uint8Array, mutator: Mutator): Uint8Array {
-  const at = mutator.place(bytes);
+  const at = mutator.offset(bytes);
   const range = bytes.slice(at, at + mutator.length(bytes.length - at));
   const rest = replaced(bytes, at, range.length, EMPTY);
-  return replaced(rest, mutator.place(rest), 0, range);
+  return replaced(rest, mutator.offset(rest), 0, range);
 }
 
 function insertNoise(bytes: Uint8Array, mutator: Mutator): Uint8Array {
-  return replaced(bytes, mutator.place(bytes), 0, mutator.noise(mutator.length(300)));
+  return replaced(bytes, mutator.offset(bytes), 0, mutator.noise(mutator.length(300)));
 }
 
 function overwriteRange(bytes: Uint8Array, mutator: Mutator): Uint8Array {
-  const at = mutator.place(bytes);
+  const at = mutator.offset(bytes);
   const length = mutator.length(bytes.length - at);
   const plain = mutator.random.chance(2, 3);
   const fill = mutator.random.pick([0, 0xff]);
@@ -189,17 +189,17 @@ function overwriteRange(bytes: Uint8Array, mutator: Mutator): Uint8Array {
 
 function splice(bytes: Uint8Array, mutator: Mutator): Uint8Array {
   const other = mutator.other();
-  const from = mutator.place(other);
+  const from = mutator.offset(other);
   const range = other.slice(from, from + mutator.length(other.length - from));
-  const at = mutator.place(bytes);
+  const at = mutator.offset(bytes);
   const over = mutator.random.chance(1, 2) ? Math.min(range.length, bytes.length - at) : 0;
   return replaced(bytes, at, over, range);
 }
 
 function crossOver(bytes: Uint8Array, mutator: Mutator): Uint8Array {
   const other = mutator.other();
-  const head = bytes.subarray(0, mutator.place(bytes));
-  return replaced(other, 0, mutator.place(other), head);
+  const head = bytes.subarray(0, mutator.offset(bytes));
+  return replaced(other, 0, mutator.offset(other), head);
 }
 
 const MUTATIONS: readonly Mutation[] = [

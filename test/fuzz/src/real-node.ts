@@ -71,22 +71,22 @@ export class RealNode {
   }
 
   /** Calls a method of the native API, and throws unless it succeeds. */
-  async ask(method: string, body: unknown): Promise<unknown> {
+  async rpc(method: string, body: unknown): Promise<unknown> {
     return await call(this.url, `QueueService/${method}`, body);
   }
 
   /** Sends and receives `count` messages in `QUEUE` and returns their receipt handles. */
   async lease(count: number): Promise<readonly string[]> {
     const messages = Array.from({ length: count }, (_, i) => ({ text: `message ${i}` }));
-    await this.ask("Send", { queue: QUEUE, messages });
-    const response = await this.ask("Receive", { queue: QUEUE, maxMessages: count });
+    await this.rpc("Send", { queue: QUEUE, messages });
+    const response = await this.rpc("Receive", { queue: QUEUE, maxMessages: count });
     return listAt(response, "messages").map((message) => textAt(message, "receiptHandle"));
   }
 
   /** Checks that the sentinel message is intact and can be acknowledged, then shuts the node down. */
   async close(): Promise<void> {
     try {
-      const response = await this.ask("Receive", { queue: SENTINEL_QUEUE, maxMessages: 10 });
+      const response = await this.rpc("Receive", { queue: SENTINEL_QUEUE, maxMessages: 10 });
       const messages = listAt(response, "messages");
       promise(
         messages.length === 1,
@@ -94,7 +94,7 @@ export class RealNode {
       );
       promise(textAt(messages[0], "text") === SENTINEL, "the body of the sentinel message changed");
       const receiptHandles = [textAt(messages[0], "receiptHandle")];
-      const acknowledged = await this.ask("Tombstone", { queue: SENTINEL_QUEUE, receiptHandles });
+      const acknowledged = await this.rpc("Tombstone", { queue: SENTINEL_QUEUE, receiptHandles });
       const [result] = listAt(acknowledged, "results");
       promise(
         at(result, "outcome") === "effective",
@@ -109,8 +109,8 @@ export class RealNode {
 
   async #createQueuesAndSentinel(): Promise<void> {
     for (const queue of [QUEUE, SENTINEL_QUEUE]) {
-      await this.ask("CreateQueue", { queue, attributes: { visibilityTimeoutMs: 30_000 } });
+      await this.rpc("CreateQueue", { queue, attributes: { visibilityTimeoutMs: 30_000 } });
     }
-    await this.ask("Send", { queue: SENTINEL_QUEUE, messages: [{ text: SENTINEL }] });
+    await this.rpc("Send", { queue: SENTINEL_QUEUE, messages: [{ text: SENTINEL }] });
   }
 }

@@ -26,7 +26,7 @@ import { encodeCommand } from "../../../packages/queue/test/commands.ts";
 import { crc32 } from "../../../packages/sim/src/digests.ts";
 
 /** Concatenates `chunks`. */
-export function joined(chunks: readonly Uint8Array[]): Uint8Array {
+export function concatBytes(chunks: readonly Uint8Array[]): Uint8Array {
   let length = 0;
   for (const chunk of chunks) length += chunk.length;
   const all = new Uint8Array(length);

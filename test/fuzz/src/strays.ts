@@ -2,7 +2,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 
 /** Listens for uncaught errors on the process until it is closed. */
-export class Strays {
+export class UncaughtErrors {
   readonly #thrown: unknown[] = [];
   readonly #capture = (error: unknown): void => {
     this.#thrown.push(error);

@@ -11,7 +11,7 @@ import type { Mutator } from "./mutate.ts";
 export interface Target {
   readonly name: string;
   /** One sentence that names the input and the property that must hold. */
-  readonly promise: string;
+  readonly property: string;
   /** The number of inputs in the smoke run, chosen to take about a second. */
   readonly smokeInputs: number;
   /** Whether the target has a planted bug, which proves that the fuzzer detects failures. */
@@ -33,11 +33,11 @@ export interface Session {
 }
 
 /** The error thrown when a target's property does not hold. */
-export class BrokenPromise extends Error {
+export class PropertyViolation extends Error {
   override readonly name = "PropertyViolation";
 }
 
 /** Throws a `PropertyViolation` with the given message unless `holds` is true. */
 export function promise(holds: boolean, message: string): asserts holds {
-  if (!holds) throw new BrokenPromise(message);
+  if (!holds) throw new PropertyViolation(message);
 }

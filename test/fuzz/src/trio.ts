@@ -6,7 +6,7 @@ import { assert, type GroupId, groupId, monotonic, nodeId, Prng, wallTime } from
 import { type EngineReply, type EngineRequest, NodeEngine } from "@kqueuey/replica";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import { crc32, digest16 } from "../../../packages/sim/src/digests.ts";
-import { joined } from "./samples.ts";
+import { concatBytes } from "./samples.ts";
 
 /** The cluster's only Raft group. */
 export const GROUP: GroupId = groupId(0);
@@ -21,11 +21,11 @@ interface Frame {
 }
 
 /** Runs three `NodeEngine` instances and carries the frames between them. */
-export class Trio {
+export class MemoryCluster {
   /** The main-channel frames that were delivered while `recording` was on. */
   readonly recorded: Frame[] = [];
   /** The first fatal error of any engine, if there was one. */
-  death: string | undefined;
+  fatalError: string | undefined;
   recording = true;
   readonly #engines = new Map<number, NodeEngine>();
   readonly #disks = new Map<number, MemoryDisk>();
@@ -62,7 +62,7 @@ export class Trio {
   /** Advances virtual time and processes everything that becomes due. */
   run(durationMs: number): void {
     const end = this.#nowMs + durationMs;
-    while (this.#nowMs < end && this.death === undefined) {
+    while (this.#nowMs < end && this.fatalError === undefined) {
       this.#nowMs += TICK_MS;
       // Several rounds let a request and its response complete within one tick.
       for (let round = 0; round < 4; round++) this.#round();
@@ -72,17 +72,17 @@ export class Trio {
   /** Runs until `condition` holds. Returns false if it does not hold within `limitMs`. */
   runUntil(condition: () => boolean, limitMs: number): boolean {
     const end = this.#nowMs + limitMs;
-    while (!condition() && this.#nowMs < end && this.death === undefined) this.run(TICK_MS);
+    while (!condition() && this.#nowMs < end && this.fatalError === undefined) this.run(TICK_MS);
     return condition();
   }
 
   /** Delivers `bytes` to node `to` as a frame from node `from`. */
-  say(from: number, to: number, bytes: Uint8Array): void {
+  injectFrame(from: number, to: number, bytes: Uint8Array): void {
     this.engine(to).onFrame(nodeId(from), "main", bytes);
   }
 
   /** Submits a request to node `at` and returns the reply, or undefined if none arrives within `limitMs`. */
-  ask(at: number, request: EngineRequest, limitMs: number): EngineReply | undefined {
+  request(at: number, request: EngineRequest, limitMs: number): EngineReply | undefined {
     let response: EngineReply | undefined;
     this.engine(at).call(GROUP, request, (reply) => {
       response = reply;
@@ -136,7 +136,7 @@ export class Trio {
         randomBytes: (count) => Uint8Array.from({ length: count }, () => random.nextU32() & 0xff),
         net: {
           send: (to, channel, frame) => {
-            if (channel === "main") this.#frames.push({ from: id, to, bytes: joined(frame) });
+            if (channel === "main") this.#frames.push({ from: id, to, bytes: concatBytes(frame) });
             return true;
           },
         },
@@ -144,10 +144,10 @@ export class Trio {
       },
       {
         fatal: (reason) => {
-          this.death ??= `node ${id}: ${reason}`;
+          this.fatalError ??= `node ${id}: ${reason}`;
         },
         refused: (rejection) => {
-          this.death ??= `node ${id} rejected its data directory: ${rejection.kind}`;
+          this.fatalError ??= `node ${id} rejected its data directory: ${rejection.kind}`;
         },
         log: () => undefined,
         roleChanged: () => undefined,

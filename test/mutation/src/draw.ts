@@ -14,7 +14,7 @@ export const FOLDERS: readonly string[] = [
 const NOT_PRODUCT = /\.test\.ts$|\/testing\/|\/index\.ts$|\/describe\.ts$/;
 
 /** Draws up to `count` mutants of the product code in `files`, without replacement. */
-export function draw(
+export function drawMutants(
   files: readonly string[],
   read: (file: string) => string,
   { seed, count }: { readonly seed: number; readonly count: number },

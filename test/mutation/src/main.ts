@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { integerFlag, readFlags } from "../../../scripts/flags.ts";
-import { draw, FOLDERS } from "./draw.ts";
+import { drawMutants, FOLDERS } from "./draw.ts";
 import type { Mutant } from "./mutate.ts";
 import { Imports, readFrom, sourcesBelow } from "./reach.ts";
 import { KNOWN, sampleOf } from "./sample.ts";
@@ -52,7 +52,7 @@ function selectMutants(): Mutant[] {
   if (values.sample) return sampleOf(KNOWN, read);
   const files = FOLDERS.flatMap((folder) => sourcesBelow(root, folder));
   const inside = files.filter((file) => file.startsWith(values.in));
-  return draw(inside, read, {
+  return drawMutants(inside, read, {
     seed: integerFlag("seed", values.seed),
     count: integerFlag("count", values.count),
   });

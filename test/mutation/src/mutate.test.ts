@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { draw } from "./draw.ts";
+import { drawMutants } from "./draw.ts";
 import { apply, mutantsOf } from "./mutate.ts";
 import { Imports } from "./reach.ts";
 import { sampleOf } from "./sample.ts";
@@ -52,11 +52,11 @@ test("a value that only the type checker asks for stays", () => {
 test("a seed draws the same mutants, each once", () => {
   const read = (): string => "export const x = a < 1 && b > 2 && c === 3;";
   const files = ["packages/raft/src/a.ts", "packages/raft/src/a.test.ts"];
-  const drawn = draw(files, read, { seed: 7, count: 100 });
-  expect(drawn).toEqual(draw(files, read, { seed: 7, count: 100 }));
+  const drawn = drawMutants(files, read, { seed: 7, count: 100 });
+  expect(drawn).toEqual(drawMutants(files, read, { seed: 7, count: 100 }));
   expect(new Set(drawn.map((mutant) => mutant.start)).size).toBe(drawn.length);
   expect(drawn).toHaveLength(8);
-  expect(draw(files, read, { seed: 8, count: 3 })).toHaveLength(3);
+  expect(drawMutants(files, read, { seed: 8, count: 3 })).toHaveLength(3);
 });
 
 test("the tests that reach a file are known, the closest first", () => {

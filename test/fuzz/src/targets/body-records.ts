@@ -12,7 +12,7 @@ const PREFIX_BYTES = 8;
 /** The `body-records` fuzz target. */
 export const bodyRecords: Target = {
   name: "body-records",
-  promise:
+  property:
     "A body record decodes completely or not at all, and a changed byte never passes the checksum.",
   smokeInputs: 5_000,
   open: () => {

@@ -5,7 +5,7 @@ import { promise } from "../target.ts";
 /** The input is a length followed by that many bytes. The planted bug is that the length is not bounds-checked. */
 export const canary: Target = {
   name: "canary",
-  promise: "Has a planted bug. A smoke run that does not find it fails.",
+  property: "Has a planted bug. A smoke run that does not find it fails.",
   smokeInputs: 2_000,
   canary: true,
   open: () => ({

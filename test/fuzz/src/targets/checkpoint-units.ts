@@ -9,13 +9,13 @@ import {
 } from "../../../../packages/queue/test/driver.ts";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
-import { joined } from "../samples.ts";
+import { concatBytes } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
 
 /** The `checkpoint-units` fuzz target. */
 export const checkpointUnits: Target = {
   name: "checkpoint-units",
-  promise:
+  property:
     "Checkpoint units load into a consistent state or are rejected with a reason. Loading never throws.",
   smokeInputs: 400,
   open: () => ({ samples: samples(), run }),
@@ -78,9 +78,9 @@ function fifoState(): Driver {
 function unitsOf(driver: Driver): Uint8Array {
   const units: UnitStore = new Map();
   checkpoint(driver.machine, units, { mode: "full" });
-  return joined(
+  return concatBytes(
     [...units].map(([key, bytes]) =>
-      joined([numberBytes(key, 8, "little"), numberBytes(bytes.length, 2, "little"), bytes]),
+      concatBytes([numberBytes(key, 8, "little"), numberBytes(bytes.length, 2, "little"), bytes]),
     ),
   );
 }

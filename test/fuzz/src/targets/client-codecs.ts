@@ -45,7 +45,7 @@ const CODECS: readonly Codec[] = [
 /** The `client-codecs` fuzz target. */
 export const clientCodecs: Target = {
   name: "client-codecs",
-  promise:
+  property:
     "The hand-written codecs throw only MALFORMED_REQUEST, and they agree with the generated codecs.",
   smokeInputs: 2_000,
   open: () => ({

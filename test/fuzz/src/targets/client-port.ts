@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { encodeUtf8 } from "@kqueuey/base";
 import { STREAM_PATH } from "@kqueuey/contract";
 import { RealNode } from "../real-node.ts";
-import { joined } from "../samples.ts";
+import { concatBytes } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
 
 const IDLE_TIMEOUT_MS = 25;
@@ -11,7 +11,7 @@ const IDLE_TIMEOUT_MS = 25;
 /** The `client-port` fuzz target. */
 export const clientPort: Target = {
   name: "client-port",
-  promise:
+  property:
     "Malformed HTTP at most closes its connection. The node keeps running and loses no data.",
   smokeInputs: 40,
   open: async () => {
@@ -19,7 +19,7 @@ export const clientPort: Target = {
     return {
       samples: SAMPLES,
       run: async (input) => {
-        const response = await pour(node.clientPort, input);
+        const response = await sendRawBytes(node.clientPort, input);
         promise(
           !/^HTTP\/1.1 500/m.test(response),
           `the node responded with status 500: ${response.slice(0, 300)}`,
@@ -32,7 +32,7 @@ export const clientPort: Target = {
 };
 
 /** Writes `bytes` to a local port and returns what the node sent before it closed the connection or went idle. */
-export function pour(port: number, bytes: Uint8Array): Promise<string> {
+export function sendRawBytes(port: number, bytes: Uint8Array): Promise<string> {
   return new Promise((resolve) => {
     const received: Uint8Array[] = [];
     const socket = connect(port, "127.0.0.1");
@@ -65,9 +65,9 @@ const SAMPLES: readonly Uint8Array[] = [
   encodeUtf8(`${SEND}content-length: 99999999999\r\nexpect: 100-continue\r\n\r\n`),
   encodeUtf8("GET /readyz HTTP/1.1\r\nhost: x\r\n\r\nGET /clusterz HTTP/1.1\r\nhost: x\r\n\r\n"),
   encodeUtf8("POST / HTTP/1.1\r\nhost: x\r\nx-amz-target: AmazonSQS.ListQueues\r\n\r\n"),
-  joined([encodeUtf8(PREFACE), HTTP2_FRAMES]),
-  joined([encodeUtf8(UPGRADE), Uint8Array.of(0x82, 0x84, 1, 2, 3, 4, 5, 6, 7, 8)]),
-  joined([encodeUtf8(UPGRADE), Uint8Array.of(0x81, 0xfe, 0xff, 0xff, 0, 0, 0, 0)]),
-  joined([encodeUtf8(UPGRADE), Uint8Array.of(0x82, 0xff, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0)]),
+  concatBytes([encodeUtf8(PREFACE), HTTP2_FRAMES]),
+  concatBytes([encodeUtf8(UPGRADE), Uint8Array.of(0x82, 0x84, 1, 2, 3, 4, 5, 6, 7, 8)]),
+  concatBytes([encodeUtf8(UPGRADE), Uint8Array.of(0x81, 0xfe, 0xff, 0xff, 0, 0, 0, 0)]),
+  concatBytes([encodeUtf8(UPGRADE), Uint8Array.of(0x82, 0xff, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0)]),
   Uint8Array.of(0x16, 0x03, 0x01, 0x02, 0, 1, 0, 1, 0xfc, 3, 3),
 ];

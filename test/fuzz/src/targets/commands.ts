@@ -16,7 +16,7 @@ import { encodeCommand, type TestCommand } from "../../../../packages/queue/test
 import { checkpoint, restore, type UnitStore } from "../../../../packages/queue/test/driver.ts";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
-import { joined } from "../samples.ts";
+import { concatBytes } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
 
 const ENTRIES_MAX = 60;
@@ -26,7 +26,7 @@ const CHECKED_EVERY = 8;
 /** The `commands` fuzz target. */
 export const commands: Target = {
   name: "commands",
-  promise:
+  property:
     "Invalid commands are rejected. Valid ones apply identically on all replicas and keep the invariants.",
   smokeInputs: 400,
   open: () => {
@@ -202,9 +202,12 @@ function grouped(
 function samples(): readonly Uint8Array[] {
   const all = SCENARIO.map((command) => step(20, encodeCommand(command)));
   const creations = all.slice(0, CREATIONS);
-  return [joined(all), ...all.slice(CREATIONS).map((command) => joined([...creations, command]))];
+  return [
+    concatBytes(all),
+    ...all.slice(CREATIONS).map((command) => concatBytes([...creations, command])),
+  ];
 }
 
 function step(time: number, command: Uint8Array): Uint8Array {
-  return joined([Uint8Array.of(time), numberBytes(command.length, 2, "little"), command]);
+  return concatBytes([Uint8Array.of(time), numberBytes(command.length, 2, "little"), command]);
 }

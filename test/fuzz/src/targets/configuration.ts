@@ -17,7 +17,7 @@ const decoder = new TextDecoder();
 /** The `configuration` fuzz target. */
 export const configuration: Target = {
   name: "configuration",
-  promise:
+  property:
     "A configuration loads or fails promptly with CONFIG_INVALID, and a loaded one survives printing.",
   smokeInputs: 400,
   open: () => {

@@ -10,7 +10,7 @@ import {
 } from "../../../../packages/server/src/transport/handshake.ts";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
-import { joined } from "../samples.ts";
+import { concatBytes } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
 
 const FRAME_BYTES_MAX = 4_096;
@@ -18,7 +18,7 @@ const FRAME_BYTES_MAX = 4_096;
 /** The `handshake` fuzz target. */
 export const handshake: Target = {
   name: "handshake",
-  promise:
+  property:
     "A handshake round-trips or is rejected, and framing does not depend on how the stream is chunked.",
   smokeInputs: 5_000,
   open: () => ({ samples: samples(), run }),
@@ -48,7 +48,7 @@ function run(input: Uint8Array): void {
   const chunked = splitIntoFrames(stream, step);
   promise(whole.sound === chunked.sound, "the validity of a stream depends on how it is chunked");
   promise(
-    equalBytes(joined(whole.frames), joined(chunked.frames)),
+    equalBytes(concatBytes(whole.frames), concatBytes(chunked.frames)),
     "the frames depend on how the stream is chunked",
   );
   for (const frame of whole.frames) {
@@ -89,12 +89,12 @@ function samples(): readonly Uint8Array[] {
     nonce: 2 ** 50 + 1,
   } as const;
   const frame = (length: number): Uint8Array =>
-    joined([numberBytes(length, 4, "little"), new Uint8Array(length).fill(length)]);
+    concatBytes([numberBytes(length, 4, "little"), new Uint8Array(length).fill(length)]);
   return [
     encodeHello(hello),
     encodeHello({ ...hello, channel: "main" }),
     encodeHelloReply({ protocol: 1, verdict: "duplicate-id", from: 2 }),
-    joined([Uint8Array.of(6), frame(1), frame(40), frame(300)]),
-    joined([Uint8Array.of(200), frame(4_096), frame(2)]),
+    concatBytes([Uint8Array.of(6), frame(1), frame(40), frame(300)]),
+    concatBytes([Uint8Array.of(200), frame(4_096), frame(2)]),
   ];
 }

@@ -7,7 +7,7 @@ import { QueueMachine, readEntryHeader, readMatchVector } from "@kqueuey/queue";
 import { encodeEntry } from "../../../../packages/queue/test/driver.ts";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
-import { joined } from "../samples.ts";
+import { concatBytes } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
 
 const ENTRIES_MAX = 30;
@@ -17,7 +17,7 @@ const VERSION_MAX = 2;
 /** The `log-entries` fuzz target. */
 export const logEntries: Target = {
   name: "log-entries",
-  promise:
+  property:
     "Any entry of a known version applies identically on all replicas and keeps the invariants.",
   smokeInputs: 400,
   open: () => ({ samples: samples(), run }),
@@ -90,7 +90,10 @@ function samples(): readonly Uint8Array[] {
     encodeEntry([], 40_000),
     encodeEntry([{ op: "delete", queue: 1 }], 50_000),
   ].map(framed);
-  return [joined(scenario), ...scenario.map((entry) => joined([...scenario.slice(0, 2), entry]))];
+  return [
+    concatBytes(scenario),
+    ...scenario.map((entry) => concatBytes([...scenario.slice(0, 2), entry])),
+  ];
 }
 
 const FIFO = { deduplicationScope: "messageGroup", contentBasedDeduplication: false } as const;
@@ -104,5 +107,5 @@ function grouped(group: string): {
 }
 
 function framed(data: Uint8Array): Uint8Array {
-  return joined([numberBytes(data.length, 2, "little"), data]);
+  return concatBytes([numberBytes(data.length, 2, "little"), data]);
 }

@@ -41,7 +41,7 @@ import {
   decodeSnapshotMessage,
   encodeSnapshotMessage,
 } from "../../../../packages/replica/src/wire/snapshot-message.ts";
-import { engineReplies, engineRequests, joined, raftMessages } from "../samples.ts";
+import { concatBytes, engineReplies, engineRequests, raftMessages } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
 
 interface Codec {
@@ -69,9 +69,11 @@ function codec<T>(
 
 const CODECS: readonly Codec[] = [
   codec("frame", decodeFrame, (frame) =>
-    joined(frame.kind === "raft" ? raftFrame(frame.packets.map(outgoing)) : controlFrame(frame)),
+    concatBytes(
+      frame.kind === "raft" ? raftFrame(frame.packets.map(outgoing)) : controlFrame(frame),
+    ),
   ),
-  codec("raft message", decodeRaftMessage, (message) => joined(encodeRaftMessage(message))),
+  codec("raft message", decodeRaftMessage, (message) => concatBytes(encodeRaftMessage(message))),
   codec("request", decodeRequest, encodeRequest),
   codec("reply", (bytes) => decodeReply(new ByteReader(bytes)), encodeReply),
   codec("snapshot message", decodeSnapshotMessage, encodeSnapshotMessage),
@@ -84,7 +86,7 @@ const CODECS: readonly Codec[] = [
 /** The `peer-frames` fuzz target. */
 export const peerFrames: Target = {
   name: "peer-frames",
-  promise:
+  property:
     "No peer protocol decoder throws, and every accepted value survives an encoding round trip.",
   smokeInputs: 5_000,
   open: () => ({ samples: samples(), run }),
@@ -104,7 +106,7 @@ function run(input: Uint8Array): void {
 }
 
 function samples(): readonly Uint8Array[] {
-  const messages = raftMessages().map((message) => joined(encodeRaftMessage(message)));
+  const messages = raftMessages().map((message) => concatBytes(encodeRaftMessage(message)));
   const requests = engineRequests().map(encodeRequest);
   const replies = engineReplies().map(encodeReply);
   const membership = bootstrapMembership([nodeId(1), nodeId(2), nodeId(3)]);
@@ -157,5 +159,5 @@ function frames(
     controlFrame({ kind: "hash", group, index, hash: "0123456789abcdef" }),
     controlFrame({ kind: "status", role: "learner", ...applied, clientUrl: "http://x" }),
     controlFrame({ kind: "conditions", names: ["disk.full", "log.lost"] }),
-  ].map(joined);
+  ].map(concatBytes);
 }

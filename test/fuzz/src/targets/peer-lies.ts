@@ -12,9 +12,9 @@ import { decodeFrame } from "../../../../packages/replica/src/wire/frame.ts";
 import { decodeRaftMessage } from "../../../../packages/replica/src/wire/raft-message.ts";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
-import { joined } from "../samples.ts";
+import { concatBytes } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
-import { Trio } from "../trio.ts";
+import { MemoryCluster } from "../trio.ts";
 
 const FRAMES_MAX = 12;
 const MESSAGES = 5;
@@ -23,7 +23,7 @@ const RESPONSE_TIMEOUT_MS = 60_000;
 /** The `peer-lies` fuzz target. */
 export const peerLies: Target = {
   name: "peer-lies",
-  promise: "Mutated frames from a peer stop no node and lose no acknowledged message.",
+  property: "Mutated frames from a peer stop no node and lose no acknowledged message.",
   smokeInputs: 8,
   open: () => ({ samples: samples(), run }),
 };
@@ -38,23 +38,23 @@ function run(input: Uint8Array): void {
     const bytes = decisions.take(decisions.byte() + decisions.byte() * 0x100);
     const from = 1 + (route % 3);
     const to = 1 + ((route + 1 + (Math.floor(route / 3) % 2)) % 3);
-    if (!isTrusted(bytes)) cluster.say(from, to, bytes);
+    if (!isTrusted(bytes)) cluster.injectFrame(from, to, bytes);
     cluster.run(20 + (route % 8) * 40);
   }
-  promise(cluster.death === undefined, `a node stopped: ${cluster.death}`);
+  promise(cluster.fatalError === undefined, `a node stopped: ${cluster.fatalError}`);
   const hasLeader = (): boolean => cluster.leader !== 0;
   promise(
     cluster.runUntil(hasLeader, RESPONSE_TIMEOUT_MS),
     "the cluster no longer elects a leader",
   );
-  const reply = cluster.ask(1, { kind: "describe", queueId: queueId(1) }, RESPONSE_TIMEOUT_MS);
+  const reply = cluster.request(1, { kind: "describe", queueId: queueId(1) }, RESPONSE_TIMEOUT_MS);
   promise(
     reply?.kind === "described",
     `describing the queue failed: ${reply?.kind ?? "no response"}`,
   );
   const waiting = (reply.view?.available ?? 0) + (reply.view?.inFlight ?? 0);
   promise(waiting >= MESSAGES, `only ${waiting} of ${MESSAGES} messages remain`);
-  promise(cluster.death === undefined, `a node stopped: ${cluster.death}`);
+  promise(cluster.fatalError === undefined, `a node stopped: ${cluster.fatalError}`);
 }
 
 /**
@@ -73,8 +73,8 @@ function isTrusted(bytes: Uint8Array): boolean {
 }
 
 /** Builds the same cluster on every call, with one queue that holds messages. */
-function bootstrapCluster(): Trio {
-  const cluster = new Trio(3);
+function bootstrapCluster(): MemoryCluster {
+  const cluster = new MemoryCluster(3);
   assert(
     cluster.runUntil(() => cluster.leader !== 0, 30_000),
     "a leader is elected in time",
@@ -85,7 +85,7 @@ function bootstrapCluster(): Trio {
   ];
   for (const command of setup) {
     const request = { kind: "command", command: encodeCommand(command) } as const;
-    const reply = cluster.ask(2, request, 30_000);
+    const reply = cluster.request(2, request, 30_000);
     assert(reply?.kind === "outcome", `the setup command succeeds: ${JSON.stringify(reply)}`);
   }
   return cluster;
@@ -97,11 +97,11 @@ function samples(): readonly Uint8Array[] {
   const kinds = new Map<string, Uint8Array>();
   for (const { from, to, bytes } of cluster.recorded) {
     const route = from - 1 + ((to - from + 3) % 3 === 1 ? 0 : 3);
-    const step = joined([Uint8Array.of(route), numberBytes(bytes.length, 2, "little"), bytes]);
+    const step = concatBytes([Uint8Array.of(route), numberBytes(bytes.length, 2, "little"), bytes]);
     kinds.set(`${kindOf(bytes)}/${route}`, step);
   }
   const all = [...kinds.values()];
-  return [...all, joined(all.slice(0, 6)), joined(all.slice(-6))];
+  return [...all, concatBytes(all.slice(0, 6)), concatBytes(all.slice(-6))];
 }
 
 function kindOf(bytes: Uint8Array): string {

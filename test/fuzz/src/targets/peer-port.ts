@@ -3,9 +3,9 @@ import { createHash } from "node:crypto";
 import { incarnation, nodeId } from "@kqueuey/base";
 import { encodeHello } from "../../../../packages/server/src/transport/handshake.ts";
 import { RealNode } from "../real-node.ts";
-import { joined } from "../samples.ts";
+import { concatBytes } from "../samples.ts";
 import type { Target } from "../target.ts";
-import { pour } from "./client-port.ts";
+import { sendRawBytes } from "./client-port.ts";
 
 /** The default cluster id. */
 const CLUSTER_ID = "kqueuey";
@@ -13,14 +13,14 @@ const CLUSTER_ID = "kqueuey";
 /** The `peer-port` fuzz target. */
 export const peerPort: Target = {
   name: "peer-port",
-  promise: "The peer port rejects any input from a non-member, and the node loses no data.",
+  property: "The peer port rejects any input from a non-member, and the node loses no data.",
   smokeInputs: 40,
   open: async () => {
     const node = await RealNode.start();
     return {
       samples: samples(),
       run: async (input) => {
-        await pour(node.peerPort, input);
+        await sendRawBytes(node.peerPort, input);
         node.checkFaults();
       },
       close: () => node.close(),
@@ -39,12 +39,12 @@ function samples(): readonly Uint8Array[] {
     channel: "main",
     nonce: 77,
   } as const;
-  const frame = joined([Uint8Array.of(3, 0, 0, 0), Uint8Array.of(4, 1, 2)]);
+  const frame = concatBytes([Uint8Array.of(3, 0, 0, 0), Uint8Array.of(4, 1, 2)]);
   return [
     encodeHello(hello),
     encodeHello({ ...hello, from: nodeId(1) }),
     encodeHello({ ...hello, channel: "bulk", clusterId: new Uint8Array(16) }),
-    joined([encodeHello(hello), frame, frame]),
+    concatBytes([encodeHello(hello), frame, frame]),
     Uint8Array.of(255, 255, 255, 255),
   ];
 }

@@ -8,7 +8,7 @@ import {
 } from "../../../../packages/replica/src/wire/raft-message.ts";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
-import { joined, raftMessages } from "../samples.ts";
+import { concatBytes, raftMessages } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
 
 /** The maximum number of steps per input. A step is a time byte, an action byte, a length and a message. */
@@ -23,7 +23,7 @@ const NOOP_OBSERVER = {
 /** The `raft-messages` fuzz target. */
 export const raftMessagesTarget: Target = {
   name: "raft-messages",
-  promise: "No sequence of Raft messages stops a node or decreases its term or commit index.",
+  property: "No sequence of Raft messages stops a node or decreases its term or commit index.",
   smokeInputs: 1_500,
   open: () => ({ samples: samples(), run }),
 };
@@ -60,7 +60,7 @@ function run(input: Uint8Array): void {
 function samples(): readonly Uint8Array[] {
   const all = raftMessages();
   const follower = all.map((message) => step(20, 1, message));
-  return [...follower, joined(follower), joined(leaderScenario())];
+  return [...follower, concatBytes(follower), concatBytes(leaderScenario())];
 }
 
 /** Lets time pass until the node campaigns, then grants it votes and acknowledges its proposals. */
@@ -81,6 +81,10 @@ function leaderScenario(): readonly Uint8Array[] {
 }
 
 function step(timeSteps: number, action: number, message: RaftMessage | undefined): Uint8Array {
-  const bytes = joined(message === undefined ? [] : encodeRaftMessage(message));
-  return joined([Uint8Array.of(timeSteps, action), numberBytes(bytes.length, 2, "little"), bytes]);
+  const bytes = concatBytes(message === undefined ? [] : encodeRaftMessage(message));
+  return concatBytes([
+    Uint8Array.of(timeSteps, action),
+    numberBytes(bytes.length, 2, "little"),
+    bytes,
+  ]);
 }

@@ -14,7 +14,7 @@ const FIRST_TOKENS = [100, 2 ** 47] as const;
 /** The `receipts` fuzz target. */
 export const receipts: Target = {
   name: "receipts",
-  promise:
+  property:
     "An accepted receipt handle belongs to a grant that the cluster issued, and only to that grant's queue.",
   smokeInputs: 5_000,
   open(random): Session {

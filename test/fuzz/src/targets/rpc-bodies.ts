@@ -6,7 +6,7 @@ import { mutateJson } from "../json-tree.ts";
 import { numberBytes } from "../mutate.ts";
 import { QUEUE, RealNode } from "../real-node.ts";
 import { type RpcSample, rpcSamples } from "../rpc-samples.ts";
-import { joined } from "../samples.ts";
+import { concatBytes } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
 
 const TYPES = [
@@ -20,7 +20,7 @@ const HEAD_BYTES = 3;
 /** The `rpc-bodies` fuzz target. */
 export const rpcBodies: Target = {
   name: "rpc-bodies",
-  promise: "No request body of the native API causes an internal error or data loss.",
+  property: "No request body of the native API causes an internal error or data loss.",
   smokeInputs: 100,
   open: async () => {
     const node = await RealNode.start();
@@ -31,7 +31,7 @@ export const rpcBodies: Target = {
         const body = input.subarray(HEAD_BYTES);
         const changed = mutator.random.chance(1, 2) ? mutateJson(body, mutator) : undefined;
         if (changed === undefined) return mutator.bytes(input);
-        return joined([input.subarray(0, HEAD_BYTES), changed]);
+        return concatBytes([input.subarray(0, HEAD_BYTES), changed]);
       },
       run: async (input) => {
         await sendAndCheck(node, methods, new Decisions(input));
@@ -71,10 +71,10 @@ function contentOf(type: string, encoding: string): Readonly<Record<string, stri
 
 function samplesOf({ body, binary }: RpcSample, index: number): readonly Uint8Array[] {
   const json = encodeUtf8(JSON.stringify(body));
-  const frame = joined([Uint8Array.of(0), numberBytes(binary.length, 4, "big"), binary]);
+  const frame = concatBytes([Uint8Array.of(0), numberBytes(binary.length, 4, "big"), binary]);
   return [
-    joined([Uint8Array.of(index, 0, 0), json]),
-    joined([Uint8Array.of(index, 1, 0), binary]),
-    joined([Uint8Array.of(index, 2, 0), frame]),
+    concatBytes([Uint8Array.of(index, 0, 0), json]),
+    concatBytes([Uint8Array.of(index, 1, 0), binary]),
+    concatBytes([Uint8Array.of(index, 2, 0), frame]),
   ];
 }

@@ -12,13 +12,13 @@ const MUTATED_CHUNKS_MAX = 4;
 interface Sent {
   readonly sender: StoreHarness;
   readonly manifest: Uint8Array;
-  readonly pieces: readonly Uint8Array[];
+  readonly chunks: readonly Uint8Array[];
 }
 
 /** The `snapshots` fuzz target. */
 export const snapshots: Target = {
   name: "snapshots",
-  promise:
+  property:
     "A modified snapshot manifest or chunk is rejected, and the installed state equals the sender's.",
   smokeInputs: 25,
   open: () => {
@@ -51,7 +51,7 @@ function send(): Sent {
     assert(read.ok, "the snapshot chunk is read");
     return read.value.slice();
   });
-  return { sender, manifest: snapshot.manifest.slice(), pieces: chunks };
+  return { sender, manifest: snapshot.manifest.slice(), chunks };
 }
 
 function receive(sent: Sent, input: Uint8Array): void {
@@ -69,7 +69,7 @@ function receive(sent: Sent, input: Uint8Array): void {
   if (!begun.ok) return;
   const installer = begun.value;
   offerMutatedChunks({ sent, receiver, installer }, decisions);
-  sent.pieces.forEach((piece, number) => {
+  sent.chunks.forEach((piece, number) => {
     promise(accept(receiver, installer, { number, piece }), "an intact chunk was rejected");
   });
   promise(installer.missingCount === 0, "accepted chunks are reported as missing");
@@ -93,8 +93,8 @@ function offerMutatedChunks(
   // The installer ignores a chunk that it already has, so each chunk is offered only until it is accepted.
   const received = new Set<number>();
   for (let i = 0; i < count; i++) {
-    const number = decisions.below(sent.pieces.length);
-    const original = sent.pieces[number];
+    const number = decisions.below(sent.chunks.length);
+    const original = sent.chunks[number];
     if (original === undefined || received.has(number)) continue;
     const piece = mutated(original, decisions);
     const same = Buffer.compare(piece, original) === 0;

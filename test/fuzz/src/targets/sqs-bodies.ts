@@ -4,7 +4,7 @@ import { Decisions } from "../decisions.ts";
 import { request } from "../http.ts";
 import { mutateJson } from "../json-tree.ts";
 import { QUEUE, RealNode } from "../real-node.ts";
-import { joined } from "../samples.ts";
+import { concatBytes } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
 
 const JSON_TYPE = "application/x-amz-json-1.0";
@@ -20,7 +20,7 @@ interface Sample {
 /** The `sqs-bodies` fuzz target. */
 export const sqsBodies: Target = {
   name: "sqs-bodies",
-  promise: "No SQS request causes an internal error or data loss.",
+  property: "No SQS request causes an internal error or data loss.",
   smokeInputs: 100,
   open: async () => {
     const node = await RealNode.start();
@@ -31,7 +31,7 @@ export const sqsBodies: Target = {
         const body = input.subarray(HEAD_BYTES);
         const changed = mutator.random.chance(2, 3) ? mutateJson(body, mutator) : undefined;
         if (changed === undefined) return mutator.bytes(input);
-        return joined([input.subarray(0, HEAD_BYTES), changed]);
+        return concatBytes([input.subarray(0, HEAD_BYTES), changed]);
       },
       run: async (input) => {
         await sendAndCheck(node, actions, new Decisions(input));
@@ -109,8 +109,8 @@ function samplesOf({ action, input }: Sample, index: number): readonly Uint8Arra
   const form = new URLSearchParams({ Action: action, Version: "2012-11-05" });
   for (const [name, value] of Object.entries(input)) addParameter(form, name, value);
   return [
-    joined([Uint8Array.of(index, 0), encodeUtf8(JSON.stringify(input))]),
-    joined([Uint8Array.of(index, 1), encodeUtf8(form.toString())]),
+    concatBytes([Uint8Array.of(index, 0), encodeUtf8(JSON.stringify(input))]),
+    concatBytes([Uint8Array.of(index, 1), encodeUtf8(form.toString())]),
   ];
 }
 

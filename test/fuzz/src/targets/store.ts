@@ -6,7 +6,7 @@ import { assert, Prng } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 import type { DiskImage } from "../../../../packages/sim/src/disk/disk.ts";
 import { StoreHarness } from "../../../../packages/sim/test/harness/store-harness.ts";
-import { damageNext } from "../damage.ts";
+import { corruptNext } from "../damage.ts";
 import { Decisions } from "../decisions.ts";
 import { promise, type Target } from "../target.ts";
 
@@ -16,7 +16,7 @@ const SCENARIOS = 2;
 /** The `store` fuzz target. */
 export const store: Target = {
   name: "store",
-  promise:
+  property:
     "A store with corrupt files refuses to open, reports corruption, or returns exactly what was written.",
   smokeInputs: 25,
   open: () => {
@@ -89,7 +89,7 @@ function runCorrupted(scenario: Scenario, decisions: Decisions): void {
   let small = true;
   for (let i = 0; i < count; i++) {
     const paths = harness.disk.files().map((file) => file.path);
-    const corruption = damageNext(harness.disk, paths, decisions);
+    const corruption = corruptNext(harness.disk, paths, decisions);
     if (corruption?.small === false) small = false;
   }
   const opened = harness.open();

@@ -8,7 +8,7 @@ import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
 import { QUEUE, RealNode } from "../real-node.ts";
 import { type RpcSample, rpcSamples } from "../rpc-samples.ts";
-import { joined } from "../samples.ts";
+import { concatBytes } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
 
 const FRAMES_MAX = 40;
@@ -22,7 +22,7 @@ const ALLOWED_CLOSE_CODES: ReadonlySet<number> = new Set([
 /** The `stream-frames` fuzz target. */
 export const streamFrames: Target = {
   name: "stream-frames",
-  promise:
+  property:
     "The node responds to stream frames or closes with a documented code, and never has an internal error.",
   smokeInputs: 40,
   open: async () => {
@@ -68,11 +68,11 @@ function samplesOf(methods: readonly RpcSample[]): readonly Uint8Array[] {
   const unknown = frame({ requestId: 9, kind: FRAME_KIND.request, method: 99 }, helloPayload());
   const response = frame({ requestId: 9, kind: FRAME_KIND.response, method: METHOD.send }, cancel);
   return [
-    ...requests.map((request) => joined([hello, request])),
-    joined([hello, ...requests, framed(cancel), framed(unknown)]),
-    joined([hello, framed(response)]),
-    joined([hello, hello]),
-    joined(requests),
+    ...requests.map((request) => concatBytes([hello, request])),
+    concatBytes([hello, ...requests, framed(cancel), framed(unknown)]),
+    concatBytes([hello, framed(response)]),
+    concatBytes([hello, hello]),
+    concatBytes(requests),
   ];
 }
 
@@ -86,9 +86,9 @@ function frame(
   payload: Uint8Array,
 ): Uint8Array {
   const id = numberBytes(head.requestId, 4, "little");
-  return joined([id, Uint8Array.of(head.kind, head.method, 0, 0), payload]);
+  return concatBytes([id, Uint8Array.of(head.kind, head.method, 0, 0), payload]);
 }
 
 function framed(bytes: Uint8Array): Uint8Array {
-  return joined([numberBytes(bytes.length, 2, "little"), bytes]);
+  return concatBytes([numberBytes(bytes.length, 2, "little"), bytes]);
 }

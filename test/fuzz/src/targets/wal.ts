@@ -6,7 +6,7 @@ import { assert } from "@kqueuey/base";
 import { crc32 } from "../../../../packages/sim/src/digests.ts";
 import { WalHarness } from "../../../../packages/sim/test/harness/wal-harness.ts";
 import { decodeHeader, HEADER_BYTES } from "../../../../packages/storage/src/wal/format.ts";
-import { damageNext } from "../damage.ts";
+import { corruptNext } from "../damage.ts";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
 import { promise, type Target } from "../target.ts";
@@ -21,7 +21,7 @@ const DIRECTORY_CRC_AT = 52;
 /** The `wal` fuzz target. */
 export const wal: Target = {
   name: "wal",
-  promise:
+  property:
     "A corrupt WAL opens with data that was written or reports corruption. It never returns wrong data.",
   smokeInputs: 50,
   open: () => ({
@@ -61,7 +61,7 @@ function runCorrupted(harness: WalHarness, decisions: Decisions): void {
   const corruptions: { readonly small: boolean }[] = [];
   const count = 1 + decisions.below(CORRUPTIONS_MAX);
   for (let i = 0; i < count; i++) {
-    const corruption = damageNext(harness.medium, pathsOf(harness), decisions);
+    const corruption = corruptNext(harness.medium, pathsOf(harness), decisions);
     if (corruption !== undefined) corruptions.push(corruption);
   }
   // One small corruption must lose no durable data. Larger or multiple ones may look like an older valid WAL.

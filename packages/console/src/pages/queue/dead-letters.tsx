@@ -11,7 +11,7 @@ import { Empty, LoadError, Loading } from "../../components/notice.tsx";
 import { goTo } from "../../routes.ts";
 import { count, timestamp } from "../../text/format.ts";
 import { PeekedMessages } from "./messages.tsx";
-import { type Peek, type Peeking, usePeek } from "./peek.ts";
+import { type Peek, type PeekControls, usePeek } from "./peek.ts";
 import { allComeFrom } from "./redrive-check.ts";
 
 /** Lists a queue's dead letters and offers to redrive them. */
@@ -60,7 +60,7 @@ export function DeadLetters({
 }
 
 interface DeadLetterListProps {
-  readonly peeking: Peeking;
+  readonly peeking: PeekControls;
   /** The peeked messages that are dead letters. */
   readonly peek: Peek;
   readonly tasks: Live<readonly MoveTask[]>;

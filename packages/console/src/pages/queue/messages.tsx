@@ -5,7 +5,7 @@ import { type ReactNode, useState } from "react";
 import { Icon } from "../../components/icon.tsx";
 import { MessageList } from "../../components/message-list.tsx";
 import { Empty, LoadError } from "../../components/notice.tsx";
-import { type Peeking, type PeekState, usePeek } from "./peek.ts";
+import { type PeekControls, type PeekState, usePeek } from "./peek.ts";
 
 const STATES: readonly (readonly [PeekState, string, string])[] = [
   ["next", "Next", "No message can be received now"],
@@ -53,7 +53,7 @@ export function Messages({ queue }: { readonly queue: string }): ReactNode {
 }
 
 /** Shows the messages loaded so far, and a button to load more. */
-export function PeekedMessages({ peek, isBusy, more }: Peeking): ReactNode {
+export function PeekedMessages({ peek, isBusy, more }: PeekControls): ReactNode {
   if (peek === undefined) return null;
   return (
     <>

@@ -31,7 +31,7 @@ export interface PeekResult {
 }
 
 /** The state of the message list, with functions to reload it and to load the next page. */
-export interface Peeking extends PeekResult {
+export interface PeekControls extends PeekResult {
   readonly again: () => void;
   readonly more: () => void;
 }
@@ -43,7 +43,7 @@ const EMPTY_PAGES_MAX = 20;
 const LOADING: PeekResult = { peek: undefined, problem: undefined, isBusy: true };
 
 /** Loads the messages of `queue` that are in `state`. */
-export function usePeek(queue: string, state: PeekState): Peeking {
+export function usePeek(queue: string, state: PeekState): PeekControls {
   const [result, setResult] = useState(LOADING);
   const loader = useRef<PeekLoader>(undefined);
   useEffect(() => {
