@@ -8,8 +8,8 @@ import { Coverage } from "./coverage.ts";
 import { describeGrowth, retainedBytes } from "./memory.ts";
 import { minimise } from "./minimise.ts";
 import { Mutator } from "./mutate.ts";
-import { UncaughtErrors } from "./strays.ts";
 import { PropertyViolation, type Session, type Target } from "./target.ts";
+import { UncaughtErrors } from "./uncaught-errors.ts";
 import type { Watchdog } from "./watchdog.ts";
 
 /** The limits of one campaign. It ends when either limit is reached. */

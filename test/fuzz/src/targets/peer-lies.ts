@@ -11,10 +11,10 @@ import { encodeCommand, type TestCommand } from "../../../../packages/queue/test
 import { decodeFrame } from "../../../../packages/replica/src/wire/frame.ts";
 import { decodeRaftMessage } from "../../../../packages/replica/src/wire/raft-message.ts";
 import { Decisions } from "../decisions.ts";
+import { MemoryCluster } from "../memory-cluster.ts";
 import { numberBytes } from "../mutate.ts";
 import { concatBytes } from "../samples.ts";
 import { promise, type Target } from "../target.ts";
-import { MemoryCluster } from "../trio.ts";
 
 const FRAMES_MAX = 12;
 const MESSAGES = 5;

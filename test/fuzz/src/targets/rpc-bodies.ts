@@ -2,8 +2,8 @@
 import { encodeUtf8 } from "@kqueuey/base";
 import { Decisions } from "../decisions.ts";
 import { request } from "../http.ts";
-import { mutateJson } from "../json-tree.ts";
 import { numberBytes } from "../mutate.ts";
+import { mutateJson } from "../mutate-json.ts";
 import { QUEUE, RealNode } from "../real-node.ts";
 import { type RpcSample, rpcSamples } from "../rpc-samples.ts";
 import { concatBytes } from "../samples.ts";

@@ -2,7 +2,7 @@
 import { encodeUtf8 } from "@kqueuey/base";
 import { Decisions } from "../decisions.ts";
 import { request } from "../http.ts";
-import { mutateJson } from "../json-tree.ts";
+import { mutateJson } from "../mutate-json.ts";
 import { QUEUE, RealNode } from "../real-node.ts";
 import { concatBytes } from "../samples.ts";
 import { promise, type Target } from "../target.ts";

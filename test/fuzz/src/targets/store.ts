@@ -6,7 +6,7 @@ import { assert, Prng } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 import type { DiskImage } from "../../../../packages/sim/src/disk/disk.ts";
 import { StoreHarness } from "../../../../packages/sim/test/harness/store-harness.ts";
-import { corruptNext } from "../damage.ts";
+import { corruptNext } from "../corruption.ts";
 import { Decisions } from "../decisions.ts";
 import { promise, type Target } from "../target.ts";
 

@@ -6,7 +6,7 @@ import { assert } from "@kqueuey/base";
 import { crc32 } from "../../../../packages/sim/src/digests.ts";
 import { WalHarness } from "../../../../packages/sim/test/harness/wal-harness.ts";
 import { decodeHeader, HEADER_BYTES } from "../../../../packages/storage/src/wal/format.ts";
-import { corruptNext } from "../damage.ts";
+import { corruptNext } from "../corruption.ts";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
 import { promise, type Target } from "../target.ts";
