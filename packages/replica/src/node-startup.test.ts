@@ -192,7 +192,7 @@ test.each<[string, readonly string[], object]>([
   cluster.start(node);
   expect(cluster.pass(20_000, () => node.engine.unreadyReason() === undefined)).toBe(true);
   const { incarnation } = node.engine;
-  const repaired = node.take("info storage.mended").length;
+  const repaired = node.take("info storage.repaired").length;
   expect({ repaired, incarnation }).toEqual(expected);
 });
 
@@ -216,7 +216,7 @@ test("a node with a corrupt log entry waits for its peers across their restarts"
     cluster.start(each);
   }
   expect(cluster.pass(60_000, () => node.engine.unreadyReason() === undefined)).toBe(true);
-  expect([node.engine.incarnation, node.take("info storage.mended").length]).toEqual([1, 1]);
+  expect([node.engine.incarnation, node.take("info storage.repaired").length]).toEqual([1, 1]);
 });
 
 test("a node that the leader does not count yet stays unready when its connection closes", () => {
@@ -362,7 +362,7 @@ test("a leader logs an error if a peer has applied more than its log contains, w
     if (!isEarly) expect(cluster.pass(5_000, () => cluster.leader === node)).toBe(true);
     node.engine.onFrame(nodeId(2), "main", status(1_000));
     expect(cluster.pass(5_000, () => cluster.leader === node)).toBe(true);
-    expect(node.take("error log.forgotten")).toHaveLength(1);
+    expect(node.take("error raft.entries_lost")).toHaveLength(1);
   }
 });
 

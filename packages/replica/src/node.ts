@@ -348,7 +348,7 @@ export class NodeEngine {
   #reportLostEntries(): void {
     const status = this.#replicas.get(groupId(0))?.raft.status();
     const lost = status && this.#peers.findLostEntries(status);
-    if (lost !== undefined) this.#events.log("error", "log.forgotten", lost);
+    if (lost !== undefined) this.#events.log("error", "raft.entries_lost", lost);
   }
 
   /** Returns whether a peer supports a feature, or undefined if it has not reported its features on this connection. */

@@ -130,7 +130,7 @@ class Run {
       report("no node exits with a fatal error", `node ${node}: ${reason}`);
     }
     // No plan gives a majority stale disks, so this event is a false alarm that tells operators to stop everything.
-    const alarm = cluster.trace.find((line) => line.includes(" log.forgotten "));
+    const alarm = cluster.trace.find((line) => line.includes(" raft.entries_lost "));
     if (alarm !== undefined) report("no leader reports the loss of acknowledged entries", alarm);
     const leftOpen = drained ? this.#filesLeftOpen() : "";
     if (leftOpen !== "") report("no file handles are leaked", leftOpen);

@@ -221,7 +221,7 @@ test("a silent peer is retried twice a second and times out after three seconds"
   const next = nodes.repair();
   nodes.run(3_001);
   expect(next).toEqual({ response: undefined, responses: 1 });
-  expect(nodes.logged.map(({ event }) => event)).toEqual(["storage.mended"]);
+  expect(nodes.logged.map(({ event }) => event)).toEqual(["storage.repaired"]);
 });
 
 test("each repair completes once, and only with a response for its own group", () => {
@@ -307,9 +307,9 @@ test("the numbers of repaired and missing items are logged at most once a second
   nodes.run(0);
   nodes.run(10);
   const last = "x, entry 5";
-  const event = "storage.mended";
-  const mended = { level: "info", event, fields: { mended: 2, missing: 0, last } };
-  expect(nodes.logged).toEqual([mended]);
+  const event = "storage.repaired";
+  const repaired = { level: "info", event, fields: { repaired: 2, missing: 0, last } };
+  expect(nodes.logged).toEqual([repaired]);
   for (const id of [2, 3]) nodes.serveRepairs(id, (_, done) => done(undefined));
   nodes.repair();
   nodes.run(20);
@@ -318,8 +318,8 @@ test("the numbers of repaired and missing items are logged at most once a second
   nodes.run(1_010);
   expect(nodes.logged).toHaveLength(2);
   nodes.run(9_000);
-  const missing = { level: "warn", event, fields: { mended: 0, missing: 1, last } };
-  expect(nodes.logged).toEqual([mended, missing]);
+  const missing = { level: "warn", event, fields: { repaired: 0, missing: 1, last } };
+  expect(nodes.logged).toEqual([repaired, missing]);
 });
 
 test("repair waits again for a timed-out peer once it sends any message", () => {

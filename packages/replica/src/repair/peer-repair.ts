@@ -232,8 +232,8 @@ export class PeerRepair {
   #logSummary(): void {
     this.#loggedAtMs = this.#nowMs;
     const level = this.#lost > 0 ? "warn" : "info";
-    const counts = { mended: this.#repaired, missing: this.#lost, last: this.#where };
-    this.#deps.log(level, "storage.mended", counts);
+    const counts = { repaired: this.#repaired, missing: this.#lost, last: this.#where };
+    this.#deps.log(level, "storage.repaired", counts);
     this.#repaired = 0;
     this.#lost = 0;
   }

@@ -60,7 +60,7 @@ test("when a majority has stale disks, the leader logs which acknowledged entrie
   for (const id of old) cluster.crash(id, "process");
   for (const id of old) cluster.disk(id).restore(must(images.get(id), "its disk image"));
   for (const id of old) cluster.start(id);
-  const lines = (): string[] => cluster.trace.filter((line) => line.includes("log.forgotten"));
+  const lines = (): string[] => cluster.trace.filter((line) => line.includes("raft.entries_lost"));
   expect(world.runUntil(() => lines().length > 0, 30_000)).toBe(true);
   expect(lines()[0]).toMatch(
     /"applied":\d+,"last":\d+,"next":"acknowledged entries \d+ to \d+ are missing/,
