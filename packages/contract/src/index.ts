@@ -16,6 +16,7 @@ export type { ErrorCode, ErrorDetails, ErrorSpec } from "./errors.ts";
 export { ERRORS, isErrorCode, KQueueyError } from "./errors.ts";
 export * from "./gen/kqueuey/v1/cluster_pb.ts";
 export * from "./gen/kqueuey/v1/error_pb.ts";
+export * from "./gen/kqueuey/v1/inspect_pb.ts";
 export * from "./gen/kqueuey/v1/look_pb.ts";
 export * from "./gen/kqueuey/v1/queue_pb.ts";
 export * from "./gen/kqueuey/v1/stream_pb.ts";

@@ -71,6 +71,7 @@ export const METHOD: {
   readonly clusterStatus: 32;
   readonly peekMessages: 40;
   readonly explainMessage: 41;
+  /** ListQueueStats. The method keeps its first name here, because the client's `TestRequest` exposes it. */
   readonly listQueueFigures: 42;
 } = {
   send: 1,

@@ -12,6 +12,7 @@ import {
 import { expect, test } from "vitest";
 import { file_kqueuey_v1_cluster } from "./gen/kqueuey/v1/cluster_pb.ts";
 import { file_kqueuey_v1_error } from "./gen/kqueuey/v1/error_pb.ts";
+import { file_kqueuey_v1_inspect } from "./gen/kqueuey/v1/inspect_pb.ts";
 import { file_kqueuey_v1_look } from "./gen/kqueuey/v1/look_pb.ts";
 import { file_kqueuey_v1_queue } from "./gen/kqueuey/v1/queue_pb.ts";
 import { file_kqueuey_v1_stream } from "./gen/kqueuey/v1/stream_pb.ts";
@@ -60,6 +61,7 @@ test("the generated code matches the proto files (run `npm run generate` if not)
   const generated = [
     file_kqueuey_v1_cluster,
     file_kqueuey_v1_error,
+    file_kqueuey_v1_inspect,
     file_kqueuey_v1_look,
     file_kqueuey_v1_queue,
     file_kqueuey_v1_stream,

@@ -4,7 +4,7 @@
  */
 
 /** The protocol version that this code implements. */
-export const PROTOCOL_VERSION = 11;
+export const PROTOCOL_VERSION = 12;
 
 /** The oldest protocol version that this code still supports. */
 export const PROTOCOL_VERSION_MIN = 1;
@@ -73,5 +73,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
     version: 11,
     schemas: "1e57d1eb3c460ee2",
     summary: "Streaming of queue statistics and cluster status when they change.",
+  },
+  {
+    version: 12,
+    schemas: "2c29ffd66ad6e8c2",
+    summary: "InspectService, with LookService as its deprecated alias.",
   },
 ];

@@ -303,7 +303,7 @@ class ServerNode implements RunningServer {
       callLog: this.#callLog,
       health: {
         unreadyReason: () => this.#unreadyReason(),
-        longestTurn: () => this.#driver.longestIteration,
+        longestIteration: () => this.#driver.longestIteration,
         log: () => engine.log,
         conditions: () => this.#conditionNames(),
       },

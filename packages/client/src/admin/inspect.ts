@@ -3,13 +3,13 @@ import { create } from "@bufbuild/protobuf";
 import {
   ExplainMessageRequestSchema,
   ExplainMessageResponseSchema,
-  ListQueueFiguresRequestSchema,
-  ListQueueFiguresResponseSchema,
+  ListQueueStatsRequestSchema,
+  ListQueueStatsResponseSchema,
   type PeekedMessage as PeekedMessageMessage,
   PeekMessagesRequestSchema,
   PeekMessagesResponseSchema,
   RELAXED_LIMITS,
-  type QueueFigures as StatsMessage,
+  type QueueStats as StatsMessage,
 } from "@kqueuey/contract";
 import type {
   Explanation,
@@ -131,8 +131,8 @@ export class Inspector {
         method: "listQueueFigures",
         queue: "",
         mutates: false,
-        request: [ListQueueFiguresRequestSchema, create(ListQueueFiguresRequestSchema, request)],
-        response: ListQueueFiguresResponseSchema,
+        request: [ListQueueStatsRequestSchema, create(ListQueueStatsRequestSchema, request)],
+        response: ListQueueStatsResponseSchema,
       },
       options,
     );

@@ -29,7 +29,7 @@ export interface Authorizer {
   queueQuotaOf(context: CallContext): QueueQuota | undefined;
 }
 
-type QueueCall = Exclude<keyof Broker, "listQueues" | "listQueueFigures" | "clusterStatus">;
+type QueueCall = Exclude<keyof Broker, "listQueues" | "listQueueStats" | "clusterStatus">;
 
 type Call<Rest extends unknown[], T> = (
   context: CallContext,
@@ -115,9 +115,9 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
       throw rejection;
     }),
     explainMessage: guarded("explainMessage", (...args) => broker.explainMessage(...args)),
-    listQueueFigures: async (context, query) => {
-      const sees = await visibilityFilterFor(authorizer, context, "listQueueFigures");
-      if (sees === undefined) return broker.listQueueFigures(context, query);
+    listQueueStats: async (context, query) => {
+      const sees = await visibilityFilterFor(authorizer, context, "listQueueStats");
+      if (sees === undefined) return broker.listQueueStats(context, query);
       return listVisibleQueueStats(broker, context, { ...query, sees });
     },
     startMoveTask: guarded(
@@ -166,7 +166,7 @@ function createWithinQuota(broker: Broker, authorizer: Authorizer): Broker["crea
 async function visibilityFilterFor(
   authorizer: Authorizer,
   context: CallContext,
-  name: "listQueues" | "listQueueFigures",
+  name: "listQueues" | "listQueueStats",
 ): Promise<ReturnType<Authorizer["visibilityFilter"]>> {
   await authorizer.pending;
   authorizeOrThrow(authorizer, context, name);

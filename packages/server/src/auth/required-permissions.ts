@@ -33,7 +33,7 @@ export const CALL_PERMISSIONS: Readonly<Record<keyof Broker, Permission>> = {
   peekMessages: "receive",
   explainMessage: "see",
   /** The result, including its totals, omits the queues that the key may not see. */
-  listQueueFigures: "key",
+  listQueueStats: "key",
   clusterStatus: "key",
 };
 
@@ -68,7 +68,7 @@ export const CALL_ACTIONS: Readonly<Record<keyof Broker, readonly string[]>> = {
   release: ["ChangeMessageVisibility"],
   peekMessages: ["ReceiveMessage"],
   explainMessage: METADATA_ACTIONS,
-  listQueueFigures: [],
+  listQueueStats: [],
   clusterStatus: [],
 };
 

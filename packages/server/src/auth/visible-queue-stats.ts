@@ -12,7 +12,7 @@ const SCAN_PAGE_SIZE = 1_000;
 
 /** Lists the statistics of the queues for which `query.sees` is true. */
 export async function listVisibleQueueStats(
-  broker: Pick<InspectApi, "listQueueFigures">,
+  broker: Pick<InspectApi, "listQueueStats">,
   context: CallContext,
   query: QueueStatsQuery & { readonly sees: (queue: string) => boolean },
 ): Promise<QueueStatsPage> {
@@ -23,7 +23,7 @@ export async function listVisibleQueueStats(
     const all: QueueStats[] = [];
     for (let from = 0; ; from += SCAN_PAGE_SIZE) {
       const pageQuery = { ...order, ...filter, offset: from, limit: SCAN_PAGE_SIZE };
-      const { queues } = await broker.listQueueFigures(context, pageQuery);
+      const { queues } = await broker.listQueueStats(context, pageQuery);
       for (const stats of queues) if (sees(stats.queue)) all.push(stats);
       if (queues.length < SCAN_PAGE_SIZE) return all;
     }

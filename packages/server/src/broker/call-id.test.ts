@@ -78,7 +78,7 @@ test("by default only server-side failures are logged, and their rate is limited
   clock.ms = 10_000;
   await call("ListQueues", {}, "later");
   expect(lines.slice(20)).toMatchObject([
-    { event: "call.untold", calls: 80 },
+    { event: "call.suppressed", calls: 80 },
     { event: "call", requestId: "later" },
   ]);
 });

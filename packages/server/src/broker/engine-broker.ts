@@ -133,10 +133,10 @@ export class EngineBroker implements Broker {
     return this.#inspector.explainMessage(...args);
   }
 
-  listQueueFigures(
-    ...args: Parameters<Broker["listQueueFigures"]>
-  ): ReturnType<Broker["listQueueFigures"]> {
-    return this.#inspector.listQueueFigures(...args);
+  listQueueStats(
+    ...args: Parameters<Broker["listQueueStats"]>
+  ): ReturnType<Broker["listQueueStats"]> {
+    return this.#inspector.listQueueStats(...args);
   }
 
   startMoveTask(

@@ -56,7 +56,7 @@ async function callsOn(broker: EngineBroker) {
     tasks: () => broker.listMoveTasks(call, "q"),
     peek: () => broker.peekMessages(call, "q", PEEK),
     explain: () => broker.explainMessage(call, "q", messageId),
-    figures: () => broker.listQueueFigures(call, STATS_QUERY),
+    figures: () => broker.listQueueStats(call, STATS_QUERY),
     receive: () => broker.receive(call, "q", { maxMessages: 1 }),
     late: () => broker.send(call, "q", [{ ...MESSAGE, delayMs: 1_000_000 }]),
     create: () => broker.createQueue(call, "new", PLAIN),
@@ -208,7 +208,7 @@ test("queue statistics include the age of the oldest message and the dead-letter
   cluster.advance(86_400_000);
   await broker.send(call, "q", [MESSAGE]);
   cluster.advance(10_000);
-  const { queues, total } = await broker.listQueueFigures(call, { ...STATS_QUERY, limit: 5 });
+  const { queues, total } = await broker.listQueueStats(call, { ...STATS_QUERY, limit: 5 });
   expect(queues).toMatchObject([
     { queue: "b", oldestMs: 0, deadLetterQueue: "q" },
     { queue: "q", available: 1, deadLetterQueue: undefined, isPaused: false },

@@ -117,5 +117,5 @@ export interface QueueStatsPage {
 export interface InspectApi {
   peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage>;
   explainMessage(context: CallContext, queue: string, messageId: string): Promise<Explanation>;
-  listQueueFigures(context: CallContext, query: QueueStatsQuery): Promise<QueueStatsPage>;
+  listQueueStats(context: CallContext, query: QueueStatsQuery): Promise<QueueStatsPage>;
 }

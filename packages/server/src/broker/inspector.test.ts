@@ -149,20 +149,20 @@ test("queue statistics can be sorted, searched and paged, and include per-second
     offset: 0,
     limit: 2,
   };
-  await broker.listQueueFigures(call, query);
+  await broker.listQueueStats(call, query);
   for (let second = 0; second < 10; second++) {
     await broker.send(call, "orders", [text("a"), text("b")]);
     cluster.advance(1_000);
   }
-  const page = await broker.listQueueFigures(call, query);
+  const page = await broker.listQueueStats(call, query);
   expect(page).toMatchObject({ found: 3, queueCount: 3, total: { available: 20 } });
   expect(page.queues.map(({ queue }) => queue)).toEqual(["orders", "Orders-old"]);
   expect(page.queues[0]?.sentPerSecond).toBeGreaterThan(1);
   expect(page.queues[0]?.sentPerSecond).toBeLessThan(3);
   expect(page.queues[0]?.oldestMs).toBeGreaterThanOrEqual(9_000);
-  const found = await broker.listQueueFigures(call, { ...query, search: "ORDERS", sort: "name" });
+  const found = await broker.listQueueStats(call, { ...query, search: "ORDERS", sort: "name" });
   expect(found.queues.map(({ queue }) => queue)).toEqual(["orders", "Orders-old"]);
-  await expect(broker.listQueueFigures(call, { ...query, sort: "size" })).rejects.toThrow(
+  await expect(broker.listQueueStats(call, { ...query, sort: "size" })).rejects.toThrow(
     'sort is "size"; it must be one of name, ',
   );
 });
@@ -202,7 +202,7 @@ test("queue statistics convert rates to per-second values and flag only the paus
     deletedPerSecond: 0.5,
     receivesWaiting: 4,
   };
-  expect(await broker.listQueueFigures(call, query)).toEqual({
+  expect(await broker.listQueueStats(call, query)).toEqual({
     queues: [{ queue: "q", ...stats, isPaused: true, deadLetterQueue: undefined }],
     total: { queue: "", ...stats, isPaused: false },
     found: 1,
@@ -218,7 +218,7 @@ test("the age of the oldest message is 0 while the node does not know the cluste
   });
   vi.spyOn(node.engine, "clusterNow").mockReturnValue(undefined);
   const query = { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 1 };
-  expect((await broker.listQueueFigures(call, query)).total.oldestMs).toBe(0);
+  expect((await broker.listQueueStats(call, query)).total.oldestMs).toBe(0);
 });
 
 test("peek flags a message with a lost body, and shows no remaining time for an expired lease", async () => {

@@ -107,7 +107,7 @@ export class Inspector implements InspectApi {
     });
   }
 
-  async listQueueFigures(context: CallContext, query: QueueStatsQuery): Promise<QueueStatsPage> {
+  async listQueueStats(context: CallContext, query: QueueStatsQuery): Promise<QueueStatsPage> {
     const sort = QUEUE_STATS_SORTS.find((each) => each === query.sort);
     if (sort === undefined) {
       const text = `sort is "${query.sort}"; it must be one of ${QUEUE_STATS_SORTS.join(", ")}`;

@@ -93,7 +93,7 @@ test("calls reach a recreated queue even if the local replica still lists the de
   expect([pauses.pausedAtMs(queueId(1)), pauses.names]).toEqual([undefined, ["q"]]);
   await admin.delete(call, "q");
   const query = { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 1 };
-  expect(await broker.listQueueFigures(call, query)).toMatchObject({ queues: [], queueCount: 0 });
+  expect(await broker.listQueueStats(call, query)).toMatchObject({ queues: [], queueCount: 0 });
 });
 
 test("a call is retried only if the name now refers to a different queue", async () => {

@@ -162,7 +162,7 @@ export class ClientPort {
       conditions: () => health.conditions?.() ?? [],
       unreadyReason: () => health.unreadyReason(),
       connections: () => this.#listener.connections,
-      longestIterationMs: () => health.longestTurn().wallMs,
+      longestIterationMs: () => health.longestIteration().wallMs,
       memoryBudgetBytes: memoryBudgetOf(this.#config),
     };
     return renderNodeMetrics(all, queuesMax);

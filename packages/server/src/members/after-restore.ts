@@ -42,7 +42,7 @@ export async function clearRestoredMemberRecords(deps: {
     try {
       for (const { name } of old) await settings.delete(name);
       removeSmallFile(path);
-      if (old.length > 0) logger.info("restore.forgot", { settings: old.length });
+      if (old.length > 0) logger.info("restore.members_cleared", { settings: old.length });
     } catch {
       await pause(RETRY_MS);
     }

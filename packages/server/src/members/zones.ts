@@ -80,7 +80,7 @@ export class ZoneRegistrar {
     const risk = zoneRisk(
       members.map((member) => ({ ...member, zone: zoneOf(settings, member.id) })),
     );
-    if (risk === undefined) logger.info("zone.told", { zone });
-    else logger.warn("zone.told", { zone, risk });
+    if (risk === undefined) logger.info("zone.registered", { zone });
+    else logger.warn("zone.registered", { zone, risk });
   }
 }

@@ -39,7 +39,7 @@ test("the number of suppressed lines is logged at the end of the window, even wi
   for (let i = 0; i < 50; i++) complete("send", 5, "UNAVAILABLE");
   expect(lines).toHaveLength(20);
   vi.advanceTimersByTime(10_000);
-  expect(lines.slice(20)).toEqual(["WARN  call.untold calls=30"]);
+  expect(lines.slice(20)).toEqual(["WARN  call.suppressed calls=30"]);
   complete("send", 5, "UNAVAILABLE");
   vi.advanceTimersByTime(60_000);
   expect(lines).toHaveLength(22);

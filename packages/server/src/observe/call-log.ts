@@ -104,7 +104,8 @@ export class CallLog {
   #reportSuppressed(): void {
     clearTimeout(this.#reportTimer);
     this.#reportTimer = undefined;
-    if (this.#suppressed > 0) this.#options.logger.warn("call.untold", { calls: this.#suppressed });
+    if (this.#suppressed > 0)
+      this.#options.logger.warn("call.suppressed", { calls: this.#suppressed });
     this.#suppressed = 0;
   }
 }

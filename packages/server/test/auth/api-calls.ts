@@ -10,6 +10,7 @@ import {
   decodeErrorPayload,
   decodeFrame,
   FRAME_KIND,
+  InspectService,
   LookService,
   METHOD,
   type MethodName,
@@ -128,12 +129,19 @@ export function connect(name: MethodName, body: JsonObject): ApiCall {
   return (url, key) => callHttp(`${url}/${parent.typeName}/${method}`, key, JSON.stringify(body));
 }
 
+const SCHEMA_METHODS = [QueueService, InspectService, ClusterService, LookService].flatMap(
+  (service): readonly DescMethod[] => service.methods,
+);
+
+/** The stream methods whose name in the schema differs. */
+const SCHEMA_NAMES: Partial<Record<MethodName, string>> = {
+  clusterStatus: "status",
+  listQueueFigures: "listQueueStats",
+};
+
 function methodOf(name: MethodName): DescMethod {
-  const localName = name === "clusterStatus" ? "status" : name;
-  const methods: readonly DescMethod[] = [QueueService, LookService, ClusterService].flatMap(
-    (service): readonly DescMethod[] => service.methods,
-  );
-  const method = methods.find((each) => each.localName === localName);
+  const localName = SCHEMA_NAMES[name] ?? name;
+  const method = SCHEMA_METHODS.find((each) => each.localName === localName);
   if (method === undefined) throw new Error(`the schema has no method ${name}`);
   return method;
 }
@@ -165,16 +173,20 @@ async function callHttp(
 
 /** The streaming methods, each with the unary method whose results it streams. */
 export const WATCHED: {
+  readonly watchQueueStats: "listQueueFigures";
   readonly watchQueueFigures: "listQueueFigures";
   readonly watchStatus: "clusterStatus";
-} = { watchQueueFigures: "listQueueFigures", watchStatus: "clusterStatus" };
+} = {
+  watchQueueStats: "listQueueFigures",
+  watchQueueFigures: "listQueueFigures",
+  watchStatus: "clusterStatus",
+};
 
 /** The names of the server-streaming methods in the schema. */
 export function streamingMethods(): readonly string[] {
-  const all: readonly DescMethod[] = [QueueService, LookService, ClusterService].flatMap(
-    (service): readonly DescMethod[] => service.methods,
+  return SCHEMA_METHODS.filter(({ methodKind }) => methodKind !== "unary").map(
+    ({ localName }) => localName,
   );
-  return all.filter(({ methodKind }) => methodKind !== "unary").map(({ localName }) => localName);
 }
 
 /** Yields the outcome of each message of a watch stream until the stream ends. */
@@ -183,7 +195,11 @@ export async function* watch(
   url: string,
   key: TestKey | undefined,
 ): AsyncGenerator<AccessOutcome> {
-  const service = call === "watchStatus" ? ClusterService : LookService;
+  const service = {
+    watchStatus: ClusterService,
+    watchQueueStats: InspectService,
+    watchQueueFigures: LookService,
+  }[call];
   const method = `${call.slice(0, 1).toUpperCase()}${call.slice(1)}`;
   const response = await fetch(`${url}/${service.typeName}/${method}`, {
     method: "POST",

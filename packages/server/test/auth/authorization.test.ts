@@ -84,7 +84,7 @@ describe.each([
   );
 });
 
-test.each(["watchQueueFigures", "watchStatus"] as const)(
+test.each(["watchQueueStats", "watchQueueFigures", "watchStatus"] as const)(
   "the streaming method %s requires the same permission as its unary form",
   async (call) => {
     await fixture.check(firstOfWatch(call), NATIVE[WATCHED[call]][0]);

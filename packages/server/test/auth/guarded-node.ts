@@ -42,7 +42,7 @@ export async function startGuardedNode(changes: Partial<ServerConfig> = {}): Pro
     logger,
     health: {
       unreadyReason: () => undefined,
-      longestTurn: () => ({ wallMs: 0, cpuMs: 0 }),
+      longestIteration: () => ({ wallMs: 0, cpuMs: 0 }),
       log: () => engine.log,
     },
     facts: {

@@ -12,7 +12,7 @@ function setUp() {
     {
       nodeId: 7,
       unreadyReason: () => reason,
-      longestTurn: () => ({ wallMs: 3.4567, cpuMs: 1 }),
+      longestIteration: () => ({ wallMs: 3.4567, cpuMs: 1 }),
       log: () => ({ syncs: 12, appliedIndex: 10 }),
       conditions: () => ["disk.full"],
     },
@@ -53,6 +53,7 @@ describe("health endpoints", () => {
     expect(bodyOf(response)).toEqual({
       status: "ok",
       nodeId: 7,
+      longestIteration: { wallMs: 3.46, cpuMs: 1 },
       longestTurn: { wallMs: 3.46, cpuMs: 1 },
       log: { syncs: 12, appliedIndex: 10 },
       conditions: ["disk.full"],

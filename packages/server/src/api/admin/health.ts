@@ -13,7 +13,7 @@ export interface NodeHealth {
   /** Why the node should not get requests (starting, no leader, stopping), or undefined if it is ready. */
   unreadyReason(): string | undefined;
   /** The engine's longest loop iteration in the last one to two minutes, as wall-clock time and CPU time. */
-  longestTurn(): { readonly wallMs: number; readonly cpuMs: number };
+  longestIteration(): { readonly wallMs: number; readonly cpuMs: number };
   /** The number of synced WAL writes since the process started, and the applied index of the Raft log. */
   log(): { readonly syncs: number; readonly appliedIndex: number };
   /** The names of the active node conditions: problems that do not stop the node. */
@@ -49,14 +49,22 @@ function readOnly(respond: (request: PlainRequest) => Promise<PlainResponse>): P
 }
 
 function liveness(health: NodeHealth): PlainResponse {
-  const { wallMs, cpuMs } = health.longestTurn();
-  const longestTurn = {
+  const { wallMs, cpuMs } = health.longestIteration();
+  const longestIteration = {
     wallMs: Math.round(wallMs * 100) / 100,
     cpuMs: Math.round(cpuMs * 100) / 100,
   };
   const { nodeId } = health;
   const conditions = health.conditions?.() ?? [];
-  return json(200, { status: "ok", nodeId, longestTurn, log: health.log(), conditions });
+  // `longestTurn` is the deprecated name of `longestIteration`.
+  return json(200, {
+    status: "ok",
+    nodeId,
+    longestIteration,
+    longestTurn: longestIteration,
+    log: health.log(),
+    conditions,
+  });
 }
 
 function readiness(health: NodeHealth): PlainResponse {

@@ -10,12 +10,12 @@ const MESSAGE = { entry: logIndex(7), offset: 30, queue: "orders", messageId: "a
 const FULL = 99;
 
 function setUp() {
-  const givenUp: unknown[] = [];
+  const discarded: unknown[] = [];
   const replica: ReturnType<LostMessageSource> = {
     isLeader: true,
     lost: { count: 1, list: () => [MESSAGE] },
     discardLost: (refs, done) => {
-      givenUp.push(...refs);
+      discarded.push(...refs);
       done(refs.every(({ offset }) => offset !== FULL));
     },
   };
@@ -32,23 +32,24 @@ function setUp() {
     };
     return handler.handle(request);
   };
-  return { ask: call, givenUp };
+  return { call, discarded };
 }
 
 test("GET /lostz lists the lost messages", async () => {
-  const { status, body } = await setUp().ask("GET");
+  const { status, body } = await setUp().call("GET");
   expect(status).toBe(200);
   expect(JSON.parse(String(body))).toEqual({ isLeader: true, count: 1, messages: [MESSAGE] });
 });
 
 test("POST /lostz discards the given messages", async () => {
-  const { ask: call, givenUp } = setUp();
-  expect((await call("POST", '{"messages":[{"entry":7,"offset":30}]}')).status).toBe(200);
-  expect(givenUp).toEqual([{ entry: 7, offset: 30 }]);
+  const { call, discarded } = setUp();
+  const { status, body } = await call("POST", '{"messages":[{"entry":7,"offset":30}]}');
+  expect([status, JSON.parse(String(body))]).toEqual([200, { discarded: 1, givenUp: 1 }]);
+  expect(discarded).toEqual([{ entry: 7, offset: 30 }]);
 });
 
 test("POST /lostz returns 507 when the discard could not be persisted", async () => {
-  const { status, body } = await setUp().ask("POST", '{"messages":[{"entry":7,"offset":99}]}');
+  const { status, body } = await setUp().call("POST", '{"messages":[{"entry":7,"offset":99}]}');
   expect(status).toBe(507);
   expect(String(body)).toContain("until this node restarts");
 });
@@ -62,15 +63,15 @@ test.each([
   ['{"messages":[{"entry":7,"offset":4294967326}]}', 400],
   [`{"messages":[${Array(1_001).fill('{"entry":7,"offset":1}').join(",")}]}`, 400],
 ])("POST /lostz with invalid input discards nothing: %#", async (body, status) => {
-  const { ask: call, givenUp } = setUp();
+  const { call, discarded } = setUp();
   expect((await call("POST", body)).status).toBe(status);
-  expect(givenUp).toEqual([]);
+  expect(discarded).toEqual([]);
 });
 
 test("a cross-site form post or an unsupported method discards nothing", async () => {
-  const { ask: call, givenUp } = setUp();
+  const { call, discarded } = setUp();
   const payload = '{"messages":[{"entry":7,"offset":30}]}';
   expect((await call("POST", payload, "text/plain")).status).toBe(415);
   expect((await call("DELETE", payload)).status).toBe(405);
-  expect(givenUp).toEqual([]);
+  expect(discarded).toEqual([]);
 });

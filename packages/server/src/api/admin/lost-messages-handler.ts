@@ -56,7 +56,8 @@ async function discard(
     return json(400, { message: `expected ${form} with 1 to ${MESSAGES_MAX} messages` });
   }
   const isPersisted = await new Promise<boolean>((resolve) => replica.discardLost(refs, resolve));
-  if (isPersisted) return json(200, { givenUp: refs.length });
+  // `givenUp` is the deprecated name of `discarded`.
+  if (isPersisted) return json(200, { discarded: refs.length, givenUp: refs.length });
   const message =
     "the messages are discarded only until this node restarts: the list could not be written to disk";
   return json(507, { message });

@@ -6,7 +6,14 @@ import {
   createGrpcTransport,
   createGrpcWebTransport,
 } from "@connectrpc/connect-node";
-import { ClusterService, ErrorDetailSchema, KQueueyError, QueueService } from "@kqueuey/contract";
+import {
+  ClusterService,
+  ErrorDetailSchema,
+  InspectService,
+  KQueueyError,
+  LookService,
+  QueueService,
+} from "@kqueuey/contract";
 import { describe, expect, it } from "vitest";
 import { startConnectFixture } from "../../../test/rpc/connect-fixture.ts";
 
@@ -22,6 +29,27 @@ async function failure(call: Promise<unknown>): Promise<{ code: Code; detail: st
 }
 
 describe("native API with generated clients", () => {
+  it("the deprecated LookService returns the same results as InspectService", async () => {
+    await using t = await startConnectFixture();
+    const transport = createGrpcTransport({ baseUrl: t.server.url });
+    const queues = createClient(QueueService, transport);
+    await queues.createQueue({ queue: "q" });
+    await queues.send({ queue: "q", messages: [{ body: { case: "text", value: "1" } }] });
+    const inspect = createClient(InspectService, transport);
+    const look = createClient(LookService, transport);
+    const stats = { found: 1, queueCount: 1, queues: [{ queue: "q", available: 1 }] };
+    expect(await inspect.listQueueStats({})).toMatchObject(stats);
+    expect(await look.listQueueFigures({})).toMatchObject(stats);
+    for (const service of [inspect, look]) {
+      const { messages } = await service.peekMessages({ queue: "q" });
+      expect(messages).toHaveLength(1);
+      const messageId = messages[0]?.messageId ?? "";
+      expect(await service.explainMessage({ queue: "q", messageId })).toMatchObject({
+        reason: "ready",
+      });
+    }
+  });
+
   it.each<readonly [name: string, make: (baseUrl: string) => Transport]>([
     ["Connect", (baseUrl) => createConnectTransport({ baseUrl, httpVersion: "1.1" })],
     ["gRPC", (baseUrl) => createGrpcTransport({ baseUrl })],

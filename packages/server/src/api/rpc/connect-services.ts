@@ -4,7 +4,9 @@ import type { ConnectRouter, ContextKey, HandlerContext, ServiceImpl } from "@co
 import { createContextKey } from "@connectrpc/connect";
 import {
   ClusterService,
+  InspectService,
   ListQueueFiguresResponseSchema,
+  ListQueueStatsResponseSchema,
   LookService,
   QueueService,
   StatusResponseSchema,
@@ -74,11 +76,7 @@ export function registerServices(
       throw converted;
     }
   };
-  const watch = <Schema extends DescMessage>(
-    schema: Schema,
-    context: HandlerContext,
-    call: (caller: Caller) => Promise<MessageInitShape<Schema>>,
-  ): AsyncIterable<MessageShape<Schema>> =>
+  const watch: Watch = (schema, context, call) =>
     watchResults({
       schema,
       poll: () => run(context, call),
@@ -90,25 +88,52 @@ export function registerServices(
     ...administrativeMethods(administration, run),
     ...messageMethods(broker, run),
   });
-  const inspection = createInspection(broker);
-  router.service(LookService, {
-    peekMessages: (request, context) =>
-      run(context, (caller) => inspection.peekMessages(caller, request)),
-    explainMessage: (request, context) =>
-      run(context, (caller) => inspection.explainMessage(caller, request)),
-    listQueueFigures: (request, context) =>
-      run(context, (caller) => inspection.listQueueFigures(caller, request)),
-    watchQueueFigures: (request, context) =>
-      watch(ListQueueFiguresResponseSchema, context, (caller) =>
-        inspection.listQueueFigures(caller, request),
-      ),
-  });
+  registerInspection(router, createInspection(broker), { run, watch });
   router.service(ClusterService, {
     status: (request, context) =>
       run(context, (caller) => administration.clusterStatus(caller, request)),
     watchStatus: (request, context) =>
       watch(StatusResponseSchema, context, (caller) =>
         administration.clusterStatus(caller, request),
+      ),
+  });
+}
+
+/** Turns a unary call into a stream of its changing results. */
+type Watch = <Schema extends DescMessage>(
+  schema: Schema,
+  context: HandlerContext,
+  call: (caller: Caller) => Promise<MessageInitShape<Schema>>,
+) => AsyncIterable<MessageShape<Schema>>;
+
+/** Registers InspectService, and LookService as its deprecated alias. */
+function registerInspection(
+  router: ConnectRouter,
+  inspection: ReturnType<typeof createInspection>,
+  { run, watch }: { readonly run: Run; readonly watch: Watch },
+): void {
+  const shared: Pick<ServiceImpl<typeof InspectService>, "peekMessages" | "explainMessage"> = {
+    peekMessages: (request, context) =>
+      run(context, (caller) => inspection.peekMessages(caller, request)),
+    explainMessage: (request, context) =>
+      run(context, (caller) => inspection.explainMessage(caller, request)),
+  };
+  router.service(InspectService, {
+    ...shared,
+    listQueueStats: (request, context) =>
+      run(context, (caller) => inspection.listQueueStats(caller, request)),
+    watchQueueStats: (request, context) =>
+      watch(ListQueueStatsResponseSchema, context, (caller) =>
+        inspection.listQueueStats(caller, request),
+      ),
+  });
+  router.service(LookService, {
+    ...shared,
+    listQueueFigures: (request, context) =>
+      run(context, (caller) => inspection.listQueueStats(caller, request)),
+    watchQueueFigures: (request, context) =>
+      watch(ListQueueFiguresResponseSchema, context, (caller) =>
+        inspection.listQueueStats(caller, request),
       ),
   });
 }

@@ -7,12 +7,11 @@ import { decodeUtf8 } from "@kqueuey/base";
 import type {
   ExplainMessageRequest,
   ExplainMessageResponseSchema,
-  ListQueueFiguresRequest,
-  ListQueueFiguresResponseSchema,
+  ListQueueStatsRequest,
   PeekedMessageSchema,
   PeekMessagesRequest,
   PeekMessagesResponseSchema,
-  QueueFiguresSchema,
+  QueueStats as StatsMessage,
 } from "@kqueuey/contract";
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
@@ -32,6 +31,16 @@ const PEEK_DEFAULT = 10;
 const BODY_BYTES_DEFAULT = 1_024;
 const STATS_LIMIT_DEFAULT = 100;
 
+/** A message without its type name, so that the same value also fits the deprecated `…Figures` message. */
+type Fields<Message> = Omit<Message, "$typeName" | "$unknown">;
+
+interface StatsPage {
+  readonly queues: Fields<StatsMessage>[];
+  readonly found: number;
+  readonly queueCount: number;
+  readonly total: Fields<StatsMessage>;
+}
+
 /** One function per RPC method, from the protobuf request to the initializer of the protobuf response. */
 export interface Inspection {
   peekMessages(
@@ -42,10 +51,7 @@ export interface Inspection {
     caller: Caller,
     request: ExplainMessageRequest,
   ): Promise<MessageInitShape<typeof ExplainMessageResponseSchema>>;
-  listQueueFigures(
-    caller: Caller,
-    request: ListQueueFiguresRequest,
-  ): Promise<MessageInitShape<typeof ListQueueFiguresResponseSchema>>;
+  listQueueStats(caller: Caller, request: Fields<ListQueueStatsRequest>): Promise<StatsPage>;
 }
 
 /** Implements the inspection methods on `broker`. */
@@ -76,13 +82,13 @@ export function createInspection(broker: Broker): Inspection {
         ...(deadLetterQueue === undefined ? {} : { deadLetterQueue }),
       };
     },
-    async listQueueFigures({ principal, from, signal }, request) {
+    async listQueueStats({ principal, from, signal }, request) {
       const { search, descending, offset } = request;
       const sort = request.sort === "" ? "name" : request.sort;
       const limit = request.limit === 0 ? STATS_LIMIT_DEFAULT : request.limit;
       checkRange("limit", limit, RELAXED_LIMITS.listLimit);
       const query = { search, queues: request.queues, sort, descending, offset, limit };
-      const page = await broker.listQueueFigures({ principal, from, signal }, query);
+      const page = await broker.listQueueStats({ principal, from, signal }, query);
       const { found, queueCount } = page;
       const queues = page.queues.map(toQueueStats);
       return { queues, found, queueCount, total: toQueueStats(page.total) };
@@ -150,7 +156,7 @@ function textOf(body: Uint8Array, length: number): string | undefined {
   return undefined;
 }
 
-function toQueueStats(stats: QueueStats): MessageInitShape<typeof QueueFiguresSchema> {
+function toQueueStats(stats: QueueStats): Fields<StatsMessage> {
   const { deadLetterQueue, ...rest } = stats;
   const oldestMs = BigInt(Math.round(stats.oldestMs));
   return { ...rest, oldestMs, ...(deadLetterQueue === undefined ? {} : { deadLetterQueue }) };

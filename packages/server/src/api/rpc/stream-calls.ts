@@ -29,8 +29,8 @@ import {
   KQueueyError,
   ListMoveTasksRequestSchema,
   ListMoveTasksResponseSchema,
-  ListQueueFiguresRequestSchema,
-  ListQueueFiguresResponseSchema,
+  ListQueueStatsRequestSchema,
+  ListQueueStatsResponseSchema,
   ListQueuesRequestSchema,
   ListQueuesResponseSchema,
   PauseQueueRequestSchema,
@@ -222,9 +222,9 @@ function inspectionCalls(broker: Broker): Readonly<Record<InspectionMethod, Stre
       inspection.explainMessage,
     ),
     listQueueFigures: schemaCall(
-      ListQueueFiguresRequestSchema,
-      ListQueueFiguresResponseSchema,
-      inspection.listQueueFigures,
+      ListQueueStatsRequestSchema,
+      ListQueueStatsResponseSchema,
+      inspection.listQueueStats,
     ),
   };
 }

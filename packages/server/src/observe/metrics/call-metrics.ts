@@ -68,7 +68,7 @@ export class CallMetrics {
       pauseQueue: (...args) => run("pause_queue", args, broker.pauseQueue(...args)),
       peekMessages: (...args) => run("look", args, broker.peekMessages(...args)),
       explainMessage: (...args) => run("look", args, broker.explainMessage(...args)),
-      listQueueFigures: (...args) => run("look", args, broker.listQueueFigures(...args)),
+      listQueueStats: (...args) => run("look", args, broker.listQueueStats(...args)),
       startMoveTask: (...args) => run("move", args, broker.startMoveTask(...args)),
       listMoveTasks: (...args) => run("move", args, broker.listMoveTasks(...args)),
       cancelMoveTask: (...args) => run("move", args, broker.cancelMoveTask(...args)),

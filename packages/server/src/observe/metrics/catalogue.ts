@@ -110,9 +110,13 @@ export const METRICS = {
   kqueuey_disk_free_bytes: { type: "gauge", help: "Free space on the disk of the data directory." },
 
   kqueuey_connections: { type: "gauge", help: "Number of open client connections." },
-  kqueuey_longest_turn_seconds: {
+  kqueuey_loop_iteration_max_seconds: {
     type: "gauge",
     help: "Longest time for which the engine blocked the event loop in the last one to two minutes.",
+  },
+  kqueuey_longest_turn_seconds: {
+    type: "gauge",
+    help: "Deprecated alias of kqueuey_loop_iteration_max_seconds.",
   },
   kqueuey_memory_limit_bytes: {
     type: "gauge",

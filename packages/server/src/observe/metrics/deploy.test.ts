@@ -50,7 +50,7 @@ test("the KEDA scaler uses only existing metrics", () => {
   for (const name of names) expect(Object.keys(METRICS)).toContain(name);
 });
 
-test("the dashboard and alerts together use exactly the metrics in the catalogue", () => {
+test("the dashboard and alerts together use exactly the metrics that are not deprecated", () => {
   const rules: unknown = parse(readFileSync(new URL("prometheus/alerts.yaml", DEPLOY), "utf8"));
   const text = readFileSync(new URL("grafana/kqueuey.json", DEPLOY), "utf8");
   const dashboard: unknown = JSON.parse(text);
@@ -60,5 +60,6 @@ test("the dashboard and alerts together use exactly the metrics in the catalogue
     ...rules.groups.flatMap((group) => group.rules.map(({ expr }) => expr)),
     ...dashboard.panels.flatMap((panel) => panel.targets.map(({ expr }) => expr)),
   ];
-  expect([...new Set(metricsOf(queries))].sort()).toEqual(Object.keys(METRICS).sort());
+  const current = Object.entries(METRICS).filter(([, { help }]) => !help.startsWith("Deprecated"));
+  expect([...new Set(metricsOf(queries))].sort()).toEqual(current.map(([name]) => name).sort());
 });

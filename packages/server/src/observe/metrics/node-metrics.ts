@@ -58,7 +58,9 @@ export async function renderNodeMetrics(
   exposition.addHistogram("kqueuey_commit_seconds", sources.commitTimes);
   if (freeBytes !== undefined) exposition.add("kqueuey_disk_free_bytes", freeBytes);
   exposition.add("kqueuey_connections", sources.connections());
-  exposition.add("kqueuey_longest_turn_seconds", sources.longestIterationMs() / 1_000);
+  const longestIteration = sources.longestIterationMs() / 1_000;
+  exposition.add("kqueuey_loop_iteration_max_seconds", longestIteration);
+  exposition.add("kqueuey_longest_turn_seconds", longestIteration);
   exposition.add("kqueuey_memory_budget_bytes", sources.memoryBudgetBytes);
   addProcessMetrics(exposition);
   return exposition.bytes();

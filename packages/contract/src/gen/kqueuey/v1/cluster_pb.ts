@@ -207,7 +207,7 @@ export const ClusterService: GenService<{
     output: typeof StatusResponseSchema;
   },
   /**
-   * Streams the status immediately and then on every change, like LookService.WatchQueueFigures.
+   * Streams the status immediately and then on every change, like InspectService.WatchQueueStats.
    *
    * @generated from rpc kqueuey.v1.ClusterService.WatchStatus
    */

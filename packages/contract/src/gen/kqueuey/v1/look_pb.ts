@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/look.proto.
  */
 export const file_kqueuey_v1_look: GenFile = /*@__PURE__*/
-  fileDesc("ChVrcXVldWV5L3YxL2xvb2sucHJvdG8SCmtxdWV1ZXkudjEieQoTUGVla01lc3NhZ2VzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVzdGF0ZRgCIAEoCRINCgVhZnRlchgDIAEoBBINCgVsaW1pdBgEIAEoDRIXCgpib2R5X2J5dGVzGAUgASgNSACIAQFCDQoLX2JvZHlfYnl0ZXMiegoUUGVla01lc3NhZ2VzUmVzcG9uc2USKwoIbWVzc2FnZXMYASADKAsyGS5rcXVldWV5LnYxLlBlZWtlZE1lc3NhZ2USFwoKbmV4dF9hZnRlchgCIAEoBEgAiAEBEg0KBXF1ZXVlGAMgASgJQg0KC19uZXh0X2FmdGVyIs8ECg1QZWVrZWRNZXNzYWdlEhIKCm1lc3NhZ2VfaWQYASABKAkSEAoIc2VxdWVuY2UYAiABKAQSDQoFc3RhdGUYAyABKAkSDgoEdGV4dBgEIAEoCUgAEg4KBGRhdGEYBSABKAxIABITCgtib2R5X2xlbmd0aBgGIAEoDRIwCgphdHRyaWJ1dGVzGAcgAygLMhwua3F1ZXVleS52MS5NZXNzYWdlQXR0cmlidXRlEhkKDHRyYWNlX2hlYWRlchgIIAEoCUgBiAEBEg4KBnNlbmRlchgJIAEoCRISCgpzZW50X2F0X21zGAogASgEEiEKFGZpcnN0X3JlY2VpdmVkX2F0X21zGAsgASgESAKIAQESFQoNcmVjZWl2ZV9jb3VudBgMIAEoDRIZCgxyZW1haW5pbmdfbXMYDSABKARIA4gBARIVCghncm91cF9pZBgOIAEoCUgEiAEBEh0KEGRlZHVwbGljYXRpb25faWQYDyABKAlIBYgBARIfChJkZWFkX2xldHRlcl9zb3VyY2UYECABKAlIBogBARIPCgdpc19sb3N0GBEgASgIEhkKDGxhc3RfZmFpbHVyZRgSIAEoCUgHiAEBQgYKBGJvZHlCDwoNX3RyYWNlX2hlYWRlckIXChVfZmlyc3RfcmVjZWl2ZWRfYXRfbXNCDwoNX3JlbWFpbmluZ19tc0ILCglfZ3JvdXBfaWRCEwoRX2RlZHVwbGljYXRpb25faWRCFQoTX2RlYWRfbGV0dGVyX3NvdXJjZUIPCg1fbGFzdF9mYWlsdXJlIjoKFUV4cGxhaW5NZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJIvsBChZFeHBsYWluTWVzc2FnZVJlc3BvbnNlEgwKBHRleHQYASABKAkSDgoGcmVhc29uGAIgASgJEhUKCHNlcXVlbmNlGAMgASgESACIAQESFQoNcmVjZWl2ZV9jb3VudBgEIAEoDRIZCgxyZW1haW5pbmdfbXMYBSABKARIAYgBARIXCgpibG9ja2VkX2J5GAYgASgJSAKIAQESHgoRZGVhZF9sZXR0ZXJfcXVldWUYByABKAlIA4gBAUILCglfc2VxdWVuY2VCDwoNX3JlbWFpbmluZ19tc0INCgtfYmxvY2tlZF9ieUIUChJfZGVhZF9sZXR0ZXJfcXVldWUiegoXTGlzdFF1ZXVlRmlndXJlc1JlcXVlc3QSDgoGc2VhcmNoGAEgASgJEgwKBHNvcnQYAiABKAkSEgoKZGVzY2VuZGluZxgDIAEoCBIOCgZvZmZzZXQYBCABKA0SDQoFbGltaXQYBSABKA0SDgoGcXVldWVzGAYgAygJIpEBChhMaXN0UXVldWVGaWd1cmVzUmVzcG9uc2USKAoGcXVldWVzGAEgAygLMhgua3F1ZXVleS52MS5RdWV1ZUZpZ3VyZXMSDQoFZm91bmQYAiABKA0SJwoFdG90YWwYAyABKAsyGC5rcXVldWV5LnYxLlF1ZXVlRmlndXJlcxITCgtxdWV1ZV9jb3VudBgEIAEoDSKcAgoMUXVldWVGaWd1cmVzEg0KBXF1ZXVlGAEgASgJEhEKCWF2YWlsYWJsZRgCIAEoDRIRCglpbl9mbGlnaHQYAyABKA0SDwoHZGVsYXllZBgEIAEoDRIRCglvbGRlc3RfbXMYBSABKAQSFwoPc2VudF9wZXJfc2Vjb25kGAYgASgBEhsKE3JlY2VpdmVkX3Blcl9zZWNvbmQYByABKAESGgoSZGVsZXRlZF9wZXJfc2Vjb25kGAggASgBEhgKEHJlY2VpdmVzX3dhaXRpbmcYCSABKA0SEQoJaXNfcGF1c2VkGAogASgIEh4KEWRlYWRfbGV0dGVyX3F1ZXVlGAsgASgJSACIAQFCFAoSX2RlYWRfbGV0dGVyX3F1ZXVlMvoCCgtMb29rU2VydmljZRJRCgxQZWVrTWVzc2FnZXMSHy5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1JlcXVlc3QaIC5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1Jlc3BvbnNlElcKDkV4cGxhaW5NZXNzYWdlEiEua3F1ZXVleS52MS5FeHBsYWluTWVzc2FnZVJlcXVlc3QaIi5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVzcG9uc2USXQoQTGlzdFF1ZXVlRmlndXJlcxIjLmtxdWV1ZXkudjEuTGlzdFF1ZXVlRmlndXJlc1JlcXVlc3QaJC5rcXVldWV5LnYxLkxpc3RRdWV1ZUZpZ3VyZXNSZXNwb25zZRJgChFXYXRjaFF1ZXVlRmlndXJlcxIjLmtxdWV1ZXkudjEuTGlzdFF1ZXVlRmlndXJlc1JlcXVlc3QaJC5rcXVldWV5LnYxLkxpc3RRdWV1ZUZpZ3VyZXNSZXNwb25zZTABYgZwcm90bzM", [file_kqueuey_v1_queue]);
+  fileDesc("ChVrcXVldWV5L3YxL2xvb2sucHJvdG8SCmtxdWV1ZXkudjEieQoTUGVla01lc3NhZ2VzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVzdGF0ZRgCIAEoCRINCgVhZnRlchgDIAEoBBINCgVsaW1pdBgEIAEoDRIXCgpib2R5X2J5dGVzGAUgASgNSACIAQFCDQoLX2JvZHlfYnl0ZXMiegoUUGVla01lc3NhZ2VzUmVzcG9uc2USKwoIbWVzc2FnZXMYASADKAsyGS5rcXVldWV5LnYxLlBlZWtlZE1lc3NhZ2USFwoKbmV4dF9hZnRlchgCIAEoBEgAiAEBEg0KBXF1ZXVlGAMgASgJQg0KC19uZXh0X2FmdGVyIs8ECg1QZWVrZWRNZXNzYWdlEhIKCm1lc3NhZ2VfaWQYASABKAkSEAoIc2VxdWVuY2UYAiABKAQSDQoFc3RhdGUYAyABKAkSDgoEdGV4dBgEIAEoCUgAEg4KBGRhdGEYBSABKAxIABITCgtib2R5X2xlbmd0aBgGIAEoDRIwCgphdHRyaWJ1dGVzGAcgAygLMhwua3F1ZXVleS52MS5NZXNzYWdlQXR0cmlidXRlEhkKDHRyYWNlX2hlYWRlchgIIAEoCUgBiAEBEg4KBnNlbmRlchgJIAEoCRISCgpzZW50X2F0X21zGAogASgEEiEKFGZpcnN0X3JlY2VpdmVkX2F0X21zGAsgASgESAKIAQESFQoNcmVjZWl2ZV9jb3VudBgMIAEoDRIZCgxyZW1haW5pbmdfbXMYDSABKARIA4gBARIVCghncm91cF9pZBgOIAEoCUgEiAEBEh0KEGRlZHVwbGljYXRpb25faWQYDyABKAlIBYgBARIfChJkZWFkX2xldHRlcl9zb3VyY2UYECABKAlIBogBARIPCgdpc19sb3N0GBEgASgIEhkKDGxhc3RfZmFpbHVyZRgSIAEoCUgHiAEBQgYKBGJvZHlCDwoNX3RyYWNlX2hlYWRlckIXChVfZmlyc3RfcmVjZWl2ZWRfYXRfbXNCDwoNX3JlbWFpbmluZ19tc0ILCglfZ3JvdXBfaWRCEwoRX2RlZHVwbGljYXRpb25faWRCFQoTX2RlYWRfbGV0dGVyX3NvdXJjZUIPCg1fbGFzdF9mYWlsdXJlIjoKFUV4cGxhaW5NZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJIvsBChZFeHBsYWluTWVzc2FnZVJlc3BvbnNlEgwKBHRleHQYASABKAkSDgoGcmVhc29uGAIgASgJEhUKCHNlcXVlbmNlGAMgASgESACIAQESFQoNcmVjZWl2ZV9jb3VudBgEIAEoDRIZCgxyZW1haW5pbmdfbXMYBSABKARIAYgBARIXCgpibG9ja2VkX2J5GAYgASgJSAKIAQESHgoRZGVhZF9sZXR0ZXJfcXVldWUYByABKAlIA4gBAUILCglfc2VxdWVuY2VCDwoNX3JlbWFpbmluZ19tc0INCgtfYmxvY2tlZF9ieUIUChJfZGVhZF9sZXR0ZXJfcXVldWUiegoXTGlzdFF1ZXVlRmlndXJlc1JlcXVlc3QSDgoGc2VhcmNoGAEgASgJEgwKBHNvcnQYAiABKAkSEgoKZGVzY2VuZGluZxgDIAEoCBIOCgZvZmZzZXQYBCABKA0SDQoFbGltaXQYBSABKA0SDgoGcXVldWVzGAYgAygJIpEBChhMaXN0UXVldWVGaWd1cmVzUmVzcG9uc2USKAoGcXVldWVzGAEgAygLMhgua3F1ZXVleS52MS5RdWV1ZUZpZ3VyZXMSDQoFZm91bmQYAiABKA0SJwoFdG90YWwYAyABKAsyGC5rcXVldWV5LnYxLlF1ZXVlRmlndXJlcxITCgtxdWV1ZV9jb3VudBgEIAEoDSKcAgoMUXVldWVGaWd1cmVzEg0KBXF1ZXVlGAEgASgJEhEKCWF2YWlsYWJsZRgCIAEoDRIRCglpbl9mbGlnaHQYAyABKA0SDwoHZGVsYXllZBgEIAEoDRIRCglvbGRlc3RfbXMYBSABKAQSFwoPc2VudF9wZXJfc2Vjb25kGAYgASgBEhsKE3JlY2VpdmVkX3Blcl9zZWNvbmQYByABKAESGgoSZGVsZXRlZF9wZXJfc2Vjb25kGAggASgBEhgKEHJlY2VpdmVzX3dhaXRpbmcYCSABKA0SEQoJaXNfcGF1c2VkGAogASgIEh4KEWRlYWRfbGV0dGVyX3F1ZXVlGAsgASgJSACIAQFCFAoSX2RlYWRfbGV0dGVyX3F1ZXVlMv8CCgtMb29rU2VydmljZRJRCgxQZWVrTWVzc2FnZXMSHy5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1JlcXVlc3QaIC5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1Jlc3BvbnNlElcKDkV4cGxhaW5NZXNzYWdlEiEua3F1ZXVleS52MS5FeHBsYWluTWVzc2FnZVJlcXVlc3QaIi5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVzcG9uc2USXQoQTGlzdFF1ZXVlRmlndXJlcxIjLmtxdWV1ZXkudjEuTGlzdFF1ZXVlRmlndXJlc1JlcXVlc3QaJC5rcXVldWV5LnYxLkxpc3RRdWV1ZUZpZ3VyZXNSZXNwb25zZRJgChFXYXRjaFF1ZXVlRmlndXJlcxIjLmtxdWV1ZXkudjEuTGlzdFF1ZXVlRmlndXJlc1JlcXVlc3QaJC5rcXVldWV5LnYxLkxpc3RRdWV1ZUZpZ3VyZXNSZXNwb25zZTABGgOIAgFiBnByb3RvMw", [file_kqueuey_v1_queue]);
 
 /**
  * @generated from message kqueuey.v1.PeekMessagesRequest
@@ -321,19 +321,17 @@ export const ExplainMessageResponseSchema: GenMessage<ExplainMessageResponse> = 
   messageDesc(file_kqueuey_v1_look, 4);
 
 /**
+ * Deprecated: use ListQueueStatsRequest, which has the same fields.
+ *
  * @generated from message kqueuey.v1.ListQueueFiguresRequest
  */
 export type ListQueueFiguresRequest = Message<"kqueuey.v1.ListQueueFiguresRequest"> & {
   /**
-   * Returns only queues whose name contains this text, ignoring case.
-   *
    * @generated from field: string search = 1;
    */
   search: string;
 
   /**
-   * `name` (the default), `available`, `in_flight`, `delayed`, `oldest`, `sent`, `received` or `deleted`.
-   *
    * @generated from field: string sort = 2;
    */
   sort: string;
@@ -344,22 +342,16 @@ export type ListQueueFiguresRequest = Message<"kqueuey.v1.ListQueueFiguresReques
   descending: boolean;
 
   /**
-   * The number of queues to skip.
-   *
    * @generated from field: uint32 offset = 4;
    */
   offset: number;
 
   /**
-   * 1 to 1,000. Defaults to 100 if absent or 0.
-   *
    * @generated from field: uint32 limit = 5;
    */
   limit: number;
 
   /**
-   * Returns only the queues with exactly these names. If empty, all queues are returned.
-   *
    * @generated from field: repeated string queues = 6;
    */
   queues: string[];
@@ -373,6 +365,8 @@ export const ListQueueFiguresRequestSchema: GenMessage<ListQueueFiguresRequest> 
   messageDesc(file_kqueuey_v1_look, 5);
 
 /**
+ * Deprecated: use ListQueueStatsResponse, which has the same fields.
+ *
  * @generated from message kqueuey.v1.ListQueueFiguresResponse
  */
 export type ListQueueFiguresResponse = Message<"kqueuey.v1.ListQueueFiguresResponse"> & {
@@ -382,23 +376,16 @@ export type ListQueueFiguresResponse = Message<"kqueuey.v1.ListQueueFiguresRespo
   queues: QueueFigures[];
 
   /**
-   * The number of queues that match the search.
-   *
    * @generated from field: uint32 found = 2;
    */
   found: number;
 
   /**
-   * The totals of all queues, regardless of the search. `queue` is empty, and `oldest_ms` is that of the oldest message
-   * in any queue.
-   *
    * @generated from field: kqueuey.v1.QueueFigures total = 3;
    */
   total?: QueueFigures | undefined;
 
   /**
-   * The total number of queues.
-   *
    * @generated from field: uint32 queue_count = 4;
    */
   queueCount: number;
@@ -412,6 +399,8 @@ export const ListQueueFiguresResponseSchema: GenMessage<ListQueueFiguresResponse
   messageDesc(file_kqueuey_v1_look, 6);
 
 /**
+ * Deprecated: use QueueStats, which has the same fields.
+ *
  * @generated from message kqueuey.v1.QueueFigures
  */
 export type QueueFigures = Message<"kqueuey.v1.QueueFigures"> & {
@@ -421,8 +410,6 @@ export type QueueFigures = Message<"kqueuey.v1.QueueFigures"> & {
   queue: string;
 
   /**
-   * The numbers of messages that are available, leased and delayed.
-   *
    * @generated from field: uint32 available = 2;
    */
   available: number;
@@ -438,15 +425,11 @@ export type QueueFigures = Message<"kqueuey.v1.QueueFigures"> & {
   delayed: number;
 
   /**
-   * The age of the oldest message, or 0 if the queue is empty.
-   *
    * @generated from field: uint64 oldest_ms = 5;
    */
   oldestMs: bigint;
 
   /**
-   * Messages sent, received and deleted per second, averaged over the last 5 to 10 seconds.
-   *
    * @generated from field: double sent_per_second = 6;
    */
   sentPerSecond: number;
@@ -462,8 +445,6 @@ export type QueueFigures = Message<"kqueuey.v1.QueueFigures"> & {
   deletedPerSecond: number;
 
   /**
-   * The number of receives currently waiting for a message.
-   *
    * @generated from field: uint32 receives_waiting = 9;
    */
   receivesWaiting: number;
@@ -474,8 +455,6 @@ export type QueueFigures = Message<"kqueuey.v1.QueueFigures"> & {
   isPaused: boolean;
 
   /**
-   * The queue's dead-letter queue, if it has one.
-   *
    * @generated from field: optional string dead_letter_queue = 11;
    */
   deadLetterQueue?: string | undefined;
@@ -489,15 +468,13 @@ export const QueueFiguresSchema: GenMessage<QueueFigures> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_look, 7);
 
 /**
- * Inspects queues and messages without side effects: no message is leased and no receive is counted. Any node accepts
- * the calls and forwards them to the leader, which responds in bounded time regardless of queue size.
+ * Deprecated: use InspectService, which has the same behaviour.
  *
  * @generated from service kqueuey.v1.LookService
+ * @deprecated
  */
 export const LookService: GenService<{
   /**
-   * Returns messages of a queue with truncated bodies. Errors: QUEUE_NOT_FOUND, INVALID_ARGUMENT.
-   *
    * @generated from rpc kqueuey.v1.LookService.PeekMessages
    */
   peekMessages: {
@@ -506,8 +483,6 @@ export const LookService: GenService<{
     output: typeof PeekMessagesResponseSchema;
   },
   /**
-   * Explains in one sentence why a message is not being delivered. Errors: QUEUE_NOT_FOUND, INVALID_ARGUMENT.
-   *
    * @generated from rpc kqueuey.v1.LookService.ExplainMessage
    */
   explainMessage: {
@@ -516,8 +491,6 @@ export const LookService: GenService<{
     output: typeof ExplainMessageResponseSchema;
   },
   /**
-   * Returns one sorted page of queue statistics: message counts and rates. Errors: INVALID_ARGUMENT.
-   *
    * @generated from rpc kqueuey.v1.LookService.ListQueueFigures
    */
   listQueueFigures: {
@@ -526,10 +499,6 @@ export const LookService: GenService<{
     output: typeof ListQueueFiguresResponseSchema;
   },
   /**
-   * Streams the statistics immediately, then on every change (checked every two seconds), and at least every ten
-   * seconds. The stream ends when the node stops, and the caller should then reconnect to any node. Errors:
-   * INVALID_ARGUMENT.
-   *
    * @generated from rpc kqueuey.v1.LookService.WatchQueueFigures
    */
   watchQueueFigures: {
