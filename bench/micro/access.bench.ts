@@ -1,6 +1,7 @@
 /**
- * What it costs to ask whether a key may make a call: a guarded broker that does nothing beside the same one without
- * guard, with few keys and queues and with 10,000 of each. It measures what is built, since tsx wraps each function.
+ * Microbenchmark of authorization. It compares a no-op broker with and without the permission checks, first with 10
+ * access keys and queues and then with 10,000 of each. It measures the built code, because tsx wraps every function.
+ *
  * Run: npm run build && npx tsx bench/micro/access.bench.ts
  */
 import { guardBroker } from "../../packages/server/src/auth/guarded-broker.ts";
@@ -14,7 +15,7 @@ import { MemoryCluster } from "../../packages/server/src/testing/memory-cluster.
 
 const CALLS = 200_000;
 const SLICES = 7;
-/** Keys and queues that are made together. */
+/** How many access keys and queues are created concurrently during setup. */
 const AT_ONCE = 500;
 
 async function measure(count: number): Promise<number> {
@@ -48,7 +49,7 @@ async function measure(count: number): Promise<number> {
   return more.sort((a, b) => a - b)[SLICES >> 1] ?? 0;
 }
 
-/** Processor time of one call, in µs; each is another key's. */
+/** Returns the CPU time per call in µs. Consecutive calls use different access keys. */
 async function timeOf(
   broker: Broker,
   callers: readonly { readonly context: CallContext; readonly queue: string }[],

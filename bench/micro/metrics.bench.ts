@@ -1,8 +1,8 @@
 /**
- * What metrics cost: to count a call, and to answer a scrape of a node with 10,000 queues, with its longest turn of the
- * event loop. All in processor time, which neighbours change least.
+ * Microbenchmark of metrics: the cost of recording one call, and the duration and longest event-loop iteration of a
+ * scrape of a node with 10,000 queues. It measures CPU time, which is least affected by other load on the host.
  *
- *   npm run build && npx tsx bench/micro/metrics.bench.ts
+ * Run: npm run build && npx tsx bench/micro/metrics.bench.ts
  */
 import { parseArgs } from "node:util";
 import { monotonic } from "@kqueuey/base";
@@ -22,7 +22,7 @@ const { values: flags } = parseArgs({
 });
 const QUEUES = Number(flags.queues);
 const ROUNDS = Number(flags.rounds);
-/** Of a round. */
+/** Calls per round. */
 const CALLS = 20_000;
 const SCRAPES = 15;
 
@@ -36,7 +36,7 @@ const cluster = new MemoryCluster();
 await compareCalls();
 await scrape();
 
-/** Calls that are answered at once, so that nothing but the counting is left of the difference. */
+/** Measures the overhead of recording a call. The stub broker returns immediately, so only the recording differs. */
 async function compareCalls(): Promise<void> {
   const sent = { firstSequence: 1, count: 100, messageIds: () => [] };
   const bodies = { bytes: new Uint8Array(1), lengths: new Uint32Array(1) };

@@ -1,6 +1,6 @@
 /**
- * A real engine of one node in this process, with its log in a folder of its own and no listener: for measurements of
- * what a call costs on a real disk. Tests have the same engine in memory.
+ * A single-node engine that runs in this process, with its WAL in a temporary folder and no network listener.
+ * Microbenchmarks use it to measure the cost of a call on a real disk. Tests run the same engine in memory.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,6 +16,7 @@ import { nodeRandom, randomBytes } from "../../packages/server/src/host/random.t
 import { Driver } from "../../packages/server/src/lifecycle/driver.ts";
 import { sha256, testEngineConfig } from "../../packages/server/src/testing/memory-node.ts";
 
+/** A running single-node engine and the broker that calls it. */
 export class OneNode {
   readonly broker: EngineBroker;
   readonly #folder = mkdtempSync(join(tmpdir(), "kqueuey-one-"));
@@ -51,7 +52,7 @@ export class OneNode {
     });
   }
 
-  /** Resolves when it leads and has what it needs to answer. */
+  /** Starts the node and resolves when it is the leader and can serve requests. */
   static async start(): Promise<OneNode> {
     const node = new OneNode();
     node.#driver.start(node.#engine);
@@ -63,6 +64,7 @@ export class OneNode {
     return node;
   }
 
+  /** Stops the engine and deletes its data. */
   async stop(): Promise<void> {
     this.#engine.beginStop();
     await new Promise<void>((resolve) => this.#engine.stop(resolve));

@@ -1,6 +1,8 @@
 /**
- * What the queue's state machine costs a message, without consensus, disk or network: entries of 100-message sends,
- * receives and tombstones, applied one after another. Run: npx tsx --conditions=dev bench/micro/queue.bench.ts
+ * Microbenchmark of the queue state machine, without consensus, disk or network. It applies log entries that each send,
+ * receive or tombstone 100 messages, and prints the cost per message.
+ *
+ * Run: npx tsx --conditions=dev bench/micro/queue.bench.ts
  */
 
 import { crc32 } from "node:zlib";

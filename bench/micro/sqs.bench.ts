@@ -1,6 +1,8 @@
 /**
- * What a SendMessageBatch of ten costs one node without HTTP, followers and generator: from the body in memory to the
- * answer, 64 callers at once. Run: npx tsx --conditions=dev bench/micro/sqs.bench.ts [SLICES]
+ * Microbenchmark of a SendMessageBatch of ten messages on one node, with 64 concurrent callers. It measures from the
+ * request body in memory to the response, so it excludes HTTP, followers and the load generator.
+ *
+ * Run: npx tsx --conditions=dev bench/micro/sqs.bench.ts [SAMPLES]
  */
 import { randomUUID } from "node:crypto";
 import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
@@ -36,7 +38,7 @@ async function call(): Promise<void> {
     path: "/",
     query: "",
     header: (name) => headers[name],
-    // As it comes from a socket: memory of its own.
+    // Copy the body, because a request read from a socket has its own buffer.
     body: Buffer.from(body),
     origin: "http://h",
     signal: new CallAborter(),

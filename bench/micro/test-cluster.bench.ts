@@ -1,6 +1,8 @@
 /**
- * What startTestCluster() costs: processor time of the first one in a fresh process, and of those after it, as medians
- * of ten processes. Run after `npm run build`: npx tsx bench/micro/test-cluster.bench.ts
+ * Microbenchmark of `startTestCluster()`: the CPU time of the first call in a new process and of later calls, as
+ * medians of ten processes.
+ *
+ * Run: npm run build && npx tsx bench/micro/test-cluster.bench.ts
  */
 import { execFileSync } from "node:child_process";
 

@@ -1,6 +1,8 @@
 /**
- * What a SendMessage of 1 KiB costs a node's process over reused connections, by TLS and in clear text, in turns; the
- * load is a process of its own. Run: npx tsx --conditions=dev bench/micro/tls.bench.ts [SLICES]
+ * Microbenchmark of TLS: the node's CPU time for a SendMessage of 1 KiB over keep-alive connections, alternating
+ * between TLS and plaintext. The load generator runs in a child process, so its CPU time is not counted.
+ *
+ * Run: npx tsx --conditions=dev bench/micro/tls.bench.ts [SAMPLES]
  */
 import { fork } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -33,7 +35,7 @@ const HEADERS = {
   "content-length": Buffer.byteLength(BODY),
 };
 
-/** The process that asks: keeps its connections from one order to the next. */
+/** Runs the load generator in the child process. It keeps its connections open between commands. */
 function serveOrders(): void {
   const kept = { keepAlive: true, maxSockets: CALLERS };
   const [clear, secure] = [

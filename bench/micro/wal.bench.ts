@@ -1,8 +1,8 @@
 /**
- * The log alone on this machine's disk: rounds a second and bytes a second, for several sizes and numbers
- * of appends in flight, and how fast a log is read back.
+ * Microbenchmark of the write-ahead log on this machine's disk. It prints write groups and bytes per second for several
+ * entry sizes and numbers of appends in flight, and then the time that recovery takes to read the log.
  *
- *     UV_THREADPOOL_SIZE=12 node --conditions=dev --import tsx bench/micro/wal.bench.ts [folder]
+ * Run: UV_THREADPOOL_SIZE=12 node --conditions=dev --import tsx bench/micro/wal.bench.ts [FOLDER]
  */
 import fs from "node:fs";
 import os from "node:os";
@@ -68,7 +68,7 @@ async function run(load: Load): Promise<void> {
         latencies.push(performance.now() - startMs);
         append();
       });
-      // As a leader does: what is far behind is checkpointed and consumed.
+      // Like a leader, treat old entries as checkpointed and consumed, so that their segments are reclaimed.
       wal.cover(GROUP, logIndex(Math.max(0, index - 1_000)));
       if (index % 256 === 0) for (const segment of wal.coveredSegments()) wal.reclaim(segment);
     };

@@ -1,47 +1,49 @@
-/** What the benchmark tells a load process, and what it hears back. Both go between processes as JSON. */
+/** The messages between the benchmark's main process and a load process. Both directions are serialised as JSON. */
 import type { Credentials } from "./sqs/signer.ts";
 import type { Reach, Tuning } from "./systems/system.ts";
 
+/** The workload that a load process runs, with its parameters. */
 export type Work =
-  /** W1: send, receive and acknowledge at once. `waiting` messages stay in the queue meanwhile. */
+  /** W1: sends, receives and acknowledges concurrently. Senders stay at most `window` messages ahead. */
   | { readonly kind: "throughput"; readonly seconds: number; readonly window: number }
-  /** W1b: fill, then drain. */
+  /** W1b: fills the queue, then drains it. */
   | { readonly kind: "fill-drain"; readonly messages: number }
-  /** Fill and leave. */
+  /** Fills the queue and leaves the messages in it, to prepare a backlog for W5. */
   | { readonly kind: "fill"; readonly messages: number }
-  /** W2: single messages at a fixed rate, whatever the answers do. */
+  /** W2: sends single messages at a fixed rate, without waiting for responses. */
   | { readonly kind: "latency"; readonly seconds: number; readonly rate: number }
-  /** W3: callers with one message a call. */
+  /** W3: concurrent callers that send or receive one message per call. */
   | { readonly kind: "callers"; readonly seconds: number; readonly callers: number }
-  /** W4: a fixed rate; the leader is killed in the middle. */
+  /** W4: sends at a fixed rate while the leader is killed. */
   | { readonly kind: "failover"; readonly seconds: number; readonly rate: number }
-  /** W6: throughput over many queues. */
+  /** W6: measures throughput across many queues. */
   | { readonly kind: "queues"; readonly seconds: number; readonly queues: number }
   | JobsWork
   | SqsWork;
 
-/** W8: jobs with a handler each, by each library's own worker. */
+/** W8: runs a handler for each job, using each library's own worker. */
 export interface JobsWork {
   readonly kind: "jobs";
-  /** Of each part. */
+  /** The duration of each of the two phases. */
   readonly seconds: number;
   readonly window: number;
   readonly concurrency: number;
-  /** Single jobs a second in the second part. */
+  /** Jobs per second in the latency phase. */
   readonly rate: number;
 }
 
-/** W7: the SQS API, action by action. */
+/** W7: measures the SQS API, one action at a time. */
 export interface SqsWork {
   readonly kind: "sqs";
   readonly callers: number;
-  /** Of each action. */
+  /** Calls per action. */
   readonly calls: number;
   readonly generator: "raw" | "sdk";
-  /** There when signatures are checked. */
+  /** Set when the server verifies signatures. */
   readonly credentials?: Credentials;
 }
 
+/** The first message to a load process: which system to connect to and what to run. */
 export interface Assignment {
   readonly reach: Reach;
   readonly queue: string;
@@ -51,24 +53,26 @@ export interface Assignment {
   readonly work: Work;
 }
 
-/** Figures by name; rates a second, times in ms. */
+/** Measured values by metric name. Rates are per second and times are in ms, unless the name says otherwise. */
 export type Figures = Readonly<Record<string, number>>;
 
+/** One separately measured part of a workload, and the number of calls that it made. */
 export interface Phase {
   readonly name: string;
   readonly calls: number;
 }
 
+/** A message from a load process to the main process. */
 export type Report =
-  /** The measured part begins: counters of the servers are read now. */
+  /** The measurement starts. The main process samples the resource usage of the servers. */
   | { readonly kind: "begin" }
-  /** `phase`: what it was a part of, when a load has several; its cost is told by call. */
+  /** The measurement ends. A workload with several phases sets `phase`, and its cost is then reported per call. */
   | { readonly kind: "end"; readonly phase?: Phase }
-  /** W4: the load is steady; the leader may be killed. */
+  /** W4: the warm-up is complete, so the main process can kill the leader. */
   | { readonly kind: "steady" }
   | { readonly kind: "done"; readonly figures: Figures };
 
-/** What a workload tells its parent while it runs. */
+/** Callbacks through which a workload reports its progress to the main process. */
 export interface Milestones {
   begin(): void;
   end(phase?: Phase): void;

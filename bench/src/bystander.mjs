@@ -1,6 +1,6 @@
 /**
- * A process that has nothing to do but to be woken every 10 ms, with the loop monitor loaded: how long
- * it stands still is what the machine did to everybody, not what any system did to itself.
+ * An idle process that only wakes every 10 ms, with the loop monitor loaded. Its longest stall (`bystanderStall` in the
+ * results) is a baseline: it is caused by the machine, not by the system under test.
  */
 setInterval(() => undefined, 10);
 process.once("disconnect", () => process.exit(0));

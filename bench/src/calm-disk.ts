@@ -1,6 +1,6 @@
 /**
- * Waits until a disk is through with what came before. Seconds after a trial whose folder was removed, synced writes
- * were seen to stand still for 0.1 to 0.6 s: in the middle of the next trial, whosever that was.
+ * Waits between trials until the disk is idle. Deleting a trial's data can stall synchronous writes for 0.1 to 0.6 s
+ * several seconds later, which would distort the next trial.
  */
 import fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,12 +9,16 @@ import { setTimeout as pause } from "node:timers/promises";
 
 const BLOCK = new Uint8Array(4_096);
 const EVERY_MS = 5;
-/** A synced write that took longer met something else. */
+/** An fsynced write that takes longer than this was delayed by other disk activity. */
 const SLOW_MS = 15;
-/** Quiet for so long: calm. The journal's own interval is 5 s; a sync of a new file makes it end early. */
+/**
+ * The disk counts as idle after this long without a slow write. The file system's journal commits every 5 s, but an
+ * fsync of a new file forces an earlier commit.
+ */
 const CALM_MS = 3_000;
 const PATIENCE_MS = 30_000;
 
+/** Probes the disk of the temporary folder until it is idle, or for at most 30 s. */
 export async function untilDiskIsCalm(): Promise<void> {
   const folder = fs.mkdtempSync(join(tmpdir(), "kqueuey-bench-calm-"));
   const file = fs.openSync(join(folder, "probe"), "w");

@@ -1,4 +1,4 @@
-/** A bar chart as SVG, readable on light and dark pages. */
+/** Renders a horizontal bar chart as an SVG that is readable on light and dark pages. */
 export interface Bar {
   readonly label: string;
   readonly value: number;
@@ -8,6 +8,7 @@ const WIDTH = 760;
 const ROW = 34;
 const LABEL = 300;
 
+/** Returns the SVG source of a chart. KQueuey's bar is highlighted. */
 export function barChart(title: string, bars: readonly Bar[]): string {
   const most = Math.max(1, ...bars.map((bar) => bar.value));
   const height = 46 + bars.length * ROW;

@@ -1,23 +1,24 @@
 /**
- * The load process as plain JavaScript. The loader that runs our TypeScript gives every function its name as it
- * is made, message for message: a tenth of a driver's time, which no program of a user would spend.
+ * Compiles the load process to plain JavaScript. The TypeScript loader sets the name of every closure when it is
+ * created, which happens for every message. That takes a tenth of a driver's CPU time, which a real application would
+ * not spend.
  */
 import { fileURLToPath } from "node:url";
 import { type BuildOptions, build } from "esbuild";
 
 const SOURCE = fileURLToPath(new URL("./load.ts", import.meta.url));
-/** Beside the sources, for its imports of packages. */
+/** The output is inside `bench/`, so that its package imports resolve. */
 const OUTPUT = fileURLToPath(new URL("../dist/load.mjs", import.meta.url));
 
 let compiled: Promise<string> | undefined;
 
-/** The file to run; compiled at the first call. */
+/** Returns the path of the compiled load process. Only the first call compiles it. */
 export function compileLoad(): Promise<string> {
   compiled ??= compile({ entryPoints: [SOURCE] }, OUTPUT);
   return compiled;
 }
 
-/** Gives `outfile`, which has to lie where its imports of packages are found. */
+/** Bundles `source` and returns `outfile`, which must be in a folder where its package imports resolve. */
 export async function compile(
   source: Pick<BuildOptions, "entryPoints" | "stdin">,
   outfile: string,

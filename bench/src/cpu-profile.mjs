@@ -1,9 +1,9 @@
-/** Reading what V8's sampling profiler wrote. Plain JavaScript, as those that show it are. */
+/** Parses the output of V8's sampling profiler. It is plain JavaScript, like the scripts that use it. */
 import { readFileSync } from "node:fs";
 
 /**
- * The samples of a `.cpuprofile` in order: when each was taken and how long it lasted, ms, and its call frames from the
- * outermost in. Equal stacks are one array.
+ * Returns the samples of a `.cpuprofile` file in order. Each has its time and duration in ms and its call frames,
+ * outermost first. Samples with the same stack share one array.
  */
 export function readSamples(file) {
   const { nodes, samples, timeDeltas } = JSON.parse(readFileSync(file, "utf8"));

@@ -1,28 +1,29 @@
 /**
- * What a load process needs of a queue system's client: the least that every workload can be written
- * with. A driver is tuned as a careful user of that system would, and its file says how.
+ * The minimal client interface that the workloads need from a queue system. Each driver is tuned as an experienced user
+ * of that system would tune it, and its header says how.
  */
 
-/** Messages handed out together. */
+/** The messages that one receive returned. */
 export interface Batch {
   readonly bodies: readonly Uint8Array[];
-  /** Tells the server that they are done; resolves once the client counts them as acknowledged. */
+  /** Acknowledges the messages. Resolves when the system's client considers them acknowledged. */
   acknowledge(): Promise<void>;
 }
 
+/** A client of one queue system, bound to one queue. */
 export interface Driver {
-  /** Creates the queue, replicated and durable as the variant says, and makes ready to send and receive. */
+  /** Creates the queue with the configured replication and durability, and prepares to send and receive. */
   open(queue: string): Promise<void>;
-  /** Resolves when the server confirmed every body. */
+  /** Resolves when the server has confirmed every message. */
   send(bodies: readonly Uint8Array[]): Promise<void>;
-  /** At most `max` messages, or none after about `waitMs`. */
+  /** Returns at most `max` messages, or an empty batch after about `waitMs`. */
   receive(max: number, waitMs: number): Promise<Batch>;
-  /** Runs a handler for each message from now on, by the system's own worker where it has one; for W8. */
+  /** Starts running `handle` for each message, using the system's own worker if it has one. Only W8 uses it. */
   work?(concurrency: number, handle: (body: Uint8Array) => void): Promise<void>;
-  /** Waiting messages, by the server's account. */
+  /** Returns the number of waiting messages that the server reports. */
   depth(): Promise<number>;
   close(): Promise<void>;
 }
 
-/** Nothing came in time. */
+/** The result of a receive that timed out. */
 export const NO_MESSAGES: Batch = { bodies: [], acknowledge: () => Promise.resolve() };

@@ -1,7 +1,9 @@
 /**
- * A profile of `npm run bench -- --profile FOLDER` as a picture: `node bench/src/flame-graph.mjs FILE TITLE > graph.svg`.
- * Each box is a function under the one that called it, as wide as the time it took with all that it called; colours are
- * packages. What the node did not do (idle) is left out. Plain JavaScript, to run without a build.
+ * Renders a profile from `npm run bench -- --profile FOLDER` as a flame graph. Each box is a function, drawn below its
+ * caller, with a width proportional to its total time and a colour for its package. Idle time is omitted. The script is
+ * plain JavaScript, so it runs without a build.
+ *
+ * Run: node bench/src/flame-graph.mjs FILE TITLE > graph.svg
  */
 import { readSamples } from "./cpu-profile.mjs";
 
@@ -9,7 +11,7 @@ const [file = "", title = "A node"] = process.argv.slice(2);
 const WIDTH = 1_200;
 const ROW = 17;
 const TOP = 50;
-/** Boxes narrower than this are left out, in px. */
+/** Boxes narrower than this many pixels are omitted. */
 const NARROWEST = 2.4;
 const COLOURS = new Map([
   ["server", "#ffa94d"],
@@ -31,7 +33,7 @@ for (const { ms, frames } of readSamples(file)) {
   let box = root;
   for (const frame of frames) {
     const { name, kind } = nameOf(frame);
-    // A function and its own helpers in Node are one box: what counts is who asked for them.
+    // Collapse nested Node.js internals into one box, because only their caller is of interest.
     if (kind === "Node.js" && box.kind === "Node.js" && box !== root) continue;
     const known = box.children.get(name) ?? { name, kind, ms: 0, children: new Map() };
     box.children.set(name, known);

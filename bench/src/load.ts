@@ -1,6 +1,6 @@
 /**
- * A load process. It is told what to do by its parent's first message and answers with what it
- * measured. It uses a driver, as a program of that system's users would.
+ * The entry point of a load process. It receives an `Assignment` from its parent, runs the workload through a driver as
+ * an application would, and reports the measurements.
  */
 import type { Assignment, Figures, Milestones, Report } from "./assignment.ts";
 import type { Driver } from "./driver.ts";

@@ -1,8 +1,8 @@
 /**
- * Loaded into a process before its own code (`node --import`): writes the longest stall of its event loop
- * so far, the longest that fell into a checkpoint and how many of those there were, how much of any stall its
- * thread worked at most, and the 99th percentile of the delay, in ms, to a file named for the process, twice a
- * second. Plain JavaScript, because the node is.
+ * An event-loop monitor that is preloaded into a process with `node --import`. Twice a second it writes `loop-PID.json`
+ * with the longest stall, the longest stall during a checkpoint, the number of checkpoints, the most CPU time used
+ * within one stall, and the p99 event-loop delay. Times are in ms. It is plain JavaScript because the monitored process
+ * has no TypeScript loader.
  */
 import { subscribe } from "node:diagnostics_channel";
 import { existsSync, openSync, readSync, renameSync, writeFileSync } from "node:fs";
@@ -20,14 +20,14 @@ if (folder !== undefined) {
     const longestMs = Math.max(0, delays.max / 1e6 - RESOLUTION_MS);
     const p99Ms = Math.max(0, delays.percentile(99) / 1e6 - RESOLUTION_MS);
     const file = join(folder, `loop-${process.pid}.json`);
-    // Whoever reads it never sees half of it. The folder may be gone before us, at the end.
+    // The folder may already have been deleted at shutdown. The rename below keeps readers from seeing a partial file.
     if (!existsSync(folder)) return;
     const { longestWorkMs, longestInCheckpointMs, checkpoints } = ticks;
     const found = { longestMs, longestWorkMs, longestInCheckpointMs, checkpoints, p99Ms };
     writeFileSync(`${file}.new`, JSON.stringify(found));
     renameSync(`${file}.new`, file);
   };
-  // What loading the program cost is not of interest.
+  // Discard the stalls caused by loading the program.
   setTimeout(() => {
     delays.reset();
     ticks.longestWorkMs = 0;
@@ -38,8 +38,8 @@ if (folder !== undefined) {
 }
 
 /**
- * Ticks that came late: the longest delay of one between whose ends a checkpoint ran at any time, and the most
- * processor time that the thread took in any (Linux only).
+ * Tracks late timer ticks. It records the longest delay of a tick whose interval overlapped a checkpoint, and the most
+ * CPU time that the thread used within any delay (Linux only).
  */
 function watchTicks() {
   const ticks = { longestWorkMs: 0, longestInCheckpointMs: 0, checkpoints: 0 };

@@ -1,7 +1,8 @@
-/** Where and of what a measurement was made. */
+/** Describes the hardware, software and commit on which a measurement was made. */
 import { execFileSync } from "node:child_process";
 import { cpus, platform, release, totalmem } from "node:os";
 
+/** The environment of a benchmark run, as recorded in its results. */
 export interface Machine {
   readonly cpu: string;
   readonly cores: number;
@@ -12,6 +13,7 @@ export interface Machine {
   readonly at: string;
 }
 
+/** Describes this machine and the commit that is checked out in `root`. */
 export function describeMachine(root: string): Machine {
   const all = cpus();
   return {

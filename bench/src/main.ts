@@ -1,4 +1,7 @@
-/** `npm run bench`: KQueuey and its peers side by side in one run, interleaved, with the same bodies. */
+/**
+ * The entry point of `npm run bench`. It runs each workload on KQueuey and its peers, interleaving the systems so that
+ * changes in the machine's speed affect all of them alike.
+ */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -11,7 +14,10 @@ import { median, type Result, type Results, summarize } from "./results.ts";
 import { endAtSignals, type System, type Tuning } from "./systems/system.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-/** As warm as the runs: large batches call each function less often, and were found slower than they are. */
+/**
+ * The duration of a tuning run. It needs a full warm-up: large batches call each function less often, so they are
+ * optimised later and would otherwise appear slower than they are.
+ */
 const SWEEP = { seconds: 4, warmUpSeconds: 10 };
 
 const HELP = `npm run bench -- [flags]
@@ -56,7 +62,7 @@ const settings: Settings = {
 const runs = integerFlag("runs", flags.runs, 1);
 if (flags.profile !== undefined) {
   mkdirSync(flags.profile, { recursive: true });
-  // The nodes inherit it.
+  // The node processes inherit this variable, which enables `profiler.mjs`.
   process.env["PROFILE_FOLDER"] = resolve(flags.profile);
 }
 const chosen = choose("workloads", flags.workloads, workloads());
@@ -80,7 +86,7 @@ const present = systems.filter((system) => system.missing() === undefined);
 const results: Result[] = [];
 for (const workload of chosen) {
   results.push(...(await runWorkload(workload)));
-  // Each time: a sitting takes an hour, and what was measured before it broke off is worth keeping.
+  // Save after every workload. A full run takes an hour, and partial results are useful if it is interrupted.
   const { commit } = machine;
   save({ machine, commit, configuration: { ...settings, runs }, results, skipped });
 }
@@ -93,7 +99,7 @@ function save(all: Results): void {
   if (flags.docs) writePage(ROOT, all);
 }
 
-/** All runs of one workload, the systems taking turns in each. */
+/** Runs all trials of one workload. Each round runs every participating system once. */
 async function runWorkload(workload: Workload): Promise<Result[]> {
   console.log(`\n${workload.name}: ${workload.title}`);
   const taking = present.filter((system) => workload.takes(system));
@@ -120,7 +126,7 @@ async function runWorkload(workload: Workload): Promise<Result[]> {
   return summaries;
 }
 
-/** The best of the system's tunings for this workload, by a short run of each. */
+/** Finds the system's best tuning for this workload with a short run of each candidate. */
 async function tuningOf(workload: Workload, system: System): Promise<Tuning> {
   const [first, ...others] = system.tunings;
   if (first === undefined) throw new Error(`${system.name} has no tuning`);

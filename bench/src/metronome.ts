@@ -1,11 +1,11 @@
 /**
- * Wakes the load process at a given moment. Timers of the event loop have whole milliseconds and are late by half of
- * one, which would be in every latency of every system; a thread of its own sleeps to the microsecond.
+ * A sub-millisecond timer for open-loop load. Event-loop timers have a resolution of 1 ms and fire about 0.5 ms late,
+ * which would be added to every measured latency. A worker thread can sleep with microsecond precision.
  */
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 
-/** Sleeps until the moment that it is told, on the clock of all threads, then says so. */
+/** The worker's source. It sleeps until the absolute time in each message and then replies. */
 const SLEEPER = `
 const { parentPort } = require("node:worker_threads");
 const cell = new Int32Array(new SharedArrayBuffer(4));
@@ -17,6 +17,7 @@ parentPort.on("message", (untilMs) => {
 parentPort.postMessage("ready");
 `;
 
+/** Wakes the main thread at a given time. It supports one pending wait. */
 export class Metronome {
   readonly #worker: Worker;
   #rung: (() => void) | undefined;
@@ -32,7 +33,7 @@ export class Metronome {
     return new Metronome(worker);
   }
 
-  /** Resolves at `dueMs` of `performance.now()`; at once when that is over. */
+  /** Resolves when `performance.now()` reaches `dueMs`, or immediately if that time has passed. */
   until(dueMs: number): Promise<void> {
     if (performance.now() >= dueMs) return Promise.resolve();
     return new Promise((resolve) => {

@@ -1,4 +1,4 @@
-/** The workloads, by the names of docs/benchmarks.md, and which systems take part in each. */
+/** Defines the workloads W1 to W8 (see docs/benchmarks.md) and the systems that take part in each. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Figures, Work } from "./assignment.ts";
@@ -10,33 +10,36 @@ import { singleSystems } from "./systems/single.ts";
 import type { Running, System, Tuning } from "./systems/system.ts";
 import { onSystem, runLoad, runTrial } from "./trial.ts";
 
+/** Every system configuration that the benchmark can run. */
 export const SYSTEMS: readonly System[] = [kqueuey, ...natsSystems, rabbitmq, ...singleSystems];
 
+/** The command-line settings that apply to all workloads. */
 export interface Settings {
   readonly seconds: number;
   readonly warmUpSeconds: number;
-  /** How many messages wait in the growth workload, in steps. */
+  /** The backlog sizes, in messages, that W5 measures. */
   readonly growth: readonly number[];
 }
 
-/** One row of the plan: a workload in one size, run on each of its systems. */
+/** A workload at one size, which is run on each participating system. */
 export interface Workload {
   readonly name: string;
   readonly title: string;
   readonly bodyBytes: number;
   takes(system: System): boolean;
   run(system: System, tuning: Tuning, settings: Settings): Promise<Figures>;
-  /** The figure that is compared, and whether more of it is better. */
+  /** The metric on which systems are compared. `moreIsBetter` gives its direction. */
   readonly figure: string;
   readonly unit: string;
   readonly moreIsBetter: boolean;
-  /** Whether batches and windows are swept first. */
+  /** Whether each system's tunings are tried first, to select the best one. */
   readonly swept: boolean;
 }
 
 const WINDOW = 20_000;
 const FILLED = 200_000;
 
+/** Returns all workloads in the order in which they run. */
 export function workloads(): readonly Workload[] {
   return [
     throughputAt(128),
@@ -56,7 +59,7 @@ export function workloads(): readonly Workload[] {
       figure: "confirmP99Ms",
       unit: "ms",
       moreIsBetter: false,
-      // At this rate engines with a compiler of their own take some seconds to be as fast as they stay.
+      // At this low rate, JIT-compiled servers need several seconds to reach their steady-state speed.
       warmUpSeconds: 8,
       work: ({ seconds }) => ({ kind: "latency", seconds, rate: 500 }),
     }),
@@ -95,7 +98,7 @@ export function workloads(): readonly Workload[] {
   ];
 }
 
-/** Each library's own worker. */
+/** W8: compares KQueuey's worker with job libraries. */
 function jobs(): Workload {
   return load({
     name: "W8",
@@ -115,11 +118,11 @@ function jobs(): Workload {
 }
 
 const SQS_CALLERS = 64;
-/** Ten messages each: as many as may be in flight in the service's profile, and some room. */
+/** At ten messages per call, this stays below the SQS limit on in-flight messages. */
 const SQS_CALLS = 10_000;
 const SQS_BODY_BYTES = 128;
 
-/** The SQS API on the leader, by bare HTTP or by the SDK, with signatures checked or not. */
+/** W7: calls the leader's SQS API with raw HTTP or the AWS SDK, with or without signature verification. */
 function sqsCalls(name: string, generator: "raw" | "sdk", signed: boolean): Workload {
   const how = generator === "raw" ? "bare HTTP" : "@aws-sdk/client-sqs";
   const credentials = { accessKeyId: "BENCH", secretAccessKey: "secret" };
@@ -164,17 +167,17 @@ const replicated = (system: System): boolean =>
 const ownOnly = (system: System): boolean => system.name === "kqueuey";
 
 interface LoadWorkload extends Pick<Workload, "name" | "title" | "takes" | "figure"> {
-  /** 128 unless told. */
+  /** Defaults to 128. */
   readonly bodyBytes?: number;
   readonly unit?: string;
   readonly moreIsBetter?: boolean;
   readonly swept?: boolean;
-  /** As the settings say unless told. */
+  /** Defaults to `Settings.warmUpSeconds`. */
   readonly warmUpSeconds?: number;
   work(settings: Settings): Work;
 }
 
-/** A workload that is one load on a fresh cluster. */
+/** Defines a workload that runs one load process against a new cluster. */
 function load(about: LoadWorkload): Workload {
   const bodyBytes = about.bodyBytes ?? 128;
   return {
@@ -220,7 +223,7 @@ function growthAt128(): Workload {
   };
 }
 
-/** Rates with ever more messages waiting, then the largest backlog's memory and restart. */
+/** W5: measures throughput and memory at each backlog size, then the restart time with the largest backlog. */
 async function grow(running: Running, tuning: Tuning, settings: Settings): Promise<Figures> {
   const figures: Record<string, number> = {};
   const common = { tuning, bodyBytes: 128, warmUpSeconds: settings.warmUpSeconds };

@@ -1,7 +1,7 @@
 /**
- * Loaded into a node before its own code (`npm run bench -- --profile FOLDER`): samples its stack twice a
- * millisecond and counts what it writes to which files; on SIGTERM it leaves `FOLDER/PID.cpuprofile` and
- * `FOLDER/PID.json` and goes. Plain JavaScript, because the node is.
+ * A profiler that is preloaded into each node by `npm run bench -- --profile FOLDER`. It samples the stack every 0.5
+ * ms, records garbage collections and counts file writes. On SIGTERM it writes `FOLDER/PID.cpuprofile` and
+ * `FOLDER/PID.json` and exits. It is plain JavaScript because the node has no TypeScript loader.
  */
 import fs from "node:fs";
 import { Session } from "node:inspector";
@@ -9,7 +9,7 @@ import { basename, dirname, join } from "node:path";
 import { PerformanceObserver } from "node:perf_hooks";
 
 const folder = process.env["PROFILE_FOLDER"];
-/** What loading the program costs is not of interest. */
+/** Profiling starts after this delay, to exclude the time spent loading the program. */
 const AFTER_MS = 2_000;
 
 if (folder !== undefined && process.argv.includes("serve")) {
@@ -41,7 +41,9 @@ if (folder !== undefined && process.argv.includes("serve")) {
   });
 }
 
-/** Bytes and calls by the kind of file: its folder and its name without numbers. */
+/**
+ * Counts write calls and bytes per kind of file. The kind is the parent folder and the file name without its digits.
+ */
 function countWrites() {
   const written = new Map();
   const kinds = new Map();
@@ -72,7 +74,7 @@ function countWrites() {
   return written;
 }
 
-/** Processor time of each thread, user and system, in ms. Linux only. */
+/** Returns the user and system CPU time of each thread in ms. Linux only. */
 function threads() {
   return fs.readdirSync("/proc/self/task").map((id) => {
     const text = fs.readFileSync(`/proc/self/task/${id}/stat`, "utf8");

@@ -1,10 +1,13 @@
 /**
- * What a profile of `npm run bench -- --profile FOLDER` says: `node bench/src/read-profile.mjs FILE [TURNS] [PART]`
- * prints where the time went, functions alone and with what they call, and the longest turns of the event loop. Where a
- * part of the program is named (`checkpoint`: files with that in their path), also the turns that gave most to it.
+ * Summarises a profile from `npm run bench -- --profile FOLDER`. It prints the self time and total time of functions,
+ * and the longest event-loop iterations. With PATH_FILTER (for example `checkpoint`), it also prints the most time that
+ * any iteration spent in files whose path contains that text.
  *
- * A turn is the samples that follow one another under one entry of the event loop (a timer, an immediate, data
- * of a socket); garbage collection counts to the turn that it interrupts. Plain JavaScript, to run without a build.
+ * An iteration is a run of consecutive samples under one event-loop callback (a timer, an immediate or socket data).
+ * Garbage collection counts toward the iteration that it interrupts. The script is plain JavaScript, so it runs without
+ * a build.
+ *
+ * Run: node bench/src/read-profile.mjs FILE [ITERATIONS] [PATH_FILTER]
  */
 import { readSamples } from "./cpu-profile.mjs";
 

@@ -1,9 +1,10 @@
-/** Results of a run: every figure of every trial, medians, and ratios against KQueuey. */
+/** The format of the benchmark's results (`--json`), and the aggregation of trials into medians. */
 import type { Figures } from "./assignment.ts";
 import type { Machine } from "./machine.ts";
 import type { Workload } from "./plan.ts";
 import type { System } from "./systems/system.ts";
 
+/** One metric of one workload on one system: the value from every trial and their median. */
 export interface Result {
   readonly workload: string;
   readonly title: string;
@@ -16,6 +17,7 @@ export interface Result {
   readonly runs: readonly number[];
 }
 
+/** The complete output of a benchmark run. */
 export interface Results {
   readonly machine: Machine;
   readonly commit: string;
@@ -24,7 +26,7 @@ export interface Results {
   readonly skipped: readonly { readonly system: string; readonly why: string }[];
 }
 
-/** The results of all trials of one workload on one system. */
+/** Aggregates the trials of one workload on one system into one result per metric. */
 export function summarize(
   workload: Workload,
   system: System,
@@ -47,6 +49,7 @@ export function summarize(
   });
 }
 
+/** Returns the median, or 0 for an empty list. For an even count it is the mean of the two middle values. */
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   const middle = sorted.length >> 1;

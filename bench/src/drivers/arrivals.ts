@@ -1,4 +1,4 @@
-/** What a pushing server delivered and nobody took yet, for drivers whose servers push. */
+/** Adapts clients that push messages to the pull-based `Driver.receive`. */
 export class Arrivals<T> {
   #waiting: T[] = [];
   #wake: (() => void) | undefined;
@@ -8,7 +8,7 @@ export class Arrivals<T> {
     this.#wake?.();
   }
 
-  /** At most `max` items; waits up to `waitMs` for the first. */
+  /** Returns at most `max` items. If the buffer is empty, waits up to `waitMs` for the first one. */
   async take(max: number, waitMs: number): Promise<T[]> {
     if (this.#waiting.length === 0) await this.#arrival(waitMs);
     if (this.#waiting.length <= max) {

@@ -1,11 +1,13 @@
-/** beanstalkd by its text protocol: puts, reserves and deletes of a batch in one write each. */
+/**
+ * The beanstalkd driver. It uses the text protocol and pipelines the puts, reserves or deletes of a batch in one write.
+ */
 import { connect, type Socket } from "node:net";
 import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES } from "../driver.ts";
 
 const TTR_SECONDS = 60;
 
-/** One connection; answers come in the order of the requests. */
+/** A pipelined connection. Responses arrive in request order. */
 class Line {
   readonly #socket: Socket;
   readonly #expected: ((answer: { head: string; body: Buffer }) => void)[] = [];
@@ -51,6 +53,7 @@ class Line {
   }
 }
 
+/** A `Driver` for one beanstalkd tube. */
 export class BeanstalkdDriver implements Driver {
   readonly #sending: Line;
   readonly #done: Line;
@@ -81,7 +84,7 @@ export class BeanstalkdDriver implements Driver {
     );
   }
 
-  /** A reserve that waits blocks its connection, so every receiver has one. */
+  /** A waiting reserve blocks its connection, so each concurrent receiver uses its own. */
   async receive(max: number, waitMs: number): Promise<Batch> {
     let line = this.#idle.pop();
     if (line === undefined) {

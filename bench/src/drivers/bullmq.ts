@@ -1,6 +1,6 @@
 /**
- * BullMQ on Redis: `addBulk` of a batch; a Worker with high concurrency whose jobs are done when the
- * workload acknowledges them. Completed jobs are removed, as a queue of this size would have it.
+ * The driver for BullMQ on Redis. It sends a batch with `addBulk` and receives with a high-concurrency Worker whose
+ * jobs complete when the workload acknowledges them. Completed jobs are removed, as is usual at this volume.
  */
 import { Queue, Worker } from "bullmq";
 import { Redis } from "ioredis";
@@ -15,6 +15,7 @@ interface Held {
   done(): void;
 }
 
+/** A `Driver` for one BullMQ queue. */
 export class BullmqDriver implements Driver {
   readonly #url: string;
   readonly #arrivals = new Arrivals<Held>();

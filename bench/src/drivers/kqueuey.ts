@@ -1,22 +1,23 @@
 /**
- * KQueuey by its own client: batches as the workload makes them, one connection. Single messages come by a worker,
- * which fetches ahead as the other systems' consumers do.
+ * The KQueuey driver. It uses the official client with one connection and sends batches as the workload forms them.
+ * Single messages are received through a worker, which prefetches like the consumers of the other systems.
  */
 import { type Client, createClient, type Message, type Queue, type Worker } from "@kqueuey/client";
 import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES } from "../driver.ts";
 import { Arrivals } from "./arrivals.ts";
 
-/** More than there are callers: each message that a handler has is one that a caller has, or is about to have. */
+/** Exceeds the number of receiving callers, because every running handler holds a message for one caller. */
 const CONCURRENCY = 64;
 const PREFETCH = 1_000;
 
-/** A message in a handler, which returns when it is acknowledged: then the worker sends its tombstone. */
+/** A message whose handler is waiting. `acknowledge` makes the handler return, and the worker then acknowledges it. */
 interface Handled {
   readonly message: Message;
   readonly acknowledge: () => void;
 }
 
+/** A `Driver` for one KQueuey queue. */
 export class KqueueyDriver implements Driver {
   readonly #client: Client;
   #queue: Queue;

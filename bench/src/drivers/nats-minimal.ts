@@ -1,7 +1,7 @@
 /**
- * NATS JetStream by a hand-written client that does the least: one socket, publishes of a batch in one
- * write with numbered reply subjects, pull requests of thousands, acknowledgements of a batch in one
- * write. It shows what the server can do when the client costs next to nothing.
+ * The lean NATS JetStream driver, which implements just enough of the protocol. It uses one socket, publishes a batch
+ * in one write with numbered reply subjects, pulls thousands of messages per request and acknowledges a batch in one
+ * write. It shows what the server can do when the client's cost is negligible.
  */
 import { connect, type Socket } from "node:net";
 import type { Batch, Driver } from "../driver.ts";
@@ -19,13 +19,17 @@ interface Arrived {
 
 interface Frame {
   readonly subject: string;
-  /** The subscription: a pulled message comes under the stream's own subject. */
+  /**
+   * Whether the frame came on the pull subscription. The subject cannot show this, because pulled messages carry the
+   * stream's subject.
+   */
   readonly pulled: boolean;
   readonly reply: string;
   readonly status: number;
   readonly payload: Buffer;
 }
 
+/** A `Driver` for one JetStream stream that speaks the NATS protocol directly. */
 export class NatsMinimalDriver implements Driver {
   readonly #servers: readonly string[];
   readonly #replicas: number;
@@ -35,7 +39,7 @@ export class NatsMinimalDriver implements Driver {
   #rest: Buffer = Buffer.alloc(0);
   #queue = "";
   #serial = 0;
-  /** Messages that were asked for and have not come. */
+  /** The number of messages that were requested but have not arrived. */
   #credit = 0;
   #pulling = false;
   #pullTimer: NodeJS.Timeout | undefined;
@@ -45,7 +49,7 @@ export class NatsMinimalDriver implements Driver {
     this.#replicas = replicas;
   }
 
-  /** Connects to the server that leads the stream: one hop less for every publish. */
+  /** Creates the stream and connects to its leader, which saves one hop per publish. */
   async open(queue: string): Promise<void> {
     this.#queue = queue;
     await this.#connect(this.#servers[0] ?? "127.0.0.1:4222");
@@ -146,7 +150,7 @@ export class NatsMinimalDriver implements Driver {
     const subject = `$JS.API.CONSUMER.MSG.NEXT.${this.#queue}.workers`;
     this.#socket?.write(`PUB ${subject} _M ${request.length}\r\n${request}\r\n`);
     clearTimeout(this.#pullTimer);
-    // A request that ran out took its credit with it.
+    // When a pull request expires, its remaining credit is void.
     this.#pullTimer = setTimeout(() => {
       this.#credit = 0;
       if (this.#pulling) this.#pull();
@@ -181,7 +185,7 @@ export class NatsMinimalDriver implements Driver {
     if (pulled) {
       if (status !== 0) {
         this.#credit = 0;
-        // 503: the consumer has no leader yet.
+        // Status 503 means that the consumer has no leader yet.
         setTimeout(() => this.#pullAgain(), status === 503 ? 50 : 0);
         return;
       }
@@ -190,7 +194,8 @@ export class NatsMinimalDriver implements Driver {
       this.#pullAgain();
       return;
     }
-    // 503: no server takes the stream's messages yet; a confirmation is a payload of JSON.
+    // A confirmation has a JSON payload and no status. Status 503 means that no server accepts the stream's messages
+    // yet.
     if (status !== 0) throw new Error(`${subject} was answered with status ${status}`);
     const done = this.#asked.get(subject);
     this.#asked.delete(subject);
@@ -212,14 +217,14 @@ export class NatsMinimalDriver implements Driver {
   }
 }
 
-/** The name of the stream's leader in an answer about it. */
+/** Extracts the name of the stream's leader from a stream info response. */
 function leaderOf(info: Record<string, unknown>): string | undefined {
   const cluster = info["cluster"];
   if (typeof cluster !== "object" || cluster === null || !("leader" in cluster)) return undefined;
   return typeof cluster.leader === "string" ? cluster.leader : undefined;
 }
 
-/** `MSG subject sid [reply] bytes` or `HMSG subject sid [reply] headerBytes bytes`. */
+/** Parses `MSG subject sid [reply] bytes` or `HMSG subject sid [reply] headerBytes bytes`. */
 function frameOf(words: readonly string[], data: Buffer): Frame {
   const headed = words[0] === "HMSG";
   const hasReply = words.length === (headed ? 6 : 5);

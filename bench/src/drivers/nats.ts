@@ -1,6 +1,7 @@
 /**
- * NATS JetStream by its own Node client: work-queue retention, replicas 3, file storage; publishes of a
- * batch are all under way at once; one pull consumer with a deep prefetch; explicit acknowledgements.
+ * The NATS JetStream driver that uses the official Node client. The stream has work-queue retention, three replicas and
+ * file storage. All publishes of a batch are in flight together, and one pull consumer with a large prefetch
+ * acknowledges explicitly.
  */
 import {
   AckPolicy,
@@ -20,6 +21,7 @@ import { Arrivals } from "./arrivals.ts";
 
 const PREFETCH = 5_000;
 
+/** A `Driver` for one JetStream stream. */
 export class NatsDriver implements Driver {
   readonly #servers: readonly string[];
   readonly #replicas: number;
@@ -38,7 +40,7 @@ export class NatsDriver implements Driver {
 
   async open(queue: string): Promise<void> {
     this.#queue = queue;
-    // Tries them in the order given, the first at first.
+    // With `noRandomize`, the client tries the servers in the given order.
     const servers = [...this.#servers];
     const connection = await connect({ servers, noRandomize: true, maxReconnectAttempts: -1 });
     this.#connection = connection;

@@ -1,7 +1,8 @@
-/** The driver for a reach. Each is loaded only when it is used: their libraries cost start-up time. */
+/** Selects the driver for a system. Drivers are imported on demand, because their client libraries are slow to load. */
 import type { Driver } from "../driver.ts";
 import type { Reach } from "../systems/system.ts";
 
+/** Creates the driver that `target` names. The caller then opens a queue with it. */
 export async function openDriver(reach: Reach): Promise<Driver> {
   const first = reach.addresses[0] ?? "";
   switch (reach.driver) {

@@ -1,19 +1,20 @@
 /**
- * pg-boss on PostgreSQL. Its own worker asks at most twice a second, so this one fetches as soon as it is done with the
- * last batch, as a program that cares for speed would.
+ * The driver for pg-boss on PostgreSQL. The library's own worker polls at most twice a second, so this driver instead
+ * fetches again as soon as it has finished a batch, as a throughput-sensitive application would.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import PgBoss from "pg-boss";
 import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES } from "../driver.ts";
 
-/** ms between two looks at an empty queue. */
+/** The polling interval while the queue is empty. */
 const LOOK_EVERY_MS = 5;
 
 interface Data {
   readonly body: string;
 }
 
+/** A `Driver` for one pg-boss queue. */
 export class PgBossDriver implements Driver {
   readonly #boss: PgBoss;
   #queue = "";

@@ -1,6 +1,6 @@
 /**
- * RabbitMQ quorum queues by amqplib: publisher confirms, a deep prefetch, acknowledgements of a whole
- * batch in one frame. Senders and receivers have connections of their own, as its manual recommends.
+ * The driver for RabbitMQ quorum queues. It uses amqplib with publisher confirms and a large prefetch. Senders and
+ * receivers use separate connections, as the RabbitMQ documentation recommends.
  */
 import { type ChannelModel, type ConfirmChannel, type ConsumeMessage, connect } from "amqplib";
 import type { Batch, Driver } from "../driver.ts";
@@ -9,6 +9,7 @@ import { Arrivals } from "./arrivals.ts";
 
 const PREFETCH = 2_000;
 
+/** A `Driver` for one quorum queue. */
 export class RabbitmqDriver implements Driver {
   readonly #urls: readonly string[];
   readonly #replicas: number;
@@ -35,7 +36,7 @@ export class RabbitmqDriver implements Driver {
     });
   }
 
-  /** On the first node that answers. */
+  /** Opens a confirm channel on the first node that accepts a connection. */
   async #channel(): Promise<{ connection: ChannelModel; channel: ConfirmChannel }> {
     let last: unknown;
     for (const url of this.#urls) {
@@ -75,8 +76,8 @@ export class RabbitmqDriver implements Driver {
     return {
       bodies: messages.map((message) => message.content),
       acknowledge: () => {
-        // Deliveries of one channel are acknowledged in the order in which they were taken, so
-        // "all up to the last" is right only while batches finish in order; single ones always are.
+        // Acknowledge each message separately. A cumulative acknowledgement covers all earlier deliveries on the
+        // channel, so it would be correct only if batches finished in order.
         for (const message of messages) this.#receiving?.channel.ack(message);
         return Promise.resolve();
       },

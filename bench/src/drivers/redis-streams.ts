@@ -1,6 +1,6 @@
 /**
- * Redis Streams by ioredis: a consumer group, XADDs of a batch in one pipeline, XREADGROUP of a batch,
- * XACK and XDEL of a batch in one pipeline. Senders and receivers have connections of their own.
+ * The Redis Streams driver. It uses ioredis and a consumer group. A batch is sent as one pipeline of XADDs, read with
+ * XREADGROUP, and acknowledged with one pipeline of XACK and XDEL. Each of the three uses its own connection.
  */
 import { Redis } from "ioredis";
 import type { Batch, Driver } from "../driver.ts";
@@ -8,6 +8,7 @@ import { NO_MESSAGES } from "../driver.ts";
 
 const GROUP = "workers";
 
+/** A `Driver` for one Redis stream. */
 export class RedisStreamsDriver implements Driver {
   readonly #sending: Redis;
   readonly #receiving: Redis;
@@ -63,7 +64,7 @@ export class RedisStreamsDriver implements Driver {
   }
 }
 
-/** `[[stream, [[id, [field, value]], …]]]`, or nothing. */
+/** Parses an XREADGROUP response, which is `[[stream, [[id, [field, value]], …]]]`, or null after a timeout. */
 function entriesOf(answer: unknown): { readonly id: string; readonly body: Buffer }[] {
   const entries = at(at(answer, 0), 1);
   if (!Array.isArray(entries)) return [];

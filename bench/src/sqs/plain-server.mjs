@@ -1,6 +1,6 @@
 /**
- * A server that answers each SendMessageBatch as SQS does and stores nothing: what Node's HTTP, its JSON and its
- * digests take by themselves. Tells its port to whoever forked it.
+ * A baseline server that responds to SendMessageBatch like SQS but stores nothing. It shows the cost of Node's HTTP,
+ * JSON and MD5 alone. It sends its port to the parent process.
  */
 import { hash, randomUUID } from "node:crypto";
 import { createServer } from "node:http";

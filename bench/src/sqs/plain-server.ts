@@ -1,4 +1,4 @@
-/** What a SendMessageBatch costs a server that stores nothing, on this machine and at this hour. */
+/** Measures the baseline for W7: the current cost of a SendMessageBatch on a server that stores nothing. */
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
@@ -9,11 +9,11 @@ import { BATCH } from "./driver.ts";
 import { RawSqsDriver } from "./raw-driver.ts";
 
 const SERVER = fileURLToPath(new URL("./plain-server.mjs", import.meta.url));
-/** Until its functions are compiled, and measured. */
+/** Enough calls for V8 to optimise the server before the measurement starts. */
 const WARM_UP_CALLS = 30_000;
 const CALLS = 20_000;
 
-/** Processor time of the server for a call of ten messages of `bodyBytes`, by `callers` at once, µs. */
+/** Returns the server's CPU time in µs per call of ten messages of `bodyBytes`, with `callers` concurrent callers. */
 export async function plainServerMicros(callers: number, bodyBytes: number): Promise<number> {
   const child = fork(SERVER);
   reapAtExit(child);

@@ -1,11 +1,12 @@
 /**
- * One HTTP/1.1 connection with one request at a time and nothing else: no agent, no streams, no header
- * objects. It costs a few µs a request, so that the server is the limit and not its load.
+ * A minimal HTTP/1.1 client without an agent, streams or header objects. It costs a few µs per request, so the
+ * bottleneck is the server and not the load generator.
  */
 import { connect, type Socket } from "node:net";
 
 const HEAD_END = "\r\n\r\n";
 
+/** A keep-alive connection with at most one request in flight. */
 export class RawConnection {
   readonly #socket: Socket;
   readonly #host: string;
@@ -33,12 +34,12 @@ export class RawConnection {
     return new RawConnection(socket, host);
   }
 
-  /** The `Host` of every request. */
+  /** The value of the `Host` header. */
   get host(): string {
     return this.#host;
   }
 
-  /** Posts `body` (ASCII) to "/"; gives the answer's body and rejects unless it is a 200. */
+  /** Posts an ASCII `body` to "/" and returns the response body. Rejects unless the status is 200. */
   post(headers: string, body: string): Promise<string> {
     const head = `POST / HTTP/1.1\r\nHost: ${this.#host}\r\n${headers}Content-Length: ${body.length}`;
     return new Promise((resolve, reject) => {

@@ -1,10 +1,14 @@
-/** SQS over bare HTTP: requests as texts, answers looked at no further than they must be. */
+/**
+ * The raw HTTP driver for the SQS workload. It builds requests as strings and parses as little of a response as
+ * possible.
+ */
 import { BATCH, type SqsDriver } from "./driver.ts";
 import { RawConnection } from "./raw-connection.ts";
 import { type Credentials, Signer } from "./signer.ts";
 
 const CONTENT_TYPE = "application/x-amz-json-1.0";
 
+/** An `SqsDriver` for one caller. */
 export class RawSqsDriver implements SqsDriver {
   readonly #connection: RawConnection;
   readonly #queueUrl: string;
@@ -20,7 +24,7 @@ export class RawSqsDriver implements SqsDriver {
     this.#signer = credentials === undefined ? undefined : new Signer(credentials);
   }
 
-  /** A connection of its own to `url`, for one caller. */
+  /** Opens a dedicated connection to `url`. */
   static async open(
     url: string,
     queueUrl: string,

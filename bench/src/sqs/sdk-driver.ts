@@ -1,4 +1,6 @@
-/** SQS by the AWS SDK as a program uses it; it signs every request and checks every digest. */
+/**
+ * The AWS SDK driver for the SQS workload. As in an application, the SDK signs every request and verifies every digest.
+ */
 import {
   DeleteMessageBatchCommand,
   ReceiveMessageCommand,
@@ -9,6 +11,7 @@ import {
 import { BATCH, type SqsDriver } from "./driver.ts";
 import type { Credentials } from "./signer.ts";
 
+/** An `SqsDriver` with a connection pool, shared by all callers. */
 export class SdkSqsDriver implements SqsDriver {
   readonly #client: SQSClient;
   readonly #queueUrl: string;

@@ -1,6 +1,7 @@
-/** Signs the requests of the raw generator: AWS Signature Version 4, for a POST to "/" with fixed headers. */
+/** AWS Signature Version 4 for the raw HTTP driver. It supports only a POST to "/" with a fixed set of headers. */
 import { createHash, createHmac } from "node:crypto";
 
+/** An access key id and its secret. */
 export interface Credentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
@@ -9,6 +10,7 @@ export interface Credentials {
 const REGION = "us-east-1";
 const SIGNED = "content-type;host;x-amz-date;x-amz-target";
 
+/** Signs requests, and caches the signing key of the current day. */
 export class Signer {
   readonly #credentials: Credentials;
   #key: { readonly day: string; readonly bytes: Buffer } | undefined;
@@ -17,7 +19,7 @@ export class Signer {
     this.#credentials = credentials;
   }
 
-  /** The header lines that sign such a request, made now. */
+  /** Returns the `X-Amz-Date` and `Authorization` header lines for the request, using the current time. */
   sign(request: {
     readonly contentType: string;
     readonly host: string;
