@@ -14,58 +14,64 @@ import { createLogger } from "../../packages/server/src/observe/log.ts";
 import { MemoryCluster } from "../../packages/server/src/testing/memory-cluster.ts";
 
 const CALLS = 200_000;
-const SLICES = 7;
+const SAMPLES = 7;
 /** How many access keys and queues are created concurrently during setup. */
-const AT_ONCE = 500;
+const SETUP_CONCURRENCY = 500;
 
 async function measure(count: number): Promise<number> {
   const cluster = new MemoryCluster();
   const { broker, engine, settings } = cluster.node;
   const logger = createLogger({ level: "silent", format: "json", fields: {} });
   const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
-  const parts = { engine, settings, conditions: new Conditions(logger, () => 0), logger };
-  const { access, keys } = new NodeAccess({ ...config, auth: "all" }, parts);
+  const deps = { engine, settings, conditions: new Conditions(logger, () => 0), logger };
+  const { access, keys } = new NodeAccess({ ...config, auth: "all" }, deps);
   const signal = new CallAborter();
   const callers = Array.from({ length: count }, (_, at) => {
     return { context: { principal: `key_${at}`, signal }, queue: `orders-${at}` };
   });
-  for (let from = 0; from < count; from += AT_ONCE) {
+  for (let from = 0; from < count; from += SETUP_CONCURRENCY) {
     await Promise.all(
-      callers.slice(from, from + AT_ONCE).map(async ({ context, queue }) => {
+      callers.slice(from, from + SETUP_CONCURRENCY).map(async ({ context, queue }) => {
         await broker.createQueue(context, queue, { attributes: {}, extra: {}, tags: {} });
         await keys.create(context.principal, [`send:${queue}`, "receive:done-*"], "bench");
       }),
     );
   }
   const done = Promise.resolve([]);
-  const idle = new Proxy<Broker>(broker, {
+  const unguarded = new Proxy<Broker>(broker, {
     get: (target, name) => (name === "send" ? () => done : Reflect.get(target, name)),
   });
-  const guarded = guardBroker(idle, access);
-  const more: number[] = [];
-  for (let slice = 0; slice < SLICES; slice++) {
-    more.push((await timeOf(guarded, callers)) - (await timeOf(idle, callers)));
+  const guarded = guardBroker(unguarded, access);
+  const overheads: number[] = [];
+  for (let sample = 0; sample < SAMPLES; sample++) {
+    overheads.push(
+      (await cpuMicrosPerCall(guarded, callers)) - (await cpuMicrosPerCall(unguarded, callers)),
+    );
   }
-  return more.sort((a, b) => a - b)[SLICES >> 1] ?? 0;
+  return median(overheads);
 }
 
 /** Returns the CPU time per call in µs. Consecutive calls use different access keys. */
-async function timeOf(
+async function cpuMicrosPerCall(
   broker: Broker,
   callers: readonly { readonly context: CallContext; readonly queue: string }[],
 ): Promise<number> {
   const before = process.cpuUsage();
   for (let at = 0; at < CALLS; at++) {
-    const { context, queue } = callers[(at * 7_919) % callers.length] ?? callers[0] ?? NOBODY;
+    const { context, queue } =
+      callers[(at * 7_919) % callers.length] ?? callers[0] ?? FALLBACK_CALLER;
     await broker.send(context, queue, []);
   }
   const { user, system } = process.cpuUsage(before);
   return (user + system) / CALLS;
 }
 
-const NOBODY = { context: { principal: "nobody", signal: new CallAborter() }, queue: "none" };
+const FALLBACK_CALLER = {
+  context: { principal: "nobody", signal: new CallAborter() },
+  queue: "none",
+};
 
 for (const count of [10, 10_000]) {
-  console.log(`${count} keys and queues: ${(await measure(count)).toFixed(2)} µs a call`);
+  console.log(`${count} access keys and queues: ${(await measure(count)).toFixed(2)} µs per call`);
 }
 process.exit(0);

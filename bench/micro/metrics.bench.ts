@@ -27,51 +27,53 @@ const CALLS = 20_000;
 const SCRAPES = 15;
 
 const context = { principal: "bench", signal: new CallAborter() };
-const NOTHING = { attributes: {}, extra: {}, tags: {} };
+const DEFAULT_QUEUE_SETTINGS = { attributes: {}, extra: {}, tags: {} };
 const monotonicMs = (): number => performance.now();
 const logger = createLogger({ level: "info", format: "json", fields: {}, write: () => undefined });
 const calls = new CallMetrics(monotonicMs, new CallLog({ logger, monotonicMs, all: false }));
 const cluster = new MemoryCluster();
 
-await compareCalls();
-await scrape();
+await measureCallOverhead();
+await measureScrapes();
 
 /** Measures the overhead of recording a call. The stub broker returns immediately, so only the recording differs. */
-async function compareCalls(): Promise<void> {
+async function measureCallOverhead(): Promise<void> {
   const sent = { firstSequence: 1, count: 100, messageIds: () => [] };
   const bodies = { bytes: new Uint8Array(1), lengths: new Uint32Array(1) };
   const broker = Object.assign(Object.create(cluster.broker), { sendPacked: async () => sent });
   const measured = calls.measure(broker);
-  const round = async (by: typeof measured): Promise<number> => {
+  const round = async (target: typeof measured): Promise<number> => {
     const beforeMs = cpuMs();
-    for (let i = 0; i < CALLS; i++) await by.sendPacked(context, "w1", bodies);
+    for (let i = 0; i < CALLS; i++) await target.sendPacked(context, "w1", bodies);
     return ((cpuMs() - beforeMs) * 1_000) / CALLS;
   };
   const costs: number[] = [];
   for (let i = 0; i < ROUNDS; i++) costs.push((await round(measured)) - (await round(broker)));
-  console.log(`counting a call, whatever it sends: ${median(costs).toFixed(2)} µs`);
+  console.log(`recording one call, of any batch size: ${median(costs).toFixed(2)} µs`);
 }
 
-async function scrape(): Promise<void> {
+async function measureScrapes(): Promise<void> {
   const message = [{ body: new Uint8Array(10), attributes: [] }];
   for (let at = 0; at < QUEUES; at += 100) {
     const names = Array.from({ length: 100 }, (_, i) => `queue-${at + i}`);
-    await Promise.all(names.map((name) => cluster.broker.createQueue(context, name, NOTHING)));
+    await Promise.all(
+      names.map((name) => cluster.broker.createQueue(context, name, DEFAULT_QUEUE_SETTINGS)),
+    );
     await Promise.all(names.map((name) => cluster.broker.send(context, name, message)));
   }
   for (const queuesMax of [500, QUEUES]) {
     const times: number[] = [];
-    const turns: number[] = [];
+    const longestIterations: number[] = [];
     let bytes = 0;
     for (let i = 0; i < SCRAPES; i++) {
       const scraped = await timeScrape(queuesMax);
       bytes = scraped.bytes;
       times.push(scraped.tookMs);
-      turns.push(scraped.longestMs);
+      longestIterations.push(scraped.longestMs);
     }
     console.log(
-      `a scrape that names ${queuesMax} of ${QUEUES} queues: ${median(times).toFixed(1)} ms, ` +
-        `at most ${median(turns).toFixed(1)} ms at a stretch, ${Math.round(bytes / 1_024)} KiB`,
+      `scrape with per-queue metrics for ${queuesMax} of ${QUEUES} queues: ${median(times).toFixed(1)} ms, ` +
+        `longest iteration ${median(longestIterations).toFixed(1)} ms, ${Math.round(bytes / 1_024)} KiB`,
     );
   }
 }
@@ -79,14 +81,14 @@ async function scrape(): Promise<void> {
 async function timeScrape(queuesMax: number) {
   let longestMs = 0;
   let lastMs = cpuMs();
-  let isOver = false;
-  const turn = (): void => {
+  let isFinished = false;
+  const onIteration = (): void => {
     const nowMs = cpuMs();
     longestMs = Math.max(longestMs, nowMs - lastMs);
     lastMs = nowMs;
-    if (!isOver) setImmediate(turn);
+    if (!isFinished) setImmediate(onIteration);
   };
-  setImmediate(turn);
+  setImmediate(onIteration);
   const beganMs = cpuMs();
   const bytes = await renderNodeMetrics(
     {
@@ -108,8 +110,8 @@ async function timeScrape(queuesMax: number) {
     queuesMax,
   );
   const tookMs = cpuMs() - beganMs;
-  isOver = true;
-  turn();
+  isFinished = true;
+  onIteration();
   return { bytes: bytes.length, tookMs, longestMs };
 }
 

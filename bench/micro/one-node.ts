@@ -22,11 +22,11 @@ export class OneNode {
   readonly #folder = mkdtempSync(join(tmpdir(), "kqueuey-one-"));
   readonly #engine: NodeEngine;
   readonly #driver: Driver;
-  #fault: unknown;
+  #fatalError: unknown;
 
   private constructor() {
-    const fail = (why: unknown): void => {
-      this.#fault = why;
+    const fail = (error: unknown): void => {
+      this.#fatalError = error;
     };
     this.#driver = new Driver(nodeClock, fail);
     const raft = { electionTimeoutMinMs: 50, electionTimeoutMaxMs: 100, heartbeatMs: 10 };
@@ -58,7 +58,8 @@ export class OneNode {
     node.#driver.start(node.#engine);
     node.#engine.open(nodeClock.monotonicMs(), nodeClock.nowMs());
     while (node.#engine.replica(CATALOGUE)?.machine.secret === undefined) {
-      if (node.#fault !== undefined) throw new Error("the engine failed", { cause: node.#fault });
+      if (node.#fatalError !== undefined)
+        throw new Error("the engine failed to start", { cause: node.#fatalError });
       await new Promise((resolve) => setTimeout(resolve, 2));
     }
     return node;

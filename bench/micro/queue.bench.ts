@@ -63,7 +63,7 @@ function entry(write: () => void): Uint8Array {
   return builder.finish({ clusterTimeMs: clusterTime(now), wallTimeMs: wallTime(now) });
 }
 
-function apply(data: Uint8Array, want: boolean): Outcome | undefined {
+function apply(data: Uint8Array, wantsOutcome: boolean): Outcome | undefined {
   let last: Outcome | undefined;
   index += 1;
   const sink = {
@@ -71,7 +71,7 @@ function apply(data: Uint8Array, want: boolean): Outcome | undefined {
       last = outcome;
     },
   };
-  machine.apply(logIndex(index), data, want ? sink : undefined);
+  machine.apply(logIndex(index), data, wantsOutcome ? sink : undefined);
   machine.drainAddedBodies(() => {});
   machine.drainReleasedBodies(() => {});
   machine.drainWoken();
@@ -85,11 +85,11 @@ function leasesOf(grant: GrantedOutcome): LeaseReference[] {
   }));
 }
 
-function report(what: string, seconds: number): void {
+function report(label: string, seconds: number): void {
   const messages = BATCH * ROUNDS;
   const perSecond = Math.round(messages / seconds).toLocaleString("en");
   console.log(
-    `${what.padEnd(28)} ${perSecond.padStart(12)} messages/s  ${((seconds * 1e9) / messages).toFixed(0)} ns each`,
+    `${label.padEnd(28)} ${perSecond.padStart(12)} messages/s  ${((seconds * 1e9) / messages).toFixed(0)} ns each`,
   );
 }
 
@@ -136,7 +136,8 @@ for (const pass of ["warm-up", "measured"]) {
   report("receive (with outcomes)", clock() - start);
 
   const tombstones = grants.map((grant) => {
-    if (grant?.kind !== "granted" || grant.count !== BATCH) throw new Error("a short grant");
+    if (grant?.kind !== "granted" || grant.count !== BATCH)
+      throw new Error("a receive returned fewer messages than the batch size");
     return entry(() =>
       encodeTombstone(writer, { requestId: requestId(), queueId: QUEUE, leases: leasesOf(grant) }),
     );

@@ -13,8 +13,8 @@ import { OneNode } from "./one-node.ts";
 
 const CALLERS = 64;
 const CALLS = 3_000;
-const WARM_UP_SLICES = 8;
-const slices = Number(process.argv[2] ?? 40);
+const WARM_UP_SAMPLES = 8;
+const samples = Number(process.argv[2] ?? 40);
 
 tuneV8();
 const node = await OneNode.start();
@@ -33,7 +33,7 @@ const entries = Array.from({ length: 10 }, (_, at) => {
 const body = Buffer.from(JSON.stringify({ QueueUrl: "http://h/000000000000/q", Entries: entries }));
 
 async function call(): Promise<void> {
-  const answer = await api.handle({
+  const response = await api.handle({
     method: "POST",
     path: "/",
     query: "",
@@ -43,11 +43,11 @@ async function call(): Promise<void> {
     origin: "http://h",
     signal: new CallAborter(),
   });
-  if (answer.status !== 200) throw new Error(String(answer.body));
+  if (response.status !== 200) throw new Error(String(response.body));
 }
 
 const micros: number[] = [];
-for (let slice = -WARM_UP_SLICES; slice < slices; slice++) {
+for (let sample = -WARM_UP_SAMPLES; sample < samples; sample++) {
   let left = CALLS;
   const before = process.cpuUsage();
   await Promise.all(
@@ -56,11 +56,12 @@ for (let slice = -WARM_UP_SLICES; slice < slices; slice++) {
     }),
   );
   const { user, system } = process.cpuUsage(before);
-  if (slice >= 0) micros.push((user + system) / CALLS);
+  if (sample >= 0) micros.push((user + system) / CALLS);
   await node.broker.purgeQueue(context, "q");
 }
 micros.sort((a, b) => a - b);
-const at = (part: number): string => (micros[Math.floor(part * micros.length)] ?? 0).toFixed(1);
-console.log(`µs a call: least ${at(0)}, quarter ${at(0.25)}, median ${at(0.5)}`);
+const at = (fraction: number): string =>
+  (micros[Math.floor(fraction * micros.length)] ?? 0).toFixed(1);
+console.log(`µs per call: min ${at(0)}, p25 ${at(0.25)}, p50 ${at(0.5)}`);
 await node.stop();
 process.exit(0);

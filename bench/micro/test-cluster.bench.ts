@@ -32,5 +32,7 @@ for (const nodes of [1, 3]) {
   });
   const first = median(runs.map(([cost = 0]) => cost));
   const later = median(runs.flatMap((run) => run.slice(1)));
-  console.log(`${nodes} nodes: first ${first} ms, later ${later} ms`);
+  console.log(
+    `${nodes}-node cluster: first start ${first.toFixed(0)} ms, later starts ${later.toFixed(0)} ms`,
+  );
 }

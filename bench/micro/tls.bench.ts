@@ -6,8 +6,8 @@
  */
 import { fork } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { request as askInClear, Agent as ClearAgent } from "node:http";
-import { request as askByTls, Agent as TlsAgent } from "node:https";
+import { Agent as HttpAgent, request as httpRequest } from "node:http";
+import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import { fileURLToPath } from "node:url";
 import { issueCertificate, makeAuthority } from "../../packages/cli/src/certificates/authority.ts";
 import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
@@ -18,9 +18,9 @@ import { OneNode } from "./one-node.ts";
 
 const CALLERS = 16;
 const CALLS = 1_000;
-const WARM_UP_SLICES = 5;
+const WARM_UP_SAMPLES = 5;
 
-interface Order {
+interface LoadCommand {
   readonly url: string;
   readonly calls: number;
 }
@@ -36,35 +36,36 @@ const HEADERS = {
 };
 
 /** Runs the load generator in the child process. It keeps its connections open between commands. */
-function serveOrders(): void {
-  const kept = { keepAlive: true, maxSockets: CALLERS };
-  const [clear, secure] = [
-    new ClearAgent(kept),
-    new TlsAgent({ ...kept, rejectUnauthorized: false }),
+function runLoadGenerator(): void {
+  const agentOptions = { keepAlive: true, maxSockets: CALLERS };
+  const [plaintext, secure] = [
+    new HttpAgent(agentOptions),
+    new HttpsAgent({ ...agentOptions, rejectUnauthorized: false }),
   ];
-  const ask = (url: string): Promise<void> =>
+  const post = (url: string): Promise<void> =>
     new Promise((resolve, reject) => {
       const common = { method: "POST", headers: HEADERS };
       const call = url.startsWith("https:")
-        ? askByTls(url, { ...common, agent: secure })
-        : askInClear(url, { ...common, agent: clear });
+        ? httpsRequest(url, { ...common, agent: secure })
+        : httpRequest(url, { ...common, agent: plaintext });
       call.on("error", reject);
       call.on("response", (response) => {
-        if (response.statusCode !== 200) reject(new Error(`status ${response.statusCode}`));
+        if (response.statusCode !== 200)
+          reject(new Error(`the node responded with HTTP status ${response.statusCode}`));
         response.resume().on("end", resolve);
       });
       call.end(BODY);
     });
-  process.on("message", ({ url, calls }: Order) => {
+  process.on("message", ({ url, calls }: LoadCommand) => {
     let left = calls;
     const caller = async (): Promise<void> => {
-      while (left-- > 0) await ask(url);
+      while (left-- > 0) await post(url);
     };
     void Promise.all(Array.from({ length: CALLERS }, caller)).then(() => process.send?.("done"));
   });
 }
 
-async function measure(slices: number): Promise<void> {
+async function measure(samples: number): Promise<void> {
   const node = await OneNode.start();
   const context = { principal: "bench", signal: new CallAborter() };
   await node.broker.createQueue(context, "q", { attributes: {}, extra: {}, tags: {} });
@@ -93,22 +94,24 @@ async function measure(slices: number): Promise<void> {
   for (const [scheme, listener] of Object.entries(listeners)) {
     urls.set(scheme, `${scheme}://127.0.0.1:${(await listener.listen()).port}`);
   }
-  for (let slice = -WARM_UP_SLICES; slice < slices; slice++) {
+  for (let sample = -WARM_UP_SAMPLES; sample < samples; sample++) {
     for (const [scheme, url] of urls) {
       const done = new Promise((resolve) => {
         load.once("message", resolve);
       });
       const before = process.cpuUsage();
-      load.send({ url, calls: CALLS } satisfies Order);
+      load.send({ url, calls: CALLS } satisfies LoadCommand);
       await done;
       const { user, system } = process.cpuUsage(before);
-      if (slice >= 0) micros[scheme]?.push((user + system) / CALLS);
+      if (sample >= 0) micros[scheme]?.push((user + system) / CALLS);
       await node.broker.purgeQueue(context, "q");
     }
   }
-  const [clear, secure] = [medianOf(micros["http"] ?? []), medianOf(micros["https"] ?? [])];
-  const more = ((secure / clear - 1) * 100).toFixed(1);
-  console.log(`µs a call: clear ${clear.toFixed(1)}, TLS ${secure.toFixed(1)}: ${more} % more`);
+  const [plaintext, secure] = [medianOf(micros["http"] ?? []), medianOf(micros["https"] ?? [])];
+  const overheadPercent = ((secure / plaintext - 1) * 100).toFixed(1);
+  console.log(
+    `µs per call: plaintext ${plaintext.toFixed(1)}, TLS ${secure.toFixed(1)} (${overheadPercent} % more)`,
+  );
   load.kill();
   await node.stop();
 }
@@ -117,7 +120,7 @@ function medianOf(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
 }
 
-if (process.argv[2] === "load") serveOrders();
+if (process.argv[2] === "load") runLoadGenerator();
 else {
   await measure(Number(process.argv[2] ?? 20));
   process.exit(0);

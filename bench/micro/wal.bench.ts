@@ -96,7 +96,7 @@ async function run(load: Load): Promise<void> {
   console.log(columns.join(" "));
 }
 
-async function readBack(): Promise<void> {
+async function measureRecovery(): Promise<void> {
   const bytes = fs
     .readdirSync(path.join(root, "wal"))
     .reduce((sum, name) => sum + fs.statSync(path.join(root, "wal", name)).size, 0);
@@ -121,9 +121,9 @@ async function main(): Promise<void> {
       resolve(result.ok ? result.value : undefined),
     );
   });
-  console.log(`chosen: ${measured?.mode ?? "?"} ${JSON.stringify(measured?.rounds)}`);
+  console.log(`selected sync mode: ${measured?.mode ?? "?"} ${JSON.stringify(measured?.rounds)}`);
   console.log(
-    "mode           entry in flight  rounds/s  appends/s     MB/s   p50 ms   p99 ms CPU µs/rd",
+    "mode           entry in flight  groups/s  appends/s     MB/s   p50 ms   p99 ms CPU µs/gr",
   );
   for (const syncMode of ["dsync", "fdatasync"] as const) {
     for (const [entryBytes, inFlight] of [
@@ -135,7 +135,7 @@ async function main(): Promise<void> {
       await run({ entryBytes, inFlight, syncMode });
     }
   }
-  await readBack();
+  await measureRecovery();
 }
 
 try {

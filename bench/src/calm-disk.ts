@@ -8,30 +8,30 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 
 const BLOCK = new Uint8Array(4_096);
-const EVERY_MS = 5;
+const PROBE_INTERVAL_MS = 5;
 /** An fsynced write that takes longer than this was delayed by other disk activity. */
 const SLOW_MS = 15;
 /**
  * The disk counts as idle after this long without a slow write. The file system's journal commits every 5 s, but an
  * fsync of a new file forces an earlier commit.
  */
-const CALM_MS = 3_000;
-const PATIENCE_MS = 30_000;
+const IDLE_MS = 3_000;
+const TIMEOUT_MS = 30_000;
 
 /** Probes the disk of the temporary folder until it is idle, or for at most 30 s. */
 export async function untilDiskIsCalm(): Promise<void> {
-  const folder = fs.mkdtempSync(join(tmpdir(), "kqueuey-bench-calm-"));
+  const folder = fs.mkdtempSync(join(tmpdir(), "kqueuey-bench-probe-"));
   const file = fs.openSync(join(folder, "probe"), "w");
   try {
     const beganMs = performance.now();
-    let calmSinceMs = beganMs;
-    while (performance.now() - calmSinceMs < CALM_MS) {
-      if (performance.now() - beganMs > PATIENCE_MS) return;
+    let idleSinceMs = beganMs;
+    while (performance.now() - idleSinceMs < IDLE_MS) {
+      if (performance.now() - beganMs > TIMEOUT_MS) return;
       const writeMs = performance.now();
       fs.writeSync(file, BLOCK, 0, BLOCK.length, 0);
       fs.fsyncSync(file);
-      if (performance.now() - writeMs > SLOW_MS) calmSinceMs = performance.now();
-      await pause(EVERY_MS);
+      if (performance.now() - writeMs > SLOW_MS) idleSinceMs = performance.now();
+      await pause(PROBE_INTERVAL_MS);
     }
   } finally {
     fs.closeSync(file);

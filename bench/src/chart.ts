@@ -10,12 +10,12 @@ const LABEL = 300;
 
 /** Returns the SVG source of a chart. KQueuey's bar is highlighted. */
 export function barChart(title: string, bars: readonly Bar[]): string {
-  const most = Math.max(1, ...bars.map((bar) => bar.value));
+  const largest = Math.max(1, ...bars.map((bar) => bar.value));
   const height = 46 + bars.length * ROW;
-  const rows = bars.map((bar, place) => {
-    const y = 40 + place * ROW;
-    const width = Math.max(1, ((WIDTH - LABEL - 90) * bar.value) / most);
-    const fill = bar.label.startsWith("kqueuey") ? "#d9480f" : "#868e96";
+  const rows = bars.map((bar, index) => {
+    const y = 40 + index * ROW;
+    const width = Math.max(1, ((WIDTH - LABEL - 90) * bar.value) / largest);
+    const fill = bar.label.startsWith("KQueuey") ? "#d9480f" : "#868e96";
     const value = Math.round(bar.value).toLocaleString("en-US");
     return (
       `<text x="${LABEL - 8}" y="${y + 17}" text-anchor="end">${escapeText(bar.label)}</text>` +

@@ -7,12 +7,12 @@
  */
 import { readSamples } from "./cpu-profile.mjs";
 
-const [file = "", title = "A node"] = process.argv.slice(2);
+const [file = "", title = "CPU profile of a node"] = process.argv.slice(2);
 const WIDTH = 1_200;
 const ROW = 17;
 const TOP = 50;
 /** Boxes narrower than this many pixels are omitted. */
-const NARROWEST = 2.4;
+const MIN_BOX_WIDTH = 2.4;
 const COLOURS = new Map([
   ["server", "#ffa94d"],
   ["replica", "#ffd43b"],
@@ -70,7 +70,7 @@ function nameOf({ functionName, url, lineNumber }) {
 
 function draw(box, x, depth) {
   const width = (box.ms / root.ms) * WIDTH;
-  if (width < NARROWEST) return;
+  if (width < MIN_BOX_WIDTH) return;
   deepest = Math.max(deepest, depth);
   const y = TOP + depth * ROW;
   const share = `${((100 * box.ms) / root.ms).toFixed(1)} %`;

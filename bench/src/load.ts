@@ -15,9 +15,9 @@ import { sqs } from "./workloads/sqs.ts";
 import { throughput } from "./workloads/throughput.ts";
 
 process.once("message", (value: unknown) => {
-  if (!isAssignment(value)) throw new Error("the first message was no assignment");
+  if (!isAssignment(value)) throw new Error("the parent's first message is not a valid assignment");
   void main(value).then(
-    (figures) => tell({ kind: "done", figures }, () => process.exit(0)),
+    (measurements) => sendReport({ kind: "done", figures: measurements }, () => process.exit(0)),
     (error: unknown) => {
       console.error(error);
       process.exit(1);
@@ -27,9 +27,9 @@ process.once("message", (value: unknown) => {
 
 async function main(assignment: Assignment): Promise<Figures> {
   const milestones: Milestones = {
-    begin: () => tell({ kind: "begin" }),
-    end: (phase) => tell(phase === undefined ? { kind: "end" } : { kind: "end", phase }),
-    steady: () => tell({ kind: "steady" }),
+    begin: () => sendReport({ kind: "begin" }),
+    end: (phase) => sendReport(phase === undefined ? { kind: "end" } : { kind: "end", phase }),
+    steady: () => sendReport({ kind: "steady" }),
   };
   if (assignment.work.kind === "queues")
     return await queues(assignment, assignment.work, milestones);
@@ -58,14 +58,16 @@ function measure(driver: Driver, assignment: Assignment, milestones: Milestones)
       return jobs(driver, { ...assignment, ...work }, milestones);
     case "queues":
     case "sqs":
-      throw new Error(`"${work.kind}" has a load of its own`);
+      throw new Error(
+        `the "${work.kind}" workload creates its own clients and cannot run on a driver`,
+      );
   }
 }
 
-function tell(report: Report, sent?: () => void): void {
-  process.send?.(report, undefined, {}, () => sent?.());
+function sendReport(report: Report, onSent?: () => void): void {
+  process.send?.(report, undefined, {}, () => onSent?.());
 }
 
 function isAssignment(value: unknown): value is Assignment {
-  return typeof value === "object" && value !== null && "work" in value && "reach" in value;
+  return typeof value === "object" && value !== null && "work" in value && "target" in value;
 }

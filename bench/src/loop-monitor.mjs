@@ -23,8 +23,8 @@ if (folder !== undefined) {
     // The folder may already have been deleted at shutdown. The rename below keeps readers from seeing a partial file.
     if (!existsSync(folder)) return;
     const { longestWorkMs, longestInCheckpointMs, checkpoints } = ticks;
-    const found = { longestMs, longestWorkMs, longestInCheckpointMs, checkpoints, p99Ms };
-    writeFileSync(`${file}.new`, JSON.stringify(found));
+    const stats = { longestMs, longestWorkMs, longestInCheckpointMs, checkpoints, p99Ms };
+    writeFileSync(`${file}.new`, JSON.stringify(stats));
     renameSync(`${file}.new`, file);
   };
   // Discard the stalls caused by loading the program.

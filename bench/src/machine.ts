@@ -31,7 +31,8 @@ function commitOf(root: string): string {
   try {
     const run = (...args: string[]): string =>
       execFileSync("git", args, { cwd: root, encoding: "utf8" }).trim();
-    const changed = run("status", "--porcelain", "--untracked-files=no") === "" ? "" : " (changed)";
+    const changed =
+      run("status", "--porcelain", "--untracked-files=no") === "" ? "" : " (modified)";
     return `${run("rev-parse", "--short", "HEAD")}${changed}`;
   } catch {
     return "unknown";

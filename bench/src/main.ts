@@ -65,8 +65,8 @@ if (flags.profile !== undefined) {
   // The node processes inherit this variable, which enables `profiler.mjs`.
   process.env["PROFILE_FOLDER"] = resolve(flags.profile);
 }
-const chosen = choose("workloads", flags.workloads, workloads());
-const systems = choose(
+const chosen = selectByName("workloads", flags.workloads, workloads());
+const systems = selectByName(
   "peers",
   flags.peers === "none" ? "kqueuey" : flags.peers && `kqueuey,${flags.peers}`,
   SYSTEMS,
@@ -74,7 +74,7 @@ const systems = choose(
 endAtSignals();
 const machine = describeMachine(ROOT);
 console.log(`${machine.cpu}, ${machine.cores} cores, ${machine.memoryGiB} GiB, ${machine.system}`);
-console.log(`Node ${machine.node}, commit ${machine.commit}, all on this machine`);
+console.log(`Node ${machine.node}, commit ${machine.commit}; servers and load share this machine`);
 
 const skipped = systems.flatMap((system) => {
   const why = system.missing();
@@ -82,7 +82,7 @@ const skipped = systems.flatMap((system) => {
   console.log(`skipped: ${system.name} (${system.variant}): ${why}`);
   return [{ system: `${system.name} (${system.variant})`, why }];
 });
-const present = systems.filter((system) => system.missing() === undefined);
+const installed = systems.filter((system) => system.missing() === undefined);
 const results: Result[] = [];
 for (const workload of chosen) {
   results.push(...(await runWorkload(workload)));
@@ -102,72 +102,82 @@ function save(all: Results): void {
 /** Runs all trials of one workload. Each round runs every participating system once. */
 async function runWorkload(workload: Workload): Promise<Result[]> {
   console.log(`\n${workload.name}: ${workload.title}`);
-  const taking = present.filter((system) => workload.takes(system));
+  const participants = installed.filter((system) => workload.appliesTo(system));
   const tunings = new Map<System, Tuning>();
-  for (const system of taking) tunings.set(system, await tuningOf(workload, system));
-  const trials = new Map<System, Figures[]>(taking.map((system) => [system, []]));
+  for (const system of participants) tunings.set(system, await findBestTuning(workload, system));
+  const trials = new Map<System, Figures[]>(participants.map((system) => [system, []]));
   for (let run = 1; run <= runs; run++) {
-    for (const system of taking) {
+    for (const system of participants) {
       const tuning = tunings.get(system);
       if (tuning === undefined) continue;
       try {
-        const figures = await workload.run(system, tuning, settings);
-        trials.get(system)?.push(figures);
-        say(`run ${run} ${system.name}`, figures[workload.figure] ?? 0, workload.unit);
+        const measurements = await workload.run(system, tuning, settings);
+        trials.get(system)?.push(measurements);
+        printValue(
+          `run ${run} ${system.name}`,
+          measurements[workload.mainMetric] ?? 0,
+          workload.unit,
+        );
       } catch (error) {
         console.log(`  run ${run} ${system.name} failed: ${String(error)}`);
       }
     }
   }
-  const summaries = taking.flatMap((system) =>
+  const summaries = participants.flatMap((system) =>
     summarize(workload, system, trials.get(system) ?? []),
   );
-  compare(workload, summaries);
+  printComparison(workload, summaries);
   return summaries;
 }
 
 /** Finds the system's best tuning for this workload with a short run of each candidate. */
-async function tuningOf(workload: Workload, system: System): Promise<Tuning> {
+async function findBestTuning(workload: Workload, system: System): Promise<Tuning> {
   const [first, ...others] = system.tunings;
-  if (first === undefined) throw new Error(`${system.name} has no tuning`);
+  if (first === undefined) throw new Error(`${system.name} defines no tunings`);
   if (!workload.swept || others.length === 0) return first;
   let best = { tuning: first, value: 0 };
   for (const tuning of system.tunings) {
     try {
-      const short = { ...settings, ...SWEEP };
-      const figures = await workload.run(system, tuning, short);
-      const value = figures[workload.figure] ?? 0;
+      const sweepSettings = { ...settings, ...SWEEP };
+      const measurements = await workload.run(system, tuning, sweepSettings);
+      const value = measurements[workload.mainMetric] ?? 0;
       if (value > best.value) best = { tuning, value };
     } catch (error) {
-      console.log(`  ${system.name} with batches of ${tuning.batch}: ${String(error)}`);
+      console.log(`  ${system.name} failed with batch size ${tuning.batch}: ${String(error)}`);
     }
   }
-  console.log(`  ${system.name} (${system.variant}): batches of ${best.tuning.batch} are best`);
+  console.log(`  ${system.name} (${system.variant}): best batch size is ${best.tuning.batch}`);
   return best.tuning;
 }
 
-function compare(workload: Workload, summaries: readonly Result[]): void {
-  const own = summaries.find(
-    (each) => each.system === "kqueuey" && each.metric === workload.figure,
+function printComparison(workload: Workload, summaries: readonly Result[]): void {
+  const kqueueyValue = summaries.find(
+    (each) => each.system === "kqueuey" && each.metric === workload.mainMetric,
   )?.median;
   const labels = new Set(summaries.map((each) => `${each.system}\t${each.variant}`));
   for (const label of labels) {
     const [system, variant] = label.split("\t");
-    const of = summaries.filter((each) => each.system === system && each.variant === variant);
-    const main = of.find((each) => each.metric === workload.figure)?.median ?? 0;
+    const systemResults = summaries.filter(
+      (each) => each.system === system && each.variant === variant,
+    );
+    const main = systemResults.find((each) => each.metric === workload.mainMetric)?.median ?? 0;
     const ratio =
-      own === undefined || own === 0 || main === 0
+      kqueueyValue === undefined || kqueueyValue === 0 || main === 0
         ? undefined
         : workload.moreIsBetter
-          ? own / main
-          : main / own;
-    const times = ratio === undefined || system === "kqueuey" ? "" : `  (we: ${ratio.toFixed(1)}×)`;
+          ? kqueueyValue / main
+          : main / kqueueyValue;
+    const times =
+      ratio === undefined || system === "kqueuey"
+        ? ""
+        : `  (KQueuey is ${ratio.toFixed(1)}× as fast)`;
     console.log(`  ${system} ${variant}${times}`);
-    for (const each of of) say(`    ${each.metric}`, median(each.runs), each.unit);
+    for (const each of systemResults)
+      printValue(`    ${each.metric}`, median(each.runs), each.unit);
   }
 }
 
-function choose<T extends { readonly name: string }>(
+function selectByName<T extends { readonly name: string }>(
   flag: string,
   wanted: string | undefined,
   all: readonly T[],
@@ -177,12 +187,12 @@ function choose<T extends { readonly name: string }>(
   const unknown = names.find((name) => !all.some((each) => each.name === name));
   if (unknown !== undefined) {
     const known = [...new Set(all.map((each) => each.name))].join(", ");
-    exitWithUsageError(`--${flag} takes ${known}, not "${unknown}"`);
+    exitWithUsageError(`unknown value "${unknown}" for --${flag}: use one of ${known}`);
   }
   return all.filter((each) => names.includes(each.name));
 }
 
-function say(name: string, value: number, unit: string): void {
+function printValue(name: string, value: number, unit: string): void {
   const digits = value < 100 ? 2 : 0;
   const text = value.toLocaleString("en-US", { maximumFractionDigits: digits });
   console.log(`  ${name.padEnd(28)}${text.padStart(12)} ${unit}`);

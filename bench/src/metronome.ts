@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 
 /** The worker's source. It sleeps until the absolute time in each message and then replies. */
-const SLEEPER = `
+const WORKER_SOURCE = `
 const { parentPort } = require("node:worker_threads");
 const cell = new Int32Array(new SharedArrayBuffer(4));
 parentPort.on("message", (untilMs) => {
@@ -20,15 +20,15 @@ parentPort.postMessage("ready");
 /** Wakes the main thread at a given time. It supports one pending wait. */
 export class Metronome {
   readonly #worker: Worker;
-  #rung: (() => void) | undefined;
+  #onWake: (() => void) | undefined;
 
   private constructor(worker: Worker) {
     this.#worker = worker;
-    worker.on("message", () => this.#rung?.());
+    worker.on("message", () => this.#onWake?.());
   }
 
   static async start(): Promise<Metronome> {
-    const worker = new Worker(SLEEPER, { eval: true });
+    const worker = new Worker(WORKER_SOURCE, { eval: true });
     await once(worker, "message");
     return new Metronome(worker);
   }
@@ -37,7 +37,7 @@ export class Metronome {
   until(dueMs: number): Promise<void> {
     if (performance.now() >= dueMs) return Promise.resolve();
     return new Promise((resolve) => {
-      this.#rung = resolve;
+      this.#onWake = resolve;
       this.#worker.postMessage(performance.timeOrigin + dueMs);
     });
   }

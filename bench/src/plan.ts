@@ -26,10 +26,10 @@ export interface Workload {
   readonly name: string;
   readonly title: string;
   readonly bodyBytes: number;
-  takes(system: System): boolean;
+  appliesTo(system: System): boolean;
   run(system: System, tuning: Tuning, settings: Settings): Promise<Figures>;
   /** The metric on which systems are compared. `moreIsBetter` gives its direction. */
-  readonly figure: string;
+  readonly mainMetric: string;
   readonly unit: string;
   readonly moreIsBetter: boolean;
   /** Whether each system's tunings are tried first, to select the best one. */
@@ -37,56 +37,56 @@ export interface Workload {
 }
 
 const WINDOW = 20_000;
-const FILLED = 200_000;
+const FILL_MESSAGES = 200_000;
 
 /** Returns all workloads in the order in which they run. */
 export function workloads(): readonly Workload[] {
   return [
     throughputAt(128),
     throughputAt(1_024),
-    load({
+    loadWorkload({
       name: "W1b",
-      title: `fill ${FILLED}, then drain`,
-      takes: everybody,
-      figure: "drainPerSecond",
+      title: `fill with ${FILL_MESSAGES.toLocaleString("en-US")} messages, then drain`,
+      appliesTo: allSystems,
+      mainMetric: "drainPerSecond",
       warmUpSeconds: 0,
-      work: () => ({ kind: "fill-drain", messages: FILLED }),
+      work: () => ({ kind: "fill-drain", messages: FILL_MESSAGES }),
     }),
-    load({
+    loadWorkload({
       name: "W2",
-      title: "latency at 500 messages/s, open loop",
-      takes: everybody,
-      figure: "confirmP99Ms",
+      title: "latency at 500 messages/s",
+      appliesTo: allSystems,
+      mainMetric: "confirmP99Ms",
       unit: "ms",
       moreIsBetter: false,
       // At this low rate, JIT-compiled servers need several seconds to reach their steady-state speed.
       warmUpSeconds: 8,
       work: ({ seconds }) => ({ kind: "latency", seconds, rate: 500 }),
     }),
-    load({
+    loadWorkload({
       name: "W3",
-      title: "64 callers, one message a call",
-      takes: everybody,
-      figure: "perSecond",
+      title: "64 callers, one message per call",
+      appliesTo: allSystems,
+      mainMetric: "perSecond",
       work: ({ seconds }) => ({ kind: "callers", seconds, callers: 64 }),
     }),
-    load({
+    loadWorkload({
       name: "W4",
-      title: "kill -9 of the leader at 2,000 messages/s",
-      takes: replicated,
-      figure: "confirmPauseMs",
+      title: "leader failover at 2,000 messages/s",
+      appliesTo: replicated,
+      mainMetric: "confirmPauseMs",
       unit: "ms",
       moreIsBetter: false,
       warmUpSeconds: 4,
       work: () => ({ kind: "failover", seconds: 20, rate: 2_000 }),
     }),
-    growthAt128(),
+    backlogWorkload(),
     ...[1, 100, 10_000].map((queues) =>
-      load({
+      loadWorkload({
         name: "W6",
-        title: `${queues} queues`,
-        takes: ownOnly,
-        figure: "perSecond",
+        title: `throughput across ${queues.toLocaleString("en-US")} ${queues === 1 ? "queue" : "queues"}`,
+        appliesTo: kqueueyOnly,
+        mainMetric: "perSecond",
         work: ({ seconds }) => ({ kind: "queues", seconds, queues }),
       }),
     ),
@@ -100,12 +100,12 @@ export function workloads(): readonly Workload[] {
 
 /** W8: compares KQueuey's worker with job libraries. */
 function jobs(): Workload {
-  return load({
+  return loadWorkload({
     name: "W8",
-    title: "jobs with an empty handler, 50 at a time, then 500 a second",
+    title: "job throughput and latency",
     bodyBytes: 1_024,
-    takes: ({ name }) => ["kqueuey", "bullmq", "pg-boss"].includes(name),
-    figure: "perSecond",
+    appliesTo: ({ name }) => ["kqueuey", "bullmq", "pg-boss"].includes(name),
+    mainMetric: "perSecond",
     unit: "jobs/s",
     work: ({ seconds }) => ({
       kind: "jobs",
@@ -124,7 +124,7 @@ const SQS_BODY_BYTES = 128;
 
 /** W7: calls the leader's SQS API with raw HTTP or the AWS SDK, with or without signature verification. */
 function sqsCalls(name: string, generator: "raw" | "sdk", signed: boolean): Workload {
-  const how = generator === "raw" ? "bare HTTP" : "@aws-sdk/client-sqs";
+  const clientName = generator === "raw" ? "raw HTTP" : "@aws-sdk/client-sqs";
   const credentials = { accessKeyId: "BENCH", secretAccessKey: "secret" };
   const server = kqueueyWith((folder) => {
     if (!signed) return [];
@@ -134,16 +134,16 @@ function sqsCalls(name: string, generator: "raw" | "sdk", signed: boolean): Work
   });
   return {
     name,
-    title: `SQS, ${SQS_CALLERS} callers, ${how}, signatures ${signed ? "checked" : "not checked"}`,
+    title: `SQS API, ${SQS_CALLERS} callers, ${clientName}, signatures ${signed ? "verified" : "not verified"}`,
     bodyBytes: SQS_BODY_BYTES,
-    takes: ownOnly,
-    figure: "sendBatchLeaderCpuMicros",
-    unit: "µs a call",
+    appliesTo: kqueueyOnly,
+    mainMetric: "sendBatchLeaderCpuMicros",
+    unit: "µs per call",
     moreIsBetter: false,
     swept: false,
     run: async (_system, tuning) => {
       const plainServerCpuMicros = await plainServerMicros(SQS_CALLERS, SQS_BODY_BYTES);
-      const figures = await runTrial({
+      const measurements = await runTrial({
         system: server,
         tuning,
         bodyBytes: SQS_BODY_BYTES,
@@ -156,17 +156,17 @@ function sqsCalls(name: string, generator: "raw" | "sdk", signed: boolean): Work
           ...(signed ? { credentials } : {}),
         },
       });
-      return { ...figures, plainServerCpuMicros };
+      return { ...measurements, plainServerCpuMicros };
     },
   };
 }
 
-const everybody = (): boolean => true;
+const allSystems = (): boolean => true;
 const replicated = (system: System): boolean =>
   ["kqueuey", "nats", "rabbitmq"].includes(system.name);
-const ownOnly = (system: System): boolean => system.name === "kqueuey";
+const kqueueyOnly = (system: System): boolean => system.name === "kqueuey";
 
-interface LoadWorkload extends Pick<Workload, "name" | "title" | "takes" | "figure"> {
+interface LoadWorkload extends Pick<Workload, "name" | "title" | "appliesTo" | "mainMetric"> {
   /** Defaults to 128. */
   readonly bodyBytes?: number;
   readonly unit?: string;
@@ -178,57 +178,67 @@ interface LoadWorkload extends Pick<Workload, "name" | "title" | "takes" | "figu
 }
 
 /** Defines a workload that runs one load process against a new cluster. */
-function load(about: LoadWorkload): Workload {
-  const bodyBytes = about.bodyBytes ?? 128;
+function loadWorkload(definition: LoadWorkload): Workload {
+  const bodyBytes = definition.bodyBytes ?? 128;
   return {
-    name: about.name,
-    title: `${about.title}, ${bodyBytes} B`,
+    name: definition.name,
+    title: `${definition.title}, ${bodyBytes} B`,
     bodyBytes,
-    takes: about.takes,
-    figure: about.figure,
-    unit: about.unit ?? "messages/s",
-    moreIsBetter: about.moreIsBetter ?? true,
-    swept: about.swept ?? false,
+    appliesTo: definition.appliesTo,
+    mainMetric: definition.mainMetric,
+    unit: definition.unit ?? "messages/s",
+    moreIsBetter: definition.moreIsBetter ?? true,
+    swept: definition.swept ?? false,
     run: (system, tuning, settings) => {
-      const warmUpSeconds = about.warmUpSeconds ?? settings.warmUpSeconds;
-      return runTrial({ system, tuning, bodyBytes, warmUpSeconds, work: about.work(settings) });
+      const warmUpSeconds = definition.warmUpSeconds ?? settings.warmUpSeconds;
+      return runTrial({
+        system,
+        tuning,
+        bodyBytes,
+        warmUpSeconds,
+        work: definition.work(settings),
+      });
     },
   };
 }
 
 function throughputAt(bodyBytes: number): Workload {
-  return load({
+  return loadWorkload({
     name: "W1",
-    title: "send, receive and acknowledge at once",
+    title: "batched throughput",
     bodyBytes,
-    takes: everybody,
-    figure: "perSecond",
+    appliesTo: allSystems,
+    mainMetric: "perSecond",
     swept: true,
     work: ({ seconds }) => ({ kind: "throughput", seconds, window: WINDOW }),
   });
 }
 
-function growthAt128(): Workload {
+function backlogWorkload(): Workload {
   return {
     name: "W5",
-    title: "growth: rate, memory and restart with messages waiting, 128 B",
+    title: "throughput, memory and restart time with a backlog, 128 B",
     bodyBytes: 128,
-    takes: ownOnly,
-    figure: "rateRatio",
+    appliesTo: kqueueyOnly,
+    mainMetric: "rateRatio",
     unit: "",
     moreIsBetter: true,
     swept: false,
     run: (system, tuning, settings) =>
-      onSystem(system, (running) => grow(running, tuning, settings)),
+      onSystem(system, (running) => measureBacklogs(running, tuning, settings)),
   };
 }
 
 /** W5: measures throughput and memory at each backlog size, then the restart time with the largest backlog. */
-async function grow(running: Running, tuning: Tuning, settings: Settings): Promise<Figures> {
-  const figures: Record<string, number> = {};
+async function measureBacklogs(
+  running: Running,
+  tuning: Tuning,
+  settings: Settings,
+): Promise<Figures> {
+  const measurements: Record<string, number> = {};
   const common = { tuning, bodyBytes: 128, warmUpSeconds: settings.warmUpSeconds };
   let waiting = 0;
-  let empty = 0;
+  let emptyQueueRate = 0;
   for (const target of settings.growth) {
     if (target > waiting) {
       await runLoad(running, { ...common, work: { kind: "fill", messages: target - waiting } });
@@ -237,11 +247,11 @@ async function grow(running: Running, tuning: Tuning, settings: Settings): Promi
     const { seconds } = settings;
     const work = { kind: "throughput", seconds, window: WINDOW } as const;
     const { perSecond = 0, residentMiB = 0 } = await runLoad(running, { ...common, work });
-    if (target === 0) empty = perSecond;
-    figures[`perSecondAt${target}`] = perSecond;
-    figures[`residentMiBAt${target}`] = residentMiB;
-    if (empty > 0) figures["rateRatio"] = perSecond / empty;
+    if (target === 0) emptyQueueRate = perSecond;
+    measurements[`perSecondAt${target}`] = perSecond;
+    measurements[`residentMiBAt${target}`] = residentMiB;
+    if (emptyQueueRate > 0) measurements["rateRatio"] = perSecond / emptyQueueRate;
   }
-  figures["restartMs"] = await running.restart();
-  return figures;
+  measurements["restartMs"] = await running.restart();
+  return measurements;
 }

@@ -10,19 +10,20 @@ import { PerformanceObserver } from "node:perf_hooks";
 
 const folder = process.env["PROFILE_FOLDER"];
 /** Profiling starts after this delay, to exclude the time spent loading the program. */
-const AFTER_MS = 2_000;
+const START_DELAY_MS = 2_000;
 
 if (folder !== undefined && process.argv.includes("serve")) {
   const session = new Session();
   session.connect();
   session.post("Profiler.enable");
   session.post("Profiler.setSamplingInterval", { interval: 500 });
-  setTimeout(() => session.post("Profiler.start"), AFTER_MS).unref();
+  setTimeout(() => session.post("Profiler.start"), START_DELAY_MS).unref();
 
   const pauses = [];
   new PerformanceObserver((list) => {
     for (const { startTime, duration, detail } of list.getEntries()) {
-      if (startTime > AFTER_MS) pauses.push({ kind: detail.kind, ms: duration, at: startTime });
+      if (startTime > START_DELAY_MS)
+        pauses.push({ kind: detail.kind, ms: duration, at: startTime });
     }
   }).observe({ entryTypes: ["gc"] });
 
@@ -34,8 +35,8 @@ if (folder !== undefined && process.argv.includes("serve")) {
       const longest = pauses.toSorted((a, b) => b.ms - a.ms).slice(0, 20);
       const sum = pauses.reduce((total, { ms }) => total + ms, 0);
       const gc = { count: pauses.length, ms: sum, longest };
-      const found = { written: Object.fromEntries(written), gc, threads: threads() };
-      fs.writeFileSync(`${at}.json`, JSON.stringify(found));
+      const stats = { written: Object.fromEntries(written), gc, threads: threads() };
+      fs.writeFileSync(`${at}.json`, JSON.stringify(stats));
       process.exit(0);
     });
   });

@@ -45,15 +45,15 @@ if (part !== undefined) {
   const each = most.slice(0, 5).map((ms) => ms.toFixed(1));
   const sumMs = most.reduce((sum, ms) => sum + ms, 0);
   console.log(
-    `${part}: ${sumMs.toFixed(0)} ms; the turns that gave it most: ${each.join(", ")} ms`,
+    `${part}: ${sumMs.toFixed(0)} ms in total; most in one iteration: ${each.join(", ")} ms`,
   );
 }
-show("alone", alone, 40);
-show("with what they call", withCalls, 60);
+show("self time", alone, 40);
+show("total time, including callees", withCalls, 60);
 for (const turn of turns.toSorted((a, b) => b.ms - a.ms).slice(0, Number(turnsShown))) {
   const inTurn = new Map();
   for (const [stack, ms] of turn.samples) for (const name of new Set(stack)) add(inTurn, name, ms);
-  show(`a turn of ${turn.ms.toFixed(1)} ms at ${(turn.atMs / 1_000).toFixed(3)} s`, inTurn, 25);
+  show(`iteration of ${turn.ms.toFixed(1)} ms at ${(turn.atMs / 1_000).toFixed(3)} s`, inTurn, 25);
 }
 
 function namesOf(frames) {

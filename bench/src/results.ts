@@ -32,9 +32,9 @@ export function summarize(
   system: System,
   trials: readonly Figures[],
 ): Result[] {
-  const metrics = new Set(trials.flatMap((figures) => Object.keys(figures)));
+  const metrics = new Set(trials.flatMap((measurements) => Object.keys(measurements)));
   return [...metrics].map((metric) => {
-    const runs = trials.flatMap((figures) => figures[metric] ?? []);
+    const runs = trials.flatMap((measurements) => measurements[metric] ?? []);
     return {
       workload: workload.name,
       title: workload.title,
@@ -59,7 +59,7 @@ export function median(values: readonly number[]): number {
 
 function unitOf(metric: string): string {
   if (/CallsPerSecond$/.test(metric)) return "calls/s";
-  if (/CpuMicros$/.test(metric)) return "µs a call";
+  if (/CpuMicros$/.test(metric)) return "µs per call";
   if (metric === "yardstick") return "µs";
   if (/PerSecond|^perSecond/.test(metric)) return "messages/s";
   if (/CpuPerMillion/.test(metric)) return "CPU s per million";

@@ -8,10 +8,10 @@ import { NO_MESSAGES } from "../driver.ts";
 const TTR_SECONDS = 60;
 
 /** A pipelined connection. Responses arrive in request order. */
-class Line {
+class Connection {
   readonly #socket: Socket;
-  readonly #expected: ((answer: { head: string; body: Buffer }) => void)[] = [];
-  #rest: Buffer = Buffer.alloc(0);
+  readonly #pending: ((response: { head: string; body: Buffer }) => void)[] = [];
+  #unparsed: Buffer = Buffer.alloc(0);
 
   constructor(port: number) {
     this.#socket = connect({ host: "127.0.0.1", port, noDelay: true });
@@ -21,11 +21,11 @@ class Line {
 
   ask(requests: readonly Uint8Array[]): Promise<{ head: string; body: Buffer }[]> {
     return new Promise((resolve) => {
-      const answers: { head: string; body: Buffer }[] = [];
+      const responses: { head: string; body: Buffer }[] = [];
       for (const _ of requests) {
-        this.#expected.push((answer) => {
-          answers.push(answer);
-          if (answers.length === requests.length) resolve(answers);
+        this.#pending.push((response) => {
+          responses.push(response);
+          if (responses.length === requests.length) resolve(responses);
         });
       }
       this.#socket.write(Buffer.concat(requests));
@@ -37,7 +37,7 @@ class Line {
   }
 
   #onData(chunk: Buffer): void {
-    let data = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+    let data = this.#unparsed.length === 0 ? chunk : Buffer.concat([this.#unparsed, chunk]);
     for (;;) {
       const end = data.indexOf("\r\n");
       if (end < 0) break;
@@ -47,24 +47,24 @@ class Line {
       if (data.length < end + 2 + length) break;
       const body = data.subarray(end + 2, end + 2 + Math.max(0, length - 2));
       data = data.subarray(end + 2 + length);
-      this.#expected.shift()?.({ head, body });
+      this.#pending.shift()?.({ head, body });
     }
-    this.#rest = data;
+    this.#unparsed = data;
   }
 }
 
 /** A `Driver` for one beanstalkd tube. */
 export class BeanstalkdDriver implements Driver {
-  readonly #sending: Line;
-  readonly #done: Line;
+  readonly #sending: Connection;
+  readonly #stats: Connection;
   readonly #port: number;
-  readonly #idle: Line[] = [];
+  readonly #idle: Connection[] = [];
   #queue = "";
 
   constructor(port: number) {
     this.#port = port;
-    this.#sending = new Line(port);
-    this.#done = new Line(port);
+    this.#sending = new Connection(port);
+    this.#stats = new Connection(port);
   }
 
   async open(queue: string): Promise<void> {
@@ -86,37 +86,39 @@ export class BeanstalkdDriver implements Driver {
 
   /** A waiting reserve blocks its connection, so each concurrent receiver uses its own. */
   async receive(max: number, waitMs: number): Promise<Batch> {
-    let line = this.#idle.pop();
-    if (line === undefined) {
-      line = new Line(this.#port);
-      await line.ask([Buffer.from(`watch ${this.#queue}\r\n`)]);
+    let connection = this.#idle.pop();
+    if (connection === undefined) {
+      connection = new Connection(this.#port);
+      await connection.ask([Buffer.from(`watch ${this.#queue}\r\n`)]);
     }
     const wait = Buffer.from(`reserve-with-timeout ${Math.ceil(waitMs / 1_000)}\r\n`);
     const now = Buffer.from("reserve-with-timeout 0\r\n");
-    const answers = await line.ask([wait, ...Array.from({ length: max - 1 }, () => now)]);
-    const got = answers.filter(({ head }) => head.startsWith("RESERVED"));
-    if (got.length === 0) {
-      this.#idle.push(line);
+    const responses = await connection.ask([wait, ...Array.from({ length: max - 1 }, () => now)]);
+    const reserved = responses.filter(({ head }) => head.startsWith("RESERVED"));
+    if (reserved.length === 0) {
+      this.#idle.push(connection);
       return NO_MESSAGES;
     }
-    const holder = line;
+    const holder = connection;
     return {
-      bodies: got.map(({ body }) => body),
+      bodies: reserved.map(({ body }) => body),
       // Only the connection that reserved a job may delete it.
       acknowledge: async () => {
-        await holder.ask(got.map(({ head }) => Buffer.from(`delete ${head.split(" ")[1]}\r\n`)));
+        await holder.ask(
+          reserved.map(({ head }) => Buffer.from(`delete ${head.split(" ")[1]}\r\n`)),
+        );
         this.#idle.push(holder);
       },
     };
   }
 
   async depth(): Promise<number> {
-    const [answer] = await this.#done.ask([Buffer.from(`stats-tube ${this.#queue}\r\n`)]);
-    return Number(/current-jobs-ready: (\d+)/.exec(answer?.body.toString() ?? "")?.[1] ?? 0);
+    const [response] = await this.#stats.ask([Buffer.from(`stats-tube ${this.#queue}\r\n`)]);
+    return Number(/current-jobs-ready: (\d+)/.exec(response?.body.toString() ?? "")?.[1] ?? 0);
   }
 
   close(): Promise<void> {
-    for (const line of [this.#sending, this.#done, ...this.#idle]) line.close();
+    for (const connection of [this.#sending, this.#stats, ...this.#idle]) connection.close();
     return Promise.resolve();
   }
 }

@@ -10,7 +10,7 @@ import { Arrivals } from "./arrivals.ts";
 
 const CONCURRENCY = 500;
 
-interface Held {
+interface ActiveJob {
   readonly body: Uint8Array;
   done(): void;
 }
@@ -18,7 +18,7 @@ interface Held {
 /** A `Driver` for one BullMQ queue. */
 export class BullmqDriver implements Driver {
   readonly #url: string;
-  readonly #arrivals = new Arrivals<Held>();
+  readonly #deliveries = new Arrivals<ActiveJob>();
   #queue: Queue | undefined;
   #worker: Worker | undefined;
 
@@ -52,18 +52,18 @@ export class BullmqDriver implements Driver {
       name,
       (job) =>
         new Promise<void>((done) => {
-          this.#arrivals.push({ body: Buffer.from(String(job.data), "base64"), done });
+          this.#deliveries.push({ body: Buffer.from(String(job.data), "base64"), done });
         }),
       { connection: this.#connection(), concurrency: CONCURRENCY },
     ).on("error", (error) => {
       throw error;
     });
-    const held = await this.#arrivals.take(max, waitMs);
-    if (held.length === 0) return NO_MESSAGES;
+    const jobs = await this.#deliveries.take(max, waitMs);
+    if (jobs.length === 0) return NO_MESSAGES;
     return {
-      bodies: held.map((each) => each.body),
+      bodies: jobs.map((each) => each.body),
       acknowledge: () => {
-        for (const each of held) each.done();
+        for (const each of jobs) each.done();
         return Promise.resolve();
       },
     };

@@ -12,7 +12,7 @@ const CONCURRENCY = 64;
 const PREFETCH = 1_000;
 
 /** A message whose handler is waiting. `acknowledge` makes the handler return, and the worker then acknowledges it. */
-interface Handled {
+interface ActiveMessage {
   readonly message: Message;
   readonly acknowledge: () => void;
 }
@@ -21,7 +21,7 @@ interface Handled {
 export class KqueueyDriver implements Driver {
   readonly #client: Client;
   #queue: Queue;
-  readonly #arrivals = new Arrivals<Handled>();
+  readonly #deliveries = new Arrivals<ActiveMessage>();
   #worker: Worker | undefined;
 
   constructor(endpoints: readonly string[]) {
@@ -55,15 +55,15 @@ export class KqueueyDriver implements Driver {
   async #receiveOne(waitMs: number): Promise<Batch> {
     this.#worker ??= this.#queue.work(
       (message) =>
-        new Promise((resolve) => this.#arrivals.push({ message, acknowledge: () => resolve() })),
+        new Promise((resolve) => this.#deliveries.push({ message, acknowledge: () => resolve() })),
       { concurrency: CONCURRENCY, prefetch: PREFETCH, stopTimeoutMs: 0 },
     );
-    const [handled] = await this.#arrivals.take(1, waitMs);
-    if (handled === undefined) return NO_MESSAGES;
+    const [active] = await this.#deliveries.take(1, waitMs);
+    if (active === undefined) return NO_MESSAGES;
     return {
-      bodies: [handled.message.body],
+      bodies: [active.message.body],
       acknowledge: () => {
-        handled.acknowledge();
+        active.acknowledge();
         return Promise.resolve();
       },
     };

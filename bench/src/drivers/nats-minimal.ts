@@ -12,7 +12,7 @@ const CRLF = Buffer.from("\r\n");
 const PULL = 5_000;
 const PULL_EXPIRES_NS = 30_000_000_000;
 
-interface Arrived {
+interface Delivery {
   readonly body: Uint8Array;
   readonly reply: string;
 }
@@ -33,10 +33,10 @@ interface Frame {
 export class NatsMinimalDriver implements Driver {
   readonly #servers: readonly string[];
   readonly #replicas: number;
-  readonly #arrivals = new Arrivals<Arrived>();
-  readonly #asked = new Map<string, (payload: Buffer) => void>();
+  readonly #deliveries = new Arrivals<Delivery>();
+  readonly #pending = new Map<string, (payload: Buffer) => void>();
   #socket: Socket | undefined;
-  #rest: Buffer = Buffer.alloc(0);
+  #unparsed: Buffer = Buffer.alloc(0);
   #queue = "";
   #serial = 0;
   /** The number of messages that were requested but have not arrived. */
@@ -55,10 +55,10 @@ export class NatsMinimalDriver implements Driver {
     await this.#connect(this.#servers[0] ?? "127.0.0.1:4222");
     const created = await this.#create(queue);
     const leader = leaderOf(created);
-    const place = Number(leader?.slice(1) ?? 0);
-    if (place === 0) return;
+    const leaderIndex = Number(leader?.slice(1) ?? 0);
+    if (leaderIndex === 0) return;
     this.#socket?.destroy();
-    await this.#connect(this.#servers[place] ?? "127.0.0.1:4222");
+    await this.#connect(this.#servers[leaderIndex] ?? "127.0.0.1:4222");
   }
 
   async #create(queue: string): Promise<Record<string, unknown>> {
@@ -100,13 +100,13 @@ export class NatsMinimalDriver implements Driver {
 
   async #api(subject: string, request: object): Promise<Record<string, unknown>> {
     const payload = Buffer.from(JSON.stringify(request));
-    const answer = await this.#ask(`$JS.API.${subject}`, [payload]);
-    const parsed: Record<string, unknown> = JSON.parse(answer.toString());
+    const response = await this.#publish(`$JS.API.${subject}`, [payload]);
+    const parsed: Record<string, unknown> = JSON.parse(response.toString());
     if ("error" in parsed) throw new Error(`${subject}: ${JSON.stringify(parsed["error"])}`);
     return parsed;
   }
 
-  async #ask(subject: string, payloads: readonly Uint8Array[]): Promise<Buffer> {
+  async #publish(subject: string, payloads: readonly Uint8Array[]): Promise<Buffer> {
     let last: Buffer = Buffer.alloc(0);
     let left = payloads.length;
     await new Promise<void>((resolve) => {
@@ -115,8 +115,8 @@ export class NatsMinimalDriver implements Driver {
         this.#serial += 1;
         const reply = `_A.${this.#serial.toString(36)}`;
         parts.push(Buffer.from(`PUB ${subject} ${reply} ${payload.length}\r\n`), payload, CRLF);
-        this.#asked.set(reply, (answer) => {
-          last = answer;
+        this.#pending.set(reply, (response) => {
+          last = response;
           left -= 1;
           if (left === 0) resolve();
         });
@@ -127,13 +127,13 @@ export class NatsMinimalDriver implements Driver {
   }
 
   async send(bodies: readonly Uint8Array[]): Promise<void> {
-    await this.#ask(this.#queue, bodies);
+    await this.#publish(this.#queue, bodies);
   }
 
   async receive(max: number, waitMs: number): Promise<Batch> {
     this.#pulling = true;
     if (this.#credit < PULL / 2) this.#pull();
-    const messages = await this.#arrivals.take(max, waitMs);
+    const messages = await this.#deliveries.take(max, waitMs);
     if (messages.length === 0) return NO_MESSAGES;
     return {
       bodies: messages.map((message) => message.body),
@@ -162,7 +162,7 @@ export class NatsMinimalDriver implements Driver {
   }
 
   #onData(chunk: Buffer): void {
-    let data = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+    let data = this.#unparsed.length === 0 ? chunk : Buffer.concat([this.#unparsed, chunk]);
     for (;;) {
       const end = data.indexOf(CRLF);
       if (end < 0) break;
@@ -172,13 +172,13 @@ export class NatsMinimalDriver implements Driver {
         data = data.subarray(end + 2);
         continue;
       }
-      const words = line.split(" ");
-      const total = Number(words.at(-1));
+      const tokens = line.split(" ");
+      const total = Number(tokens.at(-1));
       if (data.length < end + 2 + total + 2) break;
-      this.#onFrame(frameOf(words, data.subarray(end + 2, end + 2 + total)));
+      this.#onFrame(parseFrame(tokens, data.subarray(end + 2, end + 2 + total)));
       data = data.subarray(end + 2 + total + 2);
     }
-    this.#rest = data;
+    this.#unparsed = data;
   }
 
   #onFrame({ subject, pulled, reply, status, payload }: Frame): void {
@@ -190,15 +190,18 @@ export class NatsMinimalDriver implements Driver {
         return;
       }
       this.#credit -= 1;
-      this.#arrivals.push({ body: payload, reply });
+      this.#deliveries.push({ body: payload, reply });
       this.#pullAgain();
       return;
     }
     // A confirmation has a JSON payload and no status. Status 503 means that no server accepts the stream's messages
     // yet.
-    if (status !== 0) throw new Error(`${subject} was answered with status ${status}`);
-    const done = this.#asked.get(subject);
-    this.#asked.delete(subject);
+    if (status !== 0)
+      throw new Error(
+        `the NATS request with reply subject ${subject} failed with status ${status}`,
+      );
+    const done = this.#pending.get(subject);
+    this.#pending.delete(subject);
     done?.(payload);
   }
 
@@ -225,16 +228,16 @@ function leaderOf(info: Record<string, unknown>): string | undefined {
 }
 
 /** Parses `MSG subject sid [reply] bytes` or `HMSG subject sid [reply] headerBytes bytes`. */
-function frameOf(words: readonly string[], data: Buffer): Frame {
-  const headed = words[0] === "HMSG";
-  const hasReply = words.length === (headed ? 6 : 5);
-  const headerBytes = headed ? Number(words.at(-2)) : 0;
-  const header = headed ? data.toString("latin1", 0, headerBytes) : "";
+function parseFrame(tokens: readonly string[], data: Buffer): Frame {
+  const hasHeaders = tokens[0] === "HMSG";
+  const hasReply = tokens.length === (hasHeaders ? 6 : 5);
+  const headerBytes = hasHeaders ? Number(tokens.at(-2)) : 0;
+  const header = hasHeaders ? data.toString("latin1", 0, headerBytes) : "";
   const status = Number(/^NATS\/1\.0 (\d+)/.exec(header)?.[1] ?? 0);
   return {
-    subject: words[1] ?? "",
-    pulled: words[2] === "2",
-    reply: hasReply ? (words[3] ?? "") : "",
+    subject: tokens[1] ?? "",
+    pulled: tokens[2] === "2",
+    reply: hasReply ? (tokens[3] ?? "") : "",
     status,
     payload: data.subarray(headerBytes),
   };

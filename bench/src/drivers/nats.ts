@@ -25,7 +25,7 @@ const PREFETCH = 5_000;
 export class NatsDriver implements Driver {
   readonly #servers: readonly string[];
   readonly #replicas: number;
-  readonly #arrivals = new Arrivals<JsMsg>();
+  readonly #deliveries = new Arrivals<JsMsg>();
   #connection: NatsConnection | undefined;
   #stream: JetStreamClient | undefined;
   #manager: JetStreamManager | undefined;
@@ -65,20 +65,21 @@ export class NatsDriver implements Driver {
     const consumer = await this.#stream?.consumers.get(this.#queue, "workers");
     this.#messages = await consumer?.consume({
       max_messages: PREFETCH,
-      callback: (message) => this.#arrivals.push(message),
+      callback: (message) => this.#deliveries.push(message),
     });
   }
 
   async send(bodies: readonly Uint8Array[]): Promise<void> {
     const stream = this.#stream;
-    if (stream === undefined) throw new Error("the driver is not open");
+    if (stream === undefined)
+      throw new Error("the NATS driver is not open: call open() before send()");
     await Promise.all(bodies.map((body) => stream.publish(this.#queue, body)));
   }
 
   async receive(max: number, waitMs: number): Promise<Batch> {
     this.#consuming ??= this.#consume();
     await this.#consuming;
-    const messages = await this.#arrivals.take(max, waitMs);
+    const messages = await this.#deliveries.take(max, waitMs);
     if (messages.length === 0) return NO_MESSAGES;
     return {
       bodies: messages.map((message) => message.data),

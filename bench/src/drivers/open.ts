@@ -3,20 +3,20 @@ import type { Driver } from "../driver.ts";
 import type { Reach } from "../systems/system.ts";
 
 /** Creates the driver that `target` names. The caller then opens a queue with it. */
-export async function openDriver(reach: Reach): Promise<Driver> {
-  const first = reach.addresses[0] ?? "";
-  switch (reach.driver) {
+export async function openDriver(target: Reach): Promise<Driver> {
+  const first = target.addresses[0] ?? "";
+  switch (target.driver) {
     case "kqueuey":
-      return new (await import("./kqueuey.ts")).KqueueyDriver(reach.addresses);
+      return new (await import("./kqueuey.ts")).KqueueyDriver(target.addresses);
     case "nats":
-      return new (await import("./nats.ts")).NatsDriver(reach.addresses, reach.replicas);
-    case "nats-minimal":
+      return new (await import("./nats.ts")).NatsDriver(target.addresses, target.replicas);
+    case "nats-lean":
       return new (await import("./nats-minimal.ts")).NatsMinimalDriver(
-        reach.addresses,
-        reach.replicas,
+        target.addresses,
+        target.replicas,
       );
     case "rabbitmq":
-      return new (await import("./rabbitmq.ts")).RabbitmqDriver(reach.addresses, reach.replicas);
+      return new (await import("./rabbitmq.ts")).RabbitmqDriver(target.addresses, target.replicas);
     case "redis-streams":
       return new (await import("./redis-streams.ts")).RedisStreamsDriver(first);
     case "bullmq":

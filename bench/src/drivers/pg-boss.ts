@@ -8,9 +8,9 @@ import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES } from "../driver.ts";
 
 /** The polling interval while the queue is empty. */
-const LOOK_EVERY_MS = 5;
+const POLL_INTERVAL_MS = 5;
 
-interface Data {
+interface JobData {
   readonly body: string;
 }
 
@@ -42,7 +42,7 @@ export class PgBossDriver implements Driver {
   async receive(max: number, waitMs: number): Promise<Batch> {
     const untilMs = performance.now() + waitMs;
     for (;;) {
-      const jobs = await this.#boss.fetch<Data>(this.#queue, { batchSize: max });
+      const jobs = await this.#boss.fetch<JobData>(this.#queue, { batchSize: max });
       if (jobs.length > 0) {
         return {
           bodies: jobs.map(({ data }) => Buffer.from(data.body, "base64")),
@@ -54,7 +54,7 @@ export class PgBossDriver implements Driver {
         };
       }
       if (performance.now() >= untilMs) return NO_MESSAGES;
-      await pause(LOOK_EVERY_MS);
+      await pause(POLL_INTERVAL_MS);
     }
   }
 

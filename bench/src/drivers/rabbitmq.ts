@@ -13,7 +13,7 @@ const PREFETCH = 2_000;
 export class RabbitmqDriver implements Driver {
   readonly #urls: readonly string[];
   readonly #replicas: number;
-  readonly #arrivals = new Arrivals<ConsumeMessage>();
+  readonly #deliveries = new Arrivals<ConsumeMessage>();
   #sending: { readonly connection: ChannelModel; readonly channel: ConfirmChannel } | undefined;
   #receiving: { readonly connection: ChannelModel; readonly channel: ConfirmChannel } | undefined;
   #consuming: Promise<void> | undefined;
@@ -38,7 +38,7 @@ export class RabbitmqDriver implements Driver {
 
   /** Opens a confirm channel on the first node that accepts a connection. */
   async #channel(): Promise<{ connection: ChannelModel; channel: ConfirmChannel }> {
-    let last: unknown;
+    let lastError: unknown;
     for (const url of this.#urls) {
       try {
         const connection = await connect(url);
@@ -47,10 +47,10 @@ export class RabbitmqDriver implements Driver {
         channel.on("error", () => undefined);
         return { connection, channel };
       } catch (error) {
-        last = error;
+        lastError = error;
       }
     }
-    throw last;
+    throw lastError;
   }
 
   send(bodies: readonly Uint8Array[]): Promise<void> {
@@ -60,7 +60,8 @@ export class RabbitmqDriver implements Driver {
       for (const body of bodies) {
         const content = Buffer.from(body.buffer, body.byteOffset, body.byteLength);
         channel?.sendToQueue(this.#queue, content, { persistent: true }, (error: unknown) => {
-          if (error !== null && error !== undefined) reject(new Error("not confirmed"));
+          if (error !== null && error !== undefined)
+            reject(new Error("RabbitMQ did not confirm a published message"));
           left -= 1;
           if (left === 0) resolve();
         });
@@ -71,7 +72,7 @@ export class RabbitmqDriver implements Driver {
   async receive(max: number, waitMs: number): Promise<Batch> {
     this.#consuming ??= this.#consume();
     await this.#consuming;
-    const messages = await this.#arrivals.take(max, waitMs);
+    const messages = await this.#deliveries.take(max, waitMs);
     if (messages.length === 0) return NO_MESSAGES;
     return {
       bodies: messages.map((message) => message.content),
@@ -89,13 +90,13 @@ export class RabbitmqDriver implements Driver {
     const { channel } = this.#receiving;
     await channel.prefetch(PREFETCH);
     await channel.consume(this.#queue, (message) => {
-      if (message !== null) this.#arrivals.push(message);
+      if (message !== null) this.#deliveries.push(message);
     });
   }
 
   async depth(): Promise<number> {
-    const answer = await this.#sending?.channel.checkQueue(this.#queue);
-    return answer?.messageCount ?? 0;
+    const response = await this.#sending?.channel.checkQueue(this.#queue);
+    return response?.messageCount ?? 0;
   }
 
   async close(): Promise<void> {

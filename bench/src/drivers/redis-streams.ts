@@ -12,13 +12,13 @@ const GROUP = "workers";
 export class RedisStreamsDriver implements Driver {
   readonly #sending: Redis;
   readonly #receiving: Redis;
-  readonly #done: Redis;
+  readonly #acknowledging: Redis;
   #queue = "";
 
   constructor(url: string) {
     this.#sending = new Redis(url);
     this.#receiving = new Redis(url);
-    this.#done = new Redis(url);
+    this.#acknowledging = new Redis(url);
   }
 
   async open(queue: string): Promise<void> {
@@ -35,17 +35,17 @@ export class RedisStreamsDriver implements Driver {
   }
 
   async receive(max: number, waitMs: number): Promise<Batch> {
-    const answer: unknown = await this.#receiving.callBuffer(
+    const response: unknown = await this.#receiving.callBuffer(
       ...["XREADGROUP", "GROUP", GROUP, "one", "COUNT", String(max), "BLOCK", String(waitMs)],
       ...["STREAMS", this.#queue, ">"],
     );
-    const entries = entriesOf(answer);
+    const entries = entriesOf(response);
     if (entries.length === 0) return NO_MESSAGES;
     const ids = entries.map((entry) => entry.id);
     return {
       bodies: entries.map((entry) => entry.body),
       acknowledge: async () => {
-        await this.#done
+        await this.#acknowledging
           .pipeline()
           .xack(this.#queue, GROUP, ...ids)
           .xdel(this.#queue, ...ids)
@@ -59,14 +59,14 @@ export class RedisStreamsDriver implements Driver {
   }
 
   close(): Promise<void> {
-    for (const each of [this.#sending, this.#receiving, this.#done]) each.disconnect();
+    for (const each of [this.#sending, this.#receiving, this.#acknowledging]) each.disconnect();
     return Promise.resolve();
   }
 }
 
 /** Parses an XREADGROUP response, which is `[[stream, [[id, [field, value]], …]]]`, or null after a timeout. */
-function entriesOf(answer: unknown): { readonly id: string; readonly body: Buffer }[] {
-  const entries = at(at(answer, 0), 1);
+function entriesOf(response: unknown): { readonly id: string; readonly body: Buffer }[] {
+  const entries = at(at(response, 0), 1);
   if (!Array.isArray(entries)) return [];
   return entries.flatMap((entry: unknown) => {
     const [id, body] = [at(entry, 0), at(at(entry, 1), 1)];
@@ -74,6 +74,6 @@ function entriesOf(answer: unknown): { readonly id: string; readonly body: Buffe
   });
 }
 
-function at(value: unknown, place: number): unknown {
-  return Array.isArray(value) ? value[place] : undefined;
+function at(value: unknown, index: number): unknown {
+  return Array.isArray(value) ? value[index] : undefined;
 }

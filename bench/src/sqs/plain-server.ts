@@ -17,7 +17,9 @@ const CALLS = 20_000;
 export async function plainServerMicros(callers: number, bodyBytes: number): Promise<number> {
   const child = fork(SERVER);
   reapAtExit(child);
-  const died = once(child, "exit").then(() => Promise.reject(new Error("the plain server ended")));
+  const died = once(child, "exit").then(() =>
+    Promise.reject(new Error("the baseline server exited")),
+  );
   const [port] = await Promise.race([once(child, "message"), died]);
   const url = `http://127.0.0.1:${port}`;
   const drivers = await Promise.all(

@@ -11,7 +11,7 @@ export class RawConnection {
   readonly #socket: Socket;
   readonly #host: string;
   #received: Buffer = Buffer.alloc(0);
-  #waiting:
+  #pending:
     | { readonly resolve: (body: string) => void; readonly reject: (error: Error) => void }
     | undefined;
 
@@ -43,14 +43,15 @@ export class RawConnection {
   post(headers: string, body: string): Promise<string> {
     const head = `POST / HTTP/1.1\r\nHost: ${this.#host}\r\n${headers}Content-Length: ${body.length}`;
     return new Promise((resolve, reject) => {
-      if (this.#socket.destroyed) throw new Error("the server closed the connection before");
-      this.#waiting = { resolve, reject };
+      if (this.#socket.destroyed)
+        throw new Error("cannot send the request: the connection is closed");
+      this.#pending = { resolve, reject };
       this.#socket.write(head + HEAD_END + body, "latin1");
     });
   }
 
   close(): void {
-    this.#waiting = undefined;
+    this.#pending = undefined;
     this.#socket.destroy();
   }
 
@@ -64,14 +65,14 @@ export class RawConnection {
     if (this.#received.length < bodyStart + length) return;
     const body = this.#received.toString("latin1", bodyStart, bodyStart + length);
     this.#received = Buffer.alloc(0);
-    const waiting = this.#waiting;
-    this.#waiting = undefined;
-    if (head.startsWith("HTTP/1.1 200 ")) waiting?.resolve(body);
-    else waiting?.reject(new Error(`${head}\n${body}`));
+    const pending = this.#pending;
+    this.#pending = undefined;
+    if (head.startsWith("HTTP/1.1 200 ")) pending?.resolve(body);
+    else pending?.reject(new Error(`${head}\n${body}`));
   }
 
   #fail(error: Error): void {
-    this.#waiting?.reject(error);
-    this.#waiting = undefined;
+    this.#pending?.reject(error);
+    this.#pending = undefined;
   }
 }

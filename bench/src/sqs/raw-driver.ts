@@ -39,19 +39,19 @@ export class RawSqsDriver implements SqsDriver {
 
   async sendBatch(bodies: readonly string[]): Promise<void> {
     const entries = bodies.map((body, at) => `{"Id":"${at}","MessageBody":"${body}"}`);
-    const answer = await this.#call("SendMessageBatch", `"Entries":[${entries.join(",")}]`);
-    checkBatch(answer);
+    const response = await this.#call("SendMessageBatch", `"Entries":[${entries.join(",")}]`);
+    checkBatch(response);
   }
 
   async receive(): Promise<readonly string[]> {
-    const answer = await this.#call("ReceiveMessage", `"MaxNumberOfMessages":${BATCH}`);
-    return [...answer.matchAll(/"ReceiptHandle":"([^"]+)"/g)].map(([, handle = ""]) => handle);
+    const response = await this.#call("ReceiveMessage", `"MaxNumberOfMessages":${BATCH}`);
+    return [...response.matchAll(/"ReceiptHandle":"([^"]+)"/g)].map(([, handle = ""]) => handle);
   }
 
   async deleteBatch(handles: readonly string[]): Promise<void> {
     const entries = handles.map((handle, at) => `{"Id":"${at}","ReceiptHandle":"${handle}"}`);
-    const answer = await this.#call("DeleteMessageBatch", `"Entries":[${entries.join(",")}]`);
-    checkBatch(answer);
+    const response = await this.#call("DeleteMessageBatch", `"Entries":[${entries.join(",")}]`);
+    checkBatch(response);
   }
 
   close(): void {
@@ -70,6 +70,6 @@ export class RawSqsDriver implements SqsDriver {
   }
 }
 
-function checkBatch(answer: string): void {
-  if (answer.includes('"Failed"')) throw new Error(answer);
+function checkBatch(response: string): void {
+  if (response.includes('"Failed"')) throw new Error(response);
 }

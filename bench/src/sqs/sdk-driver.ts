@@ -54,6 +54,6 @@ export class SdkSqsDriver implements SqsDriver {
   }
 }
 
-function checkBatch(answer: { readonly Failed?: readonly unknown[] | undefined }): void {
-  if ((answer.Failed ?? []).length > 0) throw new Error(JSON.stringify(answer.Failed));
+function checkBatch(response: { readonly Failed?: readonly unknown[] | undefined }): void {
+  if ((response.Failed ?? []).length > 0) throw new Error(JSON.stringify(response.Failed));
 }

@@ -8,7 +8,7 @@ export interface Credentials {
 }
 
 const REGION = "us-east-1";
-const SIGNED = "content-type;host;x-amz-date;x-amz-target";
+const SIGNED_HEADERS = "content-type;host;x-amz-date;x-amz-target";
 
 /** Signs requests, and caches the signing key of the current day. */
 export class Signer {
@@ -30,19 +30,19 @@ export class Signer {
     const scope = `${date.slice(0, 8)}/${REGION}/sqs/aws4_request`;
     const canonical =
       `POST\n/\n\ncontent-type:${request.contentType}\nhost:${request.host}\n` +
-      `x-amz-date:${date}\nx-amz-target:${request.target}\n\n${SIGNED}\n${sha256(request.body)}`;
+      `x-amz-date:${date}\nx-amz-target:${request.target}\n\n${SIGNED_HEADERS}\n${sha256(request.body)}`;
     const text = `AWS4-HMAC-SHA256\n${date}\n${scope}\n${sha256(canonical)}`;
-    const signature = createHmac("sha256", this.#keyOf(date.slice(0, 8)))
+    const signature = createHmac("sha256", this.#signingKey(date.slice(0, 8)))
       .update(text)
       .digest("hex");
     const credential = `${this.#credentials.accessKeyId}/${scope}`;
     return (
       `X-Amz-Date: ${date}\r\nAuthorization: AWS4-HMAC-SHA256 Credential=${credential}, ` +
-      `SignedHeaders=${SIGNED}, Signature=${signature}\r\n`
+      `SignedHeaders=${SIGNED_HEADERS}, Signature=${signature}\r\n`
     );
   }
 
-  #keyOf(day: string): Buffer {
+  #signingKey(day: string): Buffer {
     if (this.#key?.day === day) return this.#key.bytes;
     let bytes: Buffer = Buffer.from(`AWS4${this.#credentials.secretAccessKey}`);
     for (const part of [day, REGION, "sqs", "aws4_request"]) {
