@@ -1,4 +1,7 @@
-/** One workload on one system, once: servers up, a load process, what it says and what it cost, servers down. */
+/**
+ * Runs one trial: starts a system, runs a load process against it, collects the measurements and resource usage, and
+ * stops the system.
+ */
 import { type ChildProcess, fork } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,6 +14,7 @@ import { type Running, reapAtExit, type System, type Tuning } from "./systems/sy
 import { deviceBytesWritten, largestResidentMiB, type Usage, usageOf } from "./usage.ts";
 import { yardstickMicros } from "./yardstick.ts";
 
+/** One run of one workload on one system. */
 export interface Trial {
   readonly system: System;
   readonly work: Work;
@@ -21,13 +25,19 @@ export interface Trial {
 
 const BYSTANDER = fileURLToPath(new URL("./bystander.mjs", import.meta.url));
 const MONITOR = new URL("./loop-monitor.mjs", import.meta.url).href;
-/** Messages under way outlive the collector's default young generation; that is no system's cost. */
+/**
+ * The V8 flag for load processes. Messages in flight outlive the default young generation, and the resulting garbage
+ * collection should not count against any system.
+ */
 export const ROOM_FOR_MESSAGES = "--max-semi-space-size=64";
 const QUEUE = "bench";
-/** A load that takes this much longer than its phases has a client that waits for ever. */
+/** A load process that runs longer than this is assumed to hang. */
 const LOAD_LIMIT_MS = 15 * 60_000;
 
-/** Runs `use` on a fresh cluster, with a bystander; gives what `use` gave and how still the machine stood. */
+/**
+ * Runs `use` against a new cluster. Returns its measurements together with the system's own statistics, the longest
+ * stall of an idle process (`bystanderStall`) and the CPU calibration (`yardstick`).
+ */
 export async function onSystem(
   system: System,
   use: (running: Running) => Promise<Figures>,
@@ -52,11 +62,12 @@ export async function onSystem(
   }
 }
 
+/** Runs a trial on a new cluster and returns its measurements. */
 export async function runTrial(trial: Trial): Promise<Figures> {
   return await onSystem(trial.system, (running) => runLoad(running, trial));
 }
 
-/** One load process against a running system. */
+/** Runs one load process against a running system, and adds resource usage to its measurements. */
 export async function runLoad(
   running: Running,
   trial: Omit<Trial, "system"> & { readonly queue?: string },
@@ -109,9 +120,9 @@ export async function runLoad(
   });
 }
 
-/** What was used until a moment. */
+/** Cumulative resource usage at one point in time. */
 interface Sample {
-  /** By the server at the first address, which answers when the load has but one. */
+  /** The usage of the server at the first address, which handles all requests of a load that uses only one address. */
   readonly first: Usage;
   readonly servers: Usage;
   readonly load: Usage;
@@ -137,7 +148,7 @@ function costOf(before: Sample, after: Sample): Figures {
   };
 }
 
-/** Costs for each million messages; `bodyBytes` are those of one message on all its replicas. */
+/** Converts total costs to costs per million messages. `bodyBytes` is the size of one body summed over all replicas. */
 function perMillion(figures: Figures, bodyBytes: number): Figures {
   const { messages = 0, serverCpuSeconds, driverCpuSeconds, diskBytes, ...rest } = figures;
   if (messages === 0 || serverCpuSeconds === undefined) return rest;

@@ -1,4 +1,4 @@
-/** What changes of a running cluster cost those who use it. */
+/** Measures how maintenance operations affect clients: draining the leader, adding a node and taking a backup. */
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -13,9 +13,9 @@ import { endAtSignals } from "./systems/system.ts";
 import { fill, SteadyLoad } from "./workloads/steady.ts";
 
 const CHANGE_MS_MAX = 600_000;
-/** So long a change is looked at: its cost is known by then. */
+/** The maximum time for which an operation is observed. That gives enough samples even if it has not finished. */
 const LOOK_MS_MAX = 60_000;
-/** The host's speed changes from minute to minute: what is compared lies side by side. */
+/** The length of one sample. The host's speed varies from minute to minute, so compared samples must be adjacent. */
 const TURN_MS = 2_500;
 const SETTLE_MS = 500;
 
@@ -58,7 +58,7 @@ const bodyBytes = integerFlag("body", flags.body, 1);
 const dataBytes = bytesOf(flags.data);
 endAtSignals();
 const cluster = await layOut({ flags: ["--wal-segment-bytes", "64MiB", "--limits", "relaxed"] });
-/** A disk of its own for the node that joins, where memory can stand for one. */
+/** The joining node's data folder. It is in memory where possible, which stands in for a separate disk. */
 const apart = mkdtempSync(existsSync("/dev/shm") ? "/dev/shm/kqueuey-" : `${cluster.folder}/`);
 try {
   cluster.startAll();
@@ -95,13 +95,16 @@ async function drain(): Promise<void> {
   await client.close();
 }
 
-/** What a change costs: told while it goes on in turns with times in which it rests. */
+/** A maintenance operation in progress, and the process that performs it. */
 interface Change {
   readonly done: Promise<void>;
   readonly program: Program;
 }
 
-/** The rate of sends, each received and deleted, while a change goes on and while it rests, in turns. */
+/**
+ * Measures the throughput lost to an operation. It alternately resumes and suspends the operation's process, and
+ * compares the send rates of the two states under a full send, receive and acknowledge load.
+ */
 async function cost(begin: () => Promise<Change>): Promise<void> {
   const client = createClient({ endpoints: cluster.endpoints, name: "bench", timeoutMs: 60_000 });
   for (const name of ["stock", "steady"]) await client.createQueue(name);
@@ -115,7 +118,7 @@ async function cost(begin: () => Promise<Change>): Promise<void> {
   await pause(10_000);
   const { done, program } = await begin();
   let isDone = false;
-  // When nobody waits for it any more, it ends with the cluster.
+  // Ignore a rejection: an operation that outlasts the measurement fails when the cluster stops.
   done.then(
     () => {
       isDone = true;
@@ -156,7 +159,7 @@ async function joinNode(): Promise<Change> {
     ...["--storage-directory", join(apart, `node-${id}`)],
   ];
   const from = ["--join", cluster.url(1), "--token", textAt(invitation, "token")];
-  // It would have processors of its own: here it gets what the others leave.
+  // In production the new node has its own cores. Here it runs at the lowest priority to approximate that.
   const newcomer = new Program(["serve", ...from, ...place], { enter: ["nice", "-n", "19"] });
   const roleOf = async (): Promise<string> => {
     const node = listAt(await order(undefined), "nodes").find(
@@ -185,7 +188,7 @@ async function writeBackup(): Promise<Change> {
   return { program: backup, done };
 }
 
-/** As `kqueuey cluster` asks, without a process that would take time from the nodes. */
+/** Calls the leader's membership endpoint directly. Running `kqueuey cluster` would take CPU time from the nodes. */
 async function order(what: Readonly<Record<string, unknown>> | undefined): Promise<unknown> {
   const headers = { "content-type": "application/json" };
   const init = what === undefined ? {} : { method: "POST", body: JSON.stringify(what) };

@@ -1,8 +1,12 @@
-/** What a system's processes used so far, by the kernel's account. Linux only; elsewhere all is 0. */
+/**
+ * Reads the CPU, memory and disk usage of processes from `/proc` and `/sys`. On systems other than Linux, all values
+ * are 0.
+ */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 
+/** The cumulative CPU time and current resident memory of a set of processes. */
 export interface Usage {
-  /** Processor time, user and system. */
+  /** User plus system CPU time. */
   readonly cpuSeconds: number;
   readonly residentMiB: number;
 }
@@ -10,7 +14,7 @@ export interface Usage {
 const TICKS_PER_SECOND = 100;
 const SECTOR_BYTES = 512;
 
-/** The sum over the processes and their children. */
+/** Returns the total usage of the processes and their descendants. */
 export function usageOf(pids: readonly number[]): Usage {
   const sum = { cpuSeconds: 0, residentMiB: 0 };
   for (const pid of familyOf(pids)) {
@@ -21,9 +25,9 @@ export function usageOf(pids: readonly number[]): Usage {
 }
 
 /**
- * Bytes that the device of `folder` was given to write since it was found, by whomever: also what the file system
- * adds. A process's own `write_bytes` is no measure of it: of a write into a large folio of the page cache it
- * counts the whole folio, up to 2 MiB for a write of 4 KiB.
+ * Returns the total bytes written to the block device of `folder`, including writes by other processes and file system
+ * overhead. A process's own `write_bytes` is unusable, because it counts a whole page-cache folio for each write: up to
+ * 2 MiB for a write of 4 KiB.
  */
 export function deviceBytesWritten(folder: string): number {
   const { dev } = statSync(folder);
@@ -32,7 +36,7 @@ export function deviceBytesWritten(folder: string): number {
   return Number(sectors ?? 0) * SECTOR_BYTES;
 }
 
-/** Resident memory of the largest single process, MiB. */
+/** Returns the resident memory of the largest process in MiB. */
 export function largestResidentMiB(pids: readonly number[]): number {
   return Math.max(
     0,
@@ -42,7 +46,7 @@ export function largestResidentMiB(pids: readonly number[]): number {
 
 function cpuSecondsOf(pid: number): number {
   const text = read(`/proc/${pid}/stat`);
-  // The name is in brackets and may hold anything.
+  // The process name is in parentheses and may contain any character, so parse from the last ")".
   const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
   return (Number(fields[11] ?? 0) + Number(fields[12] ?? 0)) / TICKS_PER_SECOND;
 }

@@ -1,4 +1,9 @@
-/** The load of `versions.ts`: callers who work when they are told. It is built with the drivers of each version. */
+/**
+ * The load process of `compare-versions.ts`. It generates load only while a sample is being measured.
+ *
+ * It is bundled with the drivers of each compared checkout, so the paths and names of its value imports must also exist
+ * in older versions.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Figures } from "./assignment.ts";
 import { bodySource } from "./bodies.ts";
@@ -7,23 +12,24 @@ import { RawSqsDriver } from "./sqs/raw-driver.ts";
 import type { Reach } from "./systems/system.ts";
 import { latency } from "./workloads/latency.ts";
 
-/** What is compared: batches, latency, single messages, and the actions of SQS over bare HTTP. */
+/** The workloads that can be compared: batches, latency, single messages, and the SQS API over raw HTTP. */
 export type Kind = "W1" | "W2" | "W3" | "W7";
 
+/** A command from the parent: with `target` it connects, and otherwise it measures one sample of `ms`. */
 export interface Order {
   readonly reach?: Reach;
   readonly kind?: Kind | undefined;
   readonly ms?: number;
 }
 
-/** Senders stay at most `window` messages ahead. */
+/** Senders stay at most `window` messages ahead of the receivers. */
 const SINGLE = { callers: 32, messages: 1, window: 5_000 } as const;
 const BATCHES = { callers: 8, messages: 500, window: 20_000 } as const;
 const LATENCY_RATE = 500;
 const SQS_CALLERS = 32;
 const SQS_BATCH = 10;
 const BODY_BYTES = 128;
-/** After a rest the first rounds are smaller. */
+/** The unmeasured start of each sample. Batches are smaller just after an idle period. */
 const SETTLE_MS = 200;
 const QUEUE = "bench";
 
@@ -77,7 +83,7 @@ async function begin(reach: Reach, kind: Kind): Promise<Figures> {
   return {};
 }
 
-/** Messages a second; of W7, rounds of four calls. */
+/** Measures messages per second, or for W7 rounds of four calls per second. */
 async function measureRate(ms: number): Promise<Figures> {
   isWorking = true;
   await pause(SETTLE_MS);
@@ -89,7 +95,7 @@ async function measureRate(ms: number): Promise<Figures> {
   return { perSecond };
 }
 
-/** Rounds of the four actions: each sends ten messages and deletes ten, be they of another caller. */
+/** Repeats the four SQS actions. Each round sends ten messages and deletes up to ten, which may be another caller's. */
 async function callSqs(caller: RawSqsDriver, text: string): Promise<never> {
   const bodies = Array.from({ length: SQS_BATCH - 1 }, () => text);
   const round = async (): Promise<void> => {

@@ -1,4 +1,4 @@
-/** Two versions beside each other: the figures of a workload, in turns, while both clusters are up. */
+/** Compares the performance of two checkouts. Both clusters stay up while short samples alternate between them. */
 import { fork } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -32,7 +32,7 @@ Example:
 const LOAD = fileURLToPath(new URL("./versions-load.ts", import.meta.url));
 const WARM_UP_TURN_MS = 4_000;
 const KINDS: readonly Kind[] = ["W1", "W2", "W3", "W7"];
-/** A turn is too short for rarer latencies than one in a hundred. */
+/** The compared metrics of each workload. A sample is too short for percentiles above p99. */
 const FIGURES: Readonly<Record<Kind, readonly string[]>> = {
   W1: ["perSecond"],
   W2: ["confirmP50Ms", "confirmP99Ms", "endToEndP50Ms", "endToEndP99Ms"],
@@ -41,7 +41,7 @@ const FIGURES: Readonly<Record<Kind, readonly string[]>> = {
 };
 
 interface Version {
-  /** A turn of so many ms. */
+  /** Measures one sample of `ms` milliseconds. */
   measure(ms: number): Promise<Figures>;
   stop(): Promise<void>;
 }
@@ -72,7 +72,7 @@ const warmUpMs = integerFlag("warm-up", flags["warm-up"]) * 1_000;
 
 endAtSignals();
 
-/** For each figure the mean logarithms of how much better the newer is, one for each start. */
+/** For each metric, the mean logarithm of the newer version's speedup in each start. */
 const gains = new Map(FIGURES[kind].map((figure): [string, number[]] => [figure, []]));
 for (let at = 1; at <= starts; at++) {
   const turns = await compare(at);
@@ -101,7 +101,10 @@ function mean(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0) / values.length;
 }
 
-/** The figures of both, pair by pair. Who is started first, and whose turn is first, changes. */
+/**
+ * Starts both versions and measures pairs of samples. The start order and the order within a pair alternate, to cancel
+ * bias.
+ */
 async function compare(at: number): Promise<readonly [older: Figures[], newer: Figures[]]> {
   const folders = [resolve(olderFolder ?? ""), resolve(newerFolder ?? "")];
   const versions: Version[] = [];
@@ -128,7 +131,7 @@ async function start(folder: string): Promise<Version> {
   const { kqueuey }: { readonly kqueuey: System } = await import(url);
   const files = mkdtempSync(join(tmpdir(), "kqueuey-versions-"));
   const running = await kqueuey.start(files);
-  // Not with the loader of this process, which would compile the client anew and slower than users have it.
+  // Do not inherit this process's TypeScript loader, which would recompile the client into slower code than users run.
   const load = fork(await buildLoad(folder), { execArgv: [ROOM_FOR_MESSAGES] });
   reapAtExit(load);
   const ask = (order: Order): Promise<Figures> =>
@@ -152,7 +155,7 @@ async function start(folder: string): Promise<Version> {
   };
 }
 
-/** With the drivers and the client of that version. */
+/** Bundles the load process with the drivers and the client of the checkout in `folder`. */
 function buildLoad(folder: string): Promise<string> {
   const source = {
     contents: readFileSync(LOAD, "utf8"),

@@ -1,6 +1,6 @@
 /**
- * How fast the machine is at this moment: hosts that share their cores with strangers were seen to need three times as
- * long for the same work an hour later. Processor time of different sittings can only be compared beside this.
+ * Measures the machine's current CPU speed, which the results report as `yardstick`. On a shared host the same work can
+ * take three times as long an hour later, so CPU times from different runs are comparable only relative to this value.
  */
 import { createHash } from "node:crypto";
 
@@ -8,7 +8,10 @@ const BODY = "x".repeat(128);
 const ROUNDS = 8;
 const EACH = 20_000;
 
-/** µs that an MD5 of 128 bytes takes: the shortest of some rounds, on a machine that does nothing else. */
+/**
+ * Returns the time in µs for an MD5 of 128 bytes, from the fastest of several rounds. Call it while the machine is
+ * idle.
+ */
 export function yardstickMicros(): number {
   let least = Number.POSITIVE_INFINITY;
   for (let round = 0; round < ROUNDS; round++) {

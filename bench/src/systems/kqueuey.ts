@@ -1,4 +1,4 @@
-/** Three KQueuey nodes as a user has them, with the event loop's longest stall recorded beside. */
+/** Runs a three-node KQueuey cluster for the benchmark, with an event-loop monitor preloaded into each node. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Cluster, layOut } from "../../../test/system/harness/cluster.ts";
@@ -17,9 +17,10 @@ const BASE: Omit<System, "start"> = {
   missing: () => undefined,
 };
 
+/** KQueuey with no additional server flags. */
 export const kqueuey: System = kqueueyWith(() => []);
 
-/** With further flags; `folder` is where the run keeps its files. */
+/** Returns KQueuey with additional server flags. `flags` receives the trial's temporary folder. */
 export function kqueueyWith(flags: (folder: string) => readonly string[]): System {
   return { ...BASE, start: (folder) => start(flags(folder)) };
 }
@@ -42,9 +43,10 @@ async function start(flags: readonly string[]): Promise<Running> {
   }
 }
 
-/** The leader of the start is the first of the addresses and of the processes. */
+/** Wraps a started cluster. The initial leader comes first in the addresses and the process ids. */
 function running(cluster: Cluster, leader: number): Running {
-  // What a restart costs is told by its time: nobody is served while a node loads.
+  // Stall statistics are captured before a restart. A loading node serves no requests, and the restart time already
+  // reports that cost.
   let beforeRestart: Readonly<Record<string, number>> | undefined;
   const ids = cluster.places.map(({ id }) => id);
   const ordered = [leader, ...ids.filter((id) => id !== leader)];
@@ -76,14 +78,14 @@ function running(cluster: Cluster, leader: number): Running {
   };
 }
 
-/** The profiler writes what it has on a polite signal. */
+/** Stops the nodes with SIGTERM, which makes `profiler.mjs` write its files. */
 async function leaveProfiles(cluster: Cluster): Promise<void> {
   const programs = cluster.places.map(({ id }) => cluster.program(id));
   for (const program of programs) program.signal("SIGTERM");
   await Promise.all(programs.map((program) => program.ended()));
 }
 
-/** What `loop-monitor.mjs` writes. */
+/** The contents of the file that `loop-monitor.mjs` writes. */
 interface LoopFigures {
   readonly longestMs: number;
   readonly longestInCheckpointMs: number;
@@ -93,8 +95,8 @@ interface LoopFigures {
 }
 
 /**
- * The longest stall of any node's event loop since two seconds after its start, by its own measure, and
- * what of a stall was work: with more processes than processors a turn also waits for one.
+ * Collects event-loop statistics from all nodes, starting two seconds after each node's start. CPU time is reported
+ * separately from stall time, because with more processes than cores a stall includes waiting for a core.
  */
 async function stalls(cluster: Cluster): Promise<Record<string, number>> {
   const figures = {
@@ -107,7 +109,7 @@ async function stalls(cluster: Cluster): Promise<Record<string, number>> {
     syncsPerCommit: 0,
   };
   for (const { id, clientUrl } of cluster.places) {
-    // One that the workload killed has nothing to tell.
+    // Skip a node that the workload killed.
     if (!cluster.program(id).running) continue;
     const file = join(cluster.folder, `loop-${cluster.program(id).pid}.json`);
     const loop: LoopFigures = JSON.parse(readFileSync(file, "utf8"));

@@ -1,4 +1,7 @@
-/** Three NATS servers with JetStream, by default or with a sync before every answer. */
+/**
+ * Runs a three-server NATS JetStream cluster, with either the default sync interval or an fsync before every
+ * acknowledgement.
+ */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
@@ -12,6 +15,7 @@ const TUNINGS: readonly Tuning[] = [
   { batch: 500, senders: 8, receivers: 2 },
 ];
 
+/** The measured combinations of NATS sync mode and client. */
 export const natsSystems: readonly System[] = [
   natsSystem("R3, no sync, own Node client", { driver: "nats", always: false }),
   natsSystem("R3, no sync, minimal client", { driver: "nats-minimal", always: false }),

@@ -1,4 +1,4 @@
-/** One PostgreSQL server with its defaults, which sync every commit. It refuses to be run by root. */
+/** Sets up a PostgreSQL server with default settings, which fsync every commit. PostgreSQL cannot run as root. */
 import { execFileSync } from "node:child_process";
 import { chmodSync, chownSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -7,7 +7,7 @@ import { findProgram } from "./system.ts";
 const DEBIANS = "/usr/lib/postgresql";
 const USER = "postgres";
 
-/** Where Debian puts its programs: one folder for each version. */
+/** Returns the folders where Debian installs PostgreSQL's programs, one per version. */
 export function postgresFolders(): string[] {
   try {
     return readdirSync(DEBIANS).map((version) => join(DEBIANS, version, "bin"));
@@ -16,7 +16,9 @@ export function postgresFolders(): string[] {
   }
 }
 
-/** Who runs the server: us, unless that is root. */
+/**
+ * Returns the ids of the `postgres` user if this process runs as root. Otherwise the server runs as the current user.
+ */
 export function postgresIdentity(): { readonly uid?: number; readonly gid?: number } {
   if (process.getuid?.() !== 0) return {};
   const idOf = (flag: string): number =>
@@ -24,11 +26,11 @@ export function postgresIdentity(): { readonly uid?: number; readonly gid?: numb
   return { uid: idOf("-u"), gid: idOf("-g") };
 }
 
-/** Makes an empty database in `data`. */
+/** Creates an empty database in `data`. */
 export function preparePostgres(data: string): void {
   const identity = postgresIdentity();
   if (identity.uid !== undefined && identity.gid !== undefined) {
-    // The folder above is its owner's alone.
+    // The parent folder is accessible only to root, but the `postgres` user must be able to traverse it.
     chmodSync(dirname(data), 0o711);
     chownSync(data, identity.uid, identity.gid);
   }
@@ -37,6 +39,7 @@ export function preparePostgres(data: string): void {
   execFileSync(program, args, { ...identity, cwd: data, stdio: "ignore" });
 }
 
+/** Returns the server's command-line arguments. It listens only on the loopback address. */
 export function postgresArgs(port: number, data: string): readonly string[] {
   return [
     ...["-D", data, "-p", String(port), "-c", "listen_addresses=127.0.0.1"],
@@ -44,6 +47,7 @@ export function postgresArgs(port: number, data: string): readonly string[] {
   ];
 }
 
+/** Returns the connection URL of the server on `port`. */
 export function postgresUrl(port: number): string {
   return `postgres://${USER}@127.0.0.1:${port}/${USER}`;
 }

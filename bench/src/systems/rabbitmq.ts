@@ -1,4 +1,4 @@
-/** Three RabbitMQ nodes on this machine, joined to a cluster, for quorum queues. */
+/** Runs a three-node RabbitMQ cluster on this machine. */
 import { execFile } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,6 +11,7 @@ const run = promisify(execFile);
 const SBIN = "/usr/lib/rabbitmq/bin";
 const COOKIE = "KQUEUEYBENCH";
 
+/** RabbitMQ with a quorum queue that is replicated on all three nodes. */
 export const rabbitmq: System = {
   name: "rabbitmq",
   variant: "3 nodes, quorum queue",
@@ -77,7 +78,7 @@ async function start(folder: string): Promise<Running> {
   };
 }
 
-/** A node's directories, and the environment that keeps it away from any other of the machine. */
+/** Creates a node's directories and an environment that isolates it from other RabbitMQ nodes on the machine. */
 function layOut(folder: string, place: number, [port = 0, distPort = 0]: number[]): RabbitNode {
   const home = join(folder, `rabbit-${place}`);
   mkdirSync(home, { recursive: true });
@@ -139,6 +140,6 @@ function killQuietly(pid: number): void {
   try {
     process.kill(pid, "SIGKILL");
   } catch {
-    // It is gone already.
+    // The process has already exited.
   }
 }

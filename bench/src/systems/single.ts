@@ -1,4 +1,4 @@
-/** Systems that have no replication by consensus, one server each, syncing every write. */
+/** Runs the peers that have no consensus-based replication. Each is one server that fsyncs every write. */
 import { mkdirSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
@@ -18,6 +18,7 @@ const TUNINGS: readonly Tuning[] = [
   { batch: 500, senders: 8, receivers: 4 },
 ];
 
+/** Redis Streams, BullMQ, pg-boss and beanstalkd. */
 export const singleSystems: readonly System[] = [
   single("redis-streams", "1 node, appendfsync always", {
     program: "redis-server",
@@ -50,14 +51,14 @@ export const singleSystems: readonly System[] = [
 
 interface Single {
   readonly program: string;
-  /** Where it may be besides. */
+  /** Additional folders to search for the program. */
   readonly folders?: readonly string[];
   readonly driver: Reach["driver"];
   address(port: number): string;
   args(port: number, folder: string): readonly string[];
-  /** Makes ready the empty folder for its data. */
+  /** Initialises the empty data folder. */
   prepare?(folder: string): void;
-  /** Who runs it, when it is not us. */
+  /** Returns the user and group that run the server, if they differ from this process's. */
   identity?(): { readonly uid?: number; readonly gid?: number };
 }
 

@@ -1,11 +1,14 @@
-/** What the benchmark needs of a queue system's servers. */
+/**
+ * The interface through which the benchmark starts and stops a queue system, and shared code for managing server
+ * processes.
+ */
 import type { ChildProcess } from "node:child_process";
 import { spawn } from "node:child_process";
 import { existsSync, openSync } from "node:fs";
 import { constants } from "node:os";
 import { delimiter, join } from "node:path";
 
-/** How a load process reaches a system; it goes between processes as JSON. */
+/** Tells a load process how to connect to a system. It is sent between processes as JSON. */
 export interface Reach {
   readonly driver:
     | "kqueuey"
@@ -16,23 +19,23 @@ export interface Reach {
     | "bullmq"
     | "pg-boss"
     | "beanstalkd";
-  /** Addresses in the driver's own form, best first. */
+  /** Addresses in the driver's format, in order of preference. */
   readonly addresses: readonly string[];
   readonly replicas: number;
 }
 
-/** A system that runs. */
+/** A system whose servers have started. */
 export interface Running {
   readonly reach: Reach;
-  /** Process ids of the servers, without the driver. */
+  /** The process ids of the servers, excluding the load process. */
   readonly pids: readonly number[];
-  /** Where the servers keep their data. */
+  /** The folder that holds the servers' data. */
   readonly folder: string;
-  /** Kills the server that leads `queue` with SIGKILL; answers its name. */
+  /** Kills the leader of `queue` with SIGKILL and returns its name. */
   killLeader(queue: string): Promise<string>;
-  /** Restarts everything and waits until requests are served; ms from the start of the last process. */
+  /** Kills and restarts all servers. Returns the time in ms from the restart until the system is available. */
   restart(): Promise<number>;
-  /** Further figures of its own, by name. */
+  /** Returns additional system-specific measurements by name. */
   figures?(): Promise<Readonly<Record<string, number>>>;
   stop(): Promise<void>;
 }
@@ -41,28 +44,28 @@ export interface Running {
 export interface System {
   readonly name: string;
   readonly variant: string;
-  /** Batches and windows worth trying, best is reported. */
+  /** The tunings to try. The best result is reported. */
   readonly tunings: readonly Tuning[];
-  /** Why it cannot run here, if it cannot. */
+  /** Returns the reason why the system cannot run on this machine, or undefined if it can. */
   missing(): string | undefined;
   start(folder: string): Promise<Running>;
 }
 
-/** How a workload uses a driver. */
+/** The batch size and concurrency with which a workload uses a driver. */
 export interface Tuning {
-  /** Messages in a send and at most in a receive. */
+  /** The number of messages per send, and the maximum per receive. */
   readonly batch: number;
   readonly senders: number;
   readonly receivers: number;
 }
 
-/** The path of a program, by PATH or one of the other folders. */
+/** Searches `folders` and then PATH for a program, and returns its path. */
 export function findProgram(name: string, ...folders: string[]): string | undefined {
   const path = (process.env["PATH"] ?? "").split(delimiter);
   return [...folders, ...path].map((folder) => join(folder, name)).find((file) => existsSync(file));
 }
 
-/** Starts a server whose output goes to a file; it dies with us. */
+/** Starts a server with its output appended to a log file. The server is killed when this process exits. */
 export function startServer(
   program: string,
   args: readonly string[],
@@ -84,20 +87,23 @@ export function startServer(
   return child;
 }
 
-/** The child dies with us. */
+/** Kills `child` when this process exits. */
 export function reapAtExit(child: ChildProcess): void {
   const reap = (): boolean => child.kill("SIGKILL");
   process.once("exit", reap);
   child.once("exit", () => process.off("exit", reap));
 }
 
-/** A signal ends a process without its `exit` event, at which the servers are ended. */
+/**
+ * Turns termination signals into a normal exit. Otherwise the `exit` event, which kills the servers, would not fire.
+ */
 export function endAtSignals(): void {
   for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"] as const) {
     process.once(signal, () => process.exit(128 + constants.signals[signal]));
   }
 }
 
+/** Sends `signal` to a server and waits until it has exited. */
 export async function stopServer(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const ended = new Promise((resolve) => child.once("exit", resolve));
@@ -105,7 +111,7 @@ export async function stopServer(child: ChildProcess, signal: NodeJS.Signals): P
   await ended;
 }
 
-/** Tries until `attempt` gives something, up to two minutes. */
+/** Retries `attempt` until it returns a value, for up to two minutes. `what` completes the message "waiting for …". */
 export async function eventually<T>(
   what: string,
   attempt: () => Promise<T | undefined>,

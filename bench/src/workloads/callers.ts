@@ -1,12 +1,15 @@
-/** W3: many callers, one message a call: half of them send, half receive one and acknowledge it. */
+/**
+ * Workload W3: many concurrent callers with one message per call. Half of them send, and half receive and acknowledge.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Figures, Milestones } from "../assignment.ts";
 import { bodySource } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
 
-/** Senders stay at most this far ahead. */
+/** Senders stay at most this many messages ahead of the receivers. */
 const WINDOW = 5_000;
 
+/** Runs W3 and returns the rate of acknowledged messages. */
 export async function callers(
   driver: Driver,
   options: {

@@ -1,16 +1,17 @@
 /**
- * W4: a steady rate while the leader is killed. What counts is the longest time without a confirmation
- * and without a delivery, and whether a confirmed message was lost or a message came twice.
+ * Workload W4: sends at a fixed rate while the leader is killed. It measures the longest gaps between send
+ * confirmations and between deliveries, and counts lost and duplicated messages.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Figures, Milestones } from "../assignment.ts";
 import { bodySource, numberedBody, numberOf } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
 
-/** Sends under way at once: past it the rate waits, as a bounded client would. */
+/** The maximum number of sends in flight. At the limit the sender waits, like a client with a bounded buffer. */
 const UNDER_WAY_MAX = 20_000;
 const DRAIN_LIMIT_MS = 90_000;
 
+/** Runs W4. The main process kills the leader when this function calls `milestones.steady`. */
 export async function failover(
   driver: Driver,
   options: {

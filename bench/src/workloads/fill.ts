@@ -1,4 +1,4 @@
-/** W1b: a number of messages sent as fast as they are taken, then received and acknowledged. */
+/** Workload W1b: sends a fixed number of messages as fast as possible, then receives and acknowledges them all. */
 import type { Figures } from "../assignment.ts";
 import { bodySource } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
@@ -10,6 +10,7 @@ interface FillOptions {
   readonly messages: number;
 }
 
+/** Sends `options.messages` messages and returns the send rate. */
 export async function fill(driver: Driver, options: FillOptions): Promise<Figures> {
   const { batch, senders } = options.tuning;
   const bodies = bodySource(options.bodyBytes);
@@ -26,6 +27,7 @@ export async function fill(driver: Driver, options: FillOptions): Promise<Figure
   return { fillPerSecond: (options.messages * 1_000) / (performance.now() - startedMs) };
 }
 
+/** Fills the queue, drains it, and returns both rates. */
 export async function fillDrain(driver: Driver, options: FillOptions): Promise<Figures> {
   const filled = await fill(driver, options);
   const { batch, receivers } = options.tuning;

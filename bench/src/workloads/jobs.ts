@@ -1,7 +1,7 @@
 /**
- * W8: what a job library is used for: a program adds jobs, and a worker of the library's own runs a handler for each.
- * First as many as go through, then 500 single jobs a second, each measured from the moment at which it was due until
- * its handler began.
+ * Workload W8: the typical use of a job library, where a producer adds jobs and the library's worker runs a handler for
+ * each. The first phase measures maximum throughput. The second sends single jobs at a fixed rate and measures the time
+ * from each job's scheduled send to the start of its handler.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import hdr from "hdr-histogram-js";
@@ -17,6 +17,7 @@ interface Options extends JobsWork {
   readonly warmUpSeconds: number;
 }
 
+/** Runs both phases of W8 and returns the job rate and the latency percentiles. */
 export async function jobs(
   driver: Driver,
   options: Options,
@@ -57,7 +58,7 @@ export async function jobs(
   };
 }
 
-/** Jobs a second through the queue, the senders at most `window` ahead of the handlers. */
+/** Measures the maximum jobs per second. Senders stay at most `window` jobs ahead of the handlers. */
 async function atFullRate(
   driver: Driver,
   options: Options & { handled(): number },

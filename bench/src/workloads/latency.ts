@@ -1,7 +1,6 @@
 /**
- * W2: single messages at a fixed rate whatever the answers do (open loop), each measured from the moment
- * at which it was due: a stall counts for every message that it held up. Two latencies: until the send
- * was confirmed, and until a worker had the message.
+ * Workload W2: sends single messages at a fixed rate without waiting for responses (open loop). Latency is measured
+ * from each message's scheduled send time, so a stall counts for every message that it delays.
  */
 import hdr, { type Histogram } from "hdr-histogram-js";
 import type { Figures } from "../assignment.ts";
@@ -9,6 +8,7 @@ import { bodySource, numberedBody, numberOf } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
 import { Metronome } from "../metronome.ts";
 
+/** Runs W2 and returns percentiles of the time until the send is confirmed and until the message is received. */
 export async function latency(
   driver: Driver,
   options: {
@@ -31,7 +31,8 @@ export async function latency(
     into.recordValue(Math.max(1, Math.round((performance.now() - dueMs(index)) * 1_000)));
   };
   let arrived = 0;
-  // A worker polls on while its acknowledgements are under way; some systems tell nobody when they are done.
+  // Keep receiving while acknowledgements are in flight. Some systems never confirm them, so waiting would be unfair to
+  // the others.
   const acknowledging: Promise<void>[] = [];
   const drain = async (): Promise<void> => {
     while (arrived < count) {

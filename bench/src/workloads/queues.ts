@@ -1,4 +1,6 @@
-/** W6: the same load spread over many queues. KQueuey only: the bar compares it with itself. */
+/**
+ * Workload W6: batched throughput spread over many queues. It runs only on KQueuey, to compare different queue counts.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient, type Queue } from "@kqueuey/client";
 import type { Assignment, Figures, Milestones } from "../assignment.ts";
@@ -8,6 +10,7 @@ const CREATORS = 32;
 const LOOPS = 16;
 const WINDOW = 20_000;
 
+/** Creates the queues, runs W6 and returns the rate of acknowledged messages. */
 export async function queues(
   assignment: Assignment,
   work: { readonly seconds: number; readonly queues: number },
@@ -30,7 +33,7 @@ export async function queues(
   let running = true;
   let sent = 0;
   let done = 0;
-  // Each loop has its own queues and goes round them: send a batch, receive one, acknowledge it.
+  // Each loop cycles through its share of the queues. On each it sends a batch, receives a batch and acknowledges it.
   const loop = async (place: number): Promise<void> => {
     const own = all.filter((_, i) => i % LOOPS === place % Math.min(LOOPS, all.length));
     for (let at = 0; running; at += 1) {

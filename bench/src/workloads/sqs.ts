@@ -1,7 +1,7 @@
 /**
- * W7: the four actions of SQS one after another, each by many callers at once, so that latency and
- * processor time can be told for each. What one sends the next receives and the last deletes: at the end the
- * queue is empty, and no more messages are in flight than the service allows.
+ * Workload W7: runs four SQS actions in separate phases, each with many concurrent callers, to measure latency and CPU
+ * time per action. The messages that one phase sends are received and deleted by the next phases. The queue therefore
+ * ends empty, and the in-flight limit is never exceeded.
  */
 import { createClient } from "@kqueuey/client";
 import hdr from "hdr-histogram-js";
@@ -11,11 +11,12 @@ import { BATCH, type SqsDriver } from "../sqs/driver.ts";
 import { RawSqsDriver } from "../sqs/raw-driver.ts";
 import { SdkSqsDriver } from "../sqs/sdk-driver.ts";
 
-/** Whole rounds that go before the measured one, for the servers to have their functions compiled. */
+/** Unmeasured rounds that let V8 optimise the servers first. */
 const WARM_UP_ROUNDS = 3;
 
 type Phase = "send" | "sendBatch" | "receive" | "deleteBatch";
 
+/** Runs W7 and returns the call rate and latency percentiles of each action. */
 export async function sqs(
   assignment: Assignment,
   work: SqsWork,
@@ -36,7 +37,7 @@ export async function sqs(
   return figures;
 }
 
-/** One a caller; the SDK has its own pool of connections. */
+/** Returns one driver per caller. With the SDK, all callers share one client and its connection pool. */
 async function openDrivers(
   url: string,
   queueUrl: string,
@@ -54,7 +55,7 @@ async function openDrivers(
 interface Round {
   readonly drivers: readonly SqsDriver[];
   readonly bodies: () => string;
-  /** Of each phase. */
+  /** Calls per phase. */
   readonly calls: number;
 }
 
@@ -108,7 +109,7 @@ async function runPhase(
   };
 }
 
-/** Removes what single sends left, unmeasured. */
+/** Deletes the messages left by the single-send phase. This is not measured. */
 async function drain({ drivers }: Round): Promise<Figures> {
   const work = async (driver: SqsDriver): Promise<void> => {
     for (;;) {

@@ -1,4 +1,4 @@
-/** A load that goes on while something is done to the cluster, and what it noticed of that. */
+/** The client load that runs during a maintenance operation (see `maintenance.ts`). */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Queue } from "@kqueuey/client";
 import { bodySource } from "../bodies.ts";
@@ -6,13 +6,14 @@ import { bodySource } from "../bodies.ts";
 const SMALL_BYTES = 128;
 const BATCH = 100;
 const CALLERS = 8;
-/** Bodies of one call, all together. */
+/** The total body size of one call in `fill`. */
 const CALL_BYTES = 1_048_576;
 
+/** Sends messages until it is stopped, and records when the sends are confirmed. */
 export class SteadyLoad {
   readonly #queue: Queue;
   readonly #body = bodySource(SMALL_BYTES);
-  /** When messages were confirmed, and how many. */
+  /** The time and message count of every confirmed send. */
   readonly #confirms: { readonly atMs: number; readonly count: number }[] = [];
   #isOver = false;
 
@@ -20,7 +21,7 @@ export class SteadyLoad {
     this.#queue = queue;
   }
 
-  /** So many single messages a second, whether those before are confirmed or not. */
+  /** Sends `rate` single messages per second, without waiting for earlier sends to be confirmed. */
   async sendAt(rate: number): Promise<void> {
     const startedMs = performance.now();
     const under = new Set<Promise<void>>();
@@ -33,7 +34,7 @@ export class SteadyLoad {
     await Promise.all(under);
   }
 
-  /** As many as the cluster takes; all are received and deleted. */
+  /** Sends, receives and acknowledges batches as fast as the cluster allows. */
   async sendAndReceive(): Promise<void> {
     await Promise.all(
       Array.from({ length: CALLERS }, () => Promise.all([this.#send(), this.#receive()])),
@@ -44,14 +45,14 @@ export class SteadyLoad {
     this.#isOver = true;
   }
 
-  /** The longest time without a confirm. */
+  /** Returns the longest gap between confirmed sends in the given interval, in ms. */
   longestPause(fromMs: number, toMs: number): number {
     const times = this.#confirms.map(({ atMs }) => atMs).filter((ms) => ms >= fromMs && ms <= toMs);
     const marks = [fromMs, ...times, toMs];
     return Math.max(...marks.slice(1).map((ms, i) => ms - (marks[i] ?? ms)));
   }
 
-  /** Messages a second. */
+  /** Returns the confirmed messages per second in the given interval. */
   rate(fromMs: number, toMs: number): number {
     const within = this.#confirms.filter(({ atMs }) => atMs >= fromMs && atMs < toMs);
     return (within.reduce((sum, { count }) => sum + count, 0) * 1_000) / (toMs - fromMs);
@@ -76,7 +77,7 @@ export class SteadyLoad {
   }
 }
 
-/** Sends so many bytes of bodies, and tells how long it took. */
+/** Sends messages with a total body size of `bytes`, and returns the elapsed time in ms. */
 export async function fill(
   queue: Queue,
   { bytes, bodyBytes }: { readonly bytes: number; readonly bodyBytes: number },

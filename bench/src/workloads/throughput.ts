@@ -1,7 +1,6 @@
 /**
- * W1: sends, receives and acknowledges at once, for a while; what counts is what went all the way.
- * Senders wait when they are `window` messages ahead of the acknowledgements, so that the queue stays
- * as long as it was.
+ * Workload W1: sends, receives and acknowledges batches concurrently. Only acknowledged messages count. Senders wait
+ * when they are `window` messages ahead of the acknowledgements, so the backlog stays bounded.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Figures, Milestones } from "../assignment.ts";
@@ -9,6 +8,7 @@ import { bodySource } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
 import type { Tuning } from "../systems/system.ts";
 
+/** Runs W1 and returns the rate of acknowledged messages. */
 export async function throughput(
   driver: Driver,
   options: {

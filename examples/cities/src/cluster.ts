@@ -1,4 +1,4 @@
-/** Three nodes on this machine, in a folder of their own, each a process that can be killed and started again. */
+/** Runs the demo's local three-node cluster, with its data in a temporary folder. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createWriteStream, mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
@@ -11,11 +11,12 @@ const CLI = fileURLToPath(new URL("../../../packages/cli/bin/kqueuey.js", import
 const NODES = [1, 2, 3] as const;
 const READY_TIMEOUT_MS = 60_000;
 
-/** Which node leads, by its own word; `leader` is 0 while there is none. */
+/** A node's view of the cluster. `leader` is 0 while it knows no leader. */
 interface Status {
   readonly leader: number;
 }
 
+/** Three node processes that can be killed and restarted individually. */
 export class DemoCluster {
   readonly #folder: string;
   readonly #ports: readonly number[];
@@ -56,7 +57,7 @@ export class DemoCluster {
     ];
     const log = createWriteStream(join(this.#folder, `node-${id}.log`), { flags: "a" });
     const child = spawn(process.execPath, [CLI, "serve", ...flags], {
-      // Enough threads for the log never to wait for other file work, as kqueuey dev does it.
+      // Use enough threads that WAL writes never queue behind other file operations, as `kqueuey dev` does.
       env: { UV_THREADPOOL_SIZE: "12", ...process.env },
       stdio: ["ignore", "pipe", "pipe"],
     });
@@ -65,14 +66,14 @@ export class DemoCluster {
     this.#nodes.set(id, child);
   }
 
-  /** kill -9: the node gets no chance to say goodbye. */
+  /** Kills a node with SIGKILL, so that it cannot shut down gracefully, and returns its process id. */
   killNode(id: number): number {
     const child = this.#nodes.get(id);
     child?.kill("SIGKILL");
     return child?.pid ?? 0;
   }
 
-  /** The node that leads, by the word of any that answers. */
+  /** Waits until any node reports a leader, and returns the leader's id. */
   async leader(): Promise<number> {
     const deadlineMs = performance.now() + READY_TIMEOUT_MS;
     while (performance.now() < deadlineMs) {
@@ -85,7 +86,7 @@ export class DemoCluster {
     throw new Error(`the cluster found no leader; its logs are in ${this.#folder}`);
   }
 
-  /** Waits until node `id` says that it is ready for requests. */
+  /** Waits until node `id` reports that it is ready for requests. */
   async ready(id: number): Promise<void> {
     const url = `http://127.0.0.1:${this.#clientPort(id)}/readyz`;
     const deadlineMs = performance.now() + READY_TIMEOUT_MS;
@@ -100,7 +101,7 @@ export class DemoCluster {
     throw new Error(`node ${id} did not come back; its log is in ${this.#folder}`);
   }
 
-  /** Ends every node and removes the folder. */
+  /** Stops all nodes and deletes their data. */
   async stop(): Promise<void> {
     const ends = [...this.#nodes.values()].map(async (child) => {
       if (child.exitCode !== null || child.signalCode !== null) return;
@@ -114,7 +115,7 @@ export class DemoCluster {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  /** For the end of the process, when nothing can be awaited any more. */
+  /** Kills all nodes synchronously, for use in an `exit` handler. */
   killAll(): void {
     for (const child of this.#nodes.values()) child.kill("SIGKILL");
   }
@@ -128,7 +129,7 @@ export class DemoCluster {
   }
 }
 
-/** `POST /kqueuey.v1.ClusterService/Status`, as curl would. */
+/** Fetches a node's status with a plain JSON request. Returns undefined if the node does not respond. */
 async function askStatus(endpoint: string): Promise<Status | undefined> {
   try {
     const response = await fetch(`${endpoint}/kqueuey.v1.ClusterService/Status`, {
@@ -146,7 +147,7 @@ async function askStatus(endpoint: string): Promise<Status | undefined> {
   }
 }
 
-/** Ports below those that outgoing connections take, so that a killed node gets its own back. */
+/** Picks free ports below the ephemeral range, so that no outgoing connection takes a killed node's port. */
 async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = [];
   while (ports.length < count) {

@@ -1,12 +1,12 @@
 /**
- * Everything that the sender and the workers saw, kept by record number, and the judgement over it.
- * Arrays of numbers, because there are more than a hundred thousand records.
+ * Records what the sender and the workers observed, and checks it against the delivery guarantees. State is kept in
+ * typed arrays indexed by record number, because there are more than 100,000 records.
  */
 
-/** What became of one tombstone: the word of the node, or that no answer came. */
+/** The server's result for one acknowledgement, or "unknown" if the call failed. */
 export type TombstoneOutcome = "effective" | "gone" | "stale" | "unknown";
 
-/** One batch of a worker. All lists have one place for each delivery. Instants are ms of the host's monotonic clock. */
+/** A batch that a worker processed. Every array has one element per delivery. */
 export interface WorkedBatch {
   readonly kind: "worked";
   readonly records: readonly number[];
@@ -14,36 +14,37 @@ export interface WorkedBatch {
   readonly receiveCounts: readonly number[];
   readonly fencingTokens: readonly number[];
   readonly outcomes: readonly TombstoneOutcome[];
-  /** What was computed of each record. */
+  /** The values that the worker extracted from each record. */
   readonly countries: readonly string[];
   readonly populations: readonly number[];
-  /** When the batch came, and when the last tombstone was answered. */
+  /** When the batch was received and when its acknowledgement returned, in ms of the host's monotonic clock. */
   readonly receivedAtMs: number;
   readonly answeredAtMs: number;
 }
 
-/** A batch of the sender that was acknowledged. */
+/** A batch whose send the cluster confirmed. */
 export interface SentBatch {
   readonly kind: "sent";
   readonly records: readonly number[];
   readonly messageIds: readonly string[];
 }
 
-/** What the demo ends with. */
+/** The totals that the demo prints at the end. */
 export interface Verdict {
   readonly sent: number;
   readonly delivered: number;
   readonly tombstoned: number;
   readonly redelivered: number;
-  /** Acknowledged and never delivered. Must be 0. */
+  /** Messages whose send was confirmed but that were never delivered. Must be 0. */
   readonly lost: number;
-  /** Delivered under a later lease than the one that was tombstoned. Must be 0. */
+  /** Messages that were delivered again after a successful acknowledgement. Must be 0. */
   readonly deliveredAfterTombstone: number;
-  /** Stored more than once although the sender retried by the rules. Must be 0. */
+  /** Messages that a retried send stored more than once. Must be 0. */
   readonly storedTwice: number;
   readonly longestPauseMs: number;
 }
 
+/** Tracks the sends, deliveries and acknowledgements of every record. */
 export class Ledger {
   readonly #messageIds: (string | undefined)[];
   readonly #deliveries: Uint16Array;
@@ -78,7 +79,7 @@ export class Ledger {
     return this.#tombstoned;
   }
 
-  /** Summed population by country, each record once however often it was delivered. */
+  /** The total population by country. Each record counts once, even if it was redelivered. */
   get population(): ReadonlyMap<string, number> {
     return this.#population;
   }
@@ -113,7 +114,8 @@ export class Ledger {
     this.#deliveries.forEach((deliveries, record) => {
       if (deliveries === 0 && this.#messageIds[record] !== undefined) lost += 1;
       const tombstoned = this.#tombstonedToken[record] ?? 0;
-      // Tokens only grow, so a later lease shows whichever worker told of it first.
+      // Fencing tokens only increase, so a higher token proves a later delivery, regardless of the order of the
+      // reports.
       if (tombstoned > 0 && (this.#highestToken[record] ?? 0) > tombstoned) {
         deliveredAfterTombstone += 1;
       }
@@ -130,7 +132,7 @@ export class Ledger {
     };
   }
 
-  /** A record has one message id; a second one means that a retried send was stored twice. */
+  /** Records a message id. A second id for the same record means that a retried send was stored twice. */
   #noteId(record: number, messageId: string): void {
     const known = this.#messageIds[record];
     if (known === undefined) this.#messageIds[record] = messageId;

@@ -1,18 +1,18 @@
-/** What the processes of the demo tell one another, and the clock that they share. */
+/** The IPC messages between the demo's main process and its child processes, and their shared clock. */
 import type { SentBatch, WorkedBatch } from "./ledger.ts";
 
-/** From the orchestrator to a process, as its first message. */
+/** The first message from the main process to a child. */
 export interface Assignment {
   readonly endpoints: readonly string[];
   readonly queue: string;
-  /** How many records there are. */
+  /** The number of records to send. */
   readonly records: number;
 }
 
-/** From a process to the orchestrator. */
+/** A message from a child to the main process. */
 export type Report = SentBatch | WorkedBatch | { readonly kind: "done" };
 
-/** The body of a message, as JSON. */
+/** The JSON body of a queue message. */
 export interface Body {
   readonly record: number;
   readonly name: string;
@@ -20,19 +20,21 @@ export interface Body {
   readonly population: number;
 }
 
-/** Ms of the host's monotonic clock: the same in every process of this machine. */
+/** Returns the host's monotonic clock in ms, which is the same in every process on the machine. */
 export function nowMs(): number {
   return Number(process.hrtime.bigint() / 1_000n) / 1_000;
 }
 
-/** The first message of the parent. */
+/** Waits for the assignment from the main process. */
 export function assignment(): Promise<Assignment> {
   return new Promise((resolve) => {
     process.once("message", (value) => resolve(toAssignment(value)));
   });
 }
 
-/** Tells the orchestrator. Resolves when the channel has taken it, so that nobody runs far ahead. */
+/**
+ * Sends a report to the main process. It resolves once the report is written, which applies backpressure to the child.
+ */
 export function report(value: Report): Promise<void> {
   return new Promise((resolve, reject) => {
     if (process.send === undefined) throw new Error("run the demo with npm run demo");

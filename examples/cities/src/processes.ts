@@ -1,9 +1,10 @@
-/** The demo's child processes: a sender and some workers, which report over a channel. */
+/** Manages the demo's child processes: one sender and several workers. */
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import type { Ledger } from "./ledger.ts";
 import type { Assignment, Report } from "./messages.ts";
 
+/** Starts child processes and records their reports in the ledger. */
 export class DemoProcesses {
   readonly #children: ChildProcess[] = [];
   readonly #ledger: Ledger;
@@ -14,7 +15,10 @@ export class DemoProcesses {
     this.#ledger = ledger;
   }
 
-  /** Runs sender.ts or worker.ts. Resolves when it said that it is done, rejects when it ended before. */
+  /**
+   * Runs `sender.ts` or `worker.ts`. Resolves when the child exits after reporting completion, and rejects if it exits
+   * earlier.
+   */
   run(program: "sender" | "worker"): Promise<void> {
     const file = fileURLToPath(new URL(`./${program}.ts`, import.meta.url));
     const child = fork(file, { serialization: "advanced" });
@@ -35,7 +39,7 @@ export class DemoProcesses {
     });
   }
 
-  /** Asks the workers to finish the batches that they have. */
+  /** Tells the workers to stop after their current batches. */
   stopWorkers(): void {
     for (const child of this.#children) if (child.connected) child.send("stop");
   }

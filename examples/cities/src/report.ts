@@ -1,7 +1,7 @@
-/** What the demo shows: one line that changes while it runs, a table at the end. */
+/** Formats the demo's final results. */
 import type { Verdict } from "./ledger.ts";
 
-/** The table. The last column says what a number must be. */
+/** Formats the totals as a table. The last column marks the counts that must be zero. */
 export function verdictTable(verdict: Verdict): string {
   const rows: readonly (readonly [string, string, string])[] = [
     ["sent", number(verdict.sent), ""],
@@ -22,7 +22,7 @@ export function verdictTable(verdict: Verdict): string {
     .join("\n");
 }
 
-/** The `count` countries with the largest sums, as lines. */
+/** Formats the `count` countries with the largest populations, one per line. */
 export function topCountries(population: ReadonlyMap<string, number>, count: number): string {
   const names = new Intl.DisplayNames(["en"], { type: "region" });
   return [...population]
@@ -32,7 +32,7 @@ export function topCountries(population: ReadonlyMap<string, number>, count: num
     .join("\n");
 }
 
-/** Whether two sums by country are the same. */
+/** Returns whether two maps have the same total for every country. */
 export function sameSums(
   left: ReadonlyMap<string, number>,
   right: ReadonlyMap<string, number>,
@@ -41,6 +41,7 @@ export function sameSums(
   return [...left].every(([country, sum]) => right.get(country) === sum);
 }
 
+/** Formats a number with thousands separators. */
 export function number(value: number): string {
   return value.toLocaleString("en-US");
 }

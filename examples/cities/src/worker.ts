@@ -1,4 +1,4 @@
-/** Polls batches of records, computes something of each, and sends their tombstones. */
+/** The demo's worker process. It receives batches of records, extracts each city's population and acknowledges them. */
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient, type Message, type Queue } from "@kqueuey/client";
 import type { TombstoneOutcome } from "./ledger.ts";
@@ -47,13 +47,16 @@ async function poll(from: Queue): Promise<Message[]> {
   try {
     return await from.receive({ maxMessages: BATCH, waitMs: 1_000 });
   } catch {
-    // The client has retried for a minute: no majority is up. Somebody may be working on that.
+    // The client has already retried for a minute, so the cluster probably has no quorum. Keep trying until it
+    // recovers.
     await pause(RETRY_MS);
     return [];
   }
 }
 
-/** A tombstone without an answer is unknown; if it had no effect, the message comes again. */
+/**
+ * Acknowledges the messages. If the call fails, the outcome is unknown, and unacknowledged messages are redelivered.
+ */
 async function finish(from: Queue, messages: readonly Message[]): Promise<TombstoneOutcome[]> {
   try {
     const outcomes = await from.tombstone(messages);
