@@ -32,7 +32,7 @@ const MONITOR = new URL("./loop-monitor.mjs", import.meta.url).href;
 export const ROOM_FOR_MESSAGES = "--max-semi-space-size=64";
 const QUEUE = "bench";
 /** A load process that runs longer than this is assumed to hang. */
-const LOAD_LIMIT_MS = 15 * 60_000;
+const LOAD_TIMEOUT_MS = 15 * 60_000;
 
 /**
  * Runs `use` against a new cluster. Returns its measurements together with the system's own statistics, the longest
@@ -45,15 +45,20 @@ export async function onSystem(
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-bench-"));
   let running: Running | undefined;
   let bystander: ChildProcess | undefined;
-  const yardstick = yardstickMicros();
+  const calibrationMicros = yardstickMicros();
   try {
     running = await system.start(folder);
-    bystander = standBy(folder);
-    const figures = await use(running);
-    const own = (await running.figures?.()) ?? {};
+    bystander = startBystander(folder);
+    const measurements = await use(running);
+    const systemStats = (await running.stats?.()) ?? {};
     const text = readFileSync(join(folder, `loop-${bystander.pid}.json`), "utf8");
     const { longestMs } = JSON.parse(text);
-    return { ...figures, ...own, bystanderStall: Number(longestMs), yardstick };
+    return {
+      ...measurements,
+      ...systemStats,
+      bystanderStall: Number(longestMs),
+      yardstick: calibrationMicros,
+    };
   } finally {
     bystander?.kill();
     await running?.stop();
@@ -100,7 +105,7 @@ export async function runLoad(
         cost =
           phase === undefined
             ? costOf(before, after)
-            : { ...cost, ...costByCall(phase, before, after) };
+            : { ...cost, ...costPerCall(phase, before, after) };
       } else if (report.kind === "steady") void running.killLeader(assignment.queue);
       else if (report.kind === "done") {
         const residentMiB = largestResidentMiB(running.pids);
@@ -111,11 +116,13 @@ export async function runLoad(
     });
     const limit = setTimeout(() => {
       child.kill("SIGKILL");
-      reject(new Error(`a load process did not end within ${LOAD_LIMIT_MS / 60_000} minutes`));
-    }, LOAD_LIMIT_MS);
+      reject(
+        new Error(`the load process did not finish within ${LOAD_TIMEOUT_MS / 60_000} minutes`),
+      );
+    }, LOAD_TIMEOUT_MS);
     child.once("exit", (code, signal) => {
       clearTimeout(limit);
-      reject(new Error(`a load process ended with ${signal ?? `status ${code}`}`));
+      reject(new Error(`the load process exited early with ${signal ?? `status ${code}`}`));
     });
   });
 }
@@ -129,7 +136,7 @@ interface Sample {
   readonly diskBytes: number;
 }
 
-function costByCall(phase: Phase, before: Sample, after: Sample): Figures {
+function costPerCall(phase: Phase, before: Sample, after: Sample): Figures {
   const { name, calls } = phase;
   const micros = (of: "first" | "servers" | "load"): number =>
     ((after[of].cpuSeconds - before[of].cpuSeconds) / calls) * 1e6;
@@ -149,8 +156,8 @@ function costOf(before: Sample, after: Sample): Figures {
 }
 
 /** Converts total costs to costs per million messages. `bodyBytes` is the size of one body summed over all replicas. */
-function perMillion(figures: Figures, bodyBytes: number): Figures {
-  const { messages = 0, serverCpuSeconds, driverCpuSeconds, diskBytes, ...rest } = figures;
+function perMillion(measurements: Figures, bodyBytes: number): Figures {
+  const { messages = 0, serverCpuSeconds, driverCpuSeconds, diskBytes, ...rest } = measurements;
   if (messages === 0 || serverCpuSeconds === undefined) return rest;
   return {
     ...rest,
@@ -160,7 +167,7 @@ function perMillion(figures: Figures, bodyBytes: number): Figures {
   };
 }
 
-function standBy(folder: string): ReturnType<typeof fork> {
+function startBystander(folder: string): ReturnType<typeof fork> {
   const child = fork(BYSTANDER, {
     execArgv: ["--import", MONITOR],
     env: { ...process.env, LOOP_MONITOR_FOLDER: folder },

@@ -12,11 +12,11 @@ import { listAt, numberAt, textAt } from "../../test/system/harness/rpc.ts";
 import { endAtSignals } from "./systems/system.ts";
 import { fill, SteadyLoad } from "./workloads/steady.ts";
 
-const CHANGE_MS_MAX = 600_000;
+const OPERATION_TIMEOUT_MS = 600_000;
 /** The maximum time for which an operation is observed. That gives enough samples even if it has not finished. */
-const LOOK_MS_MAX = 60_000;
+const MAX_OBSERVATION_MS = 60_000;
 /** The length of one sample. The host's speed varies from minute to minute, so compared samples must be adjacent. */
-const TURN_MS = 2_500;
+const SAMPLE_MS = 2_500;
 const SETTLE_MS = 500;
 
 const HELP = `node scripts/run.mjs bench/src/upkeep.ts drain|join|backup [flags]
@@ -45,28 +45,31 @@ const { positionals, values: flags } = readFlags(HELP, {
   },
 });
 
-const RUNS: Readonly<Record<string, () => Promise<void>>> = {
+const OPERATIONS: Readonly<Record<string, () => Promise<void>>> = {
   drain,
-  join: () => cost(joinNode),
-  backup: () => cost(writeBackup),
+  join: () => measureThroughputLoss(joinNode),
+  backup: () => measureThroughputLoss(writeBackup),
 };
-const run = RUNS[positionals[0] ?? ""];
-if (run === undefined) exitWithUsageError(`say what to measure: ${Object.keys(RUNS).join(", ")}`);
+const run = OPERATIONS[positionals[0] ?? ""];
+if (run === undefined)
+  exitWithUsageError(`specify the operation to measure: ${Object.keys(OPERATIONS).join(", ")}`);
 const rate = integerFlag("rate", flags.rate, 1);
 const times = integerFlag("times", flags.times, 1);
 const bodyBytes = integerFlag("body", flags.body, 1);
-const dataBytes = bytesOf(flags.data);
+const dataBytes = parseSize(flags.data);
 endAtSignals();
 const cluster = await layOut({ flags: ["--wal-segment-bytes", "64MiB", "--limits", "relaxed"] });
 /** The joining node's data folder. It is in memory where possible, which stands in for a separate disk. */
-const apart = mkdtempSync(existsSync("/dev/shm") ? "/dev/shm/kqueuey-" : `${cluster.folder}/`);
+const joinerFolder = mkdtempSync(
+  existsSync("/dev/shm") ? "/dev/shm/kqueuey-" : `${cluster.folder}/`,
+);
 try {
   cluster.startAll();
   await cluster.leader();
   await run();
 } finally {
   await cluster.stop();
-  rmSync(apart, { recursive: true, force: true });
+  rmSync(joinerFolder, { recursive: true, force: true });
 }
 process.exit(0);
 
@@ -74,29 +77,31 @@ async function drain(): Promise<void> {
   const client = createClient({ endpoints: cluster.endpoints, name: "bench" });
   await client.createQueue("steady");
   const load = new SteadyLoad(client.queue("steady"));
-  const ending = load.sendAt(rate);
+  const loadFinished = load.sendAt(rate);
   await pause(5_000);
   for (let time = 1; time <= times; time++) {
     await pause(3_000);
     const leader = await cluster.leader();
     const beganMs = performance.now();
-    await order({ action: "drain", node: leader });
-    await until(async () => (await cluster.status(leader)).leader !== leader, { what: "a leader" });
+    await callMembersApi({ action: "drain", node: leader });
+    await until(async () => (await cluster.status(leader)).leader !== leader, {
+      what: "a new leader",
+    });
     await pause(1_000);
     const during = load.longestPause(beganMs, performance.now());
     const before = load.longestPause(2 * beganMs - performance.now(), beganMs);
     console.log(
-      `drain ${time}: ${during.toFixed(0)} ms without a confirm; ${before.toFixed(0)} ms before`,
+      `drain ${time}: longest pause in sends ${during.toFixed(0)} ms (${before.toFixed(0)} ms before the drain)`,
     );
-    await order({ action: "drain", node: leader, undo: true });
+    await callMembersApi({ action: "drain", node: leader, undo: true });
   }
   load.stop();
-  await ending;
+  await loadFinished;
   await client.close();
 }
 
 /** A maintenance operation in progress, and the process that performs it. */
-interface Change {
+interface Operation {
   readonly done: Promise<void>;
   readonly program: Program;
 }
@@ -105,16 +110,16 @@ interface Change {
  * Measures the throughput lost to an operation. It alternately resumes and suspends the operation's process, and
  * compares the send rates of the two states under a full send, receive and acknowledge load.
  */
-async function cost(begin: () => Promise<Change>): Promise<void> {
+async function measureThroughputLoss(begin: () => Promise<Operation>): Promise<void> {
   const client = createClient({ endpoints: cluster.endpoints, name: "bench", timeoutMs: 60_000 });
   for (const name of ["stock", "steady"]) await client.createQueue(name);
   const filledMs = await fill(client.queue("stock"), {
     bytes: dataBytes,
     bodyBytes,
   });
-  console.log(`${flags.data} are there after ${(filledMs / 1_000).toFixed(0)} s`);
+  console.log(`stored ${flags.data} in ${(filledMs / 1_000).toFixed(0)} s`);
   const load = new SteadyLoad(client.queue("steady"));
-  const ending = load.sendAndReceive();
+  const loadFinished = load.sendAndReceive();
   await pause(10_000);
   const { done, program } = await begin();
   let isDone = false;
@@ -126,23 +131,23 @@ async function cost(begin: () => Promise<Change>): Promise<void> {
     () => undefined,
   );
   const rates: Record<"on" | "off", number[]> = { on: [], off: [] };
-  const endMs = performance.now() + LOOK_MS_MAX;
+  const endMs = performance.now() + MAX_OBSERVATION_MS;
   while (!isDone && performance.now() < endMs) {
-    for (const turn of ["on", "off"] as const) {
-      program.signal(turn === "on" ? "SIGCONT" : "SIGSTOP");
+    for (const state of ["on", "off"] as const) {
+      program.signal(state === "on" ? "SIGCONT" : "SIGSTOP");
       await pause(SETTLE_MS);
       const beganMs = performance.now();
-      await pause(TURN_MS);
-      if (!isDone) rates[turn].push(load.rate(beganMs, performance.now()));
+      await pause(SAMPLE_MS);
+      if (!isDone) rates[state].push(load.rate(beganMs, performance.now()));
     }
   }
   program.signal("SIGCONT");
   const [on, off] = [medianOf(rates.on), medianOf(rates.off)];
-  const less = (100 * (1 - on / off)).toFixed(0);
-  const rounded = `${Math.round(on)} messages/s while it goes on, ${Math.round(off)} while it rests`;
-  console.log(`${rounded}: ${less} % less, medians of ${rates.on.length} turns`);
+  const lossPercent = (100 * (1 - on / off)).toFixed(0);
+  const summary = `${Math.round(on)} messages/s during the operation, ${Math.round(off)} while it is suspended`;
+  console.log(`${summary}: ${lossPercent} % less (medians of ${rates.on.length} samples)`);
   load.stop();
-  await ending;
+  await loadFinished;
   await client.close();
 }
 
@@ -150,19 +155,21 @@ function medianOf(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
 }
 
-async function joinNode(): Promise<Change> {
-  const invitation = await order({ action: "invite" });
+async function joinNode(): Promise<Operation> {
+  const invitation = await callMembersApi({ action: "invite" });
   const id = numberAt(invitation, "nodeId");
   const [clientPort, peerPort] = await freePorts(2);
-  const place = [
+  const nodeFlags = [
     ...["--client-listen", `127.0.0.1:${clientPort}`, "--peer-listen", `127.0.0.1:${peerPort}`],
-    ...["--storage-directory", join(apart, `node-${id}`)],
+    ...["--storage-directory", join(joinerFolder, `node-${id}`)],
   ];
-  const from = ["--join", cluster.url(1), "--token", textAt(invitation, "token")];
+  const joinFlags = ["--join", cluster.url(1), "--token", textAt(invitation, "token")];
   // In production the new node has its own cores. Here it runs at the lowest priority to approximate that.
-  const newcomer = new Program(["serve", ...from, ...place], { enter: ["nice", "-n", "19"] });
+  const joiner = new Program(["serve", ...joinFlags, ...nodeFlags], {
+    enter: ["nice", "-n", "19"],
+  });
   const roleOf = async (): Promise<string> => {
-    const node = listAt(await order(undefined), "nodes").find(
+    const node = listAt(await callMembersApi(undefined), "nodes").find(
       (each) => numberAt(each, "id") === id,
     );
     return textAt(node, "role");
@@ -170,26 +177,28 @@ async function joinNode(): Promise<Change> {
   const done = until(
     async () => {
       await pause(500);
-      if (!newcomer.running) throw new Error(newcomer.output);
+      if (!joiner.running) throw new Error(joiner.output);
       return (await roleOf()) === "voter";
     },
-    { what: `node ${id} to vote`, timeoutMs: CHANGE_MS_MAX },
+    { what: `node ${id} to become a voter`, timeoutMs: OPERATION_TIMEOUT_MS },
   );
-  return { program: newcomer, done: done.then(() => undefined) };
+  return { program: joiner, done: done.then(() => undefined) };
 }
 
-async function writeBackup(): Promise<Change> {
+async function writeBackup(): Promise<Operation> {
   const endpoint = cluster.endpoints.join(",");
   const file = join(cluster.folder, "backup.kq");
   const backup = new Program(["backup", file, "--endpoint", endpoint]);
-  const done = backup.ended(CHANGE_MS_MAX).then(({ code }) => {
+  const done = backup.ended(OPERATION_TIMEOUT_MS).then(({ code }) => {
     if (code !== 0) throw new Error(backup.output);
   });
   return { program: backup, done };
 }
 
 /** Calls the leader's membership endpoint directly. Running `kqueuey cluster` would take CPU time from the nodes. */
-async function order(what: Readonly<Record<string, unknown>> | undefined): Promise<unknown> {
+async function callMembersApi(
+  what: Readonly<Record<string, unknown>> | undefined,
+): Promise<unknown> {
   const headers = { "content-type": "application/json" };
   const init = what === undefined ? {} : { method: "POST", body: JSON.stringify(what) };
   return await until(
@@ -200,12 +209,13 @@ async function order(what: Readonly<Record<string, unknown>> | undefined): Promi
       if (response.ok) return JSON.parse(text);
       throw new Error(text);
     },
-    { what: "the leader's answer" },
+    { what: "a response from the leader" },
   );
 }
 
-function bytesOf(text: string): number {
+function parseSize(text: string): number {
   const [, count, unit] = /^(\d+)(MiB|GiB)$/.exec(text) ?? [];
-  if (count === undefined) exitWithUsageError(`--data takes a size such as 2GiB, not "${text}"`);
+  if (count === undefined)
+    exitWithUsageError(`--data must be a size in MiB or GiB, such as 2GiB, but is "${text}"`);
   return Number(count) * (unit === "GiB" ? 1_073_741_824 : 1_048_576);
 }

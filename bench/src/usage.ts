@@ -17,7 +17,7 @@ const SECTOR_BYTES = 512;
 /** Returns the total usage of the processes and their descendants. */
 export function usageOf(pids: readonly number[]): Usage {
   const sum = { cpuSeconds: 0, residentMiB: 0 };
-  for (const pid of familyOf(pids)) {
+  for (const pid of withDescendants(pids)) {
     sum.cpuSeconds += cpuSecondsOf(pid);
     sum.residentMiB += numberIn(`/proc/${pid}/status`, /^VmRSS:\s+(\d+) kB/m) / 1_024;
   }
@@ -51,10 +51,10 @@ function cpuSecondsOf(pid: number): number {
   return (Number(fields[11] ?? 0) + Number(fields[12] ?? 0)) / TICKS_PER_SECOND;
 }
 
-function familyOf(pids: readonly number[]): number[] {
-  const family = [...pids];
-  for (const pid of family) family.push(...childrenOf(pid));
-  return [...new Set(family)];
+function withDescendants(pids: readonly number[]): number[] {
+  const all = [...pids];
+  for (const pid of all) all.push(...childrenOf(pid));
+  return [...new Set(all)];
 }
 
 function childrenOf(pid: number): number[] {

@@ -34,21 +34,23 @@ const SETTLE_MS = 200;
 const QUEUE = "bench";
 
 let measure: (ms: number) => Promise<Figures> = measureRate;
-let isWorking = false;
+let isActive = false;
 let sent = 0;
 let done = 0;
 
-process.on("message", (order: Order) => {
-  const answer =
-    order.reach === undefined ? measure(order.ms ?? 0) : begin(order.reach, order.kind ?? "W3");
-  answer.then(
-    (figures) => process.send?.(figures),
+process.on("message", (command: Order) => {
+  const result =
+    command.reach === undefined
+      ? measure(command.ms ?? 0)
+      : connect(command.reach, command.kind ?? "W3");
+  result.then(
+    (measurements) => process.send?.(measurements),
     (error: unknown) => fail(error),
   );
 });
 
-async function begin(reach: Reach, kind: Kind): Promise<Figures> {
-  const driver = await openDriver(reach);
+async function connect(target: Reach, kind: Kind): Promise<Figures> {
+  const driver = await openDriver(target);
   await driver.open(QUEUE);
   if (kind === "W2") {
     const load = { bodyBytes: BODY_BYTES, rate: LATENCY_RATE, warmUpSeconds: SETTLE_MS / 1_000 };
@@ -57,7 +59,7 @@ async function begin(reach: Reach, kind: Kind): Promise<Figures> {
   }
   const bodies = bodySource(BODY_BYTES);
   if (kind === "W7") {
-    const [url = ""] = reach.addresses;
+    const [url = ""] = target.addresses;
     const text = Buffer.from(bodies()).toString("hex").slice(0, BODY_BYTES);
     for (let i = 0; i < SQS_CALLERS; i++) {
       const caller = await RawSqsDriver.open(url, `${url}/000000000000/${QUEUE}`, undefined);
@@ -77,7 +79,7 @@ async function begin(reach: Reach, kind: Kind): Promise<Figures> {
     done += batch.bodies.length;
   };
   for (let i = 0; i < callers; i++) {
-    whileWorking(send).catch(fail);
+    whileActive(send).catch(fail);
     forever(work).catch(fail);
   }
   return {};
@@ -85,12 +87,12 @@ async function begin(reach: Reach, kind: Kind): Promise<Figures> {
 
 /** Measures messages per second, or for W7 rounds of four calls per second. */
 async function measureRate(ms: number): Promise<Figures> {
-  isWorking = true;
+  isActive = true;
   await pause(SETTLE_MS);
   const [before, beganMs] = [done, performance.now()];
   await pause(ms);
   const perSecond = ((done - before) * 1_000) / (performance.now() - beganMs);
-  isWorking = false;
+  isActive = false;
   while (sent > done) await pause(5);
   return { perSecond };
 }
@@ -106,18 +108,18 @@ async function callSqs(caller: RawSqsDriver, text: string): Promise<never> {
     if (handles.length > 0) await caller.deleteBatch(handles);
     done += 1;
   };
-  return await whileWorking(round);
+  return await whileActive(round);
 }
 
-async function whileWorking(act: () => Promise<void>): Promise<never> {
+async function whileActive(step: () => Promise<void>): Promise<never> {
   return await forever(async () => {
-    if (isWorking) await act();
+    if (isActive) await step();
     else await pause(1);
   });
 }
 
-async function forever(act: () => Promise<void>): Promise<never> {
-  for (;;) await act();
+async function forever(step: () => Promise<void>): Promise<never> {
+  for (;;) await step();
 }
 
 function fail(error: unknown): void {

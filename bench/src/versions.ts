@@ -29,11 +29,11 @@ Example:
   git worktree add ../older ec621ad && (cd ../older && npm install && npm run build)
   node scripts/run.mjs bench/src/versions.ts ../older .`;
 
-const LOAD = fileURLToPath(new URL("./versions-load.ts", import.meta.url));
-const WARM_UP_TURN_MS = 4_000;
-const KINDS: readonly Kind[] = ["W1", "W2", "W3", "W7"];
+const LOAD = fileURLToPath(new URL("./compare-versions-load.ts", import.meta.url));
+const WARM_UP_SAMPLE_MS = 4_000;
+const WORKLOADS: readonly Kind[] = ["W1", "W2", "W3", "W7"];
 /** The compared metrics of each workload. A sample is too short for percentiles above p99. */
-const FIGURES: Readonly<Record<Kind, readonly string[]>> = {
+const METRICS: Readonly<Record<Kind, readonly string[]>> = {
   W1: ["perSecond"],
   W2: ["confirmP50Ms", "confirmP99Ms", "endToEndP50Ms", "endToEndP99Ms"],
   W3: ["perSecond"],
@@ -57,42 +57,45 @@ const { positionals, values: flags } = readFlags(HELP, {
   },
 });
 const [olderFolder, newerFolder] = positionals;
-if (olderFolder === undefined || newerFolder === undefined) exitWithUsageError("name two folders");
+if (olderFolder === undefined || newerFolder === undefined)
+  exitWithUsageError("specify two folders: OLDER and NEWER");
 for (const folder of [olderFolder, newerFolder]) {
   if (!existsSync(join(folder, "packages/cli/bundle/main.js"))) {
-    exitWithUsageError(`no version was built in ${folder}: npm install && npm run build`);
+    exitWithUsageError(`${folder} has no build: run "npm install && npm run build" there`);
   }
 }
-const kind = KINDS.find((name) => name === flags.workload.toUpperCase());
-if (kind === undefined) exitWithUsageError(`--workload is one of ${KINDS.join(", ")}`);
+const kind = WORKLOADS.find((name) => name === flags.workload.toUpperCase());
+if (kind === undefined) exitWithUsageError(`--workload must be one of ${WORKLOADS.join(", ")}`);
 const starts = integerFlag("starts", flags.starts, 2);
 const pairs = integerFlag("pairs", flags.pairs, 1);
-const turnMs = integerFlag("ms", flags.ms, 100);
+const sampleMs = integerFlag("ms", flags.ms, 100);
 const warmUpMs = integerFlag("warm-up", flags["warm-up"]) * 1_000;
 
 endAtSignals();
 
 /** For each metric, the mean logarithm of the newer version's speedup in each start. */
-const gains = new Map(FIGURES[kind].map((figure): [string, number[]] => [figure, []]));
+const speedups = new Map(METRICS[kind].map((metric): [string, number[]] => [metric, []]));
 for (let at = 1; at <= starts; at++) {
-  const turns = await compare(at);
-  for (const [figure, logs] of gains) {
-    const [older = [], newer = []] = turns.map((all) =>
-      all.map((turn) => turn[figure] ?? Number.NaN),
+  const samples = await compare(at);
+  for (const [metric, logs] of speedups) {
+    const [older = [], newer = []] = samples.map((all) =>
+      all.map((sample) => sample[metric] ?? Number.NaN),
     );
     const ratio = mean(newer.map((value, pair) => Math.log(value / (older[pair] ?? value))));
-    const gain = figure.endsWith("Ms") ? -ratio : ratio;
-    logs.push(gain);
+    const speedup = metric.endsWith("Ms") ? -ratio : ratio;
+    logs.push(speedup);
     const [before, after] = [older, newer].map((values) => Number(median(values).toPrecision(3)));
-    const times = Math.exp(gain).toFixed(2);
-    console.log(`start ${at}, ${figure}: older ${before}, newer ${after} (medians), ${times}`);
+    const times = Math.exp(speedup).toFixed(2);
+    console.log(
+      `start ${at}, ${metric}: older ${before}, newer ${after} (medians), speedup ${times}`,
+    );
   }
 }
-for (const [figure, logs] of gains) {
-  const spread = mean(logs.map((gain) => (gain - mean(logs)) ** 2));
-  const error = Math.sqrt(spread / (starts - 1)).toFixed(3);
+for (const [metric, logs] of speedups) {
+  const variance = mean(logs.map((speedup) => (speedup - mean(logs)) ** 2));
+  const error = Math.sqrt(variance / (starts - 1)).toFixed(3);
   console.log(
-    `${figure}: the newer is ${Math.exp(mean(logs)).toFixed(3)} ± ${error} times as fast`,
+    `${metric}: the newer version is ${Math.exp(mean(logs)).toFixed(3)} ± ${error} times as fast`,
   );
 }
 process.exit(0);
@@ -112,18 +115,18 @@ async function compare(at: number): Promise<readonly [older: Figures[], newer: F
     versions.push(await start(folder));
   }
   if (at % 2 !== 0) versions.reverse();
-  for (let ms = 0; ms < warmUpMs; ms += WARM_UP_TURN_MS) {
-    for (const version of versions) await version.measure(WARM_UP_TURN_MS);
+  for (let ms = 0; ms < warmUpMs; ms += WARM_UP_SAMPLE_MS) {
+    for (const version of versions) await version.measure(WARM_UP_SAMPLE_MS);
   }
-  const figures: [Figures[], Figures[]] = [[], []];
+  const measurements: [Figures[], Figures[]] = [[], []];
   for (let pair = 0; pair < pairs; pair++) {
-    const turns = versions.map((version, which) => async () => {
-      figures[which]?.push(await version.measure(turnMs));
+    const samples = versions.map((version, which) => async () => {
+      measurements[which]?.push(await version.measure(sampleMs));
     });
-    for (const turn of pair % 2 === 0 ? turns : turns.toReversed()) await turn();
+    for (const sample of pair % 2 === 0 ? samples : samples.toReversed()) await sample();
   }
   await Promise.all(versions.map((version) => version.stop()));
-  return figures;
+  return measurements;
 }
 
 async function start(folder: string): Promise<Version> {
@@ -134,19 +137,19 @@ async function start(folder: string): Promise<Version> {
   // Do not inherit this process's TypeScript loader, which would recompile the client into slower code than users run.
   const load = fork(await buildLoad(folder), { execArgv: [ROOM_FOR_MESSAGES] });
   reapAtExit(load);
-  const ask = (order: Order): Promise<Figures> =>
+  const sendCommand = (command: Order): Promise<Figures> =>
     new Promise((done, failed) => {
-      const ended = (): void => failed(new Error(`the load of ${folder} ended`));
+      const ended = (): void => failed(new Error(`the load process for ${folder} exited`));
       load.once("exit", ended);
-      load.once("message", (figures: Figures) => {
+      load.once("message", (measurements: Figures) => {
         load.off("exit", ended);
-        done(figures);
+        done(measurements);
       });
-      load.send(order);
+      load.send(command);
     });
-  await ask({ reach: running.reach, kind });
+  await sendCommand({ reach: running.reach, kind });
   return {
-    measure: (ms) => ask({ ms }),
+    measure: (ms) => sendCommand({ ms }),
     stop: async () => {
       load.kill();
       await running.stop();

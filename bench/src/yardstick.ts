@@ -6,18 +6,18 @@ import { createHash } from "node:crypto";
 
 const BODY = "x".repeat(128);
 const ROUNDS = 8;
-const EACH = 20_000;
+const HASHES_PER_ROUND = 20_000;
 
 /**
  * Returns the time in µs for an MD5 of 128 bytes, from the fastest of several rounds. Call it while the machine is
  * idle.
  */
 export function yardstickMicros(): number {
-  let least = Number.POSITIVE_INFINITY;
+  let fastest = Number.POSITIVE_INFINITY;
   for (let round = 0; round < ROUNDS; round++) {
     const beganMs = performance.now();
-    for (let i = 0; i < EACH; i++) createHash("md5").update(BODY).digest("hex");
-    least = Math.min(least, ((performance.now() - beganMs) * 1_000) / EACH);
+    for (let i = 0; i < HASHES_PER_ROUND; i++) createHash("md5").update(BODY).digest("hex");
+    fastest = Math.min(fastest, ((performance.now() - beganMs) * 1_000) / HASHES_PER_ROUND);
   }
-  return least;
+  return fastest;
 }

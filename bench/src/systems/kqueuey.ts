@@ -9,7 +9,7 @@ const MONITOR = new URL("../loop-monitor.mjs", import.meta.url).href;
 
 const BASE: Omit<System, "start"> = {
   name: "kqueuey",
-  variant: "3 nodes, synced on a majority",
+  variant: "3 nodes, fsync on a quorum",
   tunings: [
     { batch: 100, senders: 8, receivers: 8 },
     { batch: 500, senders: 8, receivers: 8 },
@@ -35,7 +35,7 @@ async function start(flags: readonly string[]): Promise<Running> {
   });
   try {
     cluster.startAll();
-    return running(cluster, await cluster.leader());
+    return wrapCluster(cluster, await cluster.leader());
   } catch (error) {
     console.error(cluster.logs());
     await cluster.stop();
@@ -44,7 +44,7 @@ async function start(flags: readonly string[]): Promise<Running> {
 }
 
 /** Wraps a started cluster. The initial leader comes first in the addresses and the process ids. */
-function running(cluster: Cluster, leader: number): Running {
+function wrapCluster(cluster: Cluster, leader: number): Running {
   // Stall statistics are captured before a restart. A loading node serves no requests, and the restart time already
   // reports that cost.
   let beforeRestart: Readonly<Record<string, number>> | undefined;
@@ -63,30 +63,30 @@ function running(cluster: Cluster, leader: number): Running {
       return `node ${leader}`;
     },
     restart: async () => {
-      beforeRestart = await stalls(cluster);
+      beforeRestart = await collectLoopStats(cluster);
       await Promise.all(cluster.places.map(({ id }) => cluster.kill(id)));
       const startedMs = performance.now();
       cluster.startAll();
       await cluster.leader();
       return performance.now() - startedMs;
     },
-    figures: async () => beforeRestart ?? (await stalls(cluster)),
+    stats: async () => beforeRestart ?? (await collectLoopStats(cluster)),
     stop: async () => {
-      if (process.env["PROFILE_FOLDER"] !== undefined) await leaveProfiles(cluster);
+      if (process.env["PROFILE_FOLDER"] !== undefined) await writeProfiles(cluster);
       await cluster.stop();
     },
   };
 }
 
 /** Stops the nodes with SIGTERM, which makes `profiler.mjs` write its files. */
-async function leaveProfiles(cluster: Cluster): Promise<void> {
+async function writeProfiles(cluster: Cluster): Promise<void> {
   const programs = cluster.places.map(({ id }) => cluster.program(id));
   for (const program of programs) program.signal("SIGTERM");
   await Promise.all(programs.map((program) => program.ended()));
 }
 
 /** The contents of the file that `loop-monitor.mjs` writes. */
-interface LoopFigures {
+interface LoopStats {
   readonly longestMs: number;
   readonly longestInCheckpointMs: number;
   readonly checkpoints: number;
@@ -98,8 +98,8 @@ interface LoopFigures {
  * Collects event-loop statistics from all nodes, starting two seconds after each node's start. CPU time is reported
  * separately from stall time, because with more processes than cores a stall includes waiting for a core.
  */
-async function stalls(cluster: Cluster): Promise<Record<string, number>> {
-  const figures = {
+async function collectLoopStats(cluster: Cluster): Promise<Record<string, number>> {
+  const stats = {
     longestStall: 0,
     longestStallInCheckpoint: 0,
     checkpoints: 0,
@@ -112,19 +112,19 @@ async function stalls(cluster: Cluster): Promise<Record<string, number>> {
     // Skip a node that the workload killed.
     if (!cluster.program(id).running) continue;
     const file = join(cluster.folder, `loop-${cluster.program(id).pid}.json`);
-    const loop: LoopFigures = JSON.parse(readFileSync(file, "utf8"));
+    const loop: LoopStats = JSON.parse(readFileSync(file, "utf8"));
     const health = await fetch(`${clientUrl}/healthz`);
     const { longestTurn, log } = JSON.parse(await health.text());
-    const longest = (name: keyof typeof figures, ms: number): void => {
-      figures[name] = Math.max(figures[name], ms);
+    const recordMax = (name: keyof typeof stats, ms: number): void => {
+      stats[name] = Math.max(stats[name], ms);
     };
-    longest("longestStall", loop.longestMs);
-    longest("longestStallInCheckpoint", loop.longestInCheckpointMs);
-    figures.checkpoints += loop.checkpoints;
-    longest("longestStallWork", loop.longestWorkMs);
-    longest("longestTurnWork", Number(longestTurn.cpuMs));
-    longest("loopDelayP99", loop.p99Ms);
-    longest("syncsPerCommit", log.syncs / Math.max(1, log.appliedIndex));
+    recordMax("longestStall", loop.longestMs);
+    recordMax("longestStallInCheckpoint", loop.longestInCheckpointMs);
+    stats.checkpoints += loop.checkpoints;
+    recordMax("longestStallWork", loop.longestWorkMs);
+    recordMax("longestTurnWork", Number(longestTurn.cpuMs));
+    recordMax("loopDelayP99", loop.p99Ms);
+    recordMax("syncsPerCommit", log.syncs / Math.max(1, log.appliedIndex));
   }
-  return figures;
+  return stats;
 }

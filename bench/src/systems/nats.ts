@@ -17,14 +17,14 @@ const TUNINGS: readonly Tuning[] = [
 
 /** The measured combinations of NATS sync mode and client. */
 export const natsSystems: readonly System[] = [
-  natsSystem("R3, no sync, own Node client", { driver: "nats", always: false }),
-  natsSystem("R3, no sync, minimal client", { driver: "nats-minimal", always: false }),
-  natsSystem("R3, sync always, minimal client", { driver: "nats-minimal", always: true }),
+  natsSystem("3 replicas, no fsync, official client", { driver: "nats", fsync: false }),
+  natsSystem("3 replicas, no fsync, lean client", { driver: "nats-lean", fsync: false }),
+  natsSystem("3 replicas, fsync, lean client", { driver: "nats-lean", fsync: true }),
 ];
 
 function natsSystem(
   variant: string,
-  how: { readonly driver: "nats" | "nats-minimal"; readonly always: boolean },
+  options: { readonly driver: "nats" | "nats-lean"; readonly fsync: boolean },
 ): System {
   const program = findProgram("nats-server", join(homedir(), "go", "bin"));
   return {
@@ -32,32 +32,32 @@ function natsSystem(
     variant,
     tunings: TUNINGS,
     missing: () => (program === undefined ? "nats-server is not installed" : undefined),
-    start: (folder) => start(program ?? "nats-server", folder, how),
+    start: (folder) => start(program ?? "nats-server", folder, options),
   };
 }
 
 async function start(
   program: string,
   folder: string,
-  how: { readonly driver: Reach["driver"]; readonly always: boolean },
+  options: { readonly driver: Reach["driver"]; readonly fsync: boolean },
 ): Promise<Running> {
   const ports = await freePorts(9);
-  const routes = [1, 4, 7].map((place) => `nats-route://127.0.0.1:${ports[place]}`).join(",");
+  const routes = [1, 4, 7].map((index) => `nats-route://127.0.0.1:${ports[index]}`).join(",");
   const nodes = [0, 1, 2].map((i) => {
     const [client, route, monitor] = ports.slice(3 * i, 3 * i + 3);
     const store = join(folder, `nats-${i}`);
     mkdirSync(store, { recursive: true });
     const config = join(folder, `nats-${i}.conf`);
-    const sync = how.always ? "sync_interval: always" : "";
+    const sync = options.fsync ? "sync_interval: always" : "";
     writeFileSync(
       config,
       `server_name: n${i}\nlisten: 127.0.0.1:${client}\nhttp: 127.0.0.1:${monitor}\n` +
         `jetstream { store_dir: "${store}", max_file: 50GB, max_mem: 1GB\n${sync} }\n` +
         `cluster { name: bench, listen: 127.0.0.1:${route}, routes: [${routes}] }\n`,
     );
-    const begin = (): ReturnType<typeof startServer> =>
+    const launch = (): ReturnType<typeof startServer> =>
       startServer(program, ["-c", config], { log: join(folder, `nats-${i}.log`) });
-    return { client, monitor, begin, process: begin() };
+    return { client, monitor, begin: launch, process: launch() };
   });
   const ready = async (): Promise<true | undefined> => {
     for (const { monitor } of nodes) {
@@ -68,10 +68,10 @@ async function start(
     const jsz = JSON.parse(await (await fetch(`http://127.0.0.1:${nodes[0]?.monitor}/jsz`)).text());
     return jsz.meta_cluster?.leader ? true : undefined;
   };
-  await eventually("JetStream cluster", ready);
+  await eventually("the JetStream cluster to start", ready);
   return {
     reach: {
-      driver: how.driver,
+      driver: options.driver,
       addresses: nodes.map(({ client }) => `127.0.0.1:${client}`),
       replicas: 3,
     },
@@ -91,7 +91,7 @@ async function start(
       await Promise.all(nodes.map((node) => stopServer(node.process, "SIGKILL")));
       const startedMs = performance.now();
       for (const node of nodes) node.process = node.begin();
-      await eventually("JetStream cluster", ready);
+      await eventually("the JetStream cluster to restart", ready);
       return performance.now() - startedMs;
     },
     stop: async () => {

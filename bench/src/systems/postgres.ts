@@ -4,13 +4,15 @@ import { chmodSync, chownSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { findProgram } from "./system.ts";
 
-const DEBIANS = "/usr/lib/postgresql";
+const DEBIAN_INSTALL_ROOT = "/usr/lib/postgresql";
 const USER = "postgres";
 
 /** Returns the folders where Debian installs PostgreSQL's programs, one per version. */
 export function postgresFolders(): string[] {
   try {
-    return readdirSync(DEBIANS).map((version) => join(DEBIANS, version, "bin"));
+    return readdirSync(DEBIAN_INSTALL_ROOT).map((version) =>
+      join(DEBIAN_INSTALL_ROOT, version, "bin"),
+    );
   } catch {
     return [];
   }

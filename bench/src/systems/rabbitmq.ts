@@ -37,17 +37,17 @@ interface RabbitNode {
 async function start(folder: string): Promise<Running> {
   const server = findProgram("rabbitmq-server", SBIN) ?? "rabbitmq-server";
   const ports = await freePorts(6);
-  const nodes = [0, 1, 2].map((i) => layOut(folder, i, ports.slice(2 * i, 2 * i + 2)));
-  const begin = (node: RabbitNode): void => {
+  const nodes = [0, 1, 2].map((i) => prepareNode(folder, i, ports.slice(2 * i, 2 * i + 2)));
+  const launch = (node: RabbitNode): void => {
     startServer(server, [], { log: join(folder, `${node.name}.log`), env: node.env });
   };
-  for (const node of nodes) begin(node);
+  for (const node of nodes) launch(node);
   for (const node of nodes) await awaitStart(node);
   const [first, ...others] = nodes;
   for (const node of others) {
-    await control(node, "stop_app");
-    await control(node, "join_cluster", first?.name ?? "");
-    await control(node, "start_app");
+    await rabbitmqctl(node, "stop_app");
+    await rabbitmqctl(node, "join_cluster", first?.name ?? "");
+    await rabbitmqctl(node, "start_app");
   }
   return {
     reach: {
@@ -67,7 +67,7 @@ async function start(folder: string): Promise<Running> {
     restart: async () => {
       for (const node of nodes) process.kill(pidOf(node), "SIGKILL");
       const startedMs = performance.now();
-      for (const node of nodes) begin(node);
+      for (const node of nodes) launch(node);
       for (const node of nodes) await awaitStart(node);
       return performance.now() - startedMs;
     },
@@ -79,13 +79,17 @@ async function start(folder: string): Promise<Running> {
 }
 
 /** Creates a node's directories and an environment that isolates it from other RabbitMQ nodes on the machine. */
-function layOut(folder: string, place: number, [port = 0, distPort = 0]: number[]): RabbitNode {
-  const home = join(folder, `rabbit-${place}`);
+function prepareNode(
+  folder: string,
+  index: number,
+  [port = 0, distPort = 0]: number[],
+): RabbitNode {
+  const home = join(folder, `rabbit-${index}`);
   mkdirSync(home, { recursive: true });
   writeFileSync(join(home, ".erlang.cookie"), COOKIE, { mode: 0o400 });
   writeFileSync(join(home, "enabled_plugins"), "[].\n");
   const pidFile = join(home, "pid");
-  const name = `bench${place}-${process.pid}@localhost`;
+  const name = `bench${index}-${process.pid}@localhost`;
   return {
     name,
     port,
@@ -107,7 +111,7 @@ function layOut(folder: string, place: number, [port = 0, distPort = 0]: number[
   };
 }
 
-async function control(node: RabbitNode, ...args: string[]): Promise<string> {
+async function rabbitmqctl(node: RabbitNode, ...args: string[]): Promise<string> {
   const program = findProgram("rabbitmqctl", SBIN) ?? "rabbitmqctl";
   const env = { ...process.env, ...node.env };
   const { stdout } = await run(program, ["-n", node.name, ...args], { env });
@@ -115,8 +119,8 @@ async function control(node: RabbitNode, ...args: string[]): Promise<string> {
 }
 
 async function awaitStart(node: RabbitNode): Promise<void> {
-  await eventually(`RabbitMQ node ${node.name}`, () =>
-    control(node, "await_startup", "--timeout", "60"),
+  await eventually(`RabbitMQ node ${node.name} to start`, () =>
+    rabbitmqctl(node, "await_startup", "--timeout", "60"),
   );
 }
 
@@ -126,7 +130,7 @@ async function leaderOf(
 ): Promise<RabbitNode | undefined> {
   const [first] = nodes;
   if (first === undefined) return undefined;
-  const text = await control(first, "list_queues", "--quiet", "name", "leader");
+  const text = await rabbitmqctl(first, "list_queues", "--quiet", "name", "leader");
   const line = text.split("\n").find((each) => each.startsWith(`${queue}\t`));
   const name = line?.split("\t")[1]?.trim();
   return nodes.find((each) => each.name === name) ?? first;

@@ -20,19 +20,19 @@ const TUNINGS: readonly Tuning[] = [
 
 /** Redis Streams, BullMQ, pg-boss and beanstalkd. */
 export const singleSystems: readonly System[] = [
-  single("redis-streams", "1 node, appendfsync always", {
+  singleServer("redis-streams", "1 node, fsync", {
     program: "redis-server",
     driver: "redis-streams",
     address: (port) => `redis://127.0.0.1:${port}`,
     args: redisArgs,
   }),
-  single("bullmq", "1 node, appendfsync always", {
+  singleServer("bullmq", "1 Redis node, fsync", {
     program: "redis-server",
     driver: "bullmq",
     address: (port) => `redis://127.0.0.1:${port}`,
     args: redisArgs,
   }),
-  single("pg-boss", "PostgreSQL, 1 node, its defaults", {
+  singleServer("pg-boss", "1 PostgreSQL node, fsync", {
     program: "postgres",
     folders: postgresFolders(),
     driver: "pg-boss",
@@ -41,7 +41,7 @@ export const singleSystems: readonly System[] = [
     prepare: preparePostgres,
     identity: postgresIdentity,
   }),
-  single("beanstalkd", "1 node, -f0", {
+  singleServer("beanstalkd", "1 node, fsync", {
     program: "beanstalkd",
     driver: "beanstalkd",
     address: String,
@@ -49,7 +49,7 @@ export const singleSystems: readonly System[] = [
   }),
 ];
 
-interface Single {
+interface ServerDefinition {
   readonly program: string;
   /** Additional folders to search for the program. */
   readonly folders?: readonly string[];
@@ -69,40 +69,42 @@ function redisArgs(port: number, folder: string): readonly string[] {
   ];
 }
 
-function single(name: string, variant: string, how: Single): System {
-  const program = findProgram(how.program, "/usr/bin", "/usr/sbin", ...(how.folders ?? []));
+function singleServer(name: string, variant: string, server: ServerDefinition): System {
+  const program = findProgram(server.program, "/usr/bin", "/usr/sbin", ...(server.folders ?? []));
   return {
     name,
     variant,
     tunings: TUNINGS,
-    missing: () => (program === undefined ? `${how.program} is not installed` : undefined),
+    missing: () => (program === undefined ? `${server.program} is not installed` : undefined),
     start: async (folder) => {
       const [port = 0] = await freePorts(1);
       const data = join(folder, "data");
       mkdirSync(data, { recursive: true });
-      how.prepare?.(data);
-      const begin = (): ReturnType<typeof startServer> =>
-        startServer(program ?? how.program, how.args(port, data), {
+      server.prepare?.(data);
+      const launch = (): ReturnType<typeof startServer> =>
+        startServer(program ?? server.program, server.args(port, data), {
           log: join(folder, "log"),
-          ...how.identity?.(),
+          ...server.identity?.(),
         });
-      let child = begin();
-      await eventually(how.program, () => answers(port));
+      let child = launch();
+      await eventually(`${server.program} to accept connections`, () => acceptsConnections(port));
       return {
-        reach: { driver: how.driver, addresses: [how.address(port)], replicas: 1 },
+        reach: { driver: server.driver, addresses: [server.address(port)], replicas: 1 },
         get pids() {
           return [child.pid ?? 0];
         },
         folder,
         killLeader: async () => {
           await stopServer(child, "SIGKILL");
-          return how.program;
+          return server.program;
         },
         restart: async () => {
           await stopServer(child, "SIGKILL");
           const startedMs = performance.now();
-          child = begin();
-          await eventually(how.program, () => answers(port));
+          child = launch();
+          await eventually(`${server.program} to accept connections`, () =>
+            acceptsConnections(port),
+          );
           return performance.now() - startedMs;
         },
         stop: () => stopServer(child, "SIGKILL"),
@@ -111,7 +113,7 @@ function single(name: string, variant: string, how: Single): System {
   };
 }
 
-function answers(port: number): Promise<true | undefined> {
+function acceptsConnections(port: number): Promise<true | undefined> {
   return new Promise((resolve) => {
     const socket = connect({ host: "127.0.0.1", port });
     const end = (ok: true | undefined): void => {

@@ -13,7 +13,7 @@ export interface Reach {
   readonly driver:
     | "kqueuey"
     | "nats"
-    | "nats-minimal"
+    | "nats-lean"
     | "rabbitmq"
     | "redis-streams"
     | "bullmq"
@@ -36,7 +36,7 @@ export interface Running {
   /** Kills and restarts all servers. Returns the time in ms from the restart until the system is available. */
   restart(): Promise<number>;
   /** Returns additional system-specific measurements by name. */
-  figures?(): Promise<Readonly<Record<string, number>>>;
+  stats?(): Promise<Readonly<Record<string, number>>>;
   stop(): Promise<void>;
 }
 
@@ -89,9 +89,9 @@ export function startServer(
 
 /** Kills `child` when this process exits. */
 export function reapAtExit(child: ChildProcess): void {
-  const reap = (): boolean => child.kill("SIGKILL");
-  process.once("exit", reap);
-  child.once("exit", () => process.off("exit", reap));
+  const kill = (): boolean => child.kill("SIGKILL");
+  process.once("exit", kill);
+  child.once("exit", () => process.off("exit", kill));
 }
 
 /**
@@ -117,15 +117,15 @@ export async function eventually<T>(
   attempt: () => Promise<T | undefined>,
 ): Promise<T> {
   const endMs = performance.now() + 120_000;
-  let last: unknown;
+  let lastError: unknown;
   while (performance.now() < endMs) {
     try {
       const value = await attempt();
       if (value !== undefined) return value;
     } catch (error) {
-      last = error;
+      lastError = error;
     }
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
-  throw new Error(`no ${what} within two minutes`, { cause: last });
+  throw new Error(`timed out after two minutes waiting for ${what}`, { cause: lastError });
 }

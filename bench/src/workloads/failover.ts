@@ -8,8 +8,8 @@ import { bodySource, numberedBody, numberOf } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
 
 /** The maximum number of sends in flight. At the limit the sender waits, like a client with a bounded buffer. */
-const UNDER_WAY_MAX = 20_000;
-const DRAIN_LIMIT_MS = 90_000;
+const MAX_IN_FLIGHT = 20_000;
+const DRAIN_TIMEOUT_MS = 90_000;
 
 /** Runs W4. The main process kills the leader when this function calls `milestones.steady`. */
 export async function failover(
@@ -28,7 +28,7 @@ export async function failover(
   const confirms = new LongestGap();
   const deliveries = new LongestGap();
   let running = true;
-  let underWay = 0;
+  let inFlight = 0;
   const receive = async (): Promise<void> => {
     while (running) {
       const messages = await driver.receive(100, 200).catch(() => undefined);
@@ -45,17 +45,17 @@ export async function failover(
   const startedMs = performance.now();
   const steadyAt = options.warmUpSeconds * options.rate;
   const count = steadyAt + options.seconds * options.rate;
-  const giveUpMs = startedMs + (count * 1_000) / options.rate + DRAIN_LIMIT_MS;
+  const deadlineMs = startedMs + (count * 1_000) / options.rate + DRAIN_TIMEOUT_MS;
   for (let index = 0; index < count; index += 1) {
     const dueMs = startedMs + (index * 1_000) / options.rate;
     if (performance.now() < dueMs) await pause(1);
-    await until(() => underWay < UNDER_WAY_MAX, giveUpMs);
+    await until(() => inFlight < MAX_IN_FLIGHT, deadlineMs);
     if (index === steadyAt) {
       confirms.begin();
       deliveries.begin();
       milestones.steady();
     }
-    underWay += 1;
+    inFlight += 1;
     driver
       .send([numberedBody(index, bodies)])
       .then(() => {
@@ -64,14 +64,14 @@ export async function failover(
       })
       .catch(() => undefined)
       .finally(() => {
-        underWay -= 1;
+        inFlight -= 1;
       });
   }
   confirms.end();
   deliveries.end();
-  const limitMs = performance.now() + DRAIN_LIMIT_MS;
+  const limitMs = performance.now() + DRAIN_TIMEOUT_MS;
   const missing = (): number => [...confirmed].filter((it) => !delivered.has(it)).length;
-  while ((underWay > 0 || missing() > 0) && performance.now() < limitMs) await pause(100);
+  while ((inFlight > 0 || missing() > 0) && performance.now() < limitMs) await pause(100);
   running = false;
   await Promise.race([Promise.all(receiving), pause(5_000)]);
   return {
@@ -85,7 +85,8 @@ export async function failover(
 
 async function until(condition: () => boolean, limitMs: number): Promise<void> {
   while (!condition()) {
-    if (performance.now() > limitMs) throw new Error("sends are not answered any more");
+    if (performance.now() > limitMs)
+      throw new Error("timed out waiting for responses to the sends in flight");
     await pause(5);
   }
 }

@@ -24,42 +24,43 @@ export async function jobs(
   milestones: Milestones,
 ): Promise<Figures> {
   let handled = 0;
-  let began = (_body: Uint8Array): void => {};
+  let onHandlerStart = (_body: Uint8Array): void => {};
   const handle = (body: Uint8Array): void => {
     handled += 1;
-    began(body);
+    onHandlerStart(body);
   };
-  if (driver.work === undefined) throw new Error("this system's driver has no worker");
+  if (driver.work === undefined)
+    throw new Error("this system's driver has no worker, so it cannot run W8");
   driver.work(options.concurrency, handle).catch(fail);
-  const rate = await atFullRate(driver, { ...options, handled: () => handled }, milestones);
-  const times = hdr.build({ lowestDiscernibleValue: 1, highestTrackableValue: 120_000_000 });
+  const rate = await measureThroughput(driver, { ...options, handled: () => handled }, milestones);
+  const latencies = hdr.build({ lowestDiscernibleValue: 1, highestTrackableValue: 120_000_000 });
   const count = options.seconds * options.rate;
   const before = handled;
-  const metronome = await Metronome.start();
+  const timer = await Metronome.start();
   const startedMs = performance.now();
   const dueMs = (index: number): number => startedMs + (index * 1_000) / options.rate;
-  began = (body) => {
+  onHandlerStart = (body) => {
     const lateMs = performance.now() - dueMs(numberOf(body));
-    times.recordValue(Math.max(1, Math.round(lateMs * 1_000)));
+    latencies.recordValue(Math.max(1, Math.round(lateMs * 1_000)));
   };
   const bodies = bodySource(options.bodyBytes);
   const sending: Promise<void>[] = [];
   for (let index = 0; index < count; index++) {
-    await metronome.until(dueMs(index));
+    await timer.until(dueMs(index));
     sending.push(driver.send([numberedBody(index, bodies)]));
   }
   await Promise.all(sending);
   while (handled - before < count) await pause(10);
-  await metronome.stop();
+  await timer.stop();
   return {
     ...rate,
-    handlerP50Ms: times.getValueAtPercentile(50) / 1_000,
-    handlerP99Ms: times.getValueAtPercentile(99) / 1_000,
+    handlerP50Ms: latencies.getValueAtPercentile(50) / 1_000,
+    handlerP99Ms: latencies.getValueAtPercentile(99) / 1_000,
   };
 }
 
 /** Measures the maximum jobs per second. Senders stay at most `window` jobs ahead of the handlers. */
-async function atFullRate(
+async function measureThroughput(
   driver: Driver,
   options: Options & { handled(): number },
   milestones: Milestones,

@@ -23,7 +23,7 @@ export async function latency(
   const delivered = histogram();
   const skipped = options.warmUpSeconds * options.rate;
   const count = skipped + options.seconds * options.rate;
-  const metronome = await Metronome.start();
+  const timer = await Metronome.start();
   const startedMs = performance.now();
   const dueMs = (index: number): number => startedMs + (index * 1_000) / options.rate;
   const record = (into: Histogram, index: number): void => {
@@ -45,22 +45,22 @@ export async function latency(
   const draining = drain();
   const pending: Promise<void>[] = [];
   for (let index = 0; index < count; index += 1) {
-    await metronome.until(dueMs(index));
+    await timer.until(dueMs(index));
     const sending = driver.send([numberedBody(index, bodies)]).then(() => record(confirmed, index));
     pending.push(sending);
   }
   await Promise.all(pending);
   await draining;
   await Promise.all(acknowledging);
-  await metronome.stop();
-  return { ...figures("confirm", confirmed), ...figures("endToEnd", delivered) };
+  await timer.stop();
+  return { ...percentiles("confirm", confirmed), ...percentiles("endToEnd", delivered) };
 }
 
 function histogram(): Histogram {
   return hdr.build({ lowestDiscernibleValue: 1, highestTrackableValue: 120_000_000 });
 }
 
-function figures(name: string, from: Histogram): Record<string, number> {
+function percentiles(name: string, from: Histogram): Record<string, number> {
   return {
     [`${name}P50Ms`]: from.getValueAtPercentile(50) / 1_000,
     [`${name}P99Ms`]: from.getValueAtPercentile(99) / 1_000,

@@ -34,10 +34,10 @@ export async function queues(
   let sent = 0;
   let done = 0;
   // Each loop cycles through its share of the queues. On each it sends a batch, receives a batch and acknowledges it.
-  const loop = async (place: number): Promise<void> => {
-    const own = all.filter((_, i) => i % LOOPS === place % Math.min(LOOPS, all.length));
+  const loop = async (loopIndex: number): Promise<void> => {
+    const assigned = all.filter((_, i) => i % LOOPS === loopIndex % Math.min(LOOPS, all.length));
     for (let at = 0; running; at += 1) {
-      const queue = own[at % own.length];
+      const queue = assigned[at % assigned.length];
       if (queue === undefined || sent - done > WINDOW) {
         await pause(1);
         continue;

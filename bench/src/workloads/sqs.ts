@@ -32,9 +32,9 @@ export async function sqs(
   for (let done = 0; done < WARM_UP_ROUNDS; done += 1) {
     await round({ drivers, bodies, calls: work.calls });
   }
-  const figures = await round({ drivers, bodies, calls: work.calls }, milestones);
+  const measurements = await round({ drivers, bodies, calls: work.calls }, milestones);
   for (const driver of drivers) driver.close();
-  return figures;
+  return measurements;
 }
 
 /** Returns one driver per caller. With the SDK, all callers share one client and its connection pool. */
@@ -44,12 +44,12 @@ async function openDrivers(
   work: SqsWork,
 ): Promise<readonly SqsDriver[]> {
   const { callers, credentials, generator } = work;
-  const places = Array.from({ length: callers });
+  const slots = Array.from({ length: callers });
   if (generator === "raw") {
-    return Promise.all(places.map(() => RawSqsDriver.open(url, queueUrl, credentials)));
+    return Promise.all(slots.map(() => RawSqsDriver.open(url, queueUrl, credentials)));
   }
   const shared = new SdkSqsDriver(url, queueUrl, credentials);
-  return places.map(() => shared);
+  return slots.map(() => shared);
 }
 
 interface Round {
@@ -59,8 +59,8 @@ interface Round {
   readonly calls: number;
 }
 
-async function round(of: Round, milestones?: Milestones): Promise<Figures> {
-  const { bodies } = of;
+async function round(options: Round, milestones?: Milestones): Promise<Figures> {
+  const { bodies } = options;
   const received: (readonly string[])[] = [];
   const receive = async (driver: SqsDriver): Promise<void> => {
     const handles = await driver.receive();
@@ -71,7 +71,7 @@ async function round(of: Round, milestones?: Milestones): Promise<Figures> {
     if (handles !== undefined) await driver.deleteBatch(handles);
   };
   const phase = (name: Phase, call: (driver: SqsDriver) => Promise<void>): Promise<Figures> =>
-    runPhase({ ...of, name, call }, milestones);
+    runPhase({ ...options, name, call }, milestones);
   return {
     ...(await phase("sendBatch", (driver) =>
       driver.sendBatch(Array.from({ length: BATCH }, bodies)),
@@ -79,33 +79,33 @@ async function round(of: Round, milestones?: Milestones): Promise<Figures> {
     ...(await phase("receive", receive)),
     ...(await phase("deleteBatch", remove)),
     ...(await phase("send", (driver) => driver.send(bodies()))),
-    ...(await drain(of)),
+    ...(await drain(options)),
   };
 }
 
 async function runPhase(
-  of: Round & { readonly name: Phase; readonly call: (driver: SqsDriver) => Promise<void> },
+  options: Round & { readonly name: Phase; readonly call: (driver: SqsDriver) => Promise<void> },
   milestones?: Milestones,
 ): Promise<Figures> {
   const micros = hdr.build({ lowestDiscernibleValue: 1, highestTrackableValue: 120_000_000 });
-  let left = of.calls;
+  let left = options.calls;
   const work = async (driver: SqsDriver): Promise<void> => {
     while (left > 0) {
       left -= 1;
       const began = performance.now();
-      await of.call(driver);
+      await options.call(driver);
       micros.recordValue(Math.max(1, Math.round((performance.now() - began) * 1_000)));
     }
   };
   milestones?.begin();
   const beganMs = performance.now();
-  await Promise.all(of.drivers.map(work));
+  await Promise.all(options.drivers.map(work));
   const tookMs = performance.now() - beganMs;
-  milestones?.end({ name: of.name, calls: of.calls });
+  milestones?.end({ name: options.name, calls: options.calls });
   return {
-    [`${of.name}CallsPerSecond`]: (of.calls * 1_000) / tookMs,
-    [`${of.name}P50Ms`]: micros.getValueAtPercentile(50) / 1_000,
-    [`${of.name}P99Ms`]: micros.getValueAtPercentile(99) / 1_000,
+    [`${options.name}CallsPerSecond`]: (options.calls * 1_000) / tookMs,
+    [`${options.name}P50Ms`]: micros.getValueAtPercentile(50) / 1_000,
+    [`${options.name}P99Ms`]: micros.getValueAtPercentile(99) / 1_000,
   };
 }
 

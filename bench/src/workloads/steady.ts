@@ -15,7 +15,7 @@ export class SteadyLoad {
   readonly #body = bodySource(SMALL_BYTES);
   /** The time and message count of every confirmed send. */
   readonly #confirms: { readonly atMs: number; readonly count: number }[] = [];
-  #isOver = false;
+  #isStopped = false;
 
   constructor(queue: Queue) {
     this.#queue = queue;
@@ -24,14 +24,14 @@ export class SteadyLoad {
   /** Sends `rate` single messages per second, without waiting for earlier sends to be confirmed. */
   async sendAt(rate: number): Promise<void> {
     const startedMs = performance.now();
-    const under = new Set<Promise<void>>();
-    for (let index = 0; !this.#isOver; index++) {
+    const inFlight = new Set<Promise<void>>();
+    for (let index = 0; !this.#isStopped; index++) {
       if (performance.now() < startedMs + (index * 1_000) / rate) await pause(1);
       const sent = this.#queue.send(this.#body()).then(() => this.#confirmed(1));
-      under.add(sent);
-      void sent.finally(() => under.delete(sent));
+      inFlight.add(sent);
+      void sent.finally(() => inFlight.delete(sent));
     }
-    await Promise.all(under);
+    await Promise.all(inFlight);
   }
 
   /** Sends, receives and acknowledges batches as fast as the cluster allows. */
@@ -42,7 +42,7 @@ export class SteadyLoad {
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
   }
 
   /** Returns the longest gap between confirmed sends in the given interval, in ms. */
@@ -63,14 +63,14 @@ export class SteadyLoad {
   }
 
   async #send(): Promise<void> {
-    while (!this.#isOver) {
+    while (!this.#isStopped) {
       await this.#queue.sendBatch(Array.from({ length: BATCH }, this.#body));
       this.#confirmed(BATCH);
     }
   }
 
   async #receive(): Promise<void> {
-    while (!this.#isOver) {
+    while (!this.#isStopped) {
       const messages = await this.#queue.receive({ maxMessages: BATCH, waitMs: 200 });
       if (messages.length > 0) await this.#queue.tombstone(messages);
     }
@@ -84,11 +84,11 @@ export async function fill(
 ): Promise<number> {
   const startedMs = performance.now();
   const body = bodySource(bodyBytes);
-  const each = Math.max(1, Math.floor(CALL_BYTES / bodyBytes));
+  const batchSize = Math.max(1, Math.floor(CALL_BYTES / bodyBytes));
   let left = Math.ceil(bytes / bodyBytes);
   const send = async (): Promise<void> => {
     while (left > 0) {
-      const count = Math.min(each, left);
+      const count = Math.min(batchSize, left);
       left -= count;
       await queue.sendBatch(Array.from({ length: count }, body));
     }

@@ -78,12 +78,14 @@ export class DemoCluster {
     const deadlineMs = performance.now() + READY_TIMEOUT_MS;
     while (performance.now() < deadlineMs) {
       for (const endpoint of this.endpoints) {
-        const status = await askStatus(endpoint);
+        const status = await fetchStatus(endpoint);
         if (status !== undefined && status.leader !== 0) return status.leader;
       }
       await pause(100);
     }
-    throw new Error(`the cluster found no leader; its logs are in ${this.#folder}`);
+    throw new Error(
+      `timed out waiting for the cluster to elect a leader; see the logs in ${this.#folder}`,
+    );
   }
 
   /** Waits until node `id` reports that it is ready for requests. */
@@ -98,20 +100,22 @@ export class DemoCluster {
       if (response?.status === 200) return;
       await pause(100);
     }
-    throw new Error(`node ${id} did not come back; its log is in ${this.#folder}`);
+    throw new Error(
+      `timed out waiting for node ${id} to become ready; see its log in ${this.#folder}`,
+    );
   }
 
   /** Stops all nodes and deletes their data. */
   async stop(): Promise<void> {
-    const ends = [...this.#nodes.values()].map(async (child) => {
+    const exits = [...this.#nodes.values()].map(async (child) => {
       if (child.exitCode !== null || child.signalCode !== null) return;
-      const ended = new Promise((resolve) => child.once("exit", resolve));
+      const exited = new Promise((resolve) => child.once("exit", resolve));
       child.kill("SIGTERM");
       const timer = setTimeout(() => child.kill("SIGKILL"), 5_000);
-      await ended;
+      await exited;
       clearTimeout(timer);
     });
-    await Promise.all(ends);
+    await Promise.all(exits);
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
@@ -130,7 +134,7 @@ export class DemoCluster {
 }
 
 /** Fetches a node's status with a plain JSON request. Returns undefined if the node does not respond. */
-async function askStatus(endpoint: string): Promise<Status | undefined> {
+async function fetchStatus(endpoint: string): Promise<Status | undefined> {
   try {
     const response = await fetch(`${endpoint}/kqueuey.v1.ClusterService/Status`, {
       method: "POST",

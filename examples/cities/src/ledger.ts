@@ -8,7 +8,7 @@ export type TombstoneOutcome = "effective" | "gone" | "stale" | "unknown";
 
 /** A batch that a worker processed. Every array has one element per delivery. */
 export interface WorkedBatch {
-  readonly kind: "worked";
+  readonly kind: "processed";
   readonly records: readonly number[];
   readonly messageIds: readonly string[];
   readonly receiveCounts: readonly number[];
@@ -49,21 +49,21 @@ export class Ledger {
   readonly #messageIds: (string | undefined)[];
   readonly #deliveries: Uint16Array;
   readonly #highestToken: Float64Array;
-  readonly #tombstonedToken: Float64Array;
+  readonly #acknowledgedToken: Float64Array;
   readonly #counted: Uint8Array;
   readonly #population = new Map<string, number>();
   readonly #arrivals: number[] = [];
   #sent = 0;
   #delivered = 0;
   #redelivered = 0;
-  #tombstoned = 0;
+  #acknowledged = 0;
   #storedTwice = 0;
 
   constructor(records: number) {
     this.#messageIds = new Array<string | undefined>(records);
     this.#deliveries = new Uint16Array(records);
     this.#highestToken = new Float64Array(records);
-    this.#tombstonedToken = new Float64Array(records);
+    this.#acknowledgedToken = new Float64Array(records);
     this.#counted = new Uint8Array(records);
   }
 
@@ -76,7 +76,7 @@ export class Ledger {
   }
 
   get tombstoned(): number {
-    return this.#tombstoned;
+    return this.#acknowledged;
   }
 
   /** The total population by country. Each record counts once, even if it was redelivered. */
@@ -87,7 +87,7 @@ export class Ledger {
   recordSent(batch: SentBatch): void {
     batch.records.forEach((record, index) => {
       this.#sent += 1;
-      this.#noteId(record, batch.messageIds[index] ?? "");
+      this.#recordMessageId(record, batch.messageIds[index] ?? "");
     });
   }
 
@@ -99,55 +99,55 @@ export class Ledger {
       if ((batch.receiveCounts[index] ?? 1) > 1) this.#redelivered += 1;
       this.#deliveries[record] = (this.#deliveries[record] ?? 0) + 1;
       this.#highestToken[record] = Math.max(this.#highestToken[record] ?? 0, token);
-      this.#noteId(record, batch.messageIds[index] ?? "");
+      this.#recordMessageId(record, batch.messageIds[index] ?? "");
       if (batch.outcomes[index] === "effective") {
-        this.#tombstoned += 1;
-        this.#tombstonedToken[record] = token;
+        this.#acknowledged += 1;
+        this.#acknowledgedToken[record] = token;
       }
-      this.#count(record, batch.countries[index] ?? "", batch.populations[index] ?? 0);
+      this.#addPopulation(record, batch.countries[index] ?? "", batch.populations[index] ?? 0);
     });
   }
 
   verdict(): Verdict {
     let lost = 0;
-    let deliveredAfterTombstone = 0;
+    let deliveredAfterAck = 0;
     this.#deliveries.forEach((deliveries, record) => {
       if (deliveries === 0 && this.#messageIds[record] !== undefined) lost += 1;
-      const tombstoned = this.#tombstonedToken[record] ?? 0;
+      const acknowledged = this.#acknowledgedToken[record] ?? 0;
       // Fencing tokens only increase, so a higher token proves a later delivery, regardless of the order of the
       // reports.
-      if (tombstoned > 0 && (this.#highestToken[record] ?? 0) > tombstoned) {
-        deliveredAfterTombstone += 1;
+      if (acknowledged > 0 && (this.#highestToken[record] ?? 0) > acknowledged) {
+        deliveredAfterAck += 1;
       }
     });
     return {
       sent: this.#sent,
       delivered: this.#delivered,
-      tombstoned: this.#tombstoned,
+      tombstoned: this.#acknowledged,
       redelivered: this.#redelivered,
       lost,
-      deliveredAfterTombstone,
+      deliveredAfterTombstone: deliveredAfterAck,
       storedTwice: this.#storedTwice,
       longestPauseMs: longestGap(this.#arrivals),
     };
   }
 
   /** Records a message id. A second id for the same record means that a retried send was stored twice. */
-  #noteId(record: number, messageId: string): void {
+  #recordMessageId(record: number, messageId: string): void {
     const known = this.#messageIds[record];
     if (known === undefined) this.#messageIds[record] = messageId;
     else if (known !== messageId) this.#storedTwice += 1;
   }
 
-  #count(record: number, country: string, population: number): void {
+  #addPopulation(record: number, country: string, population: number): void {
     if (this.#counted[record] === 1) return;
     this.#counted[record] = 1;
     this.#population.set(country, (this.#population.get(country) ?? 0) + population);
   }
 }
 
-function longestGap(instants: readonly number[]): number {
-  const ordered = instants.toSorted((a, b) => a - b);
+function longestGap(timesMs: readonly number[]): number {
+  const ordered = timesMs.toSorted((a, b) => a - b);
   let longest = 0;
   for (let index = 1; index < ordered.length; index += 1) {
     longest = Math.max(longest, (ordered[index] ?? 0) - (ordered[index - 1] ?? 0));

@@ -20,7 +20,7 @@ import { number, sameSums, topCountries, verdictTable } from "./report.ts";
 const WORKERS = 3;
 const VISIBILITY_TIMEOUT_MS = 10_000;
 const DOWN_MS = 5_000;
-const STUCK_MS = 120_000;
+const STALL_TIMEOUT_MS = 120_000;
 
 const { values: flags } = parseArgs({
   options: {
@@ -31,11 +31,11 @@ const { values: flags } = parseArgs({
 });
 
 if (flags.help === true) {
-  console.log("npm run demo -- [--records N] [--endpoint URL]…");
+  console.log("Usage: npm run demo -- [--records N] [--endpoint URL]…");
 } else {
   const records = Math.min(cities.length, Number(flags.records ?? cities.length));
   if (!Number.isInteger(records) || records < 1) {
-    console.error(`--records must be a whole number from 1, not ${flags.records}`);
+    console.error(`--records must be a positive integer, but is ${flags.records}`);
     process.exitCode = 1;
   } else {
     process.exitCode = (await demo(records, flags.endpoint)) ? 0 : 1;
@@ -43,30 +43,40 @@ if (flags.help === true) {
 }
 
 async function demo(records: number, endpoints: readonly string[] | undefined): Promise<boolean> {
-  const own = endpoints === undefined ? await startOwn() : undefined;
-  const client = createClient({ endpoints: endpoints ?? own?.endpoints ?? [], timeoutMs: 60_000 });
+  const localCluster = endpoints === undefined ? await startLocalCluster() : undefined;
+  const client = createClient({
+    endpoints: endpoints ?? localCluster?.endpoints ?? [],
+    timeoutMs: 60_000,
+  });
   try {
-    return await run(records, { client, own, endpoints: endpoints ?? own?.endpoints ?? [] });
+    return await run(records, {
+      client,
+      own: localCluster,
+      endpoints: endpoints ?? localCluster?.endpoints ?? [],
+    });
   } finally {
     await client.close();
-    await own?.stop();
+    await localCluster?.stop();
   }
 }
 
-async function startOwn(): Promise<DemoCluster> {
-  console.log("Starting three nodes of its own …");
+async function startLocalCluster(): Promise<DemoCluster> {
+  console.log("Starting a temporary three-node cluster …");
   const cluster = await DemoCluster.start();
   process.on("exit", () => cluster.killAll());
   return cluster;
 }
 
-interface Setting {
+interface RunDeps {
   readonly client: Client;
   readonly own: DemoCluster | undefined;
   readonly endpoints: readonly string[];
 }
 
-async function run(records: number, { client, own, endpoints }: Setting): Promise<boolean> {
+async function run(
+  records: number,
+  { client, own: localCluster, endpoints }: RunDeps,
+): Promise<boolean> {
   const queue = `cities-${randomUUID().slice(0, 8)}`;
   await client.createQueue(queue, { attributes: { visibilityTimeoutMs: VISIBILITY_TIMEOUT_MS } });
   const ledger = new Ledger(records);
@@ -74,15 +84,19 @@ async function run(records: number, { client, own, endpoints }: Setting): Promis
   process.on("exit", () => processes.killAll());
   process.once("SIGINT", () => process.exit(130));
   process.once("SIGTERM", () => process.exit(143));
-  console.log(`${number(records)} records, one sender, ${WORKERS} workers, ${endpoints.join(" ")}`);
+  console.log(
+    `Sending ${number(records)} records to ${WORKERS} workers through ${endpoints.join(" ")}`,
+  );
 
   const progress = showProgress(ledger);
   const sender = processes.run("sender");
   const workers = Array.from({ length: WORKERS }, () => processes.run("worker"));
   const ended = Promise.all([sender, ...workers]);
   const finished = Promise.all([
-    own === undefined ? undefined : failover(own, { ledger, half: records / 2, progress }),
-    sender.then(() => emptied(client, queue, ledger)),
+    localCluster === undefined
+      ? undefined
+      : failover(localCluster, { ledger, half: records / 2, progress }),
+    sender.then(() => waitUntilEmpty(client, queue, ledger)),
   ]);
   // Racing with `ended` reports a crashed child process immediately instead of after a timeout.
   await Promise.race([finished, ended]);
@@ -90,37 +104,40 @@ async function run(records: number, { client, own, endpoints }: Setting): Promis
   await ended;
   progress.stop();
   await client.deleteQueue(queue);
-  return conclude(ledger, records);
+  return printResults(ledger, records);
 }
 
-interface Fault {
+interface FailoverDeps {
   readonly ledger: Ledger;
   readonly half: number;
   readonly progress: Progress;
 }
 
 /** Kills the leader when half of the records are acknowledged, and restarts it after `DOWN_MS`. */
-async function failover(cluster: DemoCluster, { ledger, half, progress }: Fault): Promise<void> {
+async function failover(
+  cluster: DemoCluster,
+  { ledger, half, progress }: FailoverDeps,
+): Promise<void> {
   while (ledger.tombstoned < half) await pause(20);
-  const old = await cluster.leader();
+  const oldLeader = await cluster.leader();
   const killedAtMs = performance.now();
-  const pid = cluster.killNode(old);
-  progress.say(`kill -9 ${pid}: node ${old}, the leader`);
-  let next = await cluster.leader();
-  while (next === old) {
+  const pid = cluster.killNode(oldLeader);
+  progress.say(`kill -9 ${pid}: node ${oldLeader}, the leader`);
+  let newLeader = await cluster.leader();
+  while (newLeader === oldLeader) {
     await pause(20);
-    next = await cluster.leader();
+    newLeader = await cluster.leader();
   }
   const tookMs = performance.now() - killedAtMs;
-  progress.say(`node ${next} leads after ${(tookMs / 1_000).toFixed(2)} s`);
+  progress.say(`node ${newLeader} became the leader after ${(tookMs / 1_000).toFixed(2)} s`);
   await pause(Math.max(0, DOWN_MS - tookMs));
-  cluster.startNode(old);
-  await cluster.ready(old);
-  progress.say(`node ${old} is back`);
+  cluster.startNode(oldLeader);
+  await cluster.ready(oldLeader);
+  progress.say(`node ${oldLeader} is back in the cluster`);
 }
 
 /** Waits until the queue is empty. Throws if deliveries stop for `STALL_TIMEOUT_MS`. */
-async function emptied(client: Client, queue: string, ledger: Ledger): Promise<void> {
+async function waitUntilEmpty(client: Client, queue: string, ledger: Ledger): Promise<void> {
   let seen = -1;
   let sinceMs = performance.now();
   for (;;) {
@@ -129,30 +146,35 @@ async function emptied(client: Client, queue: string, ledger: Ledger): Promise<v
     if (ledger.delivered !== seen) {
       seen = ledger.delivered;
       sinceMs = performance.now();
-    } else if (performance.now() - sinceMs > STUCK_MS) {
-      throw new Error(`nothing was delivered for ${STUCK_MS} ms, and ${available} wait`);
+    } else if (performance.now() - sinceMs > STALL_TIMEOUT_MS) {
+      throw new Error(
+        `no message was delivered for ${STALL_TIMEOUT_MS} ms, although ${available} are available`,
+      );
     }
     await pause(250);
   }
 }
 
-function conclude(ledger: Ledger, records: number): boolean {
-  const verdict = ledger.verdict();
-  console.log(`\n${verdictTable(verdict)}\n`);
-  console.log(
-    "  Population of its cities, the five largest countries, as the workers computed it:",
-  );
+function printResults(ledger: Ledger, records: number): boolean {
+  const summary = ledger.verdict();
+  console.log(`\n${verdictTable(summary)}\n`);
+  console.log("  Top five countries by total city population, as computed by the workers:");
   console.log(topCountries(ledger.population, 5));
-  const direct = new Map<string, number>();
+  const expected = new Map<string, number>();
   for (const { country, population } of cities.slice(0, records)) {
-    direct.set(country, (direct.get(country) ?? 0) + population);
+    expected.set(country, (expected.get(country) ?? 0) + population);
   }
-  const same = sameSums(ledger.population, direct);
-  console.log(same ? "  the same as computed directly" : "  NOT THE SAME as computed directly");
-  const whole = verdict.sent === records;
-  if (!whole) console.log(`  ${number(records)} records, but ${number(verdict.sent)} were sent`);
-  const bad = verdict.lost + verdict.deliveredAfterTombstone + verdict.storedTwice;
-  return same && whole && bad === 0;
+  const same = sameSums(ledger.population, expected);
+  console.log(
+    same
+      ? "  These totals are the same as computed directly from the records."
+      : "  ERROR: these totals differ from those computed directly from the records.",
+  );
+  const allSent = summary.sent === records;
+  if (!allSent)
+    console.log(`  ERROR: only ${number(summary.sent)} of ${number(records)} records were sent.`);
+  const violations = summary.lost + summary.deliveredAfterTombstone + summary.storedTwice;
+  return same && allSent && violations === 0;
 }
 
 interface Progress {
@@ -168,7 +190,7 @@ function showProgress(ledger: Ledger): Progress {
   const line = (): string => {
     const seconds = ((performance.now() - startedMs) / 1_000).toFixed(1).padStart(6);
     const { sent, delivered, tombstoned } = ledger;
-    return `${seconds} s  sent ${number(sent)}  delivered ${number(delivered)}  tombstoned ${number(tombstoned)}`;
+    return `${seconds} s  sent ${number(sent)}  delivered ${number(delivered)}  acknowledged ${number(tombstoned)}`;
   };
   const clear = terminal ? "\r\u001b[K" : "";
   const show = (): void => {

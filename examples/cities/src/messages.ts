@@ -28,7 +28,7 @@ export function nowMs(): number {
 /** Waits for the assignment from the main process. */
 export function assignment(): Promise<Assignment> {
   return new Promise((resolve) => {
-    process.once("message", (value) => resolve(toAssignment(value)));
+    process.once("message", (value) => resolve(parseAssignment(value)));
   });
 }
 
@@ -37,12 +37,13 @@ export function assignment(): Promise<Assignment> {
  */
 export function report(value: Report): Promise<void> {
   return new Promise((resolve, reject) => {
-    if (process.send === undefined) throw new Error("run the demo with npm run demo");
+    if (process.send === undefined)
+      throw new Error('this script must run as a child process: use "npm run demo"');
     process.send(value, undefined, {}, (error) => (error === null ? resolve() : reject(error)));
   });
 }
 
-function toAssignment(value: unknown): Assignment {
+function parseAssignment(value: unknown): Assignment {
   if (
     typeof value === "object" &&
     value !== null &&
@@ -57,5 +58,5 @@ function toAssignment(value: unknown): Assignment {
       records: Number(value.records),
     };
   }
-  throw new Error("the first message was no assignment");
+  throw new Error("the parent's first message is not a valid assignment");
 }

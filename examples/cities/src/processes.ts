@@ -28,13 +28,16 @@ export class DemoProcesses {
       let done = false;
       child.on("message", (value: Report) => {
         if (value.kind === "sent") this.#ledger.recordSent(value);
-        else if (value.kind === "worked") this.#ledger.recordWorked(value);
+        else if (value.kind === "processed") this.#ledger.recordWorked(value);
         else done = true;
       });
       child.once("error", reject);
       child.once("exit", (code, signal) => {
         if (done) resolve();
-        else reject(new Error(`the ${program} ended with ${signal ?? `status ${code}`}`));
+        else
+          reject(
+            new Error(`the ${program} process exited early with ${signal ?? `status ${code}`}`),
+          );
       });
     });
   }

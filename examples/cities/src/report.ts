@@ -2,23 +2,23 @@
 import type { Verdict } from "./ledger.ts";
 
 /** Formats the totals as a table. The last column marks the counts that must be zero. */
-export function verdictTable(verdict: Verdict): string {
+export function verdictTable(summary: Verdict): string {
   const rows: readonly (readonly [string, string, string])[] = [
-    ["sent", number(verdict.sent), ""],
-    ["delivered", number(verdict.delivered), ""],
-    ["tombstoned", number(verdict.tombstoned), ""],
-    ["redelivered", number(verdict.redelivered), ""],
-    ["lost", number(verdict.lost), mustBeZero(verdict.lost)],
+    ["sent", number(summary.sent), ""],
+    ["delivered", number(summary.delivered), ""],
+    ["acknowledged", number(summary.tombstoned), ""],
+    ["redelivered", number(summary.redelivered), ""],
+    ["lost", number(summary.lost), mustBeZero(summary.lost)],
     [
-      "delivered after its tombstone",
-      number(verdict.deliveredAfterTombstone),
-      mustBeZero(verdict.deliveredAfterTombstone),
+      "delivered after acknowledgement",
+      number(summary.deliveredAfterTombstone),
+      mustBeZero(summary.deliveredAfterTombstone),
     ],
-    ["stored twice", number(verdict.storedTwice), mustBeZero(verdict.storedTwice)],
-    ["longest pause", `${(verdict.longestPauseMs / 1_000).toFixed(2)} s`, ""],
+    ["stored twice", number(summary.storedTwice), mustBeZero(summary.storedTwice)],
+    ["longest pause", `${(summary.longestPauseMs / 1_000).toFixed(2)} s`, ""],
   ];
   return rows
-    .map(([name, value, note]) => `  ${name.padEnd(30)}${value.padStart(12)}  ${note}`.trimEnd())
+    .map(([name, value, note]) => `  ${name.padEnd(34)}${value.padStart(12)}  ${note}`.trimEnd())
     .join("\n");
 }
 

@@ -30,7 +30,7 @@ async function sendBatches(): Promise<void> {
 
 function bodyOf(record: number): string {
   const city = cities[record];
-  if (city === undefined) throw new Error(`there is no record ${record}`);
+  if (city === undefined) throw new Error(`record ${record} does not exist`);
   const { name: cityName, country, population } = city;
   const body: Body = { record, name: cityName, country, population };
   return JSON.stringify(body);

@@ -21,15 +21,15 @@ await client.close();
 await report({ kind: "done" });
 process.disconnect();
 
-async function work(from: Queue): Promise<void> {
+async function work(source: Queue): Promise<void> {
   while (!stopping.signal.aborted) {
-    const messages = await poll(from);
+    const messages = await receiveBatch(source);
     if (messages.length === 0) continue;
     const receivedAtMs = nowMs();
     const bodies = messages.map((message) => decode(message.json()));
-    const outcomes = await finish(from, messages);
+    const outcomes = await acknowledge(source, messages);
     await report({
-      kind: "worked",
+      kind: "processed",
       records: bodies.map((body) => body.record),
       messageIds: messages.map((message) => message.id),
       receiveCounts: messages.map((message) => message.receiveCount),
@@ -43,9 +43,9 @@ async function work(from: Queue): Promise<void> {
   }
 }
 
-async function poll(from: Queue): Promise<Message[]> {
+async function receiveBatch(source: Queue): Promise<Message[]> {
   try {
-    return await from.receive({ maxMessages: BATCH, waitMs: 1_000 });
+    return await source.receive({ maxMessages: BATCH, waitMs: 1_000 });
   } catch {
     // The client has already retried for a minute, so the cluster probably has no quorum. Keep trying until it
     // recovers.
@@ -57,9 +57,12 @@ async function poll(from: Queue): Promise<Message[]> {
 /**
  * Acknowledges the messages. If the call fails, the outcome is unknown, and unacknowledged messages are redelivered.
  */
-async function finish(from: Queue, messages: readonly Message[]): Promise<TombstoneOutcome[]> {
+async function acknowledge(
+  source: Queue,
+  messages: readonly Message[],
+): Promise<TombstoneOutcome[]> {
   try {
-    const outcomes = await from.tombstone(messages);
+    const outcomes = await source.tombstone(messages);
     return outcomes.map(({ outcome }) => (outcome === "error" ? "unknown" : outcome));
   } catch {
     return messages.map(() => "unknown");
@@ -82,5 +85,5 @@ function decode(value: unknown): Body {
       population: Number(value.population),
     };
   }
-  throw new Error(`this is no record: ${JSON.stringify(value)}`);
+  throw new Error(`the message body is not a city record: ${JSON.stringify(value)}`);
 }
