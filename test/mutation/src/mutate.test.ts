@@ -1,10 +1,11 @@
+/** Tests mutant generation, random selection, test ranking and the fixed sample. */
 import { describe, expect, test } from "vitest";
 import { drawMutants } from "./draw.ts";
 import { apply, mutantsOf } from "./mutate.ts";
 import { Imports } from "./reach.ts";
 import { sampleOf } from "./sample.ts";
 
-/** What each mutant makes of a line. */
+/** Returns the source text of each mutant of `source`. */
 function variants(source: string): string[] {
   return mutantsOf("a.ts", source).map((mutant) => apply(source, mutant));
 }

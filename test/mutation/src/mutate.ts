@@ -1,15 +1,16 @@
 /**
- * Small wrong changes to a source file, found on its syntax tree. What only tells people something is left alone, and
- * so are assertions: they are checks themselves, and right code never feels that one is gone.
+ * Generates the mutants of a source file from its syntax tree. Logging, error text and assertions are not mutated:
+ * removing an assertion from correct code has no effect that a test could detect.
  */
 import ts from "typescript";
 
+/** One replacement of a range of source text. */
 export interface Mutant {
-  /** From the root of the repository. */
+  /** The path from the repository root. */
   readonly file: string;
-  /** From 1. */
+  /** The line number, starting at 1. */
   readonly line: number;
-  /** Where in the source the text to replace begins and ends. */
+  /** The character offsets of the text to replace. */
   readonly start: number;
   readonly end: number;
   readonly found: string;
@@ -36,9 +37,10 @@ const OTHER_OPERATOR: Readonly<Record<string, string>> = {
   "-=": "+=",
 };
 
-/** Calls that only check or tell. */
+/** Matches assertion and logging calls, which are not mutated. */
 const SILENT_CALL = /^(assert|must|unreachable)$|\b(log|warn)$/;
 
+/** Returns every mutant of `source`. */
 export function mutantsOf(file: string, source: string): Mutant[] {
   const tree = ts.createSourceFile(file, source, ts.ScriptTarget.ES2023, true);
   const mutants: Mutant[] = [];
@@ -56,6 +58,7 @@ export function mutantsOf(file: string, source: string): Mutant[] {
   return mutants;
 }
 
+/** Returns `source` with the mutant applied. */
 export function apply(source: string, { start, end, replacement }: Mutant): string {
   return source.slice(0, start) + replacement + source.slice(end);
 }
@@ -86,7 +89,7 @@ function changesAt(node: ts.Node): Change[] {
   return [];
 }
 
-/** In `words[at] ?? 0` the type checker alone asks for the 0: the word is there. */
+/** Recognises the 0 in `words[at] ?? 0`, which only satisfies the type checker and is never used at run time. */
 function isForTypes({ parent }: ts.NumericLiteral): boolean {
   if (!ts.isBinaryExpression(parent) || !ts.isElementAccessExpression(parent.left)) return false;
   return parent.operatorToken.kind === ts.SyntaxKind.QuestionQuestionToken;
@@ -114,7 +117,7 @@ function isSuper({ expression }: ts.ExpressionStatement): boolean {
   );
 }
 
-/** In place of what is returned, the emptiest value that the function's type allows. */
+/** Replaces a returned value with the emptiest value that the function's return type allows. */
 function returned({ expression, parent }: ts.ReturnStatement): Change[] {
   if (expression === undefined) return [];
   const value = emptiest(typeAround(parent));

@@ -1,10 +1,10 @@
-/** Which tests reach a file, the closest first: by the number of imports between them. */
+/** Finds the tests that import a file directly or transitively, ranked by import distance. */
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path/posix";
 
-/** `read` gives a file's text; paths are from the root of the repository. */
+/** The import graph of `files`. Paths are relative to the repository root, and `read` returns a file's text. */
 export class Imports {
-  /** Who imports a file. */
+  /** Maps each file to the files that import it. */
   readonly #importers = new Map<string, string[]>();
 
   constructor(files: readonly string[], read: (file: string) => string) {
@@ -13,7 +13,10 @@ export class Imports {
         this.#importers.set(imported, [...(this.#importers.get(imported) ?? []), file]);
   }
 
-  /** Tests that reach `file`: its own first, scripts, then the closest; those of other packages and properties later. */
+  /**
+   * Returns the tests that import `file`: its own test first, then script tests, then the others by distance. Property
+   * tests and tests of other packages rank later.
+   */
   testsOf(file: string): string[] {
     const distance = new Map([[file, 0]]);
     for (const [at, far] of distance)
@@ -31,11 +34,11 @@ export class Imports {
 }
 
 const OWN_RANK = -100;
-/** The file that a test beside it is about. */
+/** Captures the path of the source file that a sibling test covers. */
 const OWN_TEST = /^(.*?)(\.property|\.script)?\.test\.ts$/;
 
 function slowness(test: string): number {
-  // Scripts take a moment and go through everything.
+  // Script tests are fast and cover a lot of code, so they run early.
   if (test.endsWith(".script.test.ts")) return -5;
   return test.endsWith(".property.test.ts") ? 5 : 0;
 }
@@ -54,7 +57,7 @@ function importsOf(file: string, text: string): string[] {
   return found;
 }
 
-/** All TypeScript files below `folder`. */
+/** Lists all TypeScript files below `folder`. */
 export function sourcesBelow(root: string, folder: string): string[] {
   return readdirSync(join(root, folder), { recursive: true, withFileTypes: true })
     .filter((each) => each.isFile() && each.name.endsWith(".ts"))
@@ -63,6 +66,7 @@ export function sourcesBelow(root: string, folder: string): string[] {
     .sort();
 }
 
+/** Returns a function that reads files by their path relative to `root`. */
 export function readFrom(root: string): (file: string) => string {
   return (file) => readFileSync(join(root, file), "utf8");
 }

@@ -1,4 +1,4 @@
-/** Mutants that were found before, by tests that take a moment. The gate tries them again: all must be found. */
+/** A fixed sample of mutants that fast tests are known to kill. `--sample` checks that they are all still killed. */
 import { type Mutant, mutantsOf } from "./mutate.ts";
 
 /** Identifies a mutant by the text of its line, so that it stays valid when lines move. */
@@ -10,6 +10,7 @@ interface Named {
   readonly replacement: string;
 }
 
+/** The mutants of the fixed sample. */
 export const KNOWN: readonly Named[] = [
   {
     file: "packages/raft/src/match-records.ts",
@@ -37,7 +38,7 @@ export const KNOWN: readonly Named[] = [
   },
 ];
 
-/** Throws when the code no longer has one: name another in its place. */
+/** Resolves the sample against the current code. Throws if a line has changed; update the sample in that case. */
 export function sampleOf(names: readonly Named[], read: (file: string) => string): Mutant[] {
   return names.map((name) => {
     const source = read(name.file);

@@ -1,4 +1,4 @@
-/** The last check of a mutant that no test found: a few simulated clusters, judged by the simulator's checkers. */
+/** Runs a mutant that survived the fast tests through a few simulated clusters, with the simulator's checkers. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,10 +9,10 @@ import { planOf } from "../../../packages/sim/src/plan.ts";
 
 const FAULTY_MS = 8_000;
 
-/** Seeds that the code as it ships passes, by the simulator's own word. */
+/** The seeds on which the unmutated code is known to pass. */
 const soundSeeds = new Set<number>();
 
-/** Who saw it, and under which seed; undefined when nobody did. `changed` is the whole file with the mutant in it. */
+/** Returns the seed and the checker that killed the mutant, or undefined. `changed` is the mutated file's full text. */
 export async function simulate(
   { file, source, changed }: Readonly<Record<"file" | "source" | "changed", string>>,
   seeds: number,
@@ -24,7 +24,7 @@ export async function simulate(
     await bundle([patch], path);
     const seed = await firstBroken(path, 1, seeds);
     if (seed === undefined) return undefined;
-    // What the code as it ships does not pass either says nothing.
+    // A seed on which the unmutated code also fails says nothing about the mutant.
     if (!soundSeeds.has(seed.at)) {
       const sound = join(folder, "sound.mjs");
       await bundle([], sound);
@@ -33,7 +33,7 @@ export async function simulate(
     }
     return `simulation of seed ${seed.at}: ${seed.by}`;
   } catch (error) {
-    if (error instanceof StalePatch) return undefined; // The simulator has no such file.
+    if (error instanceof StalePatch) return undefined; // The simulator does not include this file.
     throw error;
   } finally {
     await rm(folder, { recursive: true, force: true });

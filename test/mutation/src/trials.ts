@@ -1,6 +1,6 @@
 /**
- * Tries mutants one by one, by what is quick first: tests that reach the file, the closest first, the simulator,
- * then the tests that take longer. Whoever finds it ends the trial.
+ * Tests one mutant at a time, cheapest check first: the fast tests that import the file, then the simulator, then the
+ * slow tests. The first check that fails kills the mutant.
  */
 import { apply, type Mutant } from "./mutate.ts";
 import type { Imports } from "./reach.ts";
@@ -9,46 +9,49 @@ import { PlainProcess } from "./tests/plain-process.ts";
 import type { Order, TestRunner } from "./tests/test-runner.ts";
 import { VitestProcess } from "./tests/vitest-process.ts";
 
+/** The outcome of testing one mutant. */
 export interface Result {
   readonly mutant: Mutant;
-  /** The test or checker that found it; undefined: it lives. */
+  /** The test or checker that killed the mutant, or undefined if it survived. */
   readonly foundBy: string | undefined;
   readonly seconds: number;
 }
 
+/** The settings of a `MutantTester`. */
 export interface TrialOptions {
   readonly root: string;
-  /** Simulated clusters for whom no test found; 0: none. */
+  /** The number of simulation seeds for a mutant that survives the fast tests. 0 skips the simulator. */
   readonly seeds: number;
-  /** Test files that a mutant is tried against, at most. */
+  /** The maximum number of test files per mutant. */
   readonly testsMax: number;
 }
 
-/** They run whole clusters; the simulator does that better. */
+/** These tests run whole clusters and are skipped, because the simulator covers that more efficiently. */
 const LEFT_OUT =
   /^packages\/(sim\/(?!test\/(node-storage|wal))|server\/src\/(transport|http)\/|client\/|cli\/)/;
-/** Tests that take longer come after the simulator. */
+/** Tests that take longer than this run after the simulator. */
 const QUICK_MS = 5_000;
 
-/** What trials learn of the tests, by file. */
+/** Caches what is known about each test file across mutants. */
 export class KnownTests {
-  /** Whether a test passes on the code as it is, by runner: only then does it speak about a mutant. */
+  /** Whether a test passes on the unmutated code, by runner and test. Only then does its failure kill a mutant. */
   readonly sound: Map<string, boolean> = new Map();
-  /** What each took when it was last run to its end. */
+  /** The duration of each test's most recent run. */
   readonly tookMs: Map<string, number> = new Map();
 }
 
-/** What trials stand on; those side by side share it. */
+/** The collaborators that parallel `MutantTester` instances share. */
 export interface TrialParts {
   readonly imports: Imports;
   readonly read: (file: string) => string;
   readonly tests: KnownTests;
 }
 
+/** Runs tests and simulations against mutants. */
 export class Trials {
   readonly #options: TrialOptions;
   readonly #parts: TrialParts;
-  /** The quickest first. A test that one cannot run is the next one's. */
+  /** The runners, fastest first. A test that one runner cannot run falls through to the next. */
   readonly #runners: readonly TestRunner[];
 
   constructor(options: TrialOptions, parts: TrialParts) {

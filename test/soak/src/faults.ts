@@ -1,8 +1,9 @@
 /**
- * The faults of a soak: those of the nemesis, one at a time, drawn from the seed. In the first half any node may be
- * hit by anything, and all at once. In the second half the processes of two nodes live on, so that a leak has the
- * time to show; whatever ends a process or takes its files hits the third, so that the two keep meeting a peer that
- * comes and goes.
+ * Injects the nemesis's faults during a soak run, one at a time, drawn from the seed.
+ *
+ * In the first half, any fault may hit any node or all of them. In the second half, faults that stop a process or
+ * modify its files hit only one node. The other two processes then run long enough for a leak to show, while their peer
+ * keeps leaving and rejoining.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Arena } from "../../system/nemesis/arena.ts";
@@ -11,25 +12,27 @@ import { drawStrike } from "../../system/nemesis/plan.ts";
 import { Random } from "../../system/nemesis/random.ts";
 import type { Strike } from "../../system/nemesis/strike.ts";
 
+/** The name of a kind of fault. */
 export type FaultKind = Strike["kind"];
 
-/** One fault that was done, for the record. Seconds since the load began. */
+/** A record of one injected fault. Times are seconds since the load started. */
 export interface FaultRecord {
   readonly kind: FaultKind;
   readonly atS: number;
-  /** When all nodes agreed on a leader again, voted, and had caught up. */
+  /** When all nodes were voters again, agreed on a leader and had caught up. */
   readonly healedAtS: number;
 }
 
-/** From the healing of one to the next, ms. */
+/** The pause between recovery from one fault and the next fault, in milliseconds. */
 const REST_MS = { from: 8_000, to: 20_000 } as const;
 
+/** Draws faults, injects them and records each one. */
 export class Faults {
   readonly done: FaultRecord[] = [];
   readonly #nemesis: Nemesis;
   readonly #random: Random;
   readonly #nowS: () => number;
-  /** The node that may be hit by everything for as long as the soak lasts. */
+  /** The only node that is stopped or corrupted in the second half. */
   readonly #victim: number;
 
   constructor(arena: Arena, seed: number, nowS: () => number) {
@@ -41,7 +44,10 @@ export class Faults {
     );
   }
 
-  /** Does faults until the signal; each one heals before the next, and before this ends. */
+  /**
+   * Injects faults until `signal` aborts. The cluster recovers from each fault before the next one and before this
+   * returns.
+   */
   async run(calmFromS: number, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await pause(this.#random.between(REST_MS.from, REST_MS.to), undefined, { signal }).catch(
@@ -65,7 +71,7 @@ const HITS_FILES: ReadonlySet<Strike["kind"]> = new Set([
   "wipe",
 ]);
 
-/** The same, but what ends a process or touches its files hits that node alone. */
+/** Redirects a fault that stops a process or modifies its files to `victim`. Other faults are returned unchanged. */
 export function aimedAt(victim: number, strike: Strike): Strike {
   return "who" in strike && HITS_FILES.has(strike.kind) ? { ...strike, who: victim } : strike;
 }

@@ -1,6 +1,6 @@
 /**
- * What became of every message, in a few bytes each: a soak has millions. Numbers go into the bodies, so a
- * delivery says which message it is.
+ * Tracks the state of every message in a few bytes, because a soak run sends millions. Each body contains the message's
+ * number, so a delivery identifies its message.
  */
 
 const ATTEMPTED = 1;
@@ -9,9 +9,10 @@ const DELIVERED = 4;
 const TOMBSTONED = 8;
 const FIRST_CAPACITY = 65_536;
 
+/** Records sends, deliveries and tombstones, and counts violations of the delivery guarantees. */
 export class Ledger {
   #states = new Uint8Array(FIRST_CAPACITY);
-  /** Of tombstoned messages, the fencing token of the delivery that was tombstoned. */
+  /** For each tombstoned message, the fencing token of the delivery that was tombstoned. */
   #tokens = new Float64Array(FIRST_CAPACITY);
   #next = 0;
   #acknowledged = 0;
@@ -20,7 +21,7 @@ export class Ledger {
   #risen = 0;
   #strangers = 0;
 
-  /** Messages acknowledged, tombstoned for certain, and deliveries. */
+  /** The number of messages whose send was acknowledged. */
   get acknowledged(): number {
     return this.#acknowledged;
   }
@@ -33,17 +34,17 @@ export class Ledger {
     return this.#deliveries;
   }
 
-  /** Deliveries granted after an effective tombstone of the same message. */
+  /** The number of deliveries that were granted after an effective tombstone of the same message. */
   get risen(): number {
     return this.#risen;
   }
 
-  /** Deliveries of what nobody sent. */
+  /** The number of deliveries of messages that were never sent. */
   get strangers(): number {
     return this.#strangers;
   }
 
-  /** Acknowledged and never delivered. Call when the queue is empty. */
+  /** Counts the messages that were acknowledged but never delivered. Call it once the queue is empty. */
   lost(): number {
     let lost = 0;
     for (let message = 0; message < this.#next; message += 1) {
@@ -53,7 +54,7 @@ export class Ledger {
     return lost;
   }
 
-  /** A new message is about to be sent; gives its number. */
+  /** Registers a message that is about to be sent, and returns its number. */
   attempt(): number {
     const message = this.#next;
     this.#next += 1;
@@ -75,7 +76,7 @@ export class Ledger {
       return;
     }
     this.#states[message] = state | DELIVERED;
-    // Tokens grow with every grant: a higher one was granted later, whenever it is seen.
+    // Fencing tokens increase with every grant, so a higher token proves a later grant regardless of arrival order.
     if ((state & TOMBSTONED) !== 0 && token > (this.#tokens[message] ?? 0)) this.#risen += 1;
   }
 

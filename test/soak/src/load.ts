@@ -1,24 +1,25 @@
 /**
- * Constant load by several clients, through whatever happens: messages are due at a fixed rate, and a
- * standing backlog is kept. What is not answered is not sent again by us: the client retries with the
- * same request id, and a message of unknown fate may be delivered or not.
+ * Generates constant load from several clients during a soak run. Sends are scheduled at a fixed rate, and the workers
+ * leave a standing backlog. A failed send is not repeated here: the client library already retries with the same
+ * request id, and a message with an unknown outcome may or may not be delivered.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { type Client, createClient, type Message, type Queue } from "@kqueuey/client";
 import hdr from "hdr-histogram-js";
 import { Ledger } from "./ledger.ts";
 
+/** The settings of the load. */
 export interface LoadOptions {
   readonly endpoints: readonly string[];
   readonly clients: number;
-  /** Messages a second, of all clients together. */
+  /** Messages per second, summed over all clients. */
   readonly rate: number;
-  /** Messages that the workers leave in the queue. */
+  /** The number of messages that the workers leave in the queue. */
   readonly backlog: number;
   readonly bodyBytes: number;
 }
 
-/** What happened since the last look. */
+/** The load's statistics since the previous sample. */
 export interface Progress {
   readonly acknowledged: number;
   readonly tombstoned: number;
@@ -33,9 +34,10 @@ const WORKERS = 3;
 const CALL_TIMEOUT_MS = 60_000;
 const LEASE_MS = 20_000;
 const DRAIN_LIMIT_MS = 180_000;
-/** Batches that one client may have unanswered: an outage of a minute at full rate is not held in memory. */
+/** The maximum number of in-flight batches per client. It bounds memory during a long outage. */
 const UNANSWERED_MAX = 200;
 
+/** Runs the senders and workers, and records their results in a ledger. */
 export class Load {
   readonly ledger: Ledger = new Ledger();
   readonly #options: LoadOptions;
@@ -70,7 +72,7 @@ export class Load {
     }
   }
 
-  /** Messages that should be in the queue. */
+  /** The expected number of messages in the queue. */
   get backlog(): number {
     return this.ledger.acknowledged - this.ledger.tombstoned;
   }
@@ -93,7 +95,7 @@ export class Load {
     };
   }
 
-  /** Ends the sends, empties the queue and ends. Gives the messages that are still in it after a long time. */
+  /** Stops sending, drains the queue and stops the workers. Returns the number of messages left at the time limit. */
   async drain(): Promise<number> {
     this.#sending = false;
     this.#draining = true;
@@ -114,7 +116,7 @@ export class Load {
     await Promise.all(this.#clients.map((client) => client.close()));
   }
 
-  /** An open loop: a batch is due when it is due, however long the one before takes. */
+  /** Sends in an open loop: each batch starts on schedule, however long the previous one takes. */
   async #sendAll(queue: Queue): Promise<void> {
     const everyMs = (BATCH * 1_000 * this.#options.clients) / this.#options.rate;
     let dueMs = performance.now();

@@ -1,4 +1,4 @@
-/** `npm run soak`: hours in the life of a real cluster, in minutes. */
+/** The entry point of `npm run soak`, which runs a real cluster under load and faults to find leaks and data loss. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -16,9 +16,9 @@ import { judge } from "./verdict.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const SAMPLE_EVERY_MS = 5_000;
-/** The last fault that may hit any node is over so long before the half that is judged. */
+/** Faults that may hit any node stop this many seconds before the second half, which is the half that is evaluated. */
 const SETTLE_S = 120;
-/** Caches fill up and code is compiled in the first minutes: a window shorter than this says nothing of growth. */
+/** Growth is evaluated only over at least this long, because caches fill and code is compiled in the first minutes. */
 const JUDGED_MINUTES_MIN = 5;
 
 const HELP = `npm run soak -- [flags]

@@ -1,6 +1,6 @@
 /**
- * Loaded into a node before its own code (`node --import`): writes what only the process itself knows to a file
- * named for it, once a second. Plain JavaScript, because the node is.
+ * Preloaded into each node with `node --import`. Once a second, it writes the process's retained heap and event-loop
+ * delay to a file named after its process id. It is plain JavaScript because nodes run without the TypeScript loader.
  */
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ const folder = process.env["SYSTEM_TEST_FOLDER"];
 if (folder !== undefined) {
   const delays = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
   delays.enable();
-  // Between two collections of everything the heap is mostly garbage, for minutes: only what one leaves is held.
+  // Between major collections the heap is mostly garbage, for minutes at a time, so it is measured just after one.
   let heldBytes = usedBytes();
   new PerformanceObserver((list) => {
     const isWhole = ({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR;

@@ -1,4 +1,4 @@
-/** The record as one SVG: a panel for each thing, time from left to right, faults as lines through all of them. */
+/** Plots a soak run as one SVG, with a panel per measurement over time and a vertical line for each fault. */
 import type { FaultKind, FaultRecord } from "./faults.ts";
 import type { Sample } from "./sample.ts";
 
@@ -19,7 +19,7 @@ const LEFT = 70;
 const RIGHT = 16;
 const TOP = 44;
 const COLOURS = ["#1f77b4", "#d95f02", "#2ca02c", "#7b4fa3"];
-/** What a fault hits, by which it is coloured. */
+/** The colour of each category of fault. */
 const FAULT_COLOURS = {
   process: "#c62828",
   pause: "#f9a825",
@@ -47,6 +47,7 @@ const HITS: Readonly<Record<FaultKind, keyof typeof FAULT_COLOURS>> = {
 };
 const MIB = 1_048_576;
 
+/** Returns the SVG document for a run's samples and faults. */
 export function drawRecord(
   samples: readonly Sample[],
   faults: readonly FaultRecord[],

@@ -1,9 +1,10 @@
-/** The record in words and tables: for the terminal, and for the page of the docs. */
+/** Formats the result of a soak run, for the terminal and for `docs/internals/soak.md`. */
 import type { FaultKind, FaultRecord } from "./faults.ts";
 import type { Sample } from "./sample.ts";
 import { median } from "./trend.ts";
 import type { Judgement } from "./verdict.ts";
 
+/** The settings, counts and samples of one soak run. */
 export interface Result {
   readonly seed: number;
   readonly minutes: number;
@@ -17,21 +18,21 @@ export interface Result {
   readonly acknowledged: number;
   readonly tombstoned: number;
   readonly deliveries: number;
-  /** Messages of sends whose fate was never learnt, and calls that failed after their retries. */
+  /** The number of messages whose send failed or had an unknown outcome, plus other calls that failed after retries. */
   readonly failures: number;
   readonly lost: number;
   readonly risen: number;
   readonly strangers: number;
-  /** Messages that were still in the queue at the end. */
+  /** The number of messages that were still in the queue at the end. */
   readonly left: number;
   readonly elections: number;
   readonly faults: readonly FaultRecord[];
   readonly samples: readonly Sample[];
-  /** Empty when the run was too short to say. */
+  /** Empty if the run was too short to evaluate growth. */
   readonly judgements: readonly Judgement[];
 }
 
-/** What is wrong, in words; empty when nothing is. */
+/** Describes each failed check. The list is empty if the run passed. */
 export function complaints(result: Result): readonly string[] {
   const counts: readonly (readonly [number, string])[] = [
     [result.lost, "acknowledged messages were never delivered"],
@@ -50,7 +51,7 @@ export function complaints(result: Result): readonly string[] {
   ];
 }
 
-/** Tables in Markdown: they read well in a terminal too. */
+/** Formats the result as Markdown tables, which are also readable in a terminal. */
 export function describeResult(result: Result): string {
   return [
     table(["What", "Value"], countRows(result)),
@@ -66,7 +67,7 @@ export function describeResult(result: Result): string {
   ].join("\n");
 }
 
-/** The page of the docs. `plot` is the path of the SVG from there. */
+/** Returns the documentation page. `plot` is the path of the SVG relative to that page. */
 export function describePage(result: Result, plot: string): string {
   const { at, commit, minutes, seed, machine } = result;
   return [

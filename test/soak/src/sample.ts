@@ -1,39 +1,42 @@
-/** What is recorded every few seconds: of each node, and of the load. */
+/** Takes the periodic measurements of a soak run, of each node and of the load. */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Cluster } from "../../system/harness/cluster.ts";
 
+/** The resource usage of one node at one time. */
 export interface NodeSample {
   readonly id: number;
   readonly pid: number;
   readonly rssBytes: number;
-  /** Heap and what hangs on it, as the last collection of everything left it. */
+  /** The heap and external memory in use after the last major garbage collection. */
   readonly heldBytes: number;
   readonly fileDescriptors: number;
   readonly diskBytes: number;
-  /** 99th percentile of the event loop's delay in the last second, ms. */
+  /** The 99th percentile of the event-loop delay in the last second, in milliseconds. */
   readonly loopMs: number;
 }
 
+/** All measurements taken at one time. */
 export interface Sample {
-  /** Seconds since the load began. */
+  /** Seconds since the load started. */
   readonly atS: number;
-  /** Nodes whose process runs and was there to be looked at. */
+  /** The nodes that were running and could be measured. */
   readonly nodes: readonly NodeSample[];
-  /** Messages acknowledged, and tombstoned, since the sample before, a second. */
+  /** Acknowledged sends per second and tombstones per second since the previous sample. */
   readonly sentPerS: number;
   readonly donePerS: number;
-  /** Of sends, from when each was due; undefined when none was answered. */
+  /** Send latency, measured from each send's scheduled time. Undefined if no send completed. */
   readonly p50Ms: number | undefined;
   readonly p99Ms: number | undefined;
-  /** Messages in the queue by the load's own count. */
+  /** The number of messages in the queue, according to the ledger. */
   readonly backlog: number;
-  /** The highest term that a node told, 0 while none does. Each election makes a higher one. */
+  /** The highest term that any node reported, or 0 if none responded. Each election increases it. */
   readonly term: number;
-  /** Who leads in it, as far as a node knows; else 0. */
+  /** The leader of that term, or 0 if no node knows it. */
   readonly leader: number;
 }
 
+/** Measures every running node. */
 export function sampleNodes(cluster: Cluster): readonly NodeSample[] {
   return cluster.running.flatMap((id) => {
     const { pid } = cluster.program(id);
@@ -52,13 +55,13 @@ export function sampleNodes(cluster: Cluster): readonly NodeSample[] {
         loopMs: Number(monitored.loopMs),
       };
     } catch {
-      // It has just begun, or just ended.
+      // The process has just started or just exited.
       return [];
     }
   });
 }
 
-/** The highest term among the nodes that answer, and who leads in it. */
+/** Returns the highest term among the nodes that respond, and its leader. */
 export async function leadership(cluster: Cluster): Promise<Pick<Sample, "term" | "leader">> {
   const none = { term: 0, leader: 0 };
   const told = await Promise.all(
@@ -79,7 +82,7 @@ function residentBytes(pid: number): number {
   return Number(/VmRSS:\s+(\d+) kB/.exec(status)?.[1] ?? Number.NaN) * 1_024;
 }
 
-/** Bytes that the files of a folder take on the disk. A file that goes meanwhile counts as gone. */
+/** Returns the disk space that a folder's files occupy. Files that are deleted meanwhile are skipped. */
 function folderBytes(folder: string): number {
   let bytes = 0;
   for (const entry of readdirSync(folder, { withFileTypes: true })) {

@@ -1,3 +1,4 @@
+/** Tests the growth estimator on synthetic time series. */
 import { describe, expect, test } from "vitest";
 import { Random } from "../../system/nemesis/random.ts";
 import { isBounded, type Point, trendOf } from "./trend.ts";

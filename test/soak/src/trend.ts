@@ -1,27 +1,30 @@
 /**
- * Whether something grows. The slope is Theil and Sen's: the median of the slopes of all pairs of points, which
- * a third of wild points (a checkpoint, a collection, a fault) do not move. What it would come to over the whole
- * window is compared with what the thing weighs: growth without bound is in proportion to time, and shows;
- * a level that sways does not.
+ * Estimates whether a measurement grows over time, with the Theil-Sen estimator: the median of the slopes between all
+ * pairs of points. It tolerates nearly a third of outliers, such as checkpoints, garbage collections and faults.
+ *
+ * The growth over the whole window is compared with the median value. Unbounded growth is proportional to time and
+ * eventually exceeds any such bound, whereas fluctuation around a level does not.
  */
 
+/** One value of a time series. */
 export interface Point {
   readonly atS: number;
   readonly value: number;
 }
 
+/** The level and growth of a time series. */
 export interface Trend {
-  /** Median of the values. */
+  /** The median of the values. */
   readonly level: number;
-  /** What the slope comes to from the first point to the last; negative when it falls. */
+  /** The slope multiplied by the length of the window. It is negative for a falling series. */
   readonly growth: number;
   readonly points: number;
 }
 
-/** More points than this are thinned out: their pairs are squared. */
+/** Longer series are subsampled, because the number of pairs is quadratic. */
 const POINTS_MAX = 400;
 
-/** Undefined for fewer than eight points: they say nothing. */
+/** Estimates the trend of a series. Returns undefined for fewer than eight points, which are too few. */
 export function trendOf(all: readonly Point[]): Trend | undefined {
   const step = Math.max(1, Math.ceil(all.length / POINTS_MAX));
   const points = all.filter((_, i) => i % step === 0);
@@ -40,16 +43,18 @@ export function trendOf(all: readonly Point[]): Trend | undefined {
   };
 }
 
-/** How much a thing may grow over the window: a part of its level, and a fixed amount on top. */
+/** The growth allowed over the window: a fraction of the median plus a fixed amount. */
 export interface Bound {
   readonly ofLevel: number;
   readonly plus: number;
 }
 
+/** Returns whether the growth is within the bound. */
 export function isBounded(trend: Trend, bound: Bound): boolean {
   return trend.growth <= trend.level * bound.ofLevel + bound.plus;
 }
 
+/** Returns the median, or NaN for an empty list. */
 export function median(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b);
   const middle = Math.floor(sorted.length / 2);

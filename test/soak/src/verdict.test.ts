@@ -1,10 +1,11 @@
+/** Tests that the growth check tells a leader's caches filling from a memory leak. */
 import { describe, expect, test } from "vitest";
 import type { Sample } from "./sample.ts";
 import { judge } from "./verdict.ts";
 
 const MIB = 1_048_576;
 
-/** Two hours of one node, which has so many MiB; it leads from `ledSinceS` on. */
+/** Builds two hours of samples of one node, with `memoryAt` MiB of memory. It is the leader from `ledSinceS` on. */
 function hours(memoryAt: (atS: number) => number, ledSinceS: number): Sample[] {
   return Array.from({ length: 720 }, (_, at) => {
     const atS = at * 10;

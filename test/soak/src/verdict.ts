@@ -1,9 +1,10 @@
-/** What the samples say: does anything grow, was anything lost. */
+/** Checks the samples of a soak run for unbounded growth of memory, file descriptors, disk usage and latency. */
 import type { Sample } from "./sample.ts";
 import { type Bound, isBounded, type Point, type Trend, trendOf } from "./trend.ts";
 
+/** The result of checking one measurement against its growth bound. */
 export interface Judgement {
-  /** What is judged, and of which node. */
+  /** The name of the measurement, including its node. */
   readonly what: string;
   readonly unit: "MiB" | "ms" | "";
   readonly trend: Trend;
@@ -12,10 +13,12 @@ export interface Judgement {
 }
 
 const MIB = 1_048_576;
-/** A node that leads for the first time fills its caches within this time. */
+/** A node that becomes leader for the first time fills its caches within this many seconds. */
 const FILLS_S = 90;
 
-/** In MiB and in ms: a tenth is sway, and the fixed part is what a small thing may take. */
+/**
+ * The bounds, in MiB, milliseconds or descriptors. The fraction allows for fluctuation, the constant for small levels.
+ */
 const BOUNDS = {
   resident: { ofLevel: 0.1, plus: 24 },
   heap: { ofLevel: 0.15, plus: 16 },
@@ -26,7 +29,7 @@ const BOUNDS = {
   loop: { ofLevel: 0.5, plus: 20 },
 } as const satisfies Readonly<Record<string, Bound>>;
 
-/** Judges the second half of the samples. */
+/** Checks the samples from `halfS` on, which are the second half of the run. */
 export function judge(samples: readonly Sample[], halfS: number): readonly Judgement[] {
   const half = samples.filter(({ atS }) => atS >= halfS);
   const ids = [...new Set(half.flatMap(({ nodes }) => nodes.map(({ id }) => id)))].sort();
@@ -43,7 +46,10 @@ export function judge(samples: readonly Sample[], halfS: number): readonly Judge
   ];
 }
 
-/** When the caches of the node's last process were full: a step up to there is no growth. 0 if it never led. */
+/**
+ * Returns when the node's latest process had filled its leader caches, or 0 if it never led. Earlier growth is
+ * expected.
+ */
 function fullSince(samples: readonly Sample[], id: number): number {
   const pidIn = ({ nodes }: Sample): number | undefined => nodes.find((one) => one.id === id)?.pid;
   const pid = samples.map(pidIn).findLast((each) => each !== undefined);
@@ -51,7 +57,7 @@ function fullSince(samples: readonly Sample[], id: number): number {
   return first === undefined ? 0 : first.atS + FILLS_S;
 }
 
-/** Memory and descriptors only of a process that lived through all of it: a restart would hide a leak. */
+/** Checks one node. If its process restarted, only disk usage is checked, because a restart would hide a leak. */
 function judgeNode(half: readonly Sample[], id: number, fullS: number): readonly Judgement[] {
   const seen = half.flatMap(({ atS, nodes }) => {
     const node = nodes.find((one) => one.id === id);

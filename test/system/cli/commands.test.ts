@@ -1,3 +1,4 @@
+/** Runs the built `kqueuey` command against a real three-node cluster. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -13,7 +14,7 @@ interface Ended {
   readonly output: string;
 }
 
-/** Runs `kqueuey` with `args` against the cluster, with `input` as its standard input. */
+/** Returns a function that runs `kqueuey` with `args` against the cluster, with `input` as standard input. */
 function commands(cluster: Cluster): (args: readonly string[], input?: string) => Promise<Ended> {
   return async (args, input) => {
     const program = new Program(args, {
@@ -90,7 +91,7 @@ test("messages: send in three ways, poll, extend, release, ack", async () => {
   expect(parse(back.stdout)).toMatchObject({ body: "two", receiveCount: 2 });
   const acked = await run(["ack", "jobs", first, ...rest]);
   expect(acked).toMatchObject({ code: 0 });
-  // The receipt of the first delivery is worth nothing any more, and the exit code says so.
+  // The receipt handle of the first delivery is stale now, and the exit code reports that.
   const stale = await run(["ack", "jobs", second, "--json"]);
   expect(stale.code).toBe(5);
   expect(parse(stale.stdout)).toMatchObject([{ outcome: "stale" }]);
@@ -179,7 +180,7 @@ test("fair queues: quiet groups first while one is noisy, under the queue's own 
 test("the cluster's status, and what happens when nobody is there", async () => {
   const cluster = await shared();
   const run = commands(cluster);
-  // A node learns of the others' progress from what they tell it twice a second.
+  // Each node reports its progress to the others twice a second.
   const status = await until(
     async () => {
       const told = parse((await run(["cluster", "status", "--json"])).stdout);

@@ -1,3 +1,4 @@
+/** Tests `kqueuey dev`, which runs a local cluster as child processes. */
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
@@ -20,7 +21,7 @@ beforeEach(async () => {
 afterEach(async () => {
   const pids = nodesInState().map((node) => numberAt(node, "pid"));
   await Promise.all(started.splice(0).map((program) => program.kill()));
-  // Nodes end with the launcher, however it ended.
+  // The nodes must exit with the launcher, however the launcher ended.
   await until(() => pids.every((pid) => !isAlive(pid)), { what: "the nodes to be gone" });
   rmSync(folder, { recursive: true, force: true });
 });
@@ -29,7 +30,7 @@ function dev(...flags: string[]): Program {
   return start(flags, {});
 }
 
-/** As npm does it: in a shell, which is all that npm can end. */
+/** Starts `dev` through a shell, as npm does. When npm exits, it signals only that shell. */
 function devByNpm(...flags: string[]): Program {
   const enter = ["sh", "-c", '"$@"; exit', "sh"];
   return start(flags, { enter, env: { npm_lifecycle_event: "start" } });
@@ -47,7 +48,7 @@ function nodesInState(): readonly unknown[] {
   return existsSync(path) ? listAt(JSON.parse(readFileSync(path, "utf8")), "nodes") : [];
 }
 
-/** Waits until the cluster has a leader and `dev` has said how to go on. */
+/** Waits until the cluster has a leader and `dev` has printed its example commands. */
 async function ready(program: Program): Promise<void> {
   await until(
     () => {

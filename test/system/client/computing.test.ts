@@ -1,16 +1,17 @@
+/** Tests that the client's renewal thread keeps leases alive while a CPU-bound handler blocks the event loop. */
 import { createClient } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
 import { until } from "../harness/condition.ts";
 import { startCluster } from "../harness/fixture.ts";
 
-/** What a handler does that computes: nothing else of this thread runs meanwhile. */
+/** Blocks this thread, as a CPU-bound handler does. */
 function compute(ms: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 }
 
 test.each([
   { leaseMs: 3_000, computeMs: 4_500 },
-  // Longer ones are cut to 10 s soon after they began.
+  // The worker shortens longer leases to 10 s soon after it receives the message.
   { leaseMs: 600_000, computeMs: 11_000 },
 ])(
   "a handler that computes keeps its lease of $leaseMs ms, and what waits behind it",
@@ -31,7 +32,7 @@ test.each([
       async (message, context) => {
         counts.push(message.receiveCount);
         if (stolen !== undefined) return;
-        // Waits at the node while this thread stands still, and would get what is free.
+        // This receive waits on the node while the thread is blocked, and would get any message whose lease expired.
         stolen = other.queue("jobs").receive({ maxMessages: 2, waitMs: computeMs + 1_500 });
         await other.describeQueue("jobs");
         await until(() => message.remainingMs() <= 10_000, { what: "a short lease" });

@@ -1,3 +1,4 @@
+/** Tests what happens to a worker's messages when its process crashes or is killed. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createClient } from "@kqueuey/client";
@@ -7,7 +8,7 @@ import { shareCluster } from "../harness/fixture.ts";
 
 const shared = shareCluster({ nodes: 1 });
 
-/** Begins with one message and has fetched the others ahead; "poison" ends the process. */
+/** A worker that handles one message at a time and prefetches the rest. The message "poison" crashes the process. */
 const WORKER = `
 import { createClient } from "@kqueuey/client";
 const client = createClient({ endpoints: [process.argv[1]] });
@@ -24,7 +25,7 @@ test("a message that ends its process takes no neighbour along", async () => {
   onTestFinished(() => client.close());
   await client.createQueue("dead");
   const deadLetter = { queue: "dead", maximumReceives: 2 };
-  // Leases outlast the test: what comes back was given back.
+  // The leases outlast the test, so any redelivered message was released explicitly.
   const attributes = { deadLetter, visibilityTimeoutMs: 600_000 };
   await client.createQueue("jobs", { attributes });
   const neighbours = Array.from({ length: 9 }, (_, i) => `neighbour-${i}`);
@@ -40,7 +41,7 @@ test("a message that ends its process takes no neighbour along", async () => {
     });
     await once(worker, "close");
   }
-  // Its tries are used up: the next receive makes a dead letter of it, and finds whoever was not handled yet.
+  // The poison message has used up its attempts. The next receive dead-letters it and returns any unhandled messages.
   await until(
     async () => {
       for (const message of await client.queue("jobs").receive({ maxMessages: 10, waitMs: 100 })) {
@@ -53,7 +54,7 @@ test("a message that ends its process takes no neighbour along", async () => {
   expect(done.sort()).toEqual(neighbours.map((name) => `${name} 1`));
 });
 
-/** Says so once its lease was renewed. */
+/** A worker that prints "renewed" once its lease has been renewed, and then never finishes. */
 const HOLDER = `
 import { createClient } from "@kqueuey/client";
 const client = createClient({ endpoints: [process.argv[1]] });

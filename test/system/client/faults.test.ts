@@ -1,3 +1,4 @@
+/** Tests the client library against a real cluster: discovery, failover, lease renewal and retries. */
 import { type Client, createClient, KQueueyError } from "@kqueuey/client";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
@@ -66,7 +67,7 @@ describe("the client", () => {
     await sending;
     await until(() => done.size === ids.size, { what: "every job to be done", timeoutMs: 60_000 });
     await worker.stop();
-    // Nothing was stored twice: every message id belongs to one job.
+    // Every job has its own message id.
     expect(new Set(ids.values()).size).toBe(ids.size);
     await until(
       async () => {
@@ -95,7 +96,7 @@ describe("the client", () => {
       { visibilityTimeoutMs: 2_000 },
     );
     await until(() => deliveries === 1, { what: "the delivery" });
-    // Another worker polls for longer than the lease: it must get nothing.
+    // A second consumer waits for longer than the lease, and must receive nothing.
     expect(await queue.receive({ waitMs: 6_000 })).toEqual([]);
     release();
     await until(() => worker.stats().completed === 1, { what: "the handler's end" });

@@ -1,3 +1,4 @@
+/** Tests the client's `ensureQueue` against a real node. */
 import { createClient } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
 import { startCluster } from "../harness/fixture.ts";
@@ -7,7 +8,7 @@ test("queues are as they are wanted, whoever asks first", async () => {
   const client = createClient({ endpoints: cluster.endpoints });
   onTestFinished(() => client.close());
 
-  // Half of the processes want it otherwise than the others: both get what they named.
+  // Half of the callers request one attribute and half request another. Both attributes must be applied.
   const wishes = [{ delayMs: 5 }, { visibilityTimeoutMs: 60_000 }] as const;
   await Promise.all(
     Array.from({ length: 40 }, (_, n) =>
@@ -31,7 +32,7 @@ test("queues are as they are wanted, whoever asks first", async () => {
     'has the deduplicationScope "queue" for good',
   );
 
-  // Both travel in one call, which the node refuses because of the first.
+  // The two sends share one batch, which the node rejects because of the first. The second must still succeed.
   const plain = client.queue("b.fifo");
   await client.ensureQueue("b.fifo");
   const [without, identified] = await Promise.allSettled([

@@ -1,4 +1,4 @@
-/** `--auth all`: every door asks for a key. */
+/** Tests authentication on real nodes: with `--auth all`, every API endpoint requires an access key. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createClient } from "@kqueuey/client";
@@ -13,7 +13,7 @@ function basic(secret: string): string {
 
 const [RIGHT, WRONG] = [basic("right"), basic("guessed")];
 
-/** The address of a node that asks for a key. */
+/** Starts a node that requires an access key, and returns its URL. */
 async function startGuarded(): Promise<string> {
   const cluster = await layCluster({ nodes: 1 });
   const file = join(cluster.folder, "keys.yaml");
@@ -94,7 +94,7 @@ test("an open cluster closes on every node at once, and is closed when its nodes
   await cluster.kill(3);
   cluster.start(3);
   const first = await until(() => ask(3, list, count), { what: "an answer of node 3" });
-  // Before it heard from the others it can't say, and lets nobody in either.
+  // Until the node has caught up it does not know the authentication mode, so it rejects all requests.
   expect([401, 503]).toContain(first.status);
   const known = async (): Promise<boolean> =>
     (await ask(3, list, { ...count, headers })).status === 200;

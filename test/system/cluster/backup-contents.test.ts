@@ -1,4 +1,7 @@
-/** Everything that queues keep, held against clusters of another size made from a folder and from a bucket. */
+/**
+ * Tests that a backup preserves every kind of queue state. It is restored to a cluster of a different size, once from a
+ * folder and once from an S3 bucket.
+ */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { mkdirSync } from "node:fs";
@@ -21,7 +24,7 @@ const ATTRIBUTES = {
 } as const;
 const FIFO = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
 
-/** What workers held when the copy was made. */
+/** The messages that were in flight when the backup was taken. */
 interface Held {
   readonly order: Message;
   readonly step: Message;
@@ -57,7 +60,7 @@ async function judge(client: Client): Promise<void> {
   expect({ available, inFlight, delayed }).toEqual({ available: 2, inFlight: 0, delayed: 1 });
 
   const orders = client.queue("orders");
-  // Who held it is a worker of another cluster now.
+  // A receipt handle from the source cluster must not be valid in the restored one.
   const [late] = await orders.tombstone([held.order]);
   expect(late?.outcome).not.toBe("effective");
   const received = await orders.receive({ maxMessages: 10 });
@@ -88,7 +91,7 @@ async function kqueuey(args: readonly string[], env: Readonly<Record<string, str
   return program.output;
 }
 
-/** Makes a cluster of `nodes` from the place's newest backup and looks into it. */
+/** Restores the repository's newest backup to a new cluster of `nodes` nodes and checks its contents. */
 async function restore(place: readonly string[], nodes: number, env = {}) {
   const target: Cluster = await layCluster({ nodes });
   for (const { id } of target.places) {
@@ -100,7 +103,7 @@ async function restore(place: readonly string[], nodes: number, env = {}) {
   await judge(client);
 }
 
-/** Of two nodes, with something of everything. */
+/** The two-node source cluster, which holds messages in every state. */
 let source: Cluster;
 let held: Held;
 let at: readonly string[] = [];
@@ -141,7 +144,7 @@ test("so does a bucket", async ({ skip }) => {
   expect(refused).toContain("the store refuses the credentials");
 });
 
-/** A server with the API of S3 on loopback, with one bucket. */
+/** Starts MinIO on loopback with one bucket. */
 async function startStore(
   program: string,
   folder: string,
@@ -170,7 +173,7 @@ async function startStore(
     AWS_ACCESS_KEY_ID: keys.id,
     AWS_SECRET_ACCESS_KEY: keys.secret,
     AWS_REGION: "us-east-1",
-    // Nobody but loopback is asked for anything.
+    // Keeps the AWS SDK from contacting the instance metadata service.
     AWS_EC2_METADATA_DISABLED: "true",
   };
   return { url, env };

@@ -1,4 +1,4 @@
-/** A copy of a running cluster, put back as another one, by the command line alone. */
+/** Tests backup, verification and restore of a running cluster through the command line. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

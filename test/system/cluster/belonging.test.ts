@@ -1,4 +1,4 @@
-/** A start that forgets who belongs to the cluster ends with one line, and changes nothing. */
+/** Tests that a member of a cluster refuses to start without its peers, and leaves its data unchanged. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -26,7 +26,7 @@ test("a node that is started without --peers says whom it belongs to", async () 
   const line = await startWithoutPeers(cluster, leader);
   expect(line).toContain("belongs to a cluster of nodes 1, 2, 3, but this start names node");
   expect(line).toContain(`--peers 1@127.0.0.1:${cluster.place(1).peerPort},2@`);
-  // As a directory from before there was that file.
+  // Older versions wrote no `members` file. The check must work without it.
   rmSync(join(cluster.place(leader).directory, "members"));
   expect(await startWithoutPeers(cluster, leader)).toContain("cluster of nodes 1, 2, 3");
   cluster.start(leader);

@@ -1,10 +1,11 @@
+/** Kills nodes with SIGKILL under load, and checks the history for lost or resurrected messages. */
 import { describe, expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { until } from "../harness/condition.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { Workload } from "../harness/workload.ts";
 
-/** Messages that must have been acknowledged before the fault, and again after it. */
+/** The number of sends that must be acknowledged before and after each fault. */
 const ENOUGH = 300;
 
 const shared = shareCluster();
@@ -74,7 +75,7 @@ describe("a process killed with kill -9 under load", () => {
     await workload.drain();
     cluster.start(follower);
     await caughtUp(cluster, follower);
-    // With the other follower gone, the one that came back is needed for every majority.
+    // With another node down, every quorum needs the follower that has just rejoined.
     const other = cluster.running.find((id) => id !== follower) ?? 0;
     await cluster.kill(other);
     await cluster.leader({ except: other });

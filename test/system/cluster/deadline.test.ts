@@ -1,10 +1,11 @@
+/** Tests that leases keep their deadlines and their receipt handles across a failover. */
 import { describe, expect, test } from "vitest";
 import { until } from "../harness/condition.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { Workload } from "../harness/workload.ts";
 
 const LEASE_MS = 6_000;
-/** A deadline may be seen this late: the election, the poll and a busy machine. */
+/** The allowed delay of a redelivery, which covers the election, the receive and a busy machine. */
 const LATE_MS = 6_000;
 
 const shared = shareCluster();
@@ -28,7 +29,7 @@ describe("a deadline across a failover", () => {
     else cluster.pause(old);
     await cluster.leader({ ids: others });
 
-    // The deadline did not vanish: they come again. The history says that it did not shrink.
+    // The redelivery shows that the lease expired. The history checker verifies that it did not expire early.
     const again = new Map<string, number>();
     await until(
       async () => {

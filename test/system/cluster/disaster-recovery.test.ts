@@ -1,4 +1,6 @@
-/** Two of three nodes are lost with their disks: docs/operate/disaster-recovery.md, by the command line alone. */
+/**
+ * Follows docs/operate/disaster-recovery.md through the command line, after two of three nodes have lost their disks.
+ */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -42,7 +44,7 @@ test("all that the last node has is in a new cluster", async () => {
   const there = ["--endpoint", target.url(1)];
   const polled = await run(["poll", "orders", "--max", "1000", "--ack", "--json", ...there]);
   expect(new Set(polled.stdout.match(/order \d+/g))).toEqual(new Set(lines));
-  // What goes on from there is kept as ever.
+  // The recovered cluster accepts new messages.
   await run(["send", "orders", "new", ...there]);
   expect((await run(["poll", "orders", "--json", ...there])).stdout).toContain('"new"');
 });

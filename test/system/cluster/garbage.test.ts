@@ -1,3 +1,4 @@
+/** Sends random bytes to the ports of a real cluster, which must stay up and keep its data. */
 import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
@@ -57,7 +58,7 @@ async function stillWell(cluster: Cluster, workload: Workload): Promise<void> {
   expect(workload.history.violations()).toEqual([]);
 }
 
-/** Writes bytes to a port and waits until the other side, or we after a while, end the connection. */
+/** Writes bytes to a local port and waits until the node closes the connection or it has been idle for 100 ms. */
 function pour(port: number, bytes: Buffer): Promise<void> {
   return new Promise((resolve) => {
     const socket = connect(port, "127.0.0.1");
@@ -69,7 +70,7 @@ function pour(port: number, bytes: Buffer): Promise<void> {
   });
 }
 
-/** Garbage of different kinds: noise, a broken HTTP head, a length that promises too much, an upgrade. */
+/** Returns random bytes, optionally after a malformed HTTP header, an oversized length or a protocol upgrade. */
 function bytesOf(next: () => number, kind: number): Buffer {
   const noise = Buffer.from(Array.from({ length: 1 + (next() % 4_096) }, () => next() % 256));
   const heads = [

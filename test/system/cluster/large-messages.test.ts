@@ -1,3 +1,4 @@
+/** Tests that concurrent large messages through a follower use bounded memory and do not starve small ones. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { startCluster } from "../harness/fixture.ts";
@@ -6,7 +7,7 @@ import { ask, type RawReply } from "../sqs/raw-request.ts";
 const COUNT = 60;
 const FAT = "x".repeat(1_000_000);
 
-/** The most memory that a process ever had, MiB. */
+/** Returns the peak resident memory of a process, in MiB. */
 function peakMemory(pid: number): number {
   const [, kib] = /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8")) ?? [];
   return Number(kib) / 1_024;

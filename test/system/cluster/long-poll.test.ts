@@ -1,3 +1,4 @@
+/** Tests long polling on every node of a real cluster. */
 import { randomUUID } from "node:crypto";
 import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
@@ -29,7 +30,7 @@ describe("a long poll", () => {
       for (let round = 0; round < 5; round += 1) await pollAndHangUp(cluster, place.id);
       await workload.send(10);
       const deliveries = await workload.receive(10, { waitMs: 5_000 });
-      // All ten, and each for the first time: none is leased to the one that left.
+      // All ten arrive with a receive count of 1, so none was leased to the disconnected client.
       expect(deliveries.map((delivery) => delivery.receiveCount)).toEqual(
         Array.from({ length: 10 }, () => 1),
       );
@@ -37,7 +38,7 @@ describe("a long poll", () => {
   });
 });
 
-/** Opens a poll on a socket of its own, waits until the node has surely read it, and breaks the connection. */
+/** Starts a long poll on a new socket, waits until the node has read it, and resets the connection. */
 async function pollAndHangUp(cluster: Cluster, id: number): Promise<void> {
   const { clientPort, clientUrl } = cluster.place(id);
   const body = JSON.stringify({

@@ -1,4 +1,4 @@
-/** Nodes come and go while clients send and work: by the commands that an operator has. */
+/** Tests membership changes under load, through the commands that an operator uses. */
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
@@ -31,7 +31,7 @@ async function whenVoter(cluster: Cluster, id: number): Promise<void> {
   );
 }
 
-/** A node that is no part of the cluster's layout: it ends with the test. */
+/** Starts a node outside the cluster's layout. It is killed when the test ends. */
 function serve(flags: readonly string[]): Program {
   const program = new Program(["serve", "--wal-segment-bytes", "16MiB", ...flags]);
   onTestFinished(() => program.kill());
@@ -63,7 +63,7 @@ test("a dead node is replaced and the leader removed, under load; nothing is los
     ...["--storage-directory", join(cluster.folder, "node-4"), "--zone", "rack-b"],
   ];
   const token = textAt(invitation, "token");
-  // Any node will do to ask.
+  // A new node may join through any member.
   const newcomer = ["--join", cluster.url(cluster.otherThan(leader)), "--token", token, ...place];
   const first = serve(newcomer);
   await whenVoter(cluster, 4);
@@ -77,11 +77,11 @@ test("a dead node is replaced and the leader removed, under load; nothing is los
   expect((await cluster.program(leader).ended()).code).not.toBe(0);
   expect(cluster.program(leader).output).toContain("it was removed from the cluster");
   await more();
-  // What is left of it is no danger, whoever starts it again.
+  // A removed node must refuse to start again.
   expect((await cluster.start(leader).ended()).code).not.toBe(0);
   expect(cluster.program(leader).output).toContain("it was removed from the cluster");
 
-  // The directory says who it is: the flags that it joined by mean nothing any more.
+  // The data directory stores the node's identity, so a restart does not need the join flags.
   await first.kill();
   serve(place);
   await more();

@@ -1,3 +1,4 @@
+/** Pauses nodes with SIGSTOP and resumes them, and checks that the cluster stays available and consistent. */
 import { expect, test } from "vitest";
 import { until } from "../harness/condition.ts";
 import { shareCluster } from "../harness/fixture.ts";
@@ -21,7 +22,7 @@ test("a paused leader that wakes up after another was elected harms nothing", as
   expect(next).not.toBe(old);
   await acknowledge(workload, 500);
 
-  // It wakes up believing that it leads: what it says must not be believed.
+  // The resumed node still considers itself the leader, and must not act on that.
   cluster.resume(old);
   const woken = await call(cluster.url(old), "QueueService/DescribeQueue", { queue: "work" });
   expect(woken).toMatchObject({ queue: "work" });

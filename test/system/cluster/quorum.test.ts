@@ -1,3 +1,4 @@
+/** Tests how a node responds while the cluster has lost its quorum. */
 import { describe, expect, test } from "vitest";
 import { startCluster } from "../harness/fixture.ts";
 import { CallFailure, call } from "../harness/rpc.ts";

@@ -1,3 +1,4 @@
+/** Tests that a misconfigured node refuses to start or to join, and explains why. */
 import { describe, expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { until } from "../harness/condition.ts";
@@ -8,7 +9,7 @@ import { Workload } from "../harness/workload.ts";
 
 const shared = shareCluster();
 
-/** The flags of node `id` with some replaced. */
+/** Returns the flags of node `id` with some values replaced. */
 function changed(
   cluster: Cluster,
   id: number,
@@ -51,7 +52,7 @@ describe("a node that must not start does not, and says why", () => {
     expect(output).toContain(cluster.place(1).directory);
     expect(output).toMatch(/belongs to another cluster than "another"/);
     expect(output).toContain("--cluster-id");
-    // Nothing was changed: the right cluster still starts on it.
+    // The failed start changed nothing, so the node still starts with the right cluster id.
     cluster.start(1);
     await cluster.leader();
   });
@@ -102,7 +103,7 @@ describe("a node that is not one of us", () => {
       await until(() => /cluster/i.test(stranger.output) && /other/.test(stranger.output), {
         what: "the stranger to say that it was refused",
       });
-      // An empty directory begins a cluster only when every listed peer says that it is empty too.
+      // Nodes with empty directories bootstrap a cluster only when every listed peer reports that it is empty too.
       expect(await cluster.ready(1)).toBe(false);
     } finally {
       await stranger.kill();

@@ -1,3 +1,4 @@
+/** Tests graceful shutdown on SIGTERM. */
 import { expect, test } from "vitest";
 import { until } from "../harness/condition.ts";
 import { startCluster } from "../harness/fixture.ts";
@@ -21,7 +22,7 @@ test("SIGTERM hands leadership over: no election timeout passes, nothing is lost
   const tookMs = performance.now() - askedMs;
   expect(await cluster.program(old).ended()).toEqual({ code: 0, signal: null });
 
-  // An election without a hand-over would have begun after five seconds at the earliest.
+  // Without a leadership transfer, an election would start after five seconds at the earliest.
   expect(tookMs).toBeLessThan(4_000);
   await workload.drain();
   expect(workload.history.violations()).toEqual([]);
@@ -37,8 +38,8 @@ test("a node that leaves answers its long polls empty instead of letting them ha
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ queue: "work", maxMessages: 10, waitMs: 20_000 }),
   });
-  // The poll has to be there before the node is told to go: a second one on the same connection pool
-  // that is answered proves that the first was read.
+  // The long poll must reach the node before the signal. A response to a later request on the same connection pool
+  // shows that the first one was read.
   await workload.receive(1, { waitMs: 200 });
   cluster.program(leader).signal("SIGTERM");
   const response = await poll;
@@ -67,7 +68,7 @@ test("a node that leaves says no to /readyz first, and takes new connections for
   expect(sent.status).toBe(200);
   expect((await readinessOf(url)).status).toBe(503);
 
-  // Without a majority it can answer nobody: the rest of the notice is not waited for.
+  // Without a quorum the node can serve no requests, so it skips the rest of the notice period.
   await Promise.all(others.map((id) => cluster.kill(id)));
   expect(await cluster.program(leader).ended()).toEqual({ code: 0, signal: null });
 });

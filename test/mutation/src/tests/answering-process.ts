@@ -1,25 +1,27 @@
-/** A process that carries out orders one after another. It is ended when one hangs, and another takes its place. */
+/** A child process that handles requests one at a time. If a request hangs, the process is killed and replaced. */
 import { type ChildProcess, fork, type Serializable } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
+/** The result of running one test file. */
 export interface Answer {
   readonly failed: boolean;
 }
 
 const EXEC = ["--conditions=dev", "--import", "tsx"];
 
+/** Starts the child process on first use and sends it requests over IPC. */
 export class AnsweringProcess {
   readonly #module: string;
   readonly #root: string;
   #child: Promise<ChildProcess> | undefined;
 
-  /** `module` says "ready", and then answers each message with an `Answer`. */
+  /** `module` must send "ready" and then reply to each message with a `TestResponse`. */
   constructor(module: URL, root: string) {
     this.#module = fileURLToPath(module);
     this.#root = root;
   }
 
-  /** Undefined when there is no answer within `limitMs`. */
+  /** Sends a request. Returns undefined if there is no response within `limitMs`. */
   async ask(order: Serializable, limitMs: number): Promise<Answer | undefined> {
     this.#child ??= this.#start();
     const child = await this.#child;
@@ -30,7 +32,7 @@ export class AnsweringProcess {
         child.off("exit", died);
         resolve(value);
       };
-      // Memory that ran out, for example.
+      // The process died, for example because it ran out of memory. That counts as a failure.
       const died = (): void => {
         this.#child = undefined;
         child.off("message", settle);

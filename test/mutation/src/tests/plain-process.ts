@@ -1,6 +1,7 @@
 /**
- * Runs a test in a plain process, many times as fast as vitest does: the test and all that it reaches become one file.
- * What needs more of vitest than `vitest-parts.ts` has fails here, on the code as it is, too.
+ * Runs a test file in a plain Node process, many times faster than Vitest does, by bundling it with all the code that
+ * it imports. A test that needs more of Vitest than `vitest-shim.ts` provides fails here even without a mutant, and is
+ * then run by `VitestProcess`.
  */
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -11,11 +12,12 @@ import type { Order, TestRunner } from "./test-runner.ts";
 
 const PARTS = fileURLToPath(new URL("vitest-parts.ts", import.meta.url));
 const LIMIT_MS = 30_000;
-/** Files that may look for others beside them. */
+/** Matches files that may locate fixtures through `import.meta`, which must keep its original value in the bundle. */
 const USES_ITS_PLACE = /\/test(ing)?\/|\.test\.ts$/;
-/** What a process was given stays in its memory. */
+/** The process is restarted after this many runs, because imported bundles are never freed. */
 const RUNS_MAX = 40;
 
+/** The fast test runner. */
 export class PlainProcess implements TestRunner {
   readonly name = "plain";
   readonly #root: string;
@@ -29,7 +31,7 @@ export class PlainProcess implements TestRunner {
   }
 
   async run(order: Order): Promise<Answer | undefined> {
-    // Within the repository, from where the libraries are found.
+    // The bundle must be inside the repository, so that Node can resolve its dependencies.
     this.#folder ??= await mkdtemp(join(this.#root, ".kqueuey", "mutants", "plain-"));
     this.#runs += 1;
     if (this.#runs % RUNS_MAX === 0) await this.#process.stop();
@@ -66,7 +68,7 @@ export class PlainProcess implements TestRunner {
   }
 }
 
-/** Takes in what is ours, with one file replaced, and leaves libraries where they are. */
+/** An esbuild plugin that bundles the workspace's code with one file replaced, and leaves dependencies external. */
 function ownCode(replaced: { readonly path: string; readonly source: string } | undefined): Plugin {
   return {
     name: "own-code",

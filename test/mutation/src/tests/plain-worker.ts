@@ -1,4 +1,4 @@
-/** Imports files of tests and runs what they hold, up to the first that fails. */
+/** The child process of `PlainProcess`. It imports a bundled test file and runs its tests until the first failure. */
 
 import process from "node:process";
 import { pathToFileURL } from "node:url";
@@ -47,7 +47,7 @@ async function run(path: string): Promise<boolean> {
   return runner.failed || files.some(({ result }) => result?.state !== "pass");
 }
 
-// A rejection that nobody waits for fails the test that made it.
+// An unhandled rejection fails the test file that caused it.
 let isDisturbed = false;
 process.on("unhandledRejection", () => {
   isDisturbed = true;

@@ -1,16 +1,18 @@
-/** Who runs a test file with one source file replaced in memory. */
+/** The interface for running a test file with one source file replaced in memory. */
 import type { Answer } from "./answering-process.ts";
 
+/** A test file to run, and the source text that replaces `file` during the run. */
 export interface Order {
-  /** The file that is replaced, from the root; undefined for the code as it is. */
+  /** The path of the replaced file from the repository root, or undefined to run the unmutated code. */
   readonly file: string | undefined;
   readonly source: string;
   readonly test: string;
 }
 
+/** Runs test files in a child process. */
 export interface TestRunner {
   readonly name: string;
-  /** Undefined when the test hangs. */
+  /** Runs the test. Returns undefined if it hangs. */
   run(order: Order): Promise<Answer | undefined>;
   stop(): Promise<void>;
 }

@@ -1,4 +1,4 @@
-/** What most tests import from vitest, without vitest around it. */
+/** Replaces the `vitest` module in bundled tests. It provides the API that most tests use, without Vitest's runtime. */
 import { GLOBAL_EXPECT, JestAsymmetricMatchers, JestChaiExpect, JestExtend } from "@vitest/expect";
 import { fn, restoreAllMocks, spyOn } from "@vitest/spy";
 import { expect, use } from "chai";
@@ -19,4 +19,5 @@ export {
   test,
 } from "@vitest/runner";
 export { expect };
+/** The subset of `vi` that works without Vitest's runtime. */
 export const vi = { fn, restoreAllMocks, spyOn };

@@ -1,13 +1,14 @@
-/** Runs any test, in a process of vitest. */
+/** Runs a test file under real Vitest in a child process. This is slower than `PlainProcess` but supports any test. */
 import { type Answer, AnsweringProcess } from "./answering-process.ts";
 import type { Order, TestRunner } from "./test-runner.ts";
 
 const LIMIT_MS = 120_000;
 
+/** The fallback test runner. */
 export class VitestProcess implements TestRunner {
   readonly name = "vitest";
   readonly #process: AnsweringProcess;
-  /** The file that was replaced last. */
+  /** The file that was replaced most recently. */
   #file: string | undefined;
 
   constructor(root: string) {
@@ -15,7 +16,7 @@ export class VitestProcess implements TestRunner {
   }
 
   async run(order: Order): Promise<Answer | undefined> {
-    // Tests may go on to see a file as it was replaced last, so each file gets a process of its own.
+    // Vitest may keep a cached copy of the previously mutated file, so each mutated file gets a new process.
     if (order.file !== undefined && order.file !== this.#file) {
       await this.stop();
       this.#file = order.file;

@@ -1,6 +1,6 @@
 /**
- * Runs test files with one source file replaced in memory. One vitest serves all of them, so that only what was changed
- * is compiled anew. A process of its own: what hangs is ended with it.
+ * The child process of `VitestProcess`. One Vitest instance serves all runs, so only the replaced file is recompiled.
+ * It is a separate process so that a hanging test can be killed.
  */
 import { join } from "node:path";
 import process from "node:process";
