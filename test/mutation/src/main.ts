@@ -107,12 +107,12 @@ async function run(): Promise<void> {
   const results: Result[] = [];
   const waiting = byFile(mutants);
   const work = async (): Promise<void> => {
-    const trials = new Trials(options, { imports, read, tests });
+    const tester = new Trials(options, { imports, read, tests });
     for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
       for (const mutant of group) {
         let result = known.get(JSON.stringify(mutant));
         if (result === undefined) {
-          result = await trials.try(mutant);
+          result = await tester.try(mutant);
           appendFileSync(path, `${JSON.stringify(result)}\n`);
         }
         results.push(result);
@@ -122,7 +122,7 @@ async function run(): Promise<void> {
           console.log(`${done}  ${outcome}  ${result.seconds} s  ${describe(mutant)}`);
       }
     }
-    await trials.stop();
+    await tester.stop();
   };
   await Promise.all(Array.from({ length: integerFlag("workers", values.workers, 1) }, work));
   report(results);

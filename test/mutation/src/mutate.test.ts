@@ -10,7 +10,7 @@ function variants(source: string): string[] {
   return mutantsOf("a.ts", source).map((mutant) => apply(source, mutant));
 }
 
-describe("a mutant", () => {
+describe("mutantsOf", () => {
   test.each([
     ["f(a < b);", [";", "f(a <= b);"]],
     ["const x = a + 1;", ["const x = a - 1;", "const x = a + (1 + 1);"]],
@@ -22,7 +22,7 @@ describe("a mutant", () => {
       "function f(): A | undefined { return g(); }",
       ["function f(): A | undefined { return undefined; }"],
     ],
-  ])("of `%s` is wrong in one place", (source, expected) => {
+  ])("each mutant of `%s` changes exactly one location", (source, expected) => {
     expect(variants(source)).toEqual(expected);
   });
 
@@ -32,11 +32,11 @@ describe("a mutant", () => {
     'assert(a > 0, "a");',
     'const x = "a" + b;',
     "throw new Error(a + 1);",
-  ])("is not made of `%s`", (source) => {
+  ])("no mutant is generated for `%s`", (source) => {
     expect(variants(source)).toEqual([]);
   });
 
-  test("knows its line", () => {
+  test("a mutant records its line number", () => {
     expect(mutantsOf("a.ts", "f;\n\nconst x = a < b;").at(-1)).toMatchObject({
       line: 3,
       found: "<",
@@ -44,13 +44,13 @@ describe("a mutant", () => {
   });
 });
 
-test("a value that only the type checker asks for stays", () => {
+test("an index fallback that only satisfies the type checker is not mutated", () => {
   const changed = (source: string): string[] => mutantsOf("a.ts", source).map(({ found }) => found);
   expect(changed("const x = words[at] ?? 0;")).toEqual([]);
   expect(changed("const x = limit ?? 0;")).toEqual(["0"]);
 });
 
-test("a seed draws the same mutants, each once", () => {
+test("the same seed draws the same mutants, without duplicates", () => {
   const read = (): string => "export const x = a < 1 && b > 2 && c === 3;";
   const files = ["packages/raft/src/a.ts", "packages/raft/src/a.test.ts"];
   const drawn = drawMutants(files, read, { seed: 7, count: 100 });
@@ -60,7 +60,7 @@ test("a seed draws the same mutants, each once", () => {
   expect(drawMutants(files, read, { seed: 8, count: 3 })).toHaveLength(3);
 });
 
-test("the tests that reach a file are known, the closest first", () => {
+test("the tests that import a file are listed closest first", () => {
   const texts: Readonly<Record<string, string>> = {
     "packages/raft/src/log.ts": "",
     "packages/raft/src/index.ts": 'export { a } from "./log.ts";',
@@ -79,7 +79,7 @@ test("the tests that reach a file are known, the closest first", () => {
   ]);
 });
 
-test("a mutant of the sample that the code no longer has is named", () => {
+test("a sample mutant whose source line has changed causes an error that names the file", () => {
   const name = { file: "a.ts", text: "const x = a < b;", found: "<", replacement: "<=" };
   expect(sampleOf([name], () => "  const x = a < b;")).toHaveLength(1);
   expect(() => sampleOf([name], () => "const x = a > b;")).toThrow("a.ts no longer has the line");

@@ -19,7 +19,7 @@ export interface Mutant {
 
 type Change = readonly [node: ts.Node, replacement: string];
 
-const OTHER_OPERATOR: Readonly<Record<string, string>> = {
+const OPERATOR_MUTATIONS: Readonly<Record<string, string>> = {
   "<": "<=",
   "<=": "<",
   ">": ">=",
@@ -38,14 +38,14 @@ const OTHER_OPERATOR: Readonly<Record<string, string>> = {
 };
 
 /** Matches assertion and logging calls, which are not mutated. */
-const SILENT_CALL = /^(assert|must|unreachable)$|\b(log|warn)$/;
+const EXCLUDED_CALL = /^(assert|must|unreachable)$|\b(log|warn)$/;
 
 /** Returns every mutant of `source`. */
 export function mutantsOf(file: string, source: string): Mutant[] {
   const tree = ts.createSourceFile(file, source, ts.ScriptTarget.ES2023, true);
   const mutants: Mutant[] = [];
   const visit = (node: ts.Node): void => {
-    if (isLeftAlone(node)) return;
+    if (isExcluded(node)) return;
     for (const [changed, replacement] of changesAt(node)) {
       const start = changed.getStart(tree);
       const line = tree.getLineAndCharacterOfPosition(start).line + 1;
@@ -63,20 +63,21 @@ export function apply(source: string, { start, end, replacement }: Mutant): stri
   return source.slice(0, start) + replacement + source.slice(end);
 }
 
-function isLeftAlone(node: ts.Node): boolean {
+function isExcluded(node: ts.Node): boolean {
   if (ts.isImportDeclaration(node) || ts.isExportDeclaration(node)) return true;
   if (ts.isTypeNode(node) || ts.isInterfaceDeclaration(node) || ts.isTypeAliasDeclaration(node))
     return true;
   if (ts.isThrowStatement(node) || ts.isTemplateExpression(node)) return true;
   const call = ts.isExpressionStatement(node) ? node.expression : node;
-  return ts.isCallExpression(call) && SILENT_CALL.test(call.expression.getText());
+  return ts.isCallExpression(call) && EXCLUDED_CALL.test(call.expression.getText());
 }
 
 function changesAt(node: ts.Node): Change[] {
-  if (ts.isBinaryExpression(node)) return operator(node);
+  if (ts.isBinaryExpression(node)) return operatorChanges(node);
   if (ts.isPrefixUnaryExpression(node) && node.operator === ts.SyntaxKind.ExclamationToken)
     return [[node, `(${node.operand.getText()})`]];
-  if (ts.isNumericLiteral(node)) return isForTypes(node) ? [] : [[node, `(${node.getText()} + 1)`]];
+  if (ts.isNumericLiteral(node))
+    return isIndexFallback(node) ? [] : [[node, `(${node.getText()} + 1)`]];
   if (node.kind === ts.SyntaxKind.TrueKeyword) return [[node, "false"]];
   if (node.kind === ts.SyntaxKind.FalseKeyword) return [[node, "true"]];
   if (ts.isIfStatement(node))
@@ -85,18 +86,18 @@ function changesAt(node: ts.Node): Change[] {
       [node.expression, "false"],
     ];
   if (ts.isExpressionStatement(node)) return isSuper(node) ? [] : [[node, ";"]];
-  if (ts.isReturnStatement(node)) return returned(node);
+  if (ts.isReturnStatement(node)) return returnChanges(node);
   return [];
 }
 
 /** Recognises the 0 in `words[at] ?? 0`, which only satisfies the type checker and is never used at run time. */
-function isForTypes({ parent }: ts.NumericLiteral): boolean {
+function isIndexFallback({ parent }: ts.NumericLiteral): boolean {
   if (!ts.isBinaryExpression(parent) || !ts.isElementAccessExpression(parent.left)) return false;
   return parent.operatorToken.kind === ts.SyntaxKind.QuestionQuestionToken;
 }
 
-function operator({ operatorToken, left, right }: ts.BinaryExpression): Change[] {
-  const other = OTHER_OPERATOR[operatorToken.getText()];
+function operatorChanges({ operatorToken, left, right }: ts.BinaryExpression): Change[] {
+  const other = OPERATOR_MUTATIONS[operatorToken.getText()];
   if (other === undefined || isText(left) || isText(right)) return [];
   return [[operatorToken, other]];
 }
@@ -118,13 +119,13 @@ function isSuper({ expression }: ts.ExpressionStatement): boolean {
 }
 
 /** Replaces a returned value with the emptiest value that the function's return type allows. */
-function returned({ expression, parent }: ts.ReturnStatement): Change[] {
+function returnChanges({ expression, parent }: ts.ReturnStatement): Change[] {
   if (expression === undefined) return [];
-  const value = emptiest(typeAround(parent));
+  const value = emptiest(enclosingReturnType(parent));
   return value === undefined || value === expression.getText() ? [] : [[expression, value]];
 }
 
-function typeAround(node: ts.Node): string {
+function enclosingReturnType(node: ts.Node): string {
   let at: ts.Node | undefined = node;
   while (at !== undefined && !ts.isFunctionLike(at)) at = at.parent;
   return at?.type?.getText() ?? "";

@@ -19,14 +19,14 @@ export class Imports {
    */
   testsOf(file: string): string[] {
     const distance = new Map([[file, 0]]);
-    for (const [at, far] of distance)
+    for (const [at, depth] of distance)
       for (const importer of this.#importers.get(at) ?? [])
-        if (!distance.has(importer)) distance.set(importer, far + 1);
+        if (!distance.has(importer)) distance.set(importer, depth + 1);
     const own = file.replace(/\.ts$/, "");
     const rank = (test: string): number => {
       if (OWN_TEST.exec(test)?.[1] === own) return OWN_RANK;
-      const away = packageOf(test) === packageOf(file) ? 0 : 10;
-      return (distance.get(test) ?? 0) + away + slowness(test);
+      const packagePenalty = packageOf(test) === packageOf(file) ? 0 : 10;
+      return (distance.get(test) ?? 0) + packagePenalty + slowness(test);
     };
     const tests = [...distance.keys()].filter((each) => each.endsWith(".test.ts"));
     return tests.sort((a, b) => rank(a) - rank(b) || (a < b ? -1 : 1));

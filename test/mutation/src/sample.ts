@@ -2,7 +2,7 @@
 import { type Mutant, mutantsOf } from "./mutate.ts";
 
 /** Identifies a mutant by the text of its line, so that it stays valid when lines move. */
-interface Named {
+interface MutantReference {
   readonly file: string;
   /** The source line, trimmed. */
   readonly text: string;
@@ -11,7 +11,7 @@ interface Named {
 }
 
 /** The mutants of the fixed sample. */
-export const KNOWN: readonly Named[] = [
+export const KNOWN: readonly MutantReference[] = [
   {
     file: "packages/raft/src/match-records.ts",
     text: 'if (identity.boot < known.boot) return "stale";',
@@ -39,16 +39,21 @@ export const KNOWN: readonly Named[] = [
 ];
 
 /** Resolves the sample against the current code. Throws if a line has changed; update the sample in that case. */
-export function sampleOf(names: readonly Named[], read: (file: string) => string): Mutant[] {
+export function sampleOf(
+  names: readonly MutantReference[],
+  read: (file: string) => string,
+): Mutant[] {
   return names.map((name) => {
     const source = read(name.file);
-    const mutant = mutantsOf(name.file, source).find((each) => isNamed(each, source, name));
+    const mutant = mutantsOf(name.file, source).find((each) =>
+      matchesReference(each, source, name),
+    );
     if (mutant === undefined) throw new Error(`${name.file} no longer has the line "${name.text}"`);
     return mutant;
   });
 }
 
-function isNamed(mutant: Mutant, source: string, name: Named): boolean {
+function matchesReference(mutant: Mutant, source: string, name: MutantReference): boolean {
   const { file, found, replacement, line } = mutant;
   if (name.file !== file || name.found !== found || name.replacement !== replacement) return false;
   return source.split("\n")[line - 1]?.trim() === name.text;

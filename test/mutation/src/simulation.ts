@@ -10,7 +10,7 @@ import { planOf } from "../../../packages/sim/src/plan.ts";
 const FAULTY_MS = 8_000;
 
 /** The seeds on which the unmutated code is known to pass. */
-const soundSeeds = new Set<number>();
+const passingSeeds = new Set<number>();
 
 /** Returns the seed and the checker that killed the mutant, or undefined. `changed` is the mutated file's full text. */
 export async function simulate(
@@ -22,14 +22,14 @@ export async function simulate(
     const path = join(folder, "mutant.mjs");
     const patch = { file: file.replace(/^packages\//, ""), find: source, replace: changed };
     await bundle([patch], path);
-    const seed = await firstBroken(path, 1, seeds);
+    const seed = await firstFailingSeed(path, 1, seeds);
     if (seed === undefined) return undefined;
     // A seed on which the unmutated code also fails says nothing about the mutant.
-    if (!soundSeeds.has(seed.at)) {
-      const sound = join(folder, "sound.mjs");
-      await bundle([], sound);
-      if ((await firstBroken(sound, seed.at, seed.at)) !== undefined) return undefined;
-      soundSeeds.add(seed.at);
+    if (!passingSeeds.has(seed.at)) {
+      const baseline = join(folder, "baseline.mjs");
+      await bundle([], baseline);
+      if ((await firstFailingSeed(baseline, seed.at, seed.at)) !== undefined) return undefined;
+      passingSeeds.add(seed.at);
     }
     return `simulation of seed ${seed.at}: ${seed.by}`;
   } catch (error) {
@@ -40,7 +40,7 @@ export async function simulate(
   }
 }
 
-async function firstBroken(
+async function firstFailingSeed(
   path: string,
   from: number,
   upTo: number,

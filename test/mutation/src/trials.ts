@@ -27,7 +27,7 @@ export interface TrialOptions {
 }
 
 /** These tests run whole clusters and are skipped, because the simulator covers that more efficiently. */
-const LEFT_OUT =
+const SKIPPED_TESTS =
   /^packages\/(sim\/(?!test\/(node-storage|wal))|server\/src\/(transport|http)\/|client\/|cli\/)/;
 /** Tests that take longer than this run after the simulator. */
 const QUICK_MS = 5_000;
@@ -50,27 +50,29 @@ export interface TrialParts {
 /** Runs tests and simulations against mutants. */
 export class Trials {
   readonly #options: TrialOptions;
-  readonly #parts: TrialParts;
+  readonly #deps: TrialParts;
   /** The runners, fastest first. A test that one runner cannot run falls through to the next. */
   readonly #runners: readonly TestRunner[];
 
-  constructor(options: TrialOptions, parts: TrialParts) {
+  constructor(options: TrialOptions, deps: TrialParts) {
     this.#options = options;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#runners = [new PlainProcess(options.root), new VitestProcess(options.root)];
   }
 
   async try(mutant: Mutant): Promise<Result> {
-    const began = performance.now();
-    const tests = this.#parts.imports.testsOf(mutant.file).filter((test) => !LEFT_OUT.test(test));
-    const asked = tests.slice(0, this.#options.testsMax);
-    const quick = asked.filter((test) => this.#isQuick(test));
-    const slow = asked.filter((test) => !quick.includes(test));
+    const startedMs = performance.now();
+    const tests = this.#deps.imports
+      .testsOf(mutant.file)
+      .filter((test) => !SKIPPED_TESTS.test(test));
+    const selected = tests.slice(0, this.#options.testsMax);
+    const quick = selected.filter((test) => this.#isQuick(test));
+    const slow = selected.filter((test) => !quick.includes(test));
     const foundBy =
       (await this.#byTests(mutant, quick)) ??
       (await this.#bySimulation(mutant)) ??
       (await this.#byTests(mutant, slow));
-    return { mutant, foundBy, seconds: Math.round((performance.now() - began) / 100) / 10 };
+    return { mutant, foundBy, seconds: Math.round((performance.now() - startedMs) / 100) / 10 };
   }
 
   async stop(): Promise<void> {
@@ -79,46 +81,47 @@ export class Trials {
 
   #isQuick(test: string): boolean {
     return (
-      (this.#parts.tests.tookMs.get(test) ?? (test.endsWith(".property.test.ts") ? QUICK_MS : 0)) <
+      (this.#deps.tests.tookMs.get(test) ?? (test.endsWith(".property.test.ts") ? QUICK_MS : 0)) <
       QUICK_MS
     );
   }
 
   async #byTests(mutant: Mutant, tests: readonly string[]): Promise<string | undefined> {
-    const source = apply(this.#parts.read(mutant.file), mutant);
+    const source = apply(this.#deps.read(mutant.file), mutant);
     for (const test of tests) {
-      const began = performance.now();
+      const startedMs = performance.now();
       const foundBy = await this.#byTest({ file: mutant.file, source, test });
-      this.#parts.tests.tookMs.set(test, performance.now() - began);
+      this.#deps.tests.tookMs.set(test, performance.now() - startedMs);
       if (foundBy !== undefined) return foundBy;
     }
     return undefined;
   }
 
-  async #byTest(order: Order): Promise<string | undefined> {
-    const { test } = order;
+  async #byTest(request: Order): Promise<string | undefined> {
+    const { test } = request;
     for (const runner of this.#runners) {
-      if (this.#parts.tests.sound.get(`${runner.name} ${test}`) === false) continue;
-      const answer = await runner.run(order);
-      if (answer?.failed === false) return undefined;
-      if (await this.#isSound(runner, test)) return answer === undefined ? `${test} (hangs)` : test;
+      if (this.#deps.tests.sound.get(`${runner.name} ${test}`) === false) continue;
+      const response = await runner.run(request);
+      if (response?.failed === false) return undefined;
+      if (await this.#passesUnmutated(runner, test))
+        return response === undefined ? `${test} (hangs)` : test;
     }
     return undefined;
   }
 
-  async #isSound(runner: TestRunner, test: string): Promise<boolean> {
+  async #passesUnmutated(runner: TestRunner, test: string): Promise<boolean> {
     const key = `${runner.name} ${test}`;
-    const known = this.#parts.tests.sound.get(key);
+    const known = this.#deps.tests.sound.get(key);
     if (known !== undefined) return known;
-    const isSound = (await runner.run({ file: undefined, source: "", test }))?.failed === false;
-    this.#parts.tests.sound.set(key, isSound);
-    return isSound;
+    const passes = (await runner.run({ file: undefined, source: "", test }))?.failed === false;
+    this.#deps.tests.sound.set(key, passes);
+    return passes;
   }
 
   async #bySimulation(mutant: Mutant): Promise<string | undefined> {
     const { seeds } = this.#options;
     if (seeds === 0) return undefined;
-    const source = this.#parts.read(mutant.file);
+    const source = this.#deps.read(mutant.file);
     return simulate({ file: mutant.file, source, changed: apply(source, mutant) }, seeds);
   }
 }

@@ -35,11 +35,11 @@ export class Faults {
   /** The only node that is stopped or corrupted in the second half. */
   readonly #victim: number;
 
-  constructor(arena: Arena, seed: number, nowS: () => number) {
+  constructor(testbed: Arena, seed: number, nowS: () => number) {
     this.#random = new Random(seed);
     this.#nowS = nowS;
-    this.#victim = this.#random.pick(arena.ids);
-    this.#nemesis = new Nemesis(arena, (line) =>
+    this.#victim = this.#random.pick(testbed.ids);
+    this.#nemesis = new Nemesis(testbed, (line) =>
       console.log(`${nowS().toFixed(0).padStart(6)} s  ${line}`),
     );
   }
@@ -48,21 +48,21 @@ export class Faults {
    * Injects faults until `signal` aborts. The cluster recovers from each fault before the next one and before this
    * returns.
    */
-  async run(calmFromS: number, signal: AbortSignal): Promise<void> {
+  async run(singleVictimFromS: number, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await pause(this.#random.between(REST_MS.from, REST_MS.to), undefined, { signal }).catch(
         () => undefined,
       );
       if (signal.aborted) return;
-      const strike = drawStrike(this.#random);
+      const fault = drawStrike(this.#random);
       const atS = this.#nowS();
-      await this.#nemesis.strike(atS > calmFromS ? aimedAt(this.#victim, strike) : strike);
-      this.done.push({ kind: strike.kind, atS, healedAtS: this.#nowS() });
+      await this.#nemesis.strike(atS > singleVictimFromS ? aimedAt(this.#victim, fault) : fault);
+      this.done.push({ kind: fault.kind, atS, healedAtS: this.#nowS() });
     }
   }
 }
 
-const HITS_FILES: ReadonlySet<Strike["kind"]> = new Set([
+const DISRUPTIVE_KINDS: ReadonlySet<Strike["kind"]> = new Set([
   "kill",
   "restart",
   "power-loss",
@@ -72,6 +72,6 @@ const HITS_FILES: ReadonlySet<Strike["kind"]> = new Set([
 ]);
 
 /** Redirects a fault that stops a process or modifies its files to `victim`. Other faults are returned unchanged. */
-export function aimedAt(victim: number, strike: Strike): Strike {
-  return "who" in strike && HITS_FILES.has(strike.kind) ? { ...strike, who: victim } : strike;
+export function aimedAt(victim: number, fault: Strike): Strike {
+  return "who" in fault && DISRUPTIVE_KINDS.has(fault.kind) ? { ...fault, who: victim } : fault;
 }

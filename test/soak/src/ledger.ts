@@ -18,8 +18,8 @@ export class Ledger {
   #acknowledged = 0;
   #tombstoned = 0;
   #deliveries = 0;
-  #risen = 0;
-  #strangers = 0;
+  #resurrected = 0;
+  #phantoms = 0;
 
   /** The number of messages whose send was acknowledged. */
   get acknowledged(): number {
@@ -36,12 +36,12 @@ export class Ledger {
 
   /** The number of deliveries that were granted after an effective tombstone of the same message. */
   get risen(): number {
-    return this.#risen;
+    return this.#resurrected;
   }
 
   /** The number of deliveries of messages that were never sent. */
   get strangers(): number {
-    return this.#strangers;
+    return this.#phantoms;
   }
 
   /** Counts the messages that were acknowledged but never delivered. Call it once the queue is empty. */
@@ -72,12 +72,12 @@ export class Ledger {
     this.#deliveries += 1;
     const state = Number.isSafeInteger(message) && message >= 0 ? this.#states[message] : 0;
     if (state === undefined || (state & ATTEMPTED) === 0) {
-      this.#strangers += 1;
+      this.#phantoms += 1;
       return;
     }
     this.#states[message] = state | DELIVERED;
     // Fencing tokens increase with every grant, so a higher token proves a later grant regardless of arrival order.
-    if ((state & TOMBSTONED) !== 0 && token > (this.#tokens[message] ?? 0)) this.#risen += 1;
+    if ((state & TOMBSTONED) !== 0 && token > (this.#tokens[message] ?? 0)) this.#resurrected += 1;
   }
 
   tombstone(message: number, token: number): void {

@@ -35,7 +35,7 @@ const CALL_TIMEOUT_MS = 60_000;
 const LEASE_MS = 20_000;
 const DRAIN_LIMIT_MS = 180_000;
 /** The maximum number of in-flight batches per client. It bounds memory during a long outage. */
-const UNANSWERED_MAX = 200;
+const IN_FLIGHT_BATCHES_MAX = 200;
 
 /** Runs the senders and workers, and records their results in a ledger. */
 export class Load {
@@ -47,12 +47,12 @@ export class Load {
     highestTrackableValue: 600_000_000,
   });
   readonly #loops: Promise<void>[] = [];
-  readonly #unanswered = new Set<Promise<void>>();
+  readonly #inFlight = new Set<Promise<void>>();
   #sending = true;
   #working = true;
   #draining = false;
   #failures = 0;
-  #seen = { acknowledged: 0, tombstoned: 0, failures: 0 };
+  #previous = { acknowledged: 0, tombstoned: 0, failures: 0 };
 
   constructor(options: LoadOptions) {
     this.#options = options;
@@ -79,8 +79,8 @@ export class Load {
 
   takeProgress(): Progress {
     const { acknowledged, tombstoned } = this.ledger;
-    const before = this.#seen;
-    this.#seen = { acknowledged, tombstoned, failures: this.#failures };
+    const before = this.#previous;
+    this.#previous = { acknowledged, tombstoned, failures: this.#failures };
     const none = this.#latencies.totalCount === 0;
     const quantile = (percent: number): number | undefined =>
       none ? undefined : this.#latencies.getValueAtPercentile(percent) / 1_000;
@@ -102,7 +102,7 @@ export class Load {
     const [first] = this.#clients;
     const endMs = performance.now() + DRAIN_LIMIT_MS;
     let left = Number.POSITIVE_INFINITY;
-    while ((left > 0 || this.#unanswered.size > 0) && performance.now() < endMs) {
+    while ((left > 0 || this.#inFlight.size > 0) && performance.now() < endMs) {
       await pause(500);
       const depth = await first?.describeQueue(QUEUE).catch(() => undefined);
       if (depth !== undefined) left = depth.available + depth.inFlight + depth.delayed;
@@ -122,14 +122,14 @@ export class Load {
     let dueMs = performance.now();
     while (this.#sending) {
       await pause(Math.max(0, dueMs - performance.now()));
-      if (this.#unanswered.size < UNANSWERED_MAX * this.#options.clients) {
+      if (this.#inFlight.size < IN_FLIGHT_BATCHES_MAX * this.#options.clients) {
         const sending = this.#sendBatch(queue, dueMs);
-        this.#unanswered.add(sending);
-        void sending.finally(() => this.#unanswered.delete(sending));
+        this.#inFlight.add(sending);
+        void sending.finally(() => this.#inFlight.delete(sending));
       }
       dueMs += everyMs;
     }
-    await Promise.all(this.#unanswered);
+    await Promise.all(this.#inFlight);
   }
 
   async #sendBatch(queue: Queue, dueMs: number): Promise<void> {

@@ -19,20 +19,21 @@ const SAMPLE_EVERY_MS = 5_000;
 /** Faults that may hit any node stop this many seconds before the second half, which is the half that is evaluated. */
 const SETTLE_S = 120;
 /** Growth is evaluated only over at least this long, because caches fill and code is compiled in the first minutes. */
-const JUDGED_MINUTES_MIN = 5;
+const EVALUATED_MINUTES_MIN = 5;
 
 const HELP = `npm run soak -- [flags]
 
-Runs a cluster of three real nodes under load and faults, and tells what was lost, what came back and what grew.
+Runs a three-node cluster under load and faults. Reports lost messages, deliveries after a tombstone, and
+growth of memory, disk usage, file descriptors and latency.
 
-  --minutes COUNT     how long; growth is judged from 10 on (30)
-  --seed SEED         draws the same faults again
-  --rate COUNT        messages a second (1500)
-  --clients COUNT     that send them (4)
-  --backlog COUNT     messages that are left waiting (5000)
-  --body-bytes COUNT  of each message (1024)
-  --out FOLDER        gets soak.json and soak.svg (.kqueuey/soak)
-  --write-docs        writes the page docs/internals/soak.md
+  --minutes COUNT     duration; growth is evaluated from 10 minutes up (default 30)
+  --seed SEED         seed that selects the faults (default random)
+  --rate COUNT        messages per second (default 1500)
+  --clients COUNT     number of clients (default 4)
+  --backlog COUNT     messages that the workers leave in the queue (default 5000)
+  --body-bytes COUNT  size of each message body (default 1024)
+  --out FOLDER        output folder for soak.json and soak.svg (default .kqueuey/soak)
+  --write-docs        regenerate docs/internals/soak.md
 
 Examples:
   npm run soak -- --minutes 5
@@ -64,49 +65,49 @@ const options = {
 process.exitCode = await main();
 
 async function main(): Promise<number> {
-  console.log(`seed ${seed}, ${minutes} minutes, ${options.rate} messages a second`);
+  console.log(`seed ${seed}, ${minutes} minutes, ${options.rate} messages per second`);
   const monitor = fileURLToPath(new URL("./node-monitor.mjs", import.meta.url));
-  const arena = await Arena.create({ imports: [monitor] });
-  for (const reason of arena.leftOut) console.log(`left out: ${reason}`);
+  const testbed = await Arena.create({ imports: [monitor] });
+  for (const reason of testbed.leftOut) console.log(`skipped: ${reason}`);
   try {
-    await arena.begin();
-    const load = new Load({ ...options, endpoints: arena.cluster.endpoints });
-    const result = await soak(arena, load);
-    return write(result);
+    await testbed.begin();
+    const load = new Load({ ...options, endpoints: testbed.cluster.endpoints });
+    const result = await soak(testbed, load);
+    return writeResults(result);
   } catch (error) {
-    console.error(arena.cluster.logs());
+    console.error(testbed.cluster.logs());
     throw error;
   } finally {
-    await arena.close();
+    await testbed.close();
   }
 }
 
-async function soak(arena: Arena, load: Load): Promise<Result> {
+async function soak(testbed: Arena, load: Load): Promise<Result> {
   const startedMs = performance.now();
   const nowS = (): number => (performance.now() - startedMs) / 1_000;
   const halfS = (minutes * 60) / 2;
-  const ending = new AbortController();
-  const faults = new Faults(arena, seed, nowS);
+  const stop = new AbortController();
+  const faults = new Faults(testbed, seed, nowS);
   await load.start();
-  const striking = faults.run(halfS - Math.min(SETTLE_S, halfS / 5), ending.signal);
-  const struck = striking.catch(() => ending.abort());
+  const injecting = faults.run(halfS - Math.min(SETTLE_S, halfS / 5), stop.signal);
+  const injectionEnded = injecting.catch(() => stop.abort());
   const samples: Sample[] = [];
   let failures = 0;
-  while (nowS() < minutes * 60 && !ending.signal.aborted) {
-    const beganS = nowS();
+  while (nowS() < minutes * 60 && !stop.signal.aborted) {
+    const startedS = nowS();
     await pause(SAMPLE_EVERY_MS);
-    const { sample, failed } = await takeSample(arena.cluster, load, { beganS, nowS });
+    const { sample, failed } = await takeSample(testbed.cluster, load, { beganS: startedS, nowS });
     samples.push(sample);
     failures += failed;
-    if (samples.length % 12 === 0) tell(sample);
+    if (samples.length % 12 === 0) printSample(sample);
   }
-  ending.abort();
-  await struck;
-  await striking;
+  stop.abort();
+  await injectionEnded;
+  await injecting;
   const left = await load.drain();
   failures += load.takeProgress().failures;
   await load.close();
-  const judged = minutes / 2 >= JUDGED_MINUTES_MIN;
+  const evaluated = minutes / 2 >= EVALUATED_MINUTES_MIN;
   const terms = samples.map(({ term }) => term).filter((term) => term > 0);
   const { cpu, cores, memoryGiB, system, node, commit, at } = describeMachine(ROOT);
   const { acknowledged, tombstoned, deliveries, risen, strangers } = load.ledger;
@@ -118,7 +119,7 @@ async function soak(arena: Arena, load: Load): Promise<Result> {
     elections: Math.max(0, ...terms) - Math.min(...terms, Math.max(0, ...terms)),
     faults: faults.done,
     samples,
-    judgements: judged ? judge(samples, halfS) : [],
+    judgements: evaluated ? judge(samples, halfS) : [],
   };
 }
 
@@ -137,15 +138,15 @@ async function takeSample(
   return { sample: { atS, nodes, ...rates, p50Ms, p99Ms, backlog, ...leads }, failed: failures };
 }
 
-function tell({ atS, sentPerS, p50Ms, p99Ms, nodes, backlog }: Sample): void {
+function printSample({ atS, sentPerS, p50Ms, p99Ms, nodes, backlog }: Sample): void {
   const memory = nodes.map(({ rssBytes }) => Math.round(rssBytes / 1_048_576)).join("/");
   const latency = `${p50Ms?.toFixed(0) ?? "–"}/${p99Ms?.toFixed(0) ?? "–"} ms`;
   const time = `${atS.toFixed(0).padStart(6)} s`;
   console.log(`${time}  ${sentPerS.toFixed(0)}/s, ${latency}, backlog ${backlog}, ${memory} MiB`);
 }
 
-function write(result: Result): number {
-  const title = `${result.minutes} minutes, seed ${result.seed}, ${result.rate} messages a second`;
+function writeResults(result: Result): number {
+  const title = `${result.minutes} minutes, seed ${result.seed}, ${result.rate} messages per second`;
   const plot = drawRecord(result.samples, result.faults, `Soak: ${title}`);
   mkdirSync(flags.out, { recursive: true });
   writeFileSync(join(flags.out, "soak.json"), `${JSON.stringify(result, undefined, 1)}\n`);
@@ -157,8 +158,8 @@ function write(result: Result): number {
   }
   console.log(`\n${describeResult(result)}\n`);
   console.log(`written to ${flags.out}`);
-  const wrong = complaints(result);
-  for (const complaint of wrong) console.log(`FAILED  ${complaint}`);
-  if (wrong.length === 0) console.log("held");
-  return wrong.length === 0 ? 0 : 1;
+  const problems = complaints(result);
+  for (const problem of problems) console.log(`FAILED  ${problem}`);
+  if (problems.length === 0) console.log("passed");
+  return problems.length === 0 ? 0 : 1;
 }

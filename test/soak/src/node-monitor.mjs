@@ -15,8 +15,8 @@ if (folder !== undefined) {
   // Between major collections the heap is mostly garbage, for minutes at a time, so it is measured just after one.
   let heldBytes = usedBytes();
   new PerformanceObserver((list) => {
-    const isWhole = ({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
-    if (list.getEntries().some(isWhole)) heldBytes = usedBytes();
+    const isMajor = ({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
+    if (list.getEntries().some(isMajor)) heldBytes = usedBytes();
   }).observe({ entryTypes: ["gc"] });
   const path = join(folder, `monitor-${process.pid}.json`);
   const write = () => {

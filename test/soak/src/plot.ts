@@ -28,7 +28,7 @@ const FAULT_COLOURS = {
   "stored data": "#6a1b9a",
   clock: "#546e7a",
 } as const;
-const HITS: Readonly<Record<FaultKind, keyof typeof FAULT_COLOURS>> = {
+const FAULT_CATEGORIES: Readonly<Record<FaultKind, keyof typeof FAULT_COLOURS>> = {
   kill: "process",
   restart: "process",
   "power-loss": "process",
@@ -61,14 +61,14 @@ export function drawRecord(
     const top = TOP + i * (PANEL_HEIGHT + GAP) + 14;
     return drawPanel(panel, { top, x, faults });
   });
-  const axis = drawTimes(endS, x, height - 8);
+  const axis = drawTimeAxis(endS, x, height - 8);
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${height}" viewBox="0 0 ${WIDTH} ${height}"`,
     ' font-family="system-ui, sans-serif" font-size="11" fill="#222">',
     `<title>${escapeText(title)}</title>`,
     `<rect width="${WIDTH}" height="${height}" fill="#fff"/>`,
     `<text x="${LEFT}" y="18" font-size="14" font-weight="600">${escapeText(title)}</text>`,
-    drawFaultKey(),
+    drawFaultLegend(),
     ...drawn,
     axis,
     "</svg>\n",
@@ -94,7 +94,7 @@ function panelsOf(samples: readonly Sample[]): readonly Panel[] {
   });
   return [
     {
-      title: "messages a second",
+      title: "messages per second",
       series: [ofLoad("sent", (s) => s.sentPerS), ofLoad("tombstoned", (s) => s.donePerS)],
     },
     {
@@ -111,13 +111,13 @@ function panelsOf(samples: readonly Sample[]): readonly Panel[] {
   ];
 }
 
-interface Place {
+interface PanelLayout {
   readonly top: number;
   readonly x: (atS: number) => number;
   readonly faults: readonly FaultRecord[];
 }
 
-function drawPanel(panel: Panel, { top, x, faults }: Place): string {
+function drawPanel(panel: Panel, { top, x, faults }: PanelLayout): string {
   const logarithmic = panel.title.includes("logarithmic");
   const scale = (value: number): number => (logarithmic ? Math.log10(Math.max(value, 0.1)) : value);
   const values = panel.series.flatMap(({ points }) => points.map(([, value]) => scale(value)));
@@ -136,11 +136,11 @@ function drawPanel(panel: Panel, { top, x, faults }: Place): string {
   const marks = faults.map(
     ({ kind, atS }) =>
       `<line x1="${x(atS).toFixed(1)}" x2="${x(atS).toFixed(1)}" y1="${top}" y2="${top + PANEL_HEIGHT}"` +
-      ` stroke="${FAULT_COLOURS[HITS[kind]]}" stroke-opacity="0.35"/>`,
+      ` stroke="${FAULT_COLOURS[FAULT_CATEGORIES[kind]]}" stroke-opacity="0.35"/>`,
   );
   return [
     `<text x="${LEFT}" y="${top - 5}" font-weight="600">${escapeText(panel.title)}</text>`,
-    drawKey(panel, top - 5),
+    drawLegend(panel, top - 5),
     `<rect x="${LEFT}" y="${top}" width="${WIDTH - LEFT - RIGHT}" height="${PANEL_HEIGHT}" fill="#fafafa" stroke="#ddd"/>`,
     `<text x="${LEFT - 6}" y="${top + 9}" text-anchor="end">${shown(highest)}</text>`,
     `<text x="${LEFT - 6}" y="${top + PANEL_HEIGHT}" text-anchor="end">${shown(lowest)}</text>`,
@@ -149,7 +149,7 @@ function drawPanel(panel: Panel, { top, x, faults }: Place): string {
   ].join("\n");
 }
 
-function drawKey(panel: Panel, y: number): string {
+function drawLegend(panel: Panel, y: number): string {
   return panel.series
     .map((series, i) => {
       const at = WIDTH - RIGHT - (panel.series.length - i) * 120;
@@ -158,13 +158,13 @@ function drawKey(panel: Panel, y: number): string {
     .join("\n");
 }
 
-function drawFaultKey(): string {
+function drawFaultLegend(): string {
   return Object.entries(FAULT_COLOURS)
     .map(([kind, fill], i) => `<text x="${LEFT + i * 90}" y="34" fill="${fill}">| ${kind}</text>`)
     .join("\n");
 }
 
-function drawTimes(endS: number, x: (atS: number) => number, y: number): string {
+function drawTimeAxis(endS: number, x: (atS: number) => number, y: number): string {
   const stepS = endS > 1_200 ? 300 : endS > 240 ? 60 : 15;
   const times: string[] = [];
   for (let atS = 0; atS <= endS; atS += stepS) {

@@ -36,8 +36,8 @@ export interface Result {
 export function complaints(result: Result): readonly string[] {
   const counts: readonly (readonly [number, string])[] = [
     [result.lost, "acknowledged messages were never delivered"],
-    [result.risen, "deliveries came after their message's tombstone"],
-    [result.strangers, "deliveries were of messages that nobody sent"],
+    [result.risen, "deliveries were granted after the message's tombstone"],
+    [result.strangers, "deliveries were of messages that were never sent"],
     [result.left, "messages could not be drained"],
   ];
   return [
@@ -46,7 +46,7 @@ export function complaints(result: Result): readonly string[] {
       .filter(({ holds }) => !holds)
       .map(
         ({ what, unit, trend }) =>
-          `${what} grows: ${inUnit(trend.growth, unit)} in the second half`,
+          `${what} grew by ${inUnit(trend.growth, unit)} in the second half`,
       ),
   ];
 }
@@ -54,15 +54,18 @@ export function complaints(result: Result): readonly string[] {
 /** Formats the result as Markdown tables, which are also readable in a terminal. */
 export function describeResult(result: Result): string {
   return [
-    table(["What", "Value"], countRows(result)),
+    table(["Measurement", "Value"], countRows(result)),
     "",
-    table(["Fault", "Times", "Healed after (median)", "Healed after (longest)"], faultRows(result)),
+    table(
+      ["Fault", "Count", "Recovery time (median)", "Recovery time (maximum)"],
+      faultRows(result),
+    ),
     "",
     result.judgements.length === 0
-      ? "The run was too short to say whether anything grows."
+      ? "The run was too short to evaluate growth."
       : table(
-          ["What", "Level", "Growth in the second half", "Bound", "Holds"],
-          result.judgements.map(judgementRow),
+          ["Measurement", "Median", "Growth in the second half", "Bound", "Within bound"],
+          result.judgements.map(growthCheckRow),
         ),
   ].join("\n");
 }
@@ -71,9 +74,9 @@ export function describeResult(result: Result): string {
 export function describePage(result: Result, plot: string): string {
   const { at, commit, minutes, seed, machine } = result;
   return [
-    ABOUT,
-    "## The last run",
-    `${at}, commit ${commit}, ${minutes} minutes, seed ${seed}, on ${machine}, which also ran the load.`,
+    INTRODUCTION,
+    "## Latest result",
+    `Measured on ${at} at commit ${commit}, for ${minutes} minutes with seed ${seed}, on ${machine}. The same machine generated the load.`,
     describeLoad(result),
     `**${describeVerdict(result)}**`,
     describeResult(result),
@@ -81,7 +84,7 @@ export function describePage(result: Result, plot: string): string {
   ].join("\n\n");
 }
 
-const ABOUT = `# The soak
+const INTRODUCTION = `# The soak
 
 \`npm run soak -- --minutes M\` runs a real cluster of three nodes under constant load and faults, and asks what only time
 shows: does memory, a count of file descriptors, the disk or the latency grow without bound, and is anything lost or
@@ -107,15 +110,15 @@ Latencies are those of a machine that may be busy with other work; numbers of a 
   fencing token than the delivery whose tombstone was effective.`;
 
 function describeLoad({ clients, rate, bodyBytes, backlog }: Result): string {
-  const load = `${clients} clients sent ${rate} messages a second of ${bodyBytes} bytes`;
-  return `${load}; ${whole(backlog)} messages were left waiting.`;
+  const load = `${clients} clients sent a total of ${rate} messages per second, each of ${bodyBytes} bytes`;
+  return `${load}. The standing backlog was ${formatCount(backlog)} messages.`;
 }
 
 function describeVerdict(result: Result): string {
-  const wrong = complaints(result);
-  if (wrong.length > 0) return wrong.join("; ");
-  const grew = result.judgements.length === 0 ? "" : ", nothing grew";
-  return `Nothing was lost, nothing came back${grew}.`;
+  const problems = complaints(result);
+  if (problems.length > 0) return problems.join("; ");
+  const grew = result.judgements.length === 0 ? "" : " All growth was within its bound.";
+  return `No message was lost or delivered after its tombstone.${grew}`;
 }
 
 function countRows(result: Result): string[][] {
@@ -124,14 +127,14 @@ function countRows(result: Result): string[][] {
     return values.length === 0 ? "–" : `${median(values).toFixed(1)} ms`;
   };
   return [
-    ["messages acknowledged", whole(result.acknowledged)],
-    ["deliveries", whole(result.deliveries)],
-    ["messages tombstoned", whole(result.tombstoned)],
-    ["calls and sends without a good answer", whole(result.failures)],
-    ["acknowledged and lost", whole(result.lost)],
-    ["delivered after the tombstone", whole(result.risen)],
-    ["delivered and never sent", whole(result.strangers)],
-    ["elections", whole(result.elections)],
+    ["sends acknowledged", formatCount(result.acknowledged)],
+    ["deliveries", formatCount(result.deliveries)],
+    ["messages tombstoned", formatCount(result.tombstoned)],
+    ["failed sends and calls", formatCount(result.failures)],
+    ["acknowledged but lost", formatCount(result.lost)],
+    ["delivered after the tombstone", formatCount(result.risen)],
+    ["delivered but never sent", formatCount(result.strangers)],
+    ["elections", formatCount(result.elections)],
     ["send latency, median of the medians", latencies(({ p50Ms }) => p50Ms)],
     ["send latency, median of the 99th percentiles", latencies(({ p99Ms }) => p99Ms)],
   ];
@@ -146,20 +149,20 @@ function faultRows({ faults }: Result): string[][] {
     const longest = Math.max(...healed);
     return [
       kind,
-      whole(healed.length),
+      formatCount(healed.length),
       `${median(healed).toFixed(1)} s`,
       `${longest.toFixed(1)} s`,
     ];
   });
 }
 
-function judgementRow({ what, unit, trend, bound, holds }: Judgement): string[] {
-  const most = trend.level * bound.ofLevel + bound.plus;
+function growthCheckRow({ what, unit, trend, bound, holds }: Judgement): string[] {
+  const limit = trend.level * bound.ofLevel + bound.plus;
   return [
     what,
     inUnit(trend.level, unit),
     inUnit(trend.growth, unit),
-    inUnit(most, unit),
+    inUnit(limit, unit),
     holds ? "yes" : "**no**",
   ];
 }
@@ -168,7 +171,7 @@ function inUnit(value: number, unit: Judgement["unit"]): string {
   return `${value.toFixed(1)} ${unit}`.trim();
 }
 
-function whole(value: number): string {
+function formatCount(value: number): string {
   return value.toLocaleString("en-US");
 }
 

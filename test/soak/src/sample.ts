@@ -64,7 +64,7 @@ export function sampleNodes(cluster: Cluster): readonly NodeSample[] {
 /** Returns the highest term among the nodes that respond, and its leader. */
 export async function leadership(cluster: Cluster): Promise<Pick<Sample, "term" | "leader">> {
   const none = { term: 0, leader: 0 };
-  const told = await Promise.all(
+  const reported = await Promise.all(
     cluster.running.map((id) =>
       cluster.status(id).then(
         ({ term, leader }) => ({ term, leader }),
@@ -74,7 +74,7 @@ export async function leadership(cluster: Cluster): Promise<Pick<Sample, "term" 
   );
   const later = (a: typeof none, b: typeof none): boolean =>
     b.term > a.term || (b.term === a.term && b.leader > a.leader);
-  return told.reduce((best, each) => (later(best, each) ? each : best), none);
+  return reported.reduce((best, each) => (later(best, each) ? each : best), none);
 }
 
 function residentBytes(pid: number): number {

@@ -14,16 +14,16 @@ function grows(series: readonly Point[]): boolean {
   return trend !== undefined && !isBounded(trend, BOUND);
 }
 
-describe("a trend", () => {
-  test("is seen in a leak, through noise and outliers", () => {
+describe("trendOf", () => {
+  test("a leak is detected despite noise and outliers", () => {
     const random = new Random(1);
     expect(grows(points((i) => 100 + i / 4 + random.between(-20, 20)))).toBe(true);
-    const wild = points((i) => (i % 5 === 0 ? 900 : 100 + i / 4));
-    expect(grows(wild)).toBe(true);
-    expect(trendOf(wild)?.growth).toBeCloseTo(50, 0);
+    const withOutliers = points((i) => (i % 5 === 0 ? 900 : 100 + i / 4));
+    expect(grows(withOutliers)).toBe(true);
+    expect(trendOf(withOutliers)?.growth).toBeCloseTo(50, 0);
   });
 
-  test("is not seen in a saw, in noise or in a jump at the end", () => {
+  test("a sawtooth, noise, a late jump or a decline is not reported as growth", () => {
     const random = new Random(2);
     expect(grows(points((i) => 100 + (i % 23) * 5))).toBe(false);
     expect(grows(points(() => 100 + random.between(-50, 50)))).toBe(false);
@@ -31,7 +31,7 @@ describe("a trend", () => {
     expect(grows(points((i) => 200 - i / 2))).toBe(false);
   });
 
-  test("is not told from a handful of points", () => {
+  test("no trend is estimated from fewer than eight points", () => {
     expect(trendOf(points((i) => i).slice(0, 7))).toBeUndefined();
   });
 });

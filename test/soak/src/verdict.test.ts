@@ -6,7 +6,7 @@ import { judge } from "./verdict.ts";
 const MIB = 1_048_576;
 
 /** Builds two hours of samples of one node, with `memoryAt` MiB of memory. It is the leader from `ledSinceS` on. */
-function hours(memoryAt: (atS: number) => number, ledSinceS: number): Sample[] {
+function buildSamples(memoryAt: (atS: number) => number, ledSinceS: number): Sample[] {
   return Array.from({ length: 720 }, (_, at) => {
     const atS = at * 10;
     const bytes = memoryAt(atS) * MIB;
@@ -21,17 +21,20 @@ function growing(samples: readonly Sample[]): string[] {
   return judge(samples, 3_600).flatMap(({ what, holds }) => (holds ? [] : [what]));
 }
 
-describe("what a node's memory says", () => {
-  test("is no growth until it has led, which fills its caches", () => {
+describe("checkGrowth", () => {
+  test("memory growth before a node has filled its leader caches is ignored, unless the node never leads", () => {
     const filling = (atS: number): number => 140 + Math.min(105, Math.max(0, atS - 3_600) / 17);
-    expect(growing(hours(filling, 5_400))).toEqual([]);
-    expect(growing(hours(filling, 9_000))).toEqual(["node 1, resident memory", "node 1, heap"]);
+    expect(growing(buildSamples(filling, 5_400))).toEqual([]);
+    expect(growing(buildSamples(filling, 9_000))).toEqual([
+      "node 1, resident memory",
+      "node 1, heap",
+    ]);
   });
 
-  test("is growth when it goes on after that", () => {
+  test("memory growth that continues after the leader caches are full is reported", () => {
     const leak = (atS: number): number => 140 + atS / 20;
     const both = ["node 1, resident memory", "node 1, heap"];
-    expect(growing(hours(leak, 5_400))).toEqual(both);
-    expect(growing(hours(leak, 0))).toEqual(both);
+    expect(growing(buildSamples(leak, 5_400))).toEqual(both);
+    expect(growing(buildSamples(leak, 0))).toEqual(both);
   });
 });

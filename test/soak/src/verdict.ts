@@ -14,7 +14,7 @@ export interface Judgement {
 
 const MIB = 1_048_576;
 /** A node that becomes leader for the first time fills its caches within this many seconds. */
-const FILLS_S = 90;
+const CACHE_FILL_S = 90;
 
 /**
  * The bounds, in MiB, milliseconds or descriptors. The fraction allows for fluctuation, the constant for small levels.
@@ -34,12 +34,12 @@ export function judge(samples: readonly Sample[], halfS: number): readonly Judge
   const half = samples.filter(({ atS }) => atS >= halfS);
   const ids = [...new Set(half.flatMap(({ nodes }) => nodes.map(({ id }) => id)))].sort();
   return [
-    ...ids.flatMap((id) => judgeNode(half, id, fullSince(samples, id))),
-    ...judgeSeries("send latency, median", "ms", {
+    ...ids.flatMap((id) => checkNode(half, id, cachesFullAt(samples, id))),
+    ...checkSeries("send latency, median", "ms", {
       points: pointsOf(half, ({ p50Ms }) => p50Ms),
       bound: BOUNDS.latencyP50,
     }),
-    ...judgeSeries("send latency, 99th percentile", "ms", {
+    ...checkSeries("send latency, 99th percentile", "ms", {
       points: pointsOf(half, ({ p99Ms }) => p99Ms),
       bound: BOUNDS.latencyP99,
     }),
@@ -50,40 +50,40 @@ export function judge(samples: readonly Sample[], halfS: number): readonly Judge
  * Returns when the node's latest process had filled its leader caches, or 0 if it never led. Earlier growth is
  * expected.
  */
-function fullSince(samples: readonly Sample[], id: number): number {
+function cachesFullAt(samples: readonly Sample[], id: number): number {
   const pidIn = ({ nodes }: Sample): number | undefined => nodes.find((one) => one.id === id)?.pid;
   const pid = samples.map(pidIn).findLast((each) => each !== undefined);
   const first = samples.find((sample) => sample.leader === id && pidIn(sample) === pid);
-  return first === undefined ? 0 : first.atS + FILLS_S;
+  return first === undefined ? 0 : first.atS + CACHE_FILL_S;
 }
 
 /** Checks one node. If its process restarted, only disk usage is checked, because a restart would hide a leak. */
-function judgeNode(half: readonly Sample[], id: number, fullS: number): readonly Judgement[] {
+function checkNode(half: readonly Sample[], id: number, fullS: number): readonly Judgement[] {
   const seen = half.flatMap(({ atS, nodes }) => {
     const node = nodes.find((one) => one.id === id);
     return node === undefined ? [] : [{ atS, ...node }];
   });
   const node = (what: string): string => `node ${id}, ${what}`;
-  const disk = judgeSeries(node("disk"), "MiB", {
+  const disk = checkSeries(node("disk"), "MiB", {
     points: seen.map(({ atS, diskBytes }) => ({ atS, value: diskBytes / MIB })),
     bound: BOUNDS.disk,
   });
   if (new Set(seen.map(({ pid }) => pid)).size > 1) return disk;
   const full = seen.filter(({ atS }) => atS >= fullS);
   return [
-    ...judgeSeries(node("resident memory"), "MiB", {
+    ...checkSeries(node("resident memory"), "MiB", {
       points: full.map(({ atS, rssBytes }) => ({ atS, value: rssBytes / MIB })),
       bound: BOUNDS.resident,
     }),
-    ...judgeSeries(node("heap"), "MiB", {
+    ...checkSeries(node("heap"), "MiB", {
       points: full.map(({ atS, heldBytes }) => ({ atS, value: heldBytes / MIB })),
       bound: BOUNDS.heap,
     }),
-    ...judgeSeries(node("file descriptors"), "", {
+    ...checkSeries(node("file descriptors"), "", {
       points: seen.map(({ atS, fileDescriptors }) => ({ atS, value: fileDescriptors })),
       bound: BOUNDS.fileDescriptors,
     }),
-    ...judgeSeries(node("event loop delay"), "ms", {
+    ...checkSeries(node("event loop delay"), "ms", {
       points: seen.map(({ atS, loopMs }) => ({ atS, value: loopMs })),
       bound: BOUNDS.loop,
     }),
@@ -91,7 +91,7 @@ function judgeNode(half: readonly Sample[], id: number, fullS: number): readonly
   ];
 }
 
-function judgeSeries(
+function checkSeries(
   what: string,
   unit: Judgement["unit"],
   { points, bound }: { readonly points: readonly Point[]; readonly bound: Bound },

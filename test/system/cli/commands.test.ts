@@ -8,14 +8,16 @@ import { shareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { at, listAt, numberAt, textAt } from "../harness/rpc.ts";
 
-interface Ended {
+interface CommandResult {
   readonly code: number | null;
   readonly stdout: string;
   readonly output: string;
 }
 
 /** Returns a function that runs `kqueuey` with `args` against the cluster, with `input` as standard input. */
-function commands(cluster: Cluster): (args: readonly string[], input?: string) => Promise<Ended> {
+function commandRunner(
+  cluster: Cluster,
+): (args: readonly string[], input?: string) => Promise<CommandResult> {
   return async (args, input) => {
     const program = new Program(args, {
       env: { KQUEUEY_ENDPOINT: cluster.endpoints.join(",") },
@@ -29,9 +31,9 @@ function commands(cluster: Cluster): (args: readonly string[], input?: string) =
 
 const shared = shareCluster();
 
-test("queues: create, list, show, set, purge, delete", async () => {
+test("the queue commands create, list, show, update, redrive, purge and delete a queue", async () => {
   const cluster = await shared();
-  const run = commands(cluster);
+  const run = commandRunner(cluster);
   const created = await run(["queue", "create", "orders", "--visibility-timeout", "5m", "--json"]);
   expect(JSON.parse(created.stdout)).toEqual({ queue: "orders", created: true });
   const again = await run(["queue", "create", "orders", "--visibility-timeout", "5m", "--json"]);
@@ -63,9 +65,9 @@ test("queues: create, list, show, set, purge, delete", async () => {
   expect((await run(["queue", "show", "orders"])).code).toBe(3);
 });
 
-test("messages: send in three ways, poll, extend, release, ack", async () => {
+test("messages sent from an argument, standard input and a file can be received, released and acknowledged", async () => {
   const cluster = await shared();
-  const run = commands(cluster);
+  const run = commandRunner(cluster);
   await run(["queue", "create", "jobs"]);
   const file = join(cluster.folder, "job.json");
   writeFileSync(file, '{"job":3}');
@@ -73,8 +75,8 @@ test("messages: send in three ways, poll, extend, release, ack", async () => {
   expect((await run(["send", "jobs"], "two\n\nthree\n")).stdout).toContain("2");
   expect((await run(["send", "jobs", "--file", file, "--attribute", "kind=file"])).code).toBe(0);
 
-  const polled = await run(["poll", "jobs", "--max", "10", "--json"]);
-  const messages = polled.stdout.trim().split("\n").map(parse);
+  const received = await run(["receive", "jobs", "--max", "10", "--json"]);
+  const messages = received.stdout.trim().split("\n").map(parse);
   expect(messages.map((message) => textAt(message, "body"))).toEqual([
     "one",
     "two",
@@ -87,8 +89,8 @@ test("messages: send in three ways, poll, extend, release, ack", async () => {
 
   expect((await run(["extend", "jobs", first, "--help"])).stdout).toContain("Examples");
   expect((await run(["release", "jobs", second])).code).toBe(0);
-  const back = await run(["poll", "jobs", "--json"]);
-  expect(parse(back.stdout)).toMatchObject({ body: "two", receiveCount: 2 });
+  const redelivered = await run(["receive", "jobs", "--json"]);
+  expect(parse(redelivered.stdout)).toMatchObject({ body: "two", receiveCount: 2 });
   const acked = await run(["ack", "jobs", first, ...rest]);
   expect(acked).toMatchObject({ code: 0 });
   // The receipt handle of the first delivery is stale now, and the exit code reports that.
@@ -98,15 +100,15 @@ test("messages: send in three ways, poll, extend, release, ack", async () => {
   expect((await run(["ack", "jobs", "no-receipt"])).code).not.toBe(0);
 });
 
-test("help has examples, and wrong usage says so", async () => {
+test("the help lists the commands, and a usage error exits with code 2", async () => {
   const cluster = await shared();
-  const run = commands(cluster);
+  const run = commandRunner(cluster);
   const help = await run(["--help"]);
   expect(help.code).toBe(0);
-  for (const command of ["serve", "dev", "queue", "send", "poll", "ack", "extend", "release"]) {
+  for (const command of ["serve", "dev", "queue", "send", "receive", "ack", "extend", "release"]) {
     expect(help.stdout).toContain(command);
   }
-  expect((await run(["poll", "jobs", "--max", "0"])).code).toBe(2);
+  expect((await run(["receive", "jobs", "--max", "0"])).code).toBe(2);
   expect((await run(["sned", "jobs"])).code).toBe(2);
 });
 
@@ -114,9 +116,9 @@ function parse(text: string): unknown {
   return JSON.parse(text);
 }
 
-test("FIFO queues: groups in order, repeated sends dropped", async () => {
+test("a FIFO queue delivers each group in order and drops duplicate sends", async () => {
   const cluster = await shared();
-  const run = commands(cluster);
+  const run = commandRunner(cluster);
   expect((await run(["queue", "create", "orders", "--fifo"])).code).toBe(2);
   await run(["queue", "create", "orders.fifo", "--fifo"]);
   const shown = await run(["queue", "show", "orders.fifo", "--json"]);
@@ -124,44 +126,44 @@ test("FIFO queues: groups in order, repeated sends dropped", async () => {
     attributes: { fifo: { deduplicationScope: "queue", contentBasedDeduplication: false } },
   });
   expect((await run(["send", "orders.fifo", "x"])).code).toBe(2);
-  const send = (body: string, group: string, id: string): Promise<Ended> =>
+  const send = (body: string, group: string, id: string): Promise<CommandResult> =>
     run(["send", "orders.fifo", body, "--group", group, "--dedup-id", id, "--json"]);
   const first = JSON.parse((await send("a1", "a", "1")).stdout);
   await send("a2", "a", "2");
   await send("b1", "b", "3");
   const again = JSON.parse((await send("other", "b", "1")).stdout);
   expect(again).toEqual(first);
-  const poll = ["poll", "orders.fifo", "--json", "--max", "1"];
-  const one = JSON.parse((await run(poll)).stdout);
+  const receive = ["receive", "orders.fifo", "--json", "--max", "1"];
+  const one = JSON.parse((await run(receive)).stdout);
   const named = { groupId: "a", deduplicationId: "1", sequenceNumber: "10000000000000000001" };
   expect(one).toMatchObject({ body: "a1", ...named });
-  expect(JSON.parse((await run(poll)).stdout)).toMatchObject({ body: "b1", groupId: "b" });
-  expect((await run(poll)).stdout).toBe("");
+  expect(JSON.parse((await run(receive)).stdout)).toMatchObject({ body: "b1", groupId: "b" });
+  expect((await run(receive)).stdout).toBe("");
   await run(["ack", "orders.fifo", textAt(one, "receiptHandle")]);
-  expect(JSON.parse((await run([...poll, "--ack"])).stdout)).toMatchObject({ body: "a2" });
+  expect(JSON.parse((await run([...receive, "--ack"])).stdout)).toMatchObject({ body: "a2" });
 });
 
-test("fair queues: quiet groups first while one is noisy, under the queue's own settings", async () => {
+test("a fair queue serves quiet groups before a noisy one, according to its thresholds", async () => {
   const cluster = await shared();
-  const run = commands(cluster);
+  const run = commandRunner(cluster);
   const settings = ["--noisy-in-flight", "3", "--noisy-percent", "20"];
   await run(["queue", "create", "fair", ...settings]);
-  const send = (body: string, group: string): Promise<Ended> =>
+  const send = (body: string, group: string): Promise<CommandResult> =>
     run(["send", "fair", body, "--group", group]);
   for (let at = 0; at < 6; at++) await send(`loud-${at}`, "loud");
   await send("quiet", "quiet");
-  const poll = async (max: number): Promise<string[]> => {
-    const { stdout } = await run(["poll", "fair", "--json", "--max", `${max}`]);
+  const receive = async (max: number): Promise<string[]> => {
+    const { stdout } = await run(["receive", "fair", "--json", "--max", `${max}`]);
     return stdout.split("\n").flatMap((line) => (line === "" ? [] : [textAt(parse(line), "body")]));
   };
-  expect(await poll(3)).toEqual(["loud-0", "loud-1", "loud-2"]);
+  expect(await receive(3)).toEqual(["loud-0", "loud-1", "loud-2"]);
   const shown = JSON.parse((await run(["queue", "show", "fair", "--json"])).stdout);
   expect(shown).toMatchObject({
     attributes: { fairness: { inFlightMin: 3, inFlightPercent: 20 } },
     noisyGroups: 1,
     availableQuiet: 1,
   });
-  expect(await poll(2)).toEqual(["quiet", "loud-3"]);
+  expect(await receive(2)).toEqual(["quiet", "loud-3"]);
   // At 100 % no group is ever noisy.
   const off = await run([
     "queue",
@@ -174,33 +176,35 @@ test("fair queues: quiet groups first while one is noisy, under the queue's own 
   ]);
   expect(off.code).toBe(0);
   await send("late", "quiet");
-  expect(await poll(3)).toEqual(["loud-4", "loud-5", "late"]);
+  expect(await receive(3)).toEqual(["loud-4", "loud-5", "late"]);
 });
 
-test("the cluster's status, and what happens when nobody is there", async () => {
+test("cluster status lists all nodes, and a command exits with code 4 when no node is reachable", async () => {
   const cluster = await shared();
-  const run = commands(cluster);
+  const run = commandRunner(cluster);
   // Each node reports its progress to the others twice a second.
   const status = await until(
     async () => {
-      const told = parse((await run(["cluster", "status", "--json"])).stdout);
-      return listAt(told, "nodes").every((node) => numberAt(node, "appliedIndex") > 0) && told;
+      const reported = parse((await run(["cluster", "status", "--json"])).stdout);
+      return (
+        listAt(reported, "nodes").every((node) => numberAt(node, "appliedIndex") > 0) && reported
+      );
     },
-    { what: "a status of three nodes that have applied something" },
+    { what: "all three nodes to report an applied entry" },
   );
   expect(textAt(status, "clusterId")).toBe(cluster.id);
   expect(numberAt(status, "leader")).toBe(await cluster.leader());
   const nodes = listAt(status, "nodes");
   expect(nodes.map((node) => numberAt(node, "id"))).toEqual([1, 2, 3]);
   for (const node of nodes) {
-    const place = cluster.place(numberAt(node, "id"));
+    const layout = cluster.place(numberAt(node, "id"));
     expect(node).toMatchObject({
-      clientUrl: place.clientUrl,
-      peerAddress: `127.0.0.1:${place.peerPort}`,
+      clientUrl: layout.clientUrl,
+      peerAddress: `127.0.0.1:${layout.peerPort}`,
       healthy: true,
     });
   }
   await Promise.all(cluster.running.map((id) => cluster.kill(id)));
-  const alone = await run(["queue", "list", "--timeout", "2s", "--json"]);
-  expect(alone.code).toBe(4);
+  const unreachable = await run(["queue", "list", "--timeout", "2s", "--json"]);
+  expect(unreachable.code).toBe(4);
 });

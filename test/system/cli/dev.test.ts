@@ -22,7 +22,7 @@ afterEach(async () => {
   const pids = nodesInState().map((node) => numberAt(node, "pid"));
   await Promise.all(started.splice(0).map((program) => program.kill()));
   // The nodes must exit with the launcher, however the launcher ended.
-  await until(() => pids.every((pid) => !isAlive(pid)), { what: "the nodes to be gone" });
+  await until(() => pids.every((pid) => !isAlive(pid)), { what: "the nodes to exit" });
   rmSync(folder, { recursive: true, force: true });
 });
 
@@ -36,9 +36,12 @@ function devByNpm(...flags: string[]): Program {
   return start(flags, { enter, env: { npm_lifecycle_event: "start" } });
 }
 
-function start(flags: readonly string[], how: ConstructorParameters<typeof Program>[1]): Program {
+function start(
+  flags: readonly string[],
+  options: ConstructorParameters<typeof Program>[1],
+): Program {
   const ports = ["--client-port-base", String(port), "--peer-port-base", String(port + 1)];
-  const program = new Program(["dev", ...ports, ...flags], { cwd: folder, ...how });
+  const program = new Program(["dev", ...ports, ...flags], { cwd: folder, ...options });
   started.push(program);
   return program;
 }
@@ -52,10 +55,10 @@ function nodesInState(): readonly unknown[] {
 async function ready(program: Program): Promise<void> {
   await until(
     () => {
-      if (!program.running) throw new Error(`dev ended:\n${program.output}`);
+      if (!program.running) throw new Error(`dev exited:\n${program.output}`);
       return program.stdout.includes("curl");
     },
-    { what: "dev to print a first message to copy", timeoutMs: 60_000 },
+    { what: "dev to print its example commands", timeoutMs: 60_000 },
   );
 }
 
@@ -65,7 +68,7 @@ function queueCall(method: string, fields: Readonly<Record<string, unknown>>): P
 }
 
 describe("kqueuey dev", () => {
-  test("starts three nodes, keeps data over a restart, begins empty when asked to, ends with npm", async () => {
+  test("dev starts three nodes, keeps data across a restart, resets it with --fresh, and exits with npm", async () => {
     const first = dev();
     await ready(first);
     const nodes = nodesInState();
@@ -98,12 +101,14 @@ describe("kqueuey dev", () => {
     await expect(queueCall("DescribeQueue", {})).rejects.toMatchObject({ code: "QUEUE_NOT_FOUND" });
     const all = nodesInState().map((node) => numberAt(node, "pid"));
     await third.kill();
-    await until(() => !all.some(isAlive), { what: "all that npm started to end with it" });
+    await until(() => !all.some(isAlive), {
+      what: "the nodes to exit after npm's shell was killed",
+    });
   });
 
-  test("a port in use is named, with the flag that moves it, and nothing is left running", async () => {
-    const taken = createServer();
-    await new Promise<void>((resolve) => taken.listen(port + 10, "127.0.0.1", resolve));
+  test("dev names a port that is in use and the flag to change it, and leaves nothing running", async () => {
+    const blocker = createServer();
+    await new Promise<void>((resolve) => blocker.listen(port + 10, "127.0.0.1", resolve));
     try {
       const program = dev();
       expect((await program.ended()).code).toBe(2);
@@ -111,11 +116,11 @@ describe("kqueuey dev", () => {
       expect(program.output).toContain("--client-port-base");
       expect(nodesInState()).toEqual([]);
     } finally {
-      await new Promise((resolve) => taken.close(resolve));
+      await new Promise((resolve) => blocker.close(resolve));
     }
   });
 
-  test("a second one does not start on the same data, and the first one's nodes end with it, killed or not", async () => {
+  test("a second dev on the same data directory fails, and killing the first stops its nodes", async () => {
     const first = dev();
     await ready(first);
     const second = new Program(["dev"], { cwd: folder });
@@ -127,10 +132,10 @@ describe("kqueuey dev", () => {
     expect(await queueCall("DescribeQueue", {})).toMatchObject({ queue: "kept" });
     const pids = nodesInState().map((node) => numberAt(node, "pid"));
     await first.kill();
-    await until(() => !pids.some(isAlive), { what: "the nodes to end" });
+    await until(() => !pids.some(isAlive), { what: "the nodes to exit" });
   });
 
-  test("the data of one node is not taken for that of three", async () => {
+  test("dev rejects single-node data for a three-node cluster and suggests --nodes 1", async () => {
     const alone = dev("--nodes", "1");
     await ready(alone);
     await queueCall("CreateQueue", {});

@@ -14,12 +14,12 @@ import { createClient } from "@kqueuey/client";
 const client = createClient({ endpoints: [process.argv[1]] });
 client.queue("jobs").work((message) => {
   if (message.text !== "poison") return console.log(message.text, message.receiveCount);
-  setTimeout(() => { throw new Error("nobody catches this"); });
+  setTimeout(() => { throw new Error("uncaught on purpose"); });
   return new Promise(() => {});
 }, { concurrency: 1, prefetch: 9 });
 `;
 
-test("a message that ends its process takes no neighbour along", async () => {
+test("a poison message that crashes its worker is dead-lettered without affecting the prefetched messages", async () => {
   const cluster = await shared();
   const client = createClient({ endpoints: cluster.endpoints });
   onTestFinished(() => client.close());
@@ -49,7 +49,7 @@ test("a message that ends its process takes no neighbour along", async () => {
       }
       return (await client.describeQueue("dead")).available === 1;
     },
-    { what: "the dead letter" },
+    { what: "the poison message to be dead-lettered" },
   );
   expect(done.sort()).toEqual(neighbours.map((name) => `${name} 1`));
 });
@@ -70,7 +70,7 @@ client.queue("held").work(async (message) => {
 });
 `;
 
-test("what a killed process held is back in seconds, however long the queue's leases are", async () => {
+test("a killed worker's message is redelivered within seconds, even with a long visibility timeout", async () => {
   const cluster = await shared();
   const client = createClient({ endpoints: cluster.endpoints });
   onTestFinished(() => client.close());

@@ -14,7 +14,7 @@ function connect(cluster: Cluster, endpoints = cluster.endpoints): Client {
 const shared = shareCluster();
 
 describe("the client", () => {
-  test("finds the cluster from one endpoint, sends, works, tombstones", async () => {
+  test("the client discovers the cluster from one endpoint, then sends, processes and acknowledges messages", async () => {
     const cluster = await shared();
     const client = connect(cluster, [cluster.url(2)]);
     expect(await client.createQueue("jobs")).toEqual({ created: true });
@@ -26,13 +26,13 @@ describe("the client", () => {
     const worker = queue.work((message) => {
       seen.add(message.text);
     });
-    await until(() => worker.stats().completed === 100, { what: "all jobs" });
+    await until(() => worker.stats().completed === 100, { what: "all jobs to complete" });
     await worker.stop();
     expect(seen.size).toBe(100);
     expect(await client.describeQueue("jobs")).toMatchObject({ available: 0, inFlight: 0 });
   });
 
-  test("carries a worker and a sender over the death of two leaders, one after the other", async () => {
+  test("a sender and a worker continue without loss or duplicates across two consecutive leader failures", async () => {
     const cluster = await shared();
     const client = connect(cluster);
     await client.createQueue("more", { attributes: { visibilityTimeoutMs: 5_000 } });
@@ -65,7 +65,7 @@ describe("the client", () => {
     await until(() => ids.size >= goal, { what: "200 more sends" });
     stop.abort();
     await sending;
-    await until(() => done.size === ids.size, { what: "every job to be done", timeoutMs: 60_000 });
+    await until(() => done.size === ids.size, { what: "every job to complete", timeoutMs: 60_000 });
     await worker.stop();
     // Every job has its own message id.
     expect(new Set(ids.values()).size).toBe(ids.size);
@@ -78,7 +78,7 @@ describe("the client", () => {
     );
   });
 
-  test("renews the lease of a handler that takes longer", async () => {
+  test("a worker renews the lease of a handler that runs longer than the visibility timeout", async () => {
     const cluster = await shared();
     const client = connect(cluster);
     await client.createQueue("slow", { attributes: { visibilityTimeoutMs: 2_000 } });
@@ -99,13 +99,13 @@ describe("the client", () => {
     // A second consumer waits for longer than the lease, and must receive nothing.
     expect(await queue.receive({ waitMs: 6_000 })).toEqual([]);
     release();
-    await until(() => worker.stats().completed === 1, { what: "the handler's end" });
+    await until(() => worker.stats().completed === 1, { what: "the handler to complete" });
     await worker.stop();
     expect(deliveries).toBe(1);
     expect(await client.describeQueue("slow")).toMatchObject({ available: 0, inFlight: 0 });
   });
 
-  test("gives a message back when its handler throws, and says what went wrong by code", async () => {
+  test("a message is retried when its handler throws, and a send to a missing queue fails with QUEUE_NOT_FOUND", async () => {
     const cluster = await shared();
     const client = connect(cluster);
     await client.createQueue("retry");
@@ -122,10 +122,10 @@ describe("the client", () => {
     await until(() => worker.stats().completed === 1, { what: "the third attempt" });
     await worker.stop();
     expect(counts).toEqual([1, 2, 3]);
-    const refusal = await client
+    const rejection = await client
       .queue("nowhere")
       .send("a")
       .catch((error: unknown) => error);
-    expect(KQueueyError.is(refusal) && refusal.code).toBe("QUEUE_NOT_FOUND");
+    expect(KQueueyError.is(rejection) && rejection.code).toBe("QUEUE_NOT_FOUND");
   });
 });

@@ -3,16 +3,16 @@ import { createClient } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
 import { startCluster } from "../harness/fixture.ts";
 
-test("queues are as they are wanted, whoever asks first", async () => {
+test("concurrent ensureQueue calls apply all requested attributes, and an immutable attribute is rejected", async () => {
   const cluster = await startCluster({ nodes: 1 });
   const client = createClient({ endpoints: cluster.endpoints });
   onTestFinished(() => client.close());
 
   // Half of the callers request one attribute and half request another. Both attributes must be applied.
-  const wishes = [{ delayMs: 5 }, { visibilityTimeoutMs: 60_000 }] as const;
+  const requested = [{ delayMs: 5 }, { visibilityTimeoutMs: 60_000 }] as const;
   await Promise.all(
     Array.from({ length: 40 }, (_, n) =>
-      client.ensureQueue("q", { attributes: wishes[n % 2] ?? {} }),
+      client.ensureQueue("q", { attributes: requested[n % 2] ?? {} }),
     ),
   );
   const { attributes } = await client.describeQueue("q");

@@ -17,20 +17,20 @@ import { freePorts } from "../harness/ports.ts";
 import { requireTool } from "../tools/cache.ts";
 import { TOOLS } from "../tools/catalogue.ts";
 
-const HOURS_MS = 43_200_000;
+const TWELVE_HOURS_MS = 43_200_000;
 const ATTRIBUTES = {
-  visibilityTimeoutMs: HOURS_MS,
+  visibilityTimeoutMs: TWELVE_HOURS_MS,
   deadLetter: { queue: "dead", maximumReceives: 1 },
 } as const;
 const FIFO = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
 
 /** The messages that were in flight when the backup was taken. */
-interface Held {
+interface InFlight {
   readonly order: Message;
   readonly step: Message;
 }
 
-async function fill(client: Client): Promise<Held> {
+async function populate(client: Client): Promise<InFlight> {
   await client.createQueue("dead");
   await client.createQueue("orders", { attributes: ATTRIBUTES, tags: { team: "a" } });
   const orders = client.queue("orders");
@@ -40,9 +40,9 @@ async function fill(client: Client): Promise<Held> {
   await orders.send("held");
   const [order] = await orders.receive();
   await orders.send({ body: "ready", attributes: { type: "order" } });
-  await orders.send({ body: "later", delayMs: HOURS_MS });
+  await orders.send({ body: "later", delayMs: TWELVE_HOURS_MS });
   await client.createQueue("steps.fifo", {
-    attributes: { fifo: FIFO, visibilityTimeoutMs: HOURS_MS },
+    attributes: { fifo: FIFO, visibilityTimeoutMs: TWELVE_HOURS_MS },
   });
   const steps = client.queue("steps.fifo");
   for (const body of ["a1", "a2", "b1"]) {
@@ -53,7 +53,7 @@ async function fill(client: Client): Promise<Held> {
   return { order, step };
 }
 
-async function judge(client: Client): Promise<void> {
+async function checkRestored(client: Client): Promise<void> {
   const { attributes, tags, available, inFlight, delayed } = await client.describeQueue("orders");
   const { visibilityTimeoutMs, deadLetter } = attributes;
   expect({ visibilityTimeoutMs, deadLetter, tags }).toEqual({ ...ATTRIBUTES, tags: { team: "a" } });
@@ -61,13 +61,13 @@ async function judge(client: Client): Promise<void> {
 
   const orders = client.queue("orders");
   // A receipt handle from the source cluster must not be valid in the restored one.
-  const [late] = await orders.tombstone([held.order]);
+  const [late] = await orders.tombstone([inFlightAtBackup.order]);
   expect(late?.outcome).not.toBe("effective");
   const received = await orders.receive({ maxMessages: 10 });
   expect(received.map(({ text }) => text).sort()).toEqual(["held", "ready"]);
   for (const { text, receiveCount, fencingToken, attributes: own } of received) {
     expect(receiveCount).toBe(1);
-    expect(fencingToken).toBeGreaterThan(held.order.fencingToken);
+    expect(fencingToken).toBeGreaterThan(inFlightAtBackup.order.fencingToken);
     expect(own["type"]).toBe(text === "ready" ? "order" : undefined);
   }
   const [dead] = await client.queue("dead").receive();
@@ -76,7 +76,7 @@ async function judge(client: Client): Promise<void> {
   const steps = client.queue("steps.fifo");
   await steps.send({ body: "again", groupId: "a", deduplicationId: "a2" });
   const inOrder: string[] = [];
-  for (let tries = 0; tries < 3; tries++) {
+  for (let attempt = 0; attempt < 3; attempt++) {
     const batch = await steps.receive({ maxMessages: 10 });
     inOrder.push(...batch.map(({ text }) => text));
     await steps.tombstone(batch);
@@ -92,60 +92,62 @@ async function kqueuey(args: readonly string[], env: Readonly<Record<string, str
 }
 
 /** Restores the repository's newest backup to a new cluster of `nodes` nodes and checks its contents. */
-async function restore(place: readonly string[], nodes: number, env = {}) {
+async function restore(repository: readonly string[], nodes: number, env = {}) {
   const target: Cluster = await layCluster({ nodes });
   for (const { id } of target.places) {
-    await kqueuey(["restore", ...place, ...identityOf(target, id)], env);
+    await kqueuey(["restore", ...repository, ...identityOf(target, id)], env);
   }
   target.startAll();
   await target.leader();
   await using client = createClient({ endpoints: target.endpoints });
-  await judge(client);
+  await checkRestored(client);
 }
 
 /** The two-node source cluster, which holds messages in every state. */
 let source: Cluster;
-let held: Held;
-let at: readonly string[] = [];
+let inFlightAtBackup: InFlight;
+let endpointFlags: readonly string[] = [];
 
 beforeAll(async () => {
   source = await layOut({ nodes: 2 });
   source.startAll();
   await source.leader();
   await using client = createClient({ endpoints: source.endpoints });
-  held = await fill(client);
-  at = ["--endpoint", source.endpoints.join(",")];
+  inFlightAtBackup = await populate(client);
+  endpointFlags = ["--endpoint", source.endpoints.join(",")];
 });
 
 afterAll(() => source.stop());
 
-test("a folder gives all of it to a cluster of another size", async () => {
-  const place = `${join(source.folder, "backups")}/`;
-  await kqueuey(["backup", place, ...at]);
-  await restore([place], 1);
+test("a backup in a folder restores all queue state to a cluster of a different size", async () => {
+  const repository = `${join(source.folder, "backups")}/`;
+  await kqueuey(["backup", repository, ...endpointFlags]);
+  await restore([repository], 1);
 });
 
-test("so does a bucket", async ({ skip }) => {
+test("a backup in an S3 bucket restores all queue state, and a wrong bucket or credential is reported", async ({
+  skip,
+}) => {
   const minio = join(requireTool(TOOLS.minio, skip), "env", "bin", "minio");
-  const { url, env } = await startStore(minio, source.folder);
-  const place = ["s3://backups/queues", "--s3-endpoint", url];
-  await kqueuey(["backup", ...place, ...at], env);
-  await kqueuey(["backup", ...place, ...at, "--retain", "1"], env);
-  expect(await kqueuey(["verify", ...place], env)).toContain("1 backup whole");
-  await restore(place, 1, env);
-  const wrong = async (bucket: string, others: Readonly<Record<string, string>>) => {
+  const { url, env } = await startMinio(minio, source.folder);
+  const repository = ["s3://backups/queues", "--s3-endpoint", url];
+  await kqueuey(["backup", ...repository, ...endpointFlags], env);
+  await kqueuey(["backup", ...repository, ...endpointFlags, "--retain", "1"], env);
+  expect(await kqueuey(["verify", ...repository], env)).toContain("1 backup whole");
+  await restore(repository, 1, env);
+  const failingOutput = async (bucket: string, others: Readonly<Record<string, string>>) => {
     const args = ["backups", `s3://${bucket}`, "--s3-endpoint", url];
     const program = new Program(args, { env: { ...env, ...others } });
     expect((await program.ended()).code).not.toBe(0);
     return program.output;
   };
-  expect(await wrong("nowhere", {})).toContain("there is no bucket nowhere");
-  const refused = await wrong("backups", { AWS_SECRET_ACCESS_KEY: "another" });
-  expect(refused).toContain("the store refuses the credentials");
+  expect(await failingOutput("nowhere", {})).toContain("there is no bucket nowhere");
+  const rejected = await failingOutput("backups", { AWS_SECRET_ACCESS_KEY: "another" });
+  expect(rejected).toContain("the store refuses the credentials");
 });
 
 /** Starts MinIO on loopback with one bucket. */
-async function startStore(
+async function startMinio(
   program: string,
   folder: string,
 ): Promise<{ readonly url: string; readonly env: Readonly<Record<string, string>> }> {

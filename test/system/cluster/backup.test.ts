@@ -7,13 +7,13 @@ import { layCluster, startCluster } from "../harness/fixture.ts";
 import type { Program } from "../harness/node-process.ts";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
 
-test("has all that was acknowledged, and makes a cluster of another size", async () => {
+test("a backup contains every acknowledged message and restores to a cluster of a different size", async () => {
   const source = await startCluster();
   const at = ["--endpoint", source.url(1)];
   await run(["queue", "create", "orders", ...at]);
   const lines = Array.from({ length: 1_000 }, (_, number) => `order ${number}`);
   await run(["send", "orders", "-", ...at], `${lines.join("\n")}\n`);
-  const file = join(source.folder, "copy.kq");
+  const file = join(source.folder, "backup.kq");
   await run(["backup", file, ...at]);
   await run(["send", "orders", "too late", ...at]);
   expect((await run(["verify", file])).stdout).toContain("is whole");
@@ -24,52 +24,52 @@ test("has all that was acknowledged, and makes a cluster of another size", async
   expect(again.output).toContain("is not empty");
   target.start(1);
   await target.leader();
-  const polled = await run([
-    ...["poll", "orders", "--max", "1000", "--ack", "--json"],
+  const received = await run([
+    ...["receive", "orders", "--max", "1000", "--ack", "--json"],
     ...["--endpoint", target.url(1)],
   ]);
-  const bodies = polled.stdout.match(/order \d+/g) ?? [];
+  const bodies = received.stdout.match(/order \d+/g) ?? [];
   expect(new Set(bodies)).toEqual(new Set(lines));
 });
 
-test("a folder keeps many backups, writes only what is new, and gives each of them back", async () => {
+test("backups in a folder are incremental, and an older one can be restored", async () => {
   const source = await startCluster({ nodes: 1 });
   const at = ["--endpoint", source.url(1)];
-  const place = `${join(source.folder, "backups")}/`;
+  const repository = `${join(source.folder, "backups")}/`;
   await run(["queue", "create", "orders", ...at]);
   const body = (name: string): string => name.repeat(50_000);
   const send = (names: readonly string[]): Promise<Program> =>
     run(["send", "orders", "-", ...at], names.map((name) => `${body(name)}\n`).join(""));
   await send(["a", "b", "c", "d", "e", "f", "g", "h"]);
-  await run(["backup", place, ...at]);
+  await run(["backup", repository, ...at]);
   await send(["late"]);
-  await run(["backup", place, ...at, "--retain", "2"]);
-  const { stdout } = await run(["backups", place, "--json"]);
+  await run(["backup", repository, ...at, "--retain", "2"]);
+  const { stdout } = await run(["backups", repository, "--json"]);
   const backups = listAt(JSON.parse(stdout), "backups");
   expect(backups.map((one) => numberAt(one, "messages"))).toEqual([8, 9]);
   const [first, second] = backups.map((one) => numberAt(one, "addedBytes"));
   expect(first).toBeGreaterThan(8 * 50_000);
   expect(second).toBeLessThan(4 * 50_000 + 100_000);
-  await run(["verify", place]);
+  await run(["verify", repository]);
 
   const target = await layCluster({ nodes: 1 });
   const id = textAt(backups[0], "id");
-  await run(["restore", place, "--at", id, ...identityOf(target, 1)]);
+  await run(["restore", repository, "--at", id, ...identityOf(target, 1)]);
   target.start(1);
   await target.leader();
-  const there = ["--endpoint", target.url(1)];
-  const polled = await run(["poll", "orders", "--max", "10", "--json", ...there]);
-  const bodies = [..."abcdefgh"].filter((name) => polled.stdout.includes(`"${body(name)}"`));
+  const targetFlags = ["--endpoint", target.url(1)];
+  const received = await run(["receive", "orders", "--max", "10", "--json", ...targetFlags]);
+  const bodies = [..."abcdefgh"].filter((name) => received.stdout.includes(`"${body(name)}"`));
   expect(bodies).toHaveLength(8);
-  expect(polled.stdout).not.toContain("late");
+  expect(received.stdout).not.toContain("late");
 });
 
-test("a copy that was damaged or cut is known as one, and so is the disk of a stopped node", async () => {
+test("verify detects a truncated or corrupt backup, and corruption in a stopped node's data directory", async () => {
   const source = await startCluster({ nodes: 1 });
   const at = ["--endpoint", source.url(1)];
   await run(["queue", "create", "orders", ...at]);
   await run(["send", "orders", "x".repeat(1_000), ...at]);
-  const file = join(source.folder, "copy.kq");
+  const file = join(source.folder, "backup.kq");
   await run(["backup", file, ...at]);
   const bytes = readFileSync(file);
   writeFileSync(file, bytes.subarray(0, -1));
@@ -82,8 +82,8 @@ test("a copy that was damaged or cut is known as one, and so is the disk of a st
   expect((await run(["verify", directory], "", 2)).output).toContain("is in use by process");
   source.program(1).signal("SIGTERM");
   await source.program(1).ended();
-  const whole = "is whole: node 1 has 1 message in 1 queue";
-  expect((await run(["verify", directory])).stdout).toContain(whole);
+  const intact = "is whole: node 1 has 1 message in 1 queue";
+  expect((await run(["verify", directory])).stdout).toContain(intact);
   for (const name of readdirSync(join(directory, "wal"))) {
     const segment = join(directory, "wal", name);
     const log = readFileSync(segment);

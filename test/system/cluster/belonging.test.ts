@@ -15,7 +15,7 @@ async function startWithoutPeers(cluster: Cluster, id: number): Promise<string> 
   return program.output;
 }
 
-test("a node that is started without --peers says whom it belongs to", async () => {
+test("a cluster member started without --peers exits and prints the peers that it expects", async () => {
   const cluster = await startCluster();
   const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
   await workload.createQueue();

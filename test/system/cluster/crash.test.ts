@@ -6,75 +6,75 @@ import { shareCluster } from "../harness/fixture.ts";
 import { Workload } from "../harness/workload.ts";
 
 /** The number of sends that must be acknowledged before and after each fault. */
-const ENOUGH = 300;
+const SENDS_PER_PHASE = 300;
 
 const shared = shareCluster();
 
-async function loaded(queue: string): Promise<{ cluster: Cluster; workload: Workload }> {
+async function startLoad(queue: string): Promise<{ cluster: Cluster; workload: Workload }> {
   const cluster = await shared();
   const workload = new Workload({ endpoints: cluster.endpoints, queue });
   await workload.createQueue({ visibilityTimeoutMs: 3_000 });
   workload.startSenders(2);
   workload.startWorkers(2);
-  await moreAcknowledged(workload);
+  await waitForMoreSends(workload);
   return { cluster, workload };
 }
 
-async function moreAcknowledged(workload: Workload): Promise<void> {
-  const goal = workload.history.acknowledgedCount + ENOUGH;
+async function waitForMoreSends(workload: Workload): Promise<void> {
+  const goal = workload.history.acknowledgedCount + SENDS_PER_PHASE;
   await until(() => workload.history.acknowledgedCount >= goal, {
-    what: `${ENOUGH} more acknowledged sends`,
+    what: `${SENDS_PER_PHASE} more acknowledged sends`,
   });
 }
 
-describe("a process killed with kill -9 under load", () => {
-  test("the leader: work goes on under another, nothing is lost, nothing comes back", async () => {
-    const { cluster, workload } = await loaded("leader");
-    const old = await cluster.leader();
-    await cluster.kill(old);
-    await cluster.leader({ except: old });
-    await moreAcknowledged(workload);
-    cluster.start(old);
+describe("SIGKILL under load", () => {
+  test("after the leader is killed, the cluster fails over and no message is lost or resurrected", async () => {
+    const { cluster, workload } = await startLoad("leader");
+    const oldLeader = await cluster.leader();
+    await cluster.kill(oldLeader);
+    await cluster.leader({ except: oldLeader });
+    await waitForMoreSends(workload);
+    cluster.start(oldLeader);
     await cluster.leader();
-    await moreAcknowledged(workload);
+    await waitForMoreSends(workload);
     await workload.drain();
     expect(workload.history.violations()).toEqual([]);
   });
 
-  test("a follower: it catches up when it is back", async () => {
-    const { cluster, workload } = await loaded("follower");
+  test("a killed follower catches up after it restarts", async () => {
+    const { cluster, workload } = await startLoad("follower");
     const follower = cluster.otherThan(await cluster.leader());
     await cluster.kill(follower);
-    await moreAcknowledged(workload);
+    await waitForMoreSends(workload);
     cluster.start(follower);
     await cluster.leader();
-    await moreAcknowledged(workload);
+    await waitForMoreSends(workload);
     await workload.drain();
     expect(workload.history.violations()).toEqual([]);
     await cluster.leader();
-    await caughtUp(cluster, follower);
+    await waitForCatchUp(cluster, follower);
   });
 
-  test("all three at once: everything acknowledged is there, nothing tombstoned is", async () => {
-    const { cluster, workload } = await loaded("all");
+  test("after all three nodes are killed, acknowledged messages survive and tombstoned ones stay deleted", async () => {
+    const { cluster, workload } = await startLoad("all");
     await Promise.all(cluster.places.map((place) => cluster.kill(place.id)));
     const acknowledged = workload.history.acknowledgedCount;
     cluster.startAll();
     await cluster.leader();
-    await moreAcknowledged(workload);
+    await waitForMoreSends(workload);
     await workload.drain();
     expect(workload.history.violations()).toEqual([]);
     expect(workload.history.acknowledgedCount).toBeGreaterThan(acknowledged);
   });
 
-  test("a follower that was away for long is brought back by a snapshot or the log", async () => {
-    const { cluster, workload } = await loaded("long");
+  test("a follower that was down for a long time catches up and can form a quorum", async () => {
+    const { cluster, workload } = await startLoad("long");
     const follower = cluster.otherThan(await cluster.leader());
     await cluster.kill(follower);
-    for (let round = 0; round < 5; round += 1) await moreAcknowledged(workload);
+    for (let round = 0; round < 5; round += 1) await waitForMoreSends(workload);
     await workload.drain();
     cluster.start(follower);
-    await caughtUp(cluster, follower);
+    await waitForCatchUp(cluster, follower);
     // With another node down, every quorum needs the follower that has just rejoined.
     const other = cluster.running.find((id) => id !== follower) ?? 0;
     await cluster.kill(other);
@@ -86,13 +86,13 @@ describe("a process killed with kill -9 under load", () => {
         const { available, inFlight } = await workload.depth();
         return available + inFlight === 0;
       },
-      { what: "the last messages to be worked off" },
+      { what: "the remaining messages to be processed" },
     );
     expect(workload.history.violations()).toEqual([]);
   });
 });
 
-async function caughtUp(cluster: Cluster, id: number): Promise<void> {
+async function waitForCatchUp(cluster: Cluster, id: number): Promise<void> {
   await until(
     async () => {
       const [own, others] = await Promise.all([
@@ -103,6 +103,6 @@ async function caughtUp(cluster: Cluster, id: number): Promise<void> {
       const leading = others.nodes.find((node) => node.id === others.leader)?.appliedIndex ?? 0;
       return applied > 0 && applied >= leading - 1;
     },
-    { what: `node ${id} to have applied what the leader has` },
+    { what: `node ${id} to catch up with the leader` },
   );
 }

@@ -10,47 +10,50 @@ const LATE_MS = 6_000;
 
 const shared = shareCluster();
 
-describe("a deadline across a failover", () => {
-  test.each(["kill", "pause"] as const)("neither shrinks nor vanishes (%s)", async (fault) => {
+describe("leases across a failover", () => {
+  test.each(["kill", "pause"] as const)(
+    "a lease expires neither early nor much too late after a leader %s",
+    async (fault) => {
+      const cluster = await shared();
+      const oldLeader = await cluster.leader();
+      const others = cluster.running.filter((id) => id !== oldLeader);
+      const workload = new Workload({
+        endpoints: others.map((id) => cluster.url(id)),
+        queue: fault,
+      });
+      await workload.createQueue({ visibilityTimeoutMs: LEASE_MS });
+      await workload.send(10);
+      const first = await workload.receive(10);
+      expect(first).toHaveLength(10);
+      const grantedAtMs = performance.now();
+
+      if (fault === "kill") await cluster.kill(oldLeader);
+      else cluster.pause(oldLeader);
+      await cluster.leader({ ids: others });
+
+      // The redelivery shows that the lease expired. The history checker verifies that it did not expire early.
+      const redelivered = new Map<string, number>();
+      await until(
+        async () => {
+          for (const delivery of await workload.receive(10, { waitMs: 1_000 })) {
+            redelivered.set(delivery.key, delivery.receiveCount);
+          }
+          return redelivered.size === 10;
+        },
+        { what: "the ten messages to be redelivered" },
+      );
+      const tookMs = performance.now() - grantedAtMs;
+      expect(tookMs).toBeLessThan(LEASE_MS + LATE_MS);
+      expect([...redelivered.values()]).toEqual(Array.from({ length: 10 }, () => 2));
+      expect(workload.history.violations()).toEqual([]);
+      if (fault === "pause") cluster.resume(oldLeader);
+    },
+  );
+
+  test("a receipt handle from before a failover can still acknowledge its message", async () => {
     const cluster = await shared();
-    const old = await cluster.leader();
-    const others = cluster.running.filter((id) => id !== old);
-    const workload = new Workload({
-      endpoints: others.map((id) => cluster.url(id)),
-      queue: fault,
-    });
-    await workload.createQueue({ visibilityTimeoutMs: LEASE_MS });
-    await workload.send(10);
-    const first = await workload.receive(10);
-    expect(first).toHaveLength(10);
-    const grantedAtMs = performance.now();
-
-    if (fault === "kill") await cluster.kill(old);
-    else cluster.pause(old);
-    await cluster.leader({ ids: others });
-
-    // The redelivery shows that the lease expired. The history checker verifies that it did not expire early.
-    const again = new Map<string, number>();
-    await until(
-      async () => {
-        for (const delivery of await workload.receive(10, { waitMs: 1_000 })) {
-          again.set(delivery.key, delivery.receiveCount);
-        }
-        return again.size === 10;
-      },
-      { what: "the ten messages to come again" },
-    );
-    const tookMs = performance.now() - grantedAtMs;
-    expect(tookMs).toBeLessThan(LEASE_MS + LATE_MS);
-    expect([...again.values()]).toEqual(Array.from({ length: 10 }, () => 2));
-    expect(workload.history.violations()).toEqual([]);
-    if (fault === "pause") cluster.resume(old);
-  });
-
-  test("a worker that tombstones in time after a failover is heard", async () => {
-    const cluster = await shared();
-    const old = await cluster.leader();
-    const others = cluster.running.filter((id) => id !== old);
+    const oldLeader = await cluster.leader();
+    const others = cluster.running.filter((id) => id !== oldLeader);
     const workload = new Workload({
       endpoints: others.map((id) => cluster.url(id)),
       queue: "work",
@@ -58,7 +61,7 @@ describe("a deadline across a failover", () => {
     await workload.createQueue({ visibilityTimeoutMs: 60_000 });
     await workload.send(10);
     const deliveries = await workload.receive(10);
-    await cluster.kill(old);
+    await cluster.kill(oldLeader);
     const outcomes = await workload.tombstone(deliveries);
     expect(new Set(outcomes)).toEqual(new Set(["effective"]));
     expect(await workload.depth()).toEqual({ available: 0, inFlight: 0, delayed: 0 });

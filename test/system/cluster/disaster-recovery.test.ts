@@ -18,21 +18,21 @@ function digestOf(directory: string): string {
   return hash.digest("hex");
 }
 
-test("all that the last node has is in a new cluster", async () => {
+test("all messages of the last surviving node can be recovered into a new cluster", async () => {
   const source = await startCluster();
   const leader = await source.leader();
-  const at = ["--endpoint", source.url(leader)];
-  await run(["queue", "create", "orders", ...at]);
+  const sourceFlags = ["--endpoint", source.url(leader)];
+  await run(["queue", "create", "orders", ...sourceFlags]);
   const lines = Array.from({ length: 1_000 }, (_, number) => `order ${number}`);
-  await run(["send", "orders", "-", ...at], `${lines.join("\n")}\n`);
+  await run(["send", "orders", "-", ...sourceFlags], `${lines.join("\n")}\n`);
   const { directory } = source.place(leader);
   expect((await run(["recover", directory], "", 2)).output).toContain("is in use by process");
   for (const id of source.running) source.program(id).signal("SIGKILL");
   await Promise.all(source.places.map(({ id }) => source.program(id).ended()));
 
   const before = digestOf(directory);
-  const seen = await run(["recover", directory]);
-  expect(seen.stdout).toContain("1,000 messages in 1 queue");
+  const summary = await run(["recover", directory]);
+  expect(summary.stdout).toContain("1,000 messages in 1 queue");
   const file = join(source.folder, "saved.kq");
   await run(["recover", directory, "--to", file]);
   expect(digestOf(directory)).toBe(before);
@@ -41,10 +41,18 @@ test("all that the last node has is in a new cluster", async () => {
   await run(["restore", file, ...identityOf(target, 1)]);
   target.start(1);
   await target.leader();
-  const there = ["--endpoint", target.url(1)];
-  const polled = await run(["poll", "orders", "--max", "1000", "--ack", "--json", ...there]);
-  expect(new Set(polled.stdout.match(/order \d+/g))).toEqual(new Set(lines));
+  const targetFlags = ["--endpoint", target.url(1)];
+  const received = await run([
+    "receive",
+    "orders",
+    "--max",
+    "1000",
+    "--ack",
+    "--json",
+    ...targetFlags,
+  ]);
+  expect(new Set(received.stdout.match(/order \d+/g))).toEqual(new Set(lines));
   // The recovered cluster accepts new messages.
-  await run(["send", "orders", "new", ...there]);
-  expect((await run(["poll", "orders", "--json", ...there])).stdout).toContain('"new"');
+  await run(["send", "orders", "new", ...targetFlags]);
+  expect((await run(["receive", "orders", "--json", ...targetFlags])).stdout).toContain('"new"');
 });

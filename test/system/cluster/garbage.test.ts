@@ -11,23 +11,29 @@ const ROUNDS = 60;
 const shared = shareCluster();
 
 describe("random bytes", () => {
-  test.each(["client", "peer"] as const)("on the %s port never crash a node", async (port) => {
-    const cluster = await shared();
-    const workload = new Workload({ endpoints: cluster.endpoints, queue: port });
-    await workload.createQueue();
-    workload.startSenders(1);
-    const seed = seedOfCommit();
-    const next = generator(seed);
-    for (let round = 0; round < ROUNDS; round += 1) {
-      const place = cluster.places[round % cluster.places.length];
-      if (place === undefined) break;
-      await pour(port === "client" ? place.clientPort : place.peerPort, bytesOf(next, round));
-    }
-    expect({ seed, running: cluster.running }).toEqual({ seed, running: [1, 2, 3] });
-    await stillWell(cluster, workload);
-  });
+  test.each(["client", "peer"] as const)(
+    "random bytes on the %s port crash no node",
+    async (port) => {
+      const cluster = await shared();
+      const workload = new Workload({ endpoints: cluster.endpoints, queue: port });
+      await workload.createQueue();
+      workload.startSenders(1);
+      const seed = seedOfCommit();
+      const next = generator(seed);
+      for (let round = 0; round < ROUNDS; round += 1) {
+        const layout = cluster.places[round % cluster.places.length];
+        if (layout === undefined) break;
+        await sendRawBytes(
+          port === "client" ? layout.clientPort : layout.peerPort,
+          garbageOf(next, round),
+        );
+      }
+      expect({ seed, running: cluster.running }).toEqual({ seed, running: [1, 2, 3] });
+      await expectHealthy(cluster, workload);
+    },
+  );
 
-  test("in place of requests are refused with a clear error and change nothing", async () => {
+  test("a random request body is rejected with a 4xx status and changes nothing", async () => {
     const cluster = await shared();
     const url = cluster.url(1);
     const workload = new Workload({ endpoints: [url], queue: "work" });
@@ -36,7 +42,7 @@ describe("random bytes", () => {
     const next = generator(7);
     for (const type of ["application/json", "application/proto", "application/x-amz-json-1.0"]) {
       for (const path of ["/kqueuey.v1.QueueService/Send", "/", "/nowhere"]) {
-        const bytes = bytesOf(next, 2);
+        const bytes = garbageOf(next, 2);
         const response = await fetch(`${url}${path}`, {
           method: "POST",
           headers: { "content-type": type, "x-amz-target": "AmazonSQS.SendMessage" },
@@ -51,7 +57,7 @@ describe("random bytes", () => {
   });
 });
 
-async function stillWell(cluster: Cluster, workload: Workload): Promise<void> {
+async function expectHealthy(cluster: Cluster, workload: Workload): Promise<void> {
   workload.startWorkers(1);
   await cluster.leader();
   await workload.drain();
@@ -59,7 +65,7 @@ async function stillWell(cluster: Cluster, workload: Workload): Promise<void> {
 }
 
 /** Writes bytes to a local port and waits until the node closes the connection or it has been idle for 100 ms. */
-function pour(port: number, bytes: Buffer): Promise<void> {
+function sendRawBytes(port: number, bytes: Buffer): Promise<void> {
   return new Promise((resolve) => {
     const socket = connect(port, "127.0.0.1");
     socket.setTimeout(100, () => socket.destroy());
@@ -71,7 +77,7 @@ function pour(port: number, bytes: Buffer): Promise<void> {
 }
 
 /** Returns random bytes, optionally after a malformed HTTP header, an oversized length or a protocol upgrade. */
-function bytesOf(next: () => number, kind: number): Buffer {
+function garbageOf(next: () => number, kind: number): Buffer {
   const noise = Buffer.from(Array.from({ length: 1 + (next() % 4_096) }, () => next() % 256));
   const heads = [
     "",

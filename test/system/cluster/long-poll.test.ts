@@ -8,11 +8,11 @@ import { Workload } from "../harness/workload.ts";
 
 const shared = shareCluster();
 
-describe("a long poll", () => {
-  test("is answered as soon as a message comes, on every node", async () => {
+describe("long polling", () => {
+  test("a long poll on any node returns as soon as a message arrives", async () => {
     const cluster = await shared();
-    for (const place of cluster.places) {
-      const workload = new Workload({ endpoints: [place.clientUrl], queue: `soon${place.id}` });
+    for (const layout of cluster.places) {
+      const workload = new Workload({ endpoints: [layout.clientUrl], queue: `soon${layout.id}` });
       await workload.createQueue();
       const startedMs = performance.now();
       const poll = workload.receive(10, { waitMs: 15_000 });
@@ -22,12 +22,12 @@ describe("a long poll", () => {
     }
   });
 
-  test("of a client that hung up is not given messages", async () => {
+  test("a long poll whose client has disconnected is not given messages", async () => {
     const cluster = await shared();
-    for (const place of cluster.places) {
-      const workload = new Workload({ endpoints: [place.clientUrl], queue: `q${place.id}` });
+    for (const layout of cluster.places) {
+      const workload = new Workload({ endpoints: [layout.clientUrl], queue: `q${layout.id}` });
       await workload.createQueue({ visibilityTimeoutMs: 600_000 });
-      for (let round = 0; round < 5; round += 1) await pollAndHangUp(cluster, place.id);
+      for (let round = 0; round < 5; round += 1) await pollAndDisconnect(cluster, layout.id);
       await workload.send(10);
       const deliveries = await workload.receive(10, { waitMs: 5_000 });
       // All ten arrive with a receive count of 1, so none was leased to the disconnected client.
@@ -39,7 +39,7 @@ describe("a long poll", () => {
 });
 
 /** Starts a long poll on a new socket, waits until the node has read it, and resets the connection. */
-async function pollAndHangUp(cluster: Cluster, id: number): Promise<void> {
+async function pollAndDisconnect(cluster: Cluster, id: number): Promise<void> {
   const { clientPort, clientUrl } = cluster.place(id);
   const body = JSON.stringify({
     queue: `q${id}`,

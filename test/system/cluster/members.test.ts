@@ -17,7 +17,7 @@ async function kqueuey(cluster: Cluster, ...words: readonly string[]): Promise<u
   return JSON.parse(program.stdout);
 }
 
-async function whenVoter(cluster: Cluster, id: number): Promise<void> {
+async function waitForVoter(cluster: Cluster, id: number): Promise<void> {
   await until(
     async () => {
       const nodes = listAt(await kqueuey(cluster, "cluster", "nodes"), "nodes");
@@ -27,7 +27,7 @@ async function whenVoter(cluster: Cluster, id: number): Promise<void> {
       );
       return role === "voter" || role === "leader";
     },
-    { what: `node ${id} to vote` },
+    { what: `node ${id} to become a voter` },
   );
 }
 
@@ -38,60 +38,66 @@ function serve(flags: readonly string[]): Program {
   return program;
 }
 
-test("a dead node is replaced and the leader removed, under load; nothing is lost", async () => {
+test("replacing a dead node and removing the leader under load loses no message", async () => {
   const cluster = await startCluster({ flags: ["--zone", "rack-a"] });
   const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
   await workload.createQueue({ visibilityTimeoutMs: 3_000 });
   workload.startSenders(2);
   workload.startWorkers(2);
-  const more = async (): Promise<void> => {
+  const waitForMoreSends = async (): Promise<void> => {
     const goal = workload.history.acknowledgedCount + 500;
     await until(() => workload.history.acknowledgedCount >= goal, { what: "500 more sends" });
   };
-  await more();
+  await waitForMoreSends();
 
   const leader = await cluster.leader();
   const dead = cluster.otherThan(leader);
   await cluster.kill(dead);
-  const refused = kqueuey(cluster, "cluster", "remove", String(cluster.otherThan(leader)));
-  await expect(refused).rejects.toThrow("are no majority, so the cluster would stop");
+  const rejected = kqueuey(cluster, "cluster", "remove", String(cluster.otherThan(leader)));
+  await expect(rejected).rejects.toThrow("are no majority, so the cluster would stop");
   const invitation = await kqueuey(cluster, "cluster", "replace", String(dead));
   expect(numberAt(invitation, "node")).toBe(4);
   const [clientPort, peerPort] = await freePorts(2);
-  const place = [
+  const nodeFlags = [
     ...["--client-listen", `127.0.0.1:${clientPort}`, "--peer-listen", `127.0.0.1:${peerPort}`],
     ...["--storage-directory", join(cluster.folder, "node-4"), "--zone", "rack-b"],
   ];
   const token = textAt(invitation, "token");
   // A new node may join through any member.
-  const newcomer = ["--join", cluster.url(cluster.otherThan(leader)), "--token", token, ...place];
-  const first = serve(newcomer);
-  await whenVoter(cluster, 4);
-  await more();
+  const joinFlags = [
+    "--join",
+    cluster.url(cluster.otherThan(leader)),
+    "--token",
+    token,
+    ...nodeFlags,
+  ];
+  const first = serve(joinFlags);
+  await waitForVoter(cluster, 4);
+  await waitForMoreSends();
   const risk = "2 of 3 voters are in zone rack-a: if it fails, the cluster stops until it is back";
   await until(async () => textAt(await kqueuey(cluster, "cluster", "nodes"), "risk") === risk, {
-    what: "the zones to be known",
+    what: "the zone risk to be reported",
   });
 
   await kqueuey(cluster, "cluster", "remove", String(leader));
   expect((await cluster.program(leader).ended()).code).not.toBe(0);
   expect(cluster.program(leader).output).toContain("it was removed from the cluster");
-  await more();
+  await waitForMoreSends();
   // A removed node must refuse to start again.
   expect((await cluster.start(leader).ended()).code).not.toBe(0);
   expect(cluster.program(leader).output).toContain("it was removed from the cluster");
 
   // The data directory stores the node's identity, so a restart does not need the join flags.
   await first.kill();
-  serve(place);
-  await more();
-  const late = serve([
-    ...newcomer.slice(0, 4),
+  serve(nodeFlags);
+  await waitForMoreSends();
+  const tokenReuser = serve([
+    ...joinFlags.slice(0, 4),
     "--storage-directory",
     join(cluster.folder, "other"),
   ]);
-  await late.ended();
-  expect(late.output).toContain("the invitation was taken already");
+  await tokenReuser.ended();
+  expect(tokenReuser.output).toContain("the invitation was taken already");
 
   await workload.drain();
   expect(workload.history.violations()).toEqual([]);

@@ -7,49 +7,51 @@ import { Workload } from "../harness/workload.ts";
 
 const shared = shareCluster();
 
-test("a paused leader that wakes up after another was elected harms nothing", async () => {
+test("a paused leader that resumes after a failover steps down without violating any guarantee", async () => {
   const cluster = await shared();
   const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
   await workload.createQueue({ visibilityTimeoutMs: 3_000 });
   workload.startSenders(2);
   workload.startWorkers(2);
-  await acknowledge(workload, 500);
+  await waitForMoreSends(workload, 500);
 
-  const old = await cluster.leader();
-  cluster.pause(old);
-  const others = cluster.running.filter((id) => id !== old);
+  const oldLeader = await cluster.leader();
+  cluster.pause(oldLeader);
+  const others = cluster.running.filter((id) => id !== oldLeader);
   const next = await cluster.leader({ ids: others });
-  expect(next).not.toBe(old);
-  await acknowledge(workload, 500);
+  expect(next).not.toBe(oldLeader);
+  await waitForMoreSends(workload, 500);
 
   // The resumed node still considers itself the leader, and must not act on that.
-  cluster.resume(old);
-  const woken = await call(cluster.url(old), "QueueService/DescribeQueue", { queue: "work" });
-  expect(woken).toMatchObject({ queue: "work" });
+  cluster.resume(oldLeader);
+  const response = await call(cluster.url(oldLeader), "QueueService/DescribeQueue", {
+    queue: "work",
+  });
+  expect(response).toMatchObject({ queue: "work" });
   const leader = await cluster.leader();
-  expect((await cluster.status(old)).leader).toBe(leader);
-  await acknowledge(workload, 500);
+  expect((await cluster.status(oldLeader)).leader).toBe(leader);
+  await waitForMoreSends(workload, 500);
   await workload.drain();
   expect(workload.history.violations()).toEqual([]);
 });
 
-test("a paused follower is not missed, and catches up", async () => {
+test("a paused follower causes no election and catches up when it resumes", async () => {
   const cluster = await shared();
   const workload = new Workload({ endpoints: cluster.endpoints, queue: "later" });
   await workload.createQueue();
   const leader = await cluster.leader();
   const follower = cluster.otherThan(leader);
   cluster.pause(follower);
-  const there = cluster.running.filter((id) => id !== follower);
-  const busy = new Workload({ endpoints: there.map((id) => cluster.url(id)), queue: "later" });
+  const active = cluster.running.filter((id) => id !== follower);
+  const busy = new Workload({ endpoints: active.map((id) => cluster.url(id)), queue: "later" });
   for (let round = 0; round < 20; round += 1) await busy.send(50);
-  expect(await cluster.leader({ ids: there })).toBe(leader);
+  expect(await cluster.leader({ ids: active })).toBe(leader);
   cluster.resume(follower);
   await cluster.leader();
   expect(await busy.depth()).toEqual({ available: 1_000, inFlight: 0, delayed: 0 });
 });
 
-async function acknowledge(workload: Workload, more: number): Promise<void> {
+async function waitForMoreSends(workload: Workload, more: number): Promise<void> {
   const goal = workload.history.acknowledgedCount + more;
   await until(() => workload.history.acknowledgedCount >= goal, { what: `${more} more sends` });
 }

@@ -6,16 +6,16 @@ import { Workload } from "../harness/workload.ts";
 
 const REQUEST_TIMEOUT_MS = 1_500;
 
-describe("without a majority", () => {
-  test("a call waits a bounded time, then is told to retry; with a majority work goes on", async () => {
+describe("quorum loss", () => {
+  test("without a quorum, calls fail in bounded time with a retryable error, and succeed again once it returns", async () => {
     const cluster = await startCluster({
       flags: ["--request-timeout-ms", String(REQUEST_TIMEOUT_MS)],
     });
     const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
     await workload.createQueue();
     await workload.send(10);
-    const [alone = 0, ...gone] = cluster.running;
-    await Promise.all(gone.map((id) => cluster.kill(id)));
+    const [survivor = 0, ...killed] = cluster.running;
+    await Promise.all(killed.map((id) => cluster.kill(id)));
 
     for (const [method, fields] of [
       ["Send", { messages: [{ text: "a" }] }],
@@ -23,16 +23,16 @@ describe("without a majority", () => {
       ["DescribeQueue", {}],
     ] as const) {
       const startedMs = performance.now();
-      const failure = await failureOf(cluster.url(alone), method, { queue: "work", ...fields });
+      const failure = await failureOf(cluster.url(survivor), method, { queue: "work", ...fields });
       expect(failure).toMatchObject({ status: 503, retryable: true });
       expect(["UNAVAILABLE", "OUTCOME_UNKNOWN"]).toContain(failure.code);
       expect(performance.now() - startedMs).toBeLessThan(REQUEST_TIMEOUT_MS + 3_000);
     }
-    expect(await cluster.ready(alone)).toBe(false);
-    const health = await fetch(`${cluster.url(alone)}/healthz`);
+    expect(await cluster.ready(survivor)).toBe(false);
+    const health = await fetch(`${cluster.url(survivor)}/healthz`);
     expect(health.status).toBe(200);
 
-    for (const id of gone) cluster.start(id);
+    for (const id of killed) cluster.start(id);
     await cluster.leader();
     const { available } = await workload.depth();
     expect(available).toBeGreaterThanOrEqual(10);
@@ -47,5 +47,5 @@ async function failureOf(url: string, method: string, body: unknown): Promise<Ca
     if (error instanceof CallFailure) return error;
     throw error;
   }
-  throw new Error(`${method} was answered without a majority`);
+  throw new Error(`${method} succeeded without a quorum`);
 }

@@ -10,7 +10,7 @@ import { Workload } from "../harness/workload.ts";
 const shared = shareCluster();
 
 /** Returns the flags of node `id` with some values replaced. */
-function changed(
+function flagsWith(
   cluster: Cluster,
   id: number,
   changes: Readonly<Record<string, string>>,
@@ -19,7 +19,7 @@ function changed(
   return flags.map((word, index) => changes[flags[index - 1] ?? ""] ?? word);
 }
 
-async function refusal(args: readonly string[]): Promise<string> {
+async function failedStartOutput(args: readonly string[]): Promise<string> {
   const program = new Program(["serve", ...args]);
   const { code } = await program.ended();
   expect(code).not.toBe(0);
@@ -27,13 +27,13 @@ async function refusal(args: readonly string[]): Promise<string> {
   return program.output;
 }
 
-describe("a node that must not start does not, and says why", () => {
-  test("a data directory that another process uses", async () => {
+describe("startup checks", () => {
+  test("a node refuses to start on a data directory that another process is using", async () => {
     const cluster = await shared();
     const ports = await freePorts(2);
     const [clientPort = 0, peerPort = 0] = ports;
-    const output = await refusal(
-      changed(cluster, 1, {
+    const output = await failedStartOutput(
+      flagsWith(cluster, 1, {
         "--client-listen": `127.0.0.1:${clientPort}`,
         "--peer-listen": `127.0.0.1:${peerPort}`,
         "--peers": `1@127.0.0.1:${peerPort}`,
@@ -44,11 +44,11 @@ describe("a node that must not start does not, and says why", () => {
     await cluster.leader();
   });
 
-  test("a data directory of another cluster", async () => {
+  test("a node refuses to start on the data directory of another cluster", async () => {
     const cluster = await shared();
     cluster.program(1).signal("SIGTERM");
     await cluster.program(1).ended();
-    const output = await refusal(changed(cluster, 1, { "--cluster-id": "another" }));
+    const output = await failedStartOutput(flagsWith(cluster, 1, { "--cluster-id": "another" }));
     expect(output).toContain(cluster.place(1).directory);
     expect(output).toMatch(/belongs to another cluster than "another"/);
     expect(output).toContain("--cluster-id");
@@ -57,12 +57,12 @@ describe("a node that must not start does not, and says why", () => {
     await cluster.leader();
   });
 
-  test("a data directory of another node", async () => {
+  test("a node refuses to start on the data directory of another node", async () => {
     const cluster = await shared();
     cluster.program(2).signal("SIGTERM");
     await cluster.program(2).ended();
-    const output = await refusal(
-      changed(cluster, 2, {
+    const output = await failedStartOutput(
+      flagsWith(cluster, 2, {
         "--storage-directory": cluster.place(2).directory,
         "--node-id": "4",
       }).map((word) => word.replace("2@127", "4@127")),
@@ -72,11 +72,11 @@ describe("a node that must not start does not, and says why", () => {
     await cluster.leader();
   });
 
-  test("a port that is taken is named with the flag that changes it", async () => {
+  test("a node whose port is in use names the port and the flag that changes it", async () => {
     const cluster = await shared();
     const [free = 0] = await freePorts(1);
-    const output = await refusal(
-      changed(cluster, 1, {
+    const output = await failedStartOutput(
+      flagsWith(cluster, 1, {
         "--peer-listen": `127.0.0.1:${free}`,
         "--peers": `1@127.0.0.1:${free}`,
         "--storage-directory": `${cluster.place(1).directory}-other`,
@@ -87,26 +87,26 @@ describe("a node that must not start does not, and says why", () => {
   });
 });
 
-describe("a node that is not one of us", () => {
-  test("of another cluster id never joins, and the cluster works on without it", async () => {
+describe("peer identity checks", () => {
+  test("a node with a different cluster id cannot join, and the right node can take its place", async () => {
     const cluster = await layCluster();
     cluster.start(1);
     cluster.start(2);
-    const stranger = new Program([
+    const foreignNode = new Program([
       "serve",
-      ...changed(cluster, 3, {
+      ...flagsWith(cluster, 3, {
         "--cluster-id": "other",
         "--storage-directory": `${cluster.place(3).directory}-other`,
       }),
     ]);
     try {
-      await until(() => /cluster/i.test(stranger.output) && /other/.test(stranger.output), {
-        what: "the stranger to say that it was refused",
+      await until(() => /cluster/i.test(foreignNode.output) && /other/.test(foreignNode.output), {
+        what: "the foreign node to log that it was rejected",
       });
       // Nodes with empty directories bootstrap a cluster only when every listed peer reports that it is empty too.
       expect(await cluster.ready(1)).toBe(false);
     } finally {
-      await stranger.kill();
+      await foreignNode.kill();
     }
     cluster.start(3);
     await cluster.leader();
@@ -116,14 +116,14 @@ describe("a node that is not one of us", () => {
     expect((await workload.depth()).available).toBe(10);
   });
 
-  test("a second node with the same id does not replace the first", async () => {
+  test("a second node with the same node id does not replace the first", async () => {
     const cluster = await shared();
     const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
     await workload.createQueue();
     const [clientPort = 0, peerPort = 0] = await freePorts(2);
-    const twin = new Program([
+    const duplicate = new Program([
       "serve",
-      ...changed(cluster, 3, {
+      ...flagsWith(cluster, 3, {
         "--client-listen": `127.0.0.1:${clientPort}`,
         "--peer-listen": `127.0.0.1:${peerPort}`,
         "--storage-directory": `${cluster.place(3).directory}-twin`,
@@ -137,16 +137,17 @@ describe("a node that is not one of us", () => {
     try {
       await workload.send(100);
       await until(
-        () => !twin.running || /refus|same id|another|already|probation/i.test(twin.output),
+        () =>
+          !duplicate.running || /refus|same id|another|already|probation/i.test(duplicate.output),
         {
-          what: "the twin to be refused",
+          what: "the duplicate node to be rejected",
         },
       );
       await workload.send(100);
       const status = await cluster.status(await cluster.leader());
       expect(status.nodes).toHaveLength(3);
     } finally {
-      await twin.kill();
+      await duplicate.kill();
     }
     expect((await workload.depth()).available).toBe(200);
     await cluster.leader();

@@ -6,21 +6,21 @@ import { readinessOf } from "../harness/readiness.ts";
 import { listAt } from "../harness/rpc.ts";
 import { Workload } from "../harness/workload.ts";
 
-test("SIGTERM hands leadership over: no election timeout passes, nothing is lost", async () => {
+test("on SIGTERM the leader transfers leadership before an election timeout, and no message is lost", async () => {
   const cluster = await startCluster({ flags: ["--election-timeout-ms", "5000"] });
   const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
   await workload.createQueue();
   workload.startSenders(1);
   workload.startWorkers(1);
-  await until(() => workload.history.acknowledgedCount >= 200, { what: "a first 200 sends" });
+  await until(() => workload.history.acknowledgedCount >= 200, { what: "the first 200 sends" });
 
-  const old = await cluster.leader();
-  const others = cluster.running.filter((id) => id !== old);
-  const askedMs = performance.now();
-  cluster.program(old).signal("SIGTERM");
+  const oldLeader = await cluster.leader();
+  const others = cluster.running.filter((id) => id !== oldLeader);
+  const signalledMs = performance.now();
+  cluster.program(oldLeader).signal("SIGTERM");
   await cluster.leader({ ids: others });
-  const tookMs = performance.now() - askedMs;
-  expect(await cluster.program(old).ended()).toEqual({ code: 0, signal: null });
+  const tookMs = performance.now() - signalledMs;
+  expect(await cluster.program(oldLeader).ended()).toEqual({ code: 0, signal: null });
 
   // Without a leadership transfer, an election would start after five seconds at the earliest.
   expect(tookMs).toBeLessThan(4_000);
@@ -28,7 +28,7 @@ test("SIGTERM hands leadership over: no election timeout passes, nothing is lost
   expect(workload.history.violations()).toEqual([]);
 });
 
-test("a node that leaves answers its long polls empty instead of letting them hang", async () => {
+test("a node that shuts down ends its long polls instead of leaving them hanging", async () => {
   const cluster = await startCluster();
   const leader = await cluster.leader();
   const workload = new Workload({ endpoints: [cluster.url(leader)], queue: "work" });
@@ -44,12 +44,12 @@ test("a node that leaves answers its long polls empty instead of letting them ha
   cluster.program(leader).signal("SIGTERM");
   const response = await poll;
   expect([200, 503]).toContain(response.status);
-  const answer: unknown = await response.json();
-  if (response.status === 200) expect(listAt(answer, "messages")).toEqual([]);
+  const body: unknown = await response.json();
+  if (response.status === 200) expect(listAt(body, "messages")).toEqual([]);
   expect(await cluster.program(leader).ended()).toEqual({ code: 0, signal: null });
 });
 
-test("a node that leaves says no to /readyz first, and takes new connections for its notice", async () => {
+test("a node that shuts down fails /readyz but accepts new connections during the drain notice", async () => {
   const times = ["--drain-notice-ms", "300000", "--drain-timeout-ms", "300000"];
   const cluster = await startCluster({ flags: times });
   const leader = await cluster.leader();
@@ -57,7 +57,9 @@ test("a node that leaves says no to /readyz first, and takes new connections for
   const others = cluster.running.filter((id) => id !== leader);
   await new Workload({ endpoints: [url], queue: "work" }).createQueue();
   cluster.program(leader).signal("SIGTERM");
-  await until(async () => (await readinessOf(url)).status === 503, { what: "a no of /readyz" });
+  await until(async () => (await readinessOf(url)).status === 503, {
+    what: "/readyz to return 503",
+  });
   await cluster.leader({ ids: others });
 
   const sent = await fetch(`${url}/kqueuey.v1.QueueService/Send`, {

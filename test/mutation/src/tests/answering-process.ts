@@ -22,28 +22,28 @@ export class AnsweringProcess {
   }
 
   /** Sends a request. Returns undefined if there is no response within `limitMs`. */
-  async ask(order: Serializable, limitMs: number): Promise<Answer | undefined> {
+  async ask(request: Serializable, limitMs: number): Promise<Answer | undefined> {
     this.#child ??= this.#start();
     const child = await this.#child;
-    const answer = await new Promise<Answer | undefined>((resolve) => {
+    const response = await new Promise<Answer | undefined>((resolve) => {
       const timer = setTimeout(() => resolve(undefined), limitMs);
       const settle = (value: Answer): void => {
         clearTimeout(timer);
-        child.off("exit", died);
+        child.off("exit", onExit);
         resolve(value);
       };
       // The process died, for example because it ran out of memory. That counts as a failure.
-      const died = (): void => {
+      const onExit = (): void => {
         this.#child = undefined;
         child.off("message", settle);
         settle({ failed: true });
       };
       child.once("message", settle);
-      child.once("exit", died);
-      child.send(order);
+      child.once("exit", onExit);
+      child.send(request);
     });
-    if (answer === undefined) await this.stop();
-    return answer;
+    if (response === undefined) await this.stop();
+    return response;
   }
 
   async stop(): Promise<void> {

@@ -10,10 +10,10 @@ import { build, type Plugin } from "esbuild";
 import { type Answer, AnsweringProcess } from "./answering-process.ts";
 import type { Order, TestRunner } from "./test-runner.ts";
 
-const PARTS = fileURLToPath(new URL("vitest-parts.ts", import.meta.url));
+const VITEST_SHIM = fileURLToPath(new URL("vitest-shim.ts", import.meta.url));
 const LIMIT_MS = 30_000;
 /** Matches files that may locate fixtures through `import.meta`, which must keep its original value in the bundle. */
-const USES_ITS_PLACE = /\/test(ing)?\/|\.test\.ts$/;
+const USES_IMPORT_META = /\/test(ing)?\/|\.test\.ts$/;
 /** The process is restarted after this many runs, because imported bundles are never freed. */
 const RUNS_MAX = 40;
 
@@ -30,20 +30,20 @@ export class PlainProcess implements TestRunner {
     this.#process = new AnsweringProcess(new URL("plain-worker.ts", import.meta.url), root);
   }
 
-  async run(order: Order): Promise<Answer | undefined> {
+  async run(request: Order): Promise<Answer | undefined> {
     // The bundle must be inside the repository, so that Node can resolve its dependencies.
     this.#folder ??= await mkdtemp(join(this.#root, ".kqueuey", "mutants", "plain-"));
     this.#runs += 1;
     if (this.#runs % RUNS_MAX === 0) await this.#process.stop();
     const path = join(this.#folder, `${this.#runs}.mjs`);
     try {
-      await this.#bundle(order, path);
+      await this.#bundle(request, path);
     } catch {
       return { failed: true };
     }
-    const answer = await this.#process.ask({ path }, LIMIT_MS);
+    const response = await this.#process.ask({ path }, LIMIT_MS);
     await rm(path);
-    return answer;
+    return response;
   }
 
   async stop(): Promise<void> {
@@ -63,23 +63,25 @@ export class PlainProcess implements TestRunner {
       target: "node20",
       conditions: ["dev"],
       logLevel: "silent",
-      plugins: [ownCode(replaced)],
+      plugins: [workspacePlugin(replaced)],
     });
   }
 }
 
 /** An esbuild plugin that bundles the workspace's code with one file replaced, and leaves dependencies external. */
-function ownCode(replaced: { readonly path: string; readonly source: string } | undefined): Plugin {
+function workspacePlugin(
+  replaced: { readonly path: string; readonly source: string } | undefined,
+): Plugin {
   return {
     name: "own-code",
     setup: ({ onLoad, onResolve }) => {
       onResolve({ filter: /^[^./]/ }, ({ path, kind }) => {
         if (kind === "entry-point" || path.startsWith("@kqueuey/")) return undefined;
-        return { path: path === "vitest" ? PARTS : path, external: true };
+        return { path: path === "vitest" ? VITEST_SHIM : path, external: true };
       });
       onLoad({ filter: /\.ts$/ }, async ({ path }) => {
         if (path === replaced?.path) return { contents: replaced.source, loader: "ts" };
-        if (!USES_ITS_PLACE.test(path)) return undefined;
+        if (!USES_IMPORT_META.test(path)) return undefined;
         const contents = (await readFile(path, "utf8"))
           .replaceAll("import.meta.url", JSON.stringify(pathToFileURL(path).href))
           .replaceAll("import.meta.dirname", JSON.stringify(dirname(path)));

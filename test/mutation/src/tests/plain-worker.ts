@@ -48,15 +48,15 @@ async function run(path: string): Promise<boolean> {
 }
 
 // An unhandled rejection fails the test file that caused it.
-let isDisturbed = false;
+let hadUnhandledRejection = false;
 process.on("unhandledRejection", () => {
-  isDisturbed = true;
+  hadUnhandledRejection = true;
 });
 process.on("message", ({ path }: { readonly path: string }) => {
-  isDisturbed = false;
-  const answer = (failed: boolean): void => {
-    process.send?.({ failed: failed || isDisturbed });
+  hadUnhandledRejection = false;
+  const respond = (failed: boolean): void => {
+    process.send?.({ failed: failed || hadUnhandledRejection });
   };
-  run(path).then(answer, () => answer(true));
+  run(path).then(respond, () => respond(true));
 });
 process.send?.("ready");

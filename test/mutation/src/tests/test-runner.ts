@@ -13,6 +13,6 @@ export interface Order {
 export interface TestRunner {
   readonly name: string;
   /** Runs the test. Returns undefined if it hangs. */
-  run(order: Order): Promise<Answer | undefined>;
+  run(request: Order): Promise<Answer | undefined>;
   stop(): Promise<void>;
 }

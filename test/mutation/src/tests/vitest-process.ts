@@ -15,13 +15,13 @@ export class VitestProcess implements TestRunner {
     this.#process = new AnsweringProcess(new URL("vitest-worker.ts", import.meta.url), root);
   }
 
-  async run(order: Order): Promise<Answer | undefined> {
+  async run(request: Order): Promise<Answer | undefined> {
     // Vitest may keep a cached copy of the previously mutated file, so each mutated file gets a new process.
-    if (order.file !== undefined && order.file !== this.#file) {
+    if (request.file !== undefined && request.file !== this.#file) {
       await this.stop();
-      this.#file = order.file;
+      this.#file = request.file;
     }
-    return this.#process.ask({ ...order }, LIMIT_MS);
+    return this.#process.ask({ ...request }, LIMIT_MS);
   }
 
   async stop(): Promise<void> {

@@ -49,9 +49,9 @@ async function run({ file, source, test }: Order): Promise<Answer> {
   return { failed: unhandledErrors.length > 0 || testModules.some((module) => !module.ok()) };
 }
 
-process.on("message", (order: Order) => {
-  run(order).then(
-    (answer) => process.send?.(answer),
+process.on("message", (request: Order) => {
+  run(request).then(
+    (response) => process.send?.(response),
     () => process.send?.({ failed: true }),
   );
 });
