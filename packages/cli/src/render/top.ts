@@ -1,13 +1,13 @@
 /** Renders one frame of `kqueuey top`. */
-import type { ClusterStatus, QueueFigureSort, QueueFiguresPage } from "@kqueuey/client";
+import type { ClusterStatus, QueueStatsPage, QueueStatsSort } from "@kqueuey/client";
 import { formatShortDuration } from "./progress.ts";
 import { formatCount, renderTable } from "./table.ts";
 
 /** The data of one frame. */
 export interface TopView {
   readonly status: ClusterStatus;
-  readonly stats: QueueFiguresPage;
-  readonly sort: QueueFigureSort;
+  readonly stats: QueueStatsPage;
+  readonly sort: QueueStatsSort;
   /** Set if the last refresh failed: the age of the data and the error. */
   readonly stale?: { readonly forMs: number; readonly why: string } | undefined;
 }
@@ -19,7 +19,7 @@ export interface ScreenSize {
 }
 
 /** The sort order that each key selects. */
-export const SORT_KEYS: Readonly<Record<string, QueueFigureSort>> = {
+export const SORT_KEYS: Readonly<Record<string, QueueStatsSort>> = {
   a: "available",
   f: "in_flight",
   d: "delayed",
@@ -70,7 +70,7 @@ function headOf({ clusterId, leader, nodes }: ClusterStatus): string {
   return `cluster ${clusterId}: ${leaderText}, ${healthy} of ${nodes.length} nodes healthy`;
 }
 
-function totalsOf({ total, queueCount }: QueueFiguresPage): readonly string[] {
+function totalsOf({ total, queueCount }: QueueStatsPage): readonly string[] {
   const { available, inFlight, delayed, oldestMs, receivesWaiting } = total;
   const rates = [total.sentPerSecond, total.receivedPerSecond, total.deletedPerSecond];
   const [sent = "", received = "", deleted = ""] = rates.map(formatRate);
@@ -101,7 +101,7 @@ function renderNodes({ nodes }: ClusterStatus): string {
   );
 }
 
-function renderQueues(queues: QueueFiguresPage["queues"]): string {
+function renderQueues(queues: QueueStatsPage["queues"]): string {
   const right = (title: string): { title: string; align: "right" } => ({ title, align: "right" });
   return renderTable(
     [

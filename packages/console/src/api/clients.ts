@@ -8,7 +8,7 @@ import {
   type AccessKey,
   authorizationOf,
   ClusterService,
-  LookService,
+  InspectService,
   QueueService,
 } from "@kqueuey/contract";
 import { createStore, type Store } from "../store.ts";
@@ -58,6 +58,6 @@ const transport = createConnectTransport({
 /** The client for queue and message operations. */
 export const queueApi = createClient(QueueService, transport);
 /** The client for statistics and message inspection. */
-export const inspectApi = createClient(LookService, transport);
+export const inspectApi = createClient(InspectService, transport);
 /** The client for the cluster status. */
 export const clusterApi = createClient(ClusterService, transport);

@@ -1,6 +1,6 @@
 /** Tests the detection of dead-letter queues and the expiry of its cache. */
 import { create } from "@bufbuild/protobuf";
-import { QueueFiguresSchema } from "@kqueuey/contract";
+import { QueueStatsSchema } from "@kqueuey/contract";
 import { afterEach, expect, test, vi } from "vitest";
 import { deadLetterQueuesOf } from "./dead-letter-queues.ts";
 
@@ -11,7 +11,7 @@ afterEach(() => {
 
 /** Runs the detection for one queue that has no consumers. */
 function detect(queue: string): Promise<ReadonlySet<string>> {
-  const stats = create(QueueFiguresSchema, { queue, available: 3, oldestMs: 300_000n });
+  const stats = create(QueueStatsSchema, { queue, available: 3, oldestMs: 300_000n });
   return deadLetterQueuesOf([stats], new AbortController().signal);
 }
 

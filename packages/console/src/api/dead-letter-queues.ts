@@ -1,5 +1,5 @@
 /** Detects dead-letter queues by peeking at a queue's first message, and caches the result for a minute. */
-import type { QueueFigures } from "@kqueuey/contract";
+import type { QueueStats } from "@kqueuey/contract";
 import { sourceOf } from "../components/dead-letter.ts";
 import { isUnconsumed } from "../health/findings.ts";
 import { inspectApi } from "./clients.ts";
@@ -16,7 +16,7 @@ const CACHE_TTL_MS = 60_000;
 
 /** Returns the names of those `queues` that have no consumers because they are dead-letter queues. */
 export async function deadLetterQueuesOf(
-  queues: readonly QueueFigures[],
+  queues: readonly QueueStats[],
   signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {
   const unconsumed = queues.filter(isUnconsumed).map(({ queue }) => queue);

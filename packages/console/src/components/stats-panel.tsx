@@ -1,5 +1,5 @@
 /** The statistics panel for one queue or for all queues together. */
-import type { QueueFigures } from "@kqueuey/contract";
+import type { QueueStats } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import type { Point } from "../stats/history.ts";
 import { count, duration, rate, shortCount } from "../text/format.ts";
@@ -19,7 +19,7 @@ const DEPTHS: readonly Line[] = [
 
 interface StatsPanelProps {
   readonly label: string;
-  readonly stats: QueueFigures | undefined;
+  readonly stats: QueueStats | undefined;
   readonly points: readonly Point[];
   /** Shown first when the panel covers all queues. */
   readonly queueCount?: number | undefined;

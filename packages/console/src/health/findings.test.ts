@@ -1,6 +1,6 @@
 /** Tests the findings that the console derives from the cluster status and queue statistics. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import { type NodeStatusSchema, QueueFiguresSchema, StatusResponseSchema } from "@kqueuey/contract";
+import { type NodeStatusSchema, QueueStatsSchema, StatusResponseSchema } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
 import { clusterFindings, queueFindings } from "./findings.ts";
 
@@ -68,7 +68,7 @@ test("paused queues and queues without consumers are reported when messages are 
     { queue: "forgotten-dead", ...busy, receivedPerSecond: 0 },
     { queue: "new", available: 5, oldestMs: 500n },
     { queue: "held", available: 1, isPaused: true },
-  ].map((stats) => create(QueueFiguresSchema, stats));
+  ].map((stats) => create(QueueStatsSchema, stats));
   const dead = new Set(["forgotten-dead"]);
   expect(queueFindings(queues, dead).map(({ title, advice }) => `${title}. ${advice}`)).toEqual([
     "forgotten has no consumers. 5 messages are waiting, the oldest for 5 min. Check that its workers are running.",

@@ -3,7 +3,7 @@ import {
   type ConditionSeverity,
   describeCondition,
   type NodeStatus,
-  type QueueFigures,
+  type QueueStats,
   type StatusResponse,
 } from "@kqueuey/contract";
 import type { QueueTab, Route } from "../routes.ts";
@@ -110,7 +110,7 @@ function conditionFindings({ id, conditions }: NodeStatus): readonly Finding[] {
 const UNCONSUMED_MS = 60_000;
 
 /** Whether a queue has old messages and no sign of a consumer. */
-export function isUnconsumed(stats: QueueFigures): boolean {
+export function isUnconsumed(stats: QueueStats): boolean {
   const { available, inFlight, receivedPerSecond, receivesWaiting, oldestMs } = stats;
   const hasNoConsumer = inFlight === 0 && receivedPerSecond === 0 && receivesWaiting === 0;
   return available > 0 && hasNoConsumer && Number(oldestMs) >= UNCONSUMED_MS;
@@ -121,7 +121,7 @@ export function isUnconsumed(stats: QueueFigures): boolean {
  * consumers.
  */
 export function queueFindings(
-  queues: readonly QueueFigures[],
+  queues: readonly QueueStats[],
   deadLetterQueues: ReadonlySet<string> = new Set(),
 ): readonly Finding[] {
   return queues.flatMap((stats) => {

@@ -1,12 +1,12 @@
 /** Tests gaps and clock changes in the statistics history. */
 import { create } from "@bufbuild/protobuf";
-import { QueueFiguresSchema } from "@kqueuey/contract";
+import { QueueStatsSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import { historyOf, isGap, recordSample } from "./history.ts";
 
 /** Records samples at these times and returns the number of gaps in the history. */
 function gapsOf(queue: string, ...moments: readonly number[]): number {
-  for (const atMs of moments) recordSample(create(QueueFiguresSchema, { queue }), atMs);
+  for (const atMs of moments) recordSample(create(QueueStatsSchema, { queue }), atMs);
   const times = historyOf(queue).map(({ atMs }) => atMs);
   return times.filter((atMs, index) => isGap(times[index - 1] ?? atMs, atMs)).length;
 }

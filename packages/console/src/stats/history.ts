@@ -1,5 +1,5 @@
 /** Records each queue's statistics while the page is open, for the charts and sparklines. */
-import type { QueueFigures } from "@kqueuey/contract";
+import type { QueueStats } from "@kqueuey/contract";
 
 /** One sample of a queue's message counts and per-second rates. */
 export interface Point {
@@ -26,7 +26,7 @@ export const ALL_QUEUES = "";
 const histories = new Map<string, readonly Point[]>();
 
 /** Adds a sample to a queue's history and drops expired ones. */
-export function recordSample(stats: QueueFigures, atMs: number): void {
+export function recordSample(stats: QueueStats, atMs: number): void {
   const before = histories.get(stats.queue) ?? [];
   // Also drop samples from the future, which remain after the clock is set back.
   const kept = before.filter((point) => point.atMs > atMs - HISTORY_MS && point.atMs < atMs);

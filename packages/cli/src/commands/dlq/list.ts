@@ -1,5 +1,5 @@
 /** `kqueuey dlq list`: lists dead-letter queues, or one queue's dead letters grouped by failure reason. */
-import type { Client, PeekedMessage, QueueFiguresPage } from "@kqueuey/client";
+import type { Client, PeekedMessage, QueueStatsPage } from "@kqueuey/client";
 import type { Command } from "commander";
 import { countParser } from "../../args/values.ts";
 import {
@@ -17,7 +17,7 @@ interface Options extends ClusterOptions {
   readonly limit: number;
 }
 
-type QueueRow = QueueFiguresPage["queues"][number];
+type QueueRow = QueueStatsPage["queues"][number];
 
 const PAGE_SIZE = 1_000;
 const REASON_LENGTH = 60;
@@ -92,7 +92,7 @@ export async function listAllQueueStats(
 ): Promise<readonly QueueRow[]> {
   const all: QueueRow[] = [];
   for (;;) {
-    const { queues } = await client.listQueueFigures({
+    const { queues } = await client.listQueueStats({
       offset: all.length,
       limit: PAGE_SIZE,
       signal,

@@ -8,7 +8,7 @@ async function viewOf(...queues: string[]): Promise<TopView> {
   const client = await setUp().client(...queues);
   return {
     status: await client.clusterStatus(),
-    stats: await client.listQueueFigures(),
+    stats: await client.listQueueStats(),
     sort: "name",
   };
 }
@@ -40,7 +40,7 @@ test("top prints the state once when there is no keyboard", async () => {
     "1 queue: 1,200 messages available, 7 in flight, 3 delayed, the oldest 1m 1s old\n",
   );
   expect(t.spy.calls).toContainEqual([
-    "listQueueFigures",
+    "listQueueStats",
     { sort: "in_flight", search: "", descending: true, limit: 1_000 },
   ]);
 });
@@ -66,7 +66,7 @@ test("a sort key pressed during a refresh triggers the next refresh at once", as
   const { t, press } = onTerminal();
   const queries: unknown[] = [];
   t.spy.beforeCall = (method, options) => {
-    if (method === "listQueueFigures") press(queries.push(options) === 1 ? "n" : "q");
+    if (method === "listQueueStats") press(queries.push(options) === 1 ? "n" : "q");
   };
   await t.run("top", "--interval", "1h");
   expect(queries).toMatchObject([{ sort: "available" }, { sort: "name" }]);
@@ -76,7 +76,7 @@ test("top handles every key when the terminal delivers several at once", async (
   const { t, press } = onTerminal();
   let refreshes = 0;
   t.spy.beforeCall = (method) => {
-    if (method !== "listQueueFigures") return;
+    if (method !== "listQueueStats") return;
     refreshes += 1;
     press(refreshes === 1 ? "\u001b[An" : "s\u0003");
   };

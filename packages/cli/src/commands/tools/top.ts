@@ -1,6 +1,6 @@
 /** `kqueuey top`: a live terminal view of the nodes and the busiest queues. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Client, QueueFigureSort } from "@kqueuey/client";
+import type { Client, QueueStatsSort } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import { type Command, Option } from "commander";
 import { parseInterval } from "../../args/values.ts";
@@ -78,7 +78,7 @@ async function top(context: CliContext, options: Options): Promise<void> {
 }
 
 interface ViewQuery {
-  readonly sort: QueueFigureSort;
+  readonly sort: QueueStatsSort;
   readonly search: string;
   readonly signal: AbortSignal;
 }
@@ -86,7 +86,7 @@ interface ViewQuery {
 async function fetchView(client: Client, { sort, search, signal }: ViewQuery): Promise<TopView> {
   const [status, stats] = await Promise.all([
     client.clusterStatus({ signal }),
-    client.listQueueFigures({
+    client.listQueueStats({
       sort,
       search,
       descending: sort !== "name",
@@ -103,7 +103,7 @@ function viewToJson({ status, stats }: TopView): Record<string, unknown> {
 }
 
 interface LiveOptions {
-  readonly sort: QueueFigureSort;
+  readonly sort: QueueStatsSort;
   readonly search: string;
   readonly intervalMs: number;
   readonly keys: NonNullable<CliContext["keys"]>;
@@ -116,7 +116,7 @@ class LiveView {
   readonly #client: Client;
   readonly #options: LiveOptions;
   readonly #end = new AbortController();
-  #sort: QueueFigureSort;
+  #sort: QueueStatsSort;
   #view: TopView | undefined;
   #updatedAtMs: number;
   /** Aborted to end the current sleep early, when the user changes the sort order or quits. */

@@ -1,5 +1,5 @@
 /** The overview page. */
-import type { ListQueueFiguresResponse, QueueFigures, StatusResponse } from "@kqueuey/contract";
+import type { ListQueueStatsResponse, QueueStats, StatusResponse } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { inspectApi, NO_TIMEOUT } from "../../api/clients.ts";
 import { useCluster } from "../../api/cluster.ts";
@@ -53,12 +53,12 @@ export function Overview(): ReactNode {
   );
 }
 
-function watch(signal: AbortSignal): AsyncIterable<ListQueueFiguresResponse> {
+function watch(signal: AbortSignal): AsyncIterable<ListQueueStatsResponse> {
   const request = { sort: "oldest", descending: true, limit: OLDEST_SHOWN };
-  return inspectApi.watchQueueFigures(request, { signal, ...NO_TIMEOUT });
+  return inspectApi.watchQueueStats(request, { signal, ...NO_TIMEOUT });
 }
 
-async function read({ queues, queueCount, total }: ListQueueFiguresResponse, signal: AbortSignal) {
+async function read({ queues, queueCount, total }: ListQueueStatsResponse, signal: AbortSignal) {
   if (total !== undefined) recordSample({ ...total, queue: ALL_QUEUES }, Date.now());
   return { queues, queueCount, total, deadLetterQueues: await deadLetterQueuesOf(queues, signal) };
 }
@@ -98,7 +98,7 @@ function Healthy({ nodes }: Pick<StatusResponse, "nodes">): ReactNode {
 }
 
 /** Lists the queues with the oldest messages, where a backlog shows first. */
-function OldestMessages({ queues }: { readonly queues: readonly QueueFigures[] }): ReactNode {
+function OldestMessages({ queues }: { readonly queues: readonly QueueStats[] }): ReactNode {
   const waiting = queues.filter(({ oldestMs }) => oldestMs > 0n);
   return (
     <section className="panel" aria-labelledby="longest">

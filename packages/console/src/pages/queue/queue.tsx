@@ -1,10 +1,6 @@
 /** The page of one queue. */
 import { Tabs } from "@base-ui/react/tabs";
-import {
-  isFifoQueueName,
-  type ListQueueFiguresResponse,
-  type QueueFigures,
-} from "@kqueuey/contract";
+import { isFifoQueueName, type ListQueueStatsResponse, type QueueStats } from "@kqueuey/contract";
 import { type ReactNode, useCallback } from "react";
 import { inspectApi, NO_TIMEOUT, queueApi } from "../../api/clients.ts";
 import { deadLetterQueuesOf } from "../../api/dead-letter-queues.ts";
@@ -36,11 +32,11 @@ interface QueueProps {
 export function Queue({ queue, tab }: QueueProps): ReactNode {
   const watch = useCallback(
     (signal: AbortSignal) =>
-      inspectApi.watchQueueFigures({ queues: [queue] }, { signal, ...NO_TIMEOUT }),
+      inspectApi.watchQueueStats({ queues: [queue] }, { signal, ...NO_TIMEOUT }),
     [queue],
   );
   const read = useCallback(
-    ({ queues }: ListQueueFiguresResponse, signal: AbortSignal) => loadQueue(queue, queues, signal),
+    ({ queues }: ListQueueStatsResponse, signal: AbortSignal) => loadQueue(queue, queues, signal),
     [queue],
   );
   const { value, problem, refresh } = useStream(watch, read);
@@ -91,7 +87,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
   );
 }
 
-async function loadQueue(queue: string, stats: readonly QueueFigures[], signal: AbortSignal) {
+async function loadQueue(queue: string, stats: readonly QueueStats[], signal: AbortSignal) {
   const description = await queueApi.describeQueue({ queue }, { signal });
   for (const found of stats) recordSample(found, Date.now());
   return { description, stats, deadLetterQueues: await deadLetterQueuesOf(stats, signal) };

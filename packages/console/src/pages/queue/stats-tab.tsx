@@ -1,5 +1,5 @@
 /** The statistics tab of the queue page. */
-import type { DescribeQueueResponse, QueueFigures } from "@kqueuey/contract";
+import type { DescribeQueueResponse, QueueStats } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { Notices } from "../../components/notice.tsx";
 import { StatsPanel } from "../../components/stats-panel.tsx";
@@ -10,7 +10,7 @@ import { plural } from "../../text/format.ts";
 interface StatsTabProps {
   readonly description: DescribeQueueResponse;
   /** This queue's statistics as a list of one, or empty if the node did not list it. */
-  readonly stats: readonly QueueFigures[];
+  readonly stats: readonly QueueStats[];
   readonly deadLetterQueues: ReadonlySet<string>;
 }
 

@@ -1,5 +1,5 @@
 /** Streams the visible window of the queue list. The node does the searching and sorting. */
-import type { ListQueueFiguresResponse, QueueFigures } from "@kqueuey/contract";
+import type { ListQueueStatsResponse, QueueStats } from "@kqueuey/contract";
 import { useCallback, useRef } from "react";
 import { inspectApi, NO_TIMEOUT } from "../../api/clients.ts";
 import { type Live, useStream } from "../../api/live.ts";
@@ -26,21 +26,21 @@ export interface QueueList {
   readonly found: number;
   readonly queueCount: number;
   /** Rows by index. A row that was scrolled out of view keeps its old values until it is loaded again. */
-  readonly rows: ReadonlyMap<number, QueueFigures>;
+  readonly rows: ReadonlyMap<number, QueueStats>;
 }
 
 /** Subscribes to the rows in the given window. */
 export function useQueueList(order: View, { first, count }: RowWindow): Live<QueueList> {
-  const cache = useRef({ order, rows: new Map<number, QueueFigures>() });
+  const cache = useRef({ order, rows: new Map<number, QueueStats>() });
   const watch = useCallback(
-    (signal: AbortSignal): AsyncIterable<ListQueueFiguresResponse> => {
+    (signal: AbortSignal): AsyncIterable<ListQueueStatsResponse> => {
       const request = { ...order, offset: first, limit: count };
-      return inspectApi.watchQueueFigures(request, { signal, ...NO_TIMEOUT });
+      return inspectApi.watchQueueStats(request, { signal, ...NO_TIMEOUT });
     },
     [order, first, count],
   );
   const read = useCallback(
-    ({ queues, found, queueCount }: ListQueueFiguresResponse): QueueList => {
+    ({ queues, found, queueCount }: ListQueueStatsResponse): QueueList => {
       // Cached rows are dropped when the search or sort order changes, because their indexes no longer apply.
       const rows = new Map(cache.current.order === order ? cache.current.rows : []);
       cache.current = { order, rows };

@@ -1,5 +1,5 @@
 /** The virtualised table of queues. */
-import type { QueueFigures } from "@kqueuey/contract";
+import type { QueueStats } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
@@ -18,7 +18,7 @@ interface Column {
   readonly name: string;
   /** Whether the column is hidden on narrow screens. */
   readonly isExtra?: boolean;
-  readonly of: (queue: QueueFigures) => string;
+  readonly of: (queue: QueueStats) => string;
 }
 
 const COLUMNS: readonly Column[] = [
@@ -103,7 +103,7 @@ function Row({
   queue,
 }: {
   readonly rowIndex: number;
-  readonly queue: QueueFigures | undefined;
+  readonly queue: QueueStats | undefined;
 }): ReactNode {
   if (queue === undefined) {
     return (
