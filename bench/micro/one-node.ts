@@ -17,7 +17,7 @@ import { Driver } from "../../packages/server/src/lifecycle/driver.ts";
 import { sha256, testEngineConfig } from "../../packages/server/src/testing/memory-node.ts";
 
 /** A running single-node engine and the broker that calls it. */
-export class OneNode {
+export class SingleNode {
   readonly broker: EngineBroker;
   readonly #folder = mkdtempSync(join(tmpdir(), "kqueuey-one-"));
   readonly #engine: NodeEngine;
@@ -53,8 +53,8 @@ export class OneNode {
   }
 
   /** Starts the node and resolves when it is the leader and can serve requests. */
-  static async start(): Promise<OneNode> {
-    const node = new OneNode();
+  static async start(): Promise<SingleNode> {
+    const node = new SingleNode();
     node.#driver.start(node.#engine);
     node.#engine.open(nodeClock.monotonicMs(), nodeClock.nowMs());
     while (node.#engine.replica(CATALOGUE)?.machine.secret === undefined) {

@@ -9,7 +9,7 @@ import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
 import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { nodeDigests } from "../../packages/server/src/host/digests.ts";
 import { tuneV8 } from "../../packages/server/src/host/v8-tuning.ts";
-import { OneNode } from "./one-node.ts";
+import { SingleNode } from "./one-node.ts";
 
 const CALLERS = 64;
 const CALLS = 3_000;
@@ -17,7 +17,7 @@ const WARM_UP_SAMPLES = 8;
 const samples = Number(process.argv[2] ?? 40);
 
 tuneV8();
-const node = await OneNode.start();
+const node = await SingleNode.start();
 const api = createSqsApi({ broker: node.broker, digests: nodeDigests, newRequestId: randomUUID });
 const headers: Readonly<Record<string, string>> = {
   host: "127.0.0.1:7070",

@@ -14,7 +14,7 @@ import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
 import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { nodeDigests } from "../../packages/server/src/host/digests.ts";
 import { createListener, type Listener } from "../../packages/server/src/http/listener.ts";
-import { OneNode } from "./one-node.ts";
+import { SingleNode } from "./one-node.ts";
 
 const CALLERS = 16;
 const CALLS = 1_000;
@@ -66,7 +66,7 @@ function runLoadGenerator(): void {
 }
 
 async function measure(samples: number): Promise<void> {
-  const node = await OneNode.start();
+  const node = await SingleNode.start();
   const context = { principal: "bench", signal: new CallAborter() };
   await node.broker.createQueue(context, "q", { attributes: {}, extra: {}, tags: {} });
   const handler = createSqsApi({

@@ -1,9 +1,9 @@
 /** The messages between the benchmark's main process and a load process. Both directions are serialised as JSON. */
 import type { Credentials } from "./sqs/signer.ts";
-import type { Reach, Tuning } from "./systems/system.ts";
+import type { Target, Tuning } from "./systems/system.ts";
 
 /** The workload that a load process runs, with its parameters. */
-export type Work =
+export type WorkloadSpec =
   /** W1: sends, receives and acknowledges concurrently. Senders stay at most `window` messages ahead. */
   | { readonly kind: "throughput"; readonly seconds: number; readonly window: number }
   /** W1b: fills the queue, then drains it. */
@@ -18,11 +18,11 @@ export type Work =
   | { readonly kind: "failover"; readonly seconds: number; readonly rate: number }
   /** W6: measures throughput across many queues. */
   | { readonly kind: "queues"; readonly seconds: number; readonly queues: number }
-  | JobsWork
-  | SqsWork;
+  | JobsSpec
+  | SqsSpec;
 
 /** W8: runs a handler for each job, using each library's own worker. */
-export interface JobsWork {
+export interface JobsSpec {
   readonly kind: "jobs";
   /** The duration of each of the two phases. */
   readonly seconds: number;
@@ -33,7 +33,7 @@ export interface JobsWork {
 }
 
 /** W7: measures the SQS API, one action at a time. */
-export interface SqsWork {
+export interface SqsSpec {
   readonly kind: "sqs";
   readonly callers: number;
   /** Calls per action. */
@@ -45,16 +45,16 @@ export interface SqsWork {
 
 /** The first message to a load process: which system to connect to and what to run. */
 export interface Assignment {
-  readonly reach: Reach;
+  readonly target: Target;
   readonly queue: string;
   readonly bodyBytes: number;
   readonly tuning: Tuning;
   readonly warmUpSeconds: number;
-  readonly work: Work;
+  readonly work: WorkloadSpec;
 }
 
 /** Measured values by metric name. Rates are per second and times are in ms, unless the name says otherwise. */
-export type Figures = Readonly<Record<string, number>>;
+export type Measurements = Readonly<Record<string, number>>;
 
 /** One separately measured part of a workload, and the number of calls that it made. */
 export interface Phase {
@@ -70,7 +70,7 @@ export type Report =
   | { readonly kind: "end"; readonly phase?: Phase }
   /** W4: the warm-up is complete, so the main process can kill the leader. */
   | { readonly kind: "steady" }
-  | { readonly kind: "done"; readonly figures: Figures };
+  | { readonly kind: "done"; readonly measurements: Measurements };
 
 /** Callbacks through which a workload reports its progress to the main process. */
 export interface Milestones {

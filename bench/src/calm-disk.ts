@@ -19,7 +19,7 @@ const IDLE_MS = 3_000;
 const TIMEOUT_MS = 30_000;
 
 /** Probes the disk of the temporary folder until it is idle, or for at most 30 s. */
-export async function untilDiskIsCalm(): Promise<void> {
+export async function waitForIdleDisk(): Promise<void> {
   const folder = fs.mkdtempSync(join(tmpdir(), "kqueuey-bench-probe-"));
   const file = fs.openSync(join(folder, "probe"), "w");
   try {

@@ -2,7 +2,7 @@
  * The entry point of a load process. It receives an `Assignment` from its parent, runs the workload through a driver as
  * an application would, and reports the measurements.
  */
-import type { Assignment, Figures, Milestones, Report } from "./assignment.ts";
+import type { Assignment, Measurements, Milestones, Report } from "./assignment.ts";
 import type { Driver } from "./driver.ts";
 import { openDriver } from "./drivers/open.ts";
 import { callers } from "./workloads/callers.ts";
@@ -17,7 +17,7 @@ import { throughput } from "./workloads/throughput.ts";
 process.once("message", (value: unknown) => {
   if (!isAssignment(value)) throw new Error("the parent's first message is not a valid assignment");
   void main(value).then(
-    (measurements) => sendReport({ kind: "done", figures: measurements }, () => process.exit(0)),
+    (measurements) => sendReport({ kind: "done", measurements }, () => process.exit(0)),
     (error: unknown) => {
       console.error(error);
       process.exit(1);
@@ -25,7 +25,7 @@ process.once("message", (value: unknown) => {
   );
 });
 
-async function main(assignment: Assignment): Promise<Figures> {
+async function main(assignment: Assignment): Promise<Measurements> {
   const milestones: Milestones = {
     begin: () => sendReport({ kind: "begin" }),
     end: (phase) => sendReport(phase === undefined ? { kind: "end" } : { kind: "end", phase }),
@@ -34,12 +34,16 @@ async function main(assignment: Assignment): Promise<Figures> {
   if (assignment.work.kind === "queues")
     return await queues(assignment, assignment.work, milestones);
   if (assignment.work.kind === "sqs") return await sqs(assignment, assignment.work, milestones);
-  const driver = await openDriver(assignment.reach);
+  const driver = await openDriver(assignment.target);
   await driver.open(assignment.queue);
   return await measure(driver, assignment, milestones);
 }
 
-function measure(driver: Driver, assignment: Assignment, milestones: Milestones): Promise<Figures> {
+function measure(
+  driver: Driver,
+  assignment: Assignment,
+  milestones: Milestones,
+): Promise<Measurements> {
   const { work } = assignment;
   switch (work.kind) {
     case "throughput":

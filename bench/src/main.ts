@@ -6,12 +6,12 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { exitWithUsageError, integerFlag, readFlags } from "../../scripts/flags.ts";
-import type { Figures } from "./assignment.ts";
+import type { Measurements } from "./assignment.ts";
 import { describeMachine } from "./machine.ts";
 import { type Settings, SYSTEMS, type Workload, workloads } from "./plan.ts";
 import { writePage } from "./report.ts";
 import { median, type Result, type Results, summarize } from "./results.ts";
-import { endAtSignals, type System, type Tuning } from "./systems/system.ts";
+import { exitOnSignals, type System, type Tuning } from "./systems/system.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /**
@@ -71,18 +71,18 @@ const systems = selectByName(
   flags.peers === "none" ? "kqueuey" : flags.peers && `kqueuey,${flags.peers}`,
   SYSTEMS,
 );
-endAtSignals();
+exitOnSignals();
 const machine = describeMachine(ROOT);
 console.log(`${machine.cpu}, ${machine.cores} cores, ${machine.memoryGiB} GiB, ${machine.system}`);
 console.log(`Node ${machine.node}, commit ${machine.commit}; servers and load share this machine`);
 
 const skipped = systems.flatMap((system) => {
-  const why = system.missing();
+  const why = system.unavailableReason();
   if (why === undefined) return [];
   console.log(`skipped: ${system.name} (${system.variant}): ${why}`);
   return [{ system: `${system.name} (${system.variant})`, why }];
 });
-const installed = systems.filter((system) => system.missing() === undefined);
+const installed = systems.filter((system) => system.unavailableReason() === undefined);
 const results: Result[] = [];
 for (const workload of chosen) {
   results.push(...(await runWorkload(workload)));
@@ -105,7 +105,7 @@ async function runWorkload(workload: Workload): Promise<Result[]> {
   const participants = installed.filter((system) => workload.appliesTo(system));
   const tunings = new Map<System, Tuning>();
   for (const system of participants) tunings.set(system, await findBestTuning(workload, system));
-  const trials = new Map<System, Figures[]>(participants.map((system) => [system, []]));
+  const trials = new Map<System, Measurements[]>(participants.map((system) => [system, []]));
   for (let run = 1; run <= runs; run++) {
     for (const system of participants) {
       const tuning = tunings.get(system);

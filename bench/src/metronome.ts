@@ -18,7 +18,7 @@ parentPort.postMessage("ready");
 `;
 
 /** Wakes the main thread at a given time. It supports one pending wait. */
-export class Metronome {
+export class PreciseTimer {
   readonly #worker: Worker;
   #onWake: (() => void) | undefined;
 
@@ -27,10 +27,10 @@ export class Metronome {
     worker.on("message", () => this.#onWake?.());
   }
 
-  static async start(): Promise<Metronome> {
+  static async start(): Promise<PreciseTimer> {
     const worker = new Worker(WORKER_SOURCE, { eval: true });
     await once(worker, "message");
-    return new Metronome(worker);
+    return new PreciseTimer(worker);
   }
 
   /** Resolves when `performance.now()` reaches `dueMs`, or immediately if that time has passed. */

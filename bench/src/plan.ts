@@ -1,17 +1,22 @@
 /** Defines the workloads W1 to W8 (see docs/benchmarks.md) and the systems that take part in each. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Figures, Work } from "./assignment.ts";
+import type { Measurements, WorkloadSpec } from "./assignment.ts";
 import { plainServerMicros } from "./sqs/plain-server.ts";
 import { kqueuey, kqueueyWith } from "./systems/kqueuey.ts";
 import { natsSystems } from "./systems/nats.ts";
 import { rabbitmq } from "./systems/rabbitmq.ts";
-import { singleSystems } from "./systems/single.ts";
-import type { Running, System, Tuning } from "./systems/system.ts";
-import { onSystem, runLoad, runTrial } from "./trial.ts";
+import { singleServerSystems } from "./systems/single.ts";
+import type { RunningSystem, System, Tuning } from "./systems/system.ts";
+import { runLoad, runTrial, withSystem } from "./trial.ts";
 
 /** Every system configuration that the benchmark can run. */
-export const SYSTEMS: readonly System[] = [kqueuey, ...natsSystems, rabbitmq, ...singleSystems];
+export const SYSTEMS: readonly System[] = [
+  kqueuey,
+  ...natsSystems,
+  rabbitmq,
+  ...singleServerSystems,
+];
 
 /** The command-line settings that apply to all workloads. */
 export interface Settings {
@@ -27,7 +32,7 @@ export interface Workload {
   readonly title: string;
   readonly bodyBytes: number;
   appliesTo(system: System): boolean;
-  run(system: System, tuning: Tuning, settings: Settings): Promise<Figures>;
+  run(system: System, tuning: Tuning, settings: Settings): Promise<Measurements>;
   /** The metric on which systems are compared. `moreIsBetter` gives its direction. */
   readonly mainMetric: string;
   readonly unit: string;
@@ -174,7 +179,7 @@ interface LoadWorkload extends Pick<Workload, "name" | "title" | "appliesTo" | "
   readonly swept?: boolean;
   /** Defaults to `Settings.warmUpSeconds`. */
   readonly warmUpSeconds?: number;
-  work(settings: Settings): Work;
+  work(settings: Settings): WorkloadSpec;
 }
 
 /** Defines a workload that runs one load process against a new cluster. */
@@ -225,16 +230,16 @@ function backlogWorkload(): Workload {
     moreIsBetter: true,
     swept: false,
     run: (system, tuning, settings) =>
-      onSystem(system, (running) => measureBacklogs(running, tuning, settings)),
+      withSystem(system, (running) => measureBacklogs(running, tuning, settings)),
   };
 }
 
 /** W5: measures throughput and memory at each backlog size, then the restart time with the largest backlog. */
 async function measureBacklogs(
-  running: Running,
+  running: RunningSystem,
   tuning: Tuning,
   settings: Settings,
-): Promise<Figures> {
+): Promise<Measurements> {
   const measurements: Record<string, number> = {};
   const common = { tuning, bodyBytes: 128, warmUpSeconds: settings.warmUpSeconds };
   let waiting = 0;

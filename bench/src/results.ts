@@ -1,5 +1,5 @@
 /** The format of the benchmark's results (`--json`), and the aggregation of trials into medians. */
-import type { Figures } from "./assignment.ts";
+import type { Measurements } from "./assignment.ts";
 import type { Machine } from "./machine.ts";
 import type { Workload } from "./plan.ts";
 import type { System } from "./systems/system.ts";
@@ -30,7 +30,7 @@ export interface Results {
 export function summarize(
   workload: Workload,
   system: System,
-  trials: readonly Figures[],
+  trials: readonly Measurements[],
 ): Result[] {
   const metrics = new Set(trials.flatMap((measurements) => Object.keys(measurements)));
   return [...metrics].map((metric) => {

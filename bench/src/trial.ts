@@ -7,17 +7,17 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Assignment, Figures, Phase, Report, Work } from "./assignment.ts";
-import { untilDiskIsCalm } from "./calm-disk.ts";
+import type { Assignment, Measurements, Phase, Report, WorkloadSpec } from "./assignment.ts";
+import { waitForIdleDisk } from "./calm-disk.ts";
 import { compileLoad } from "./compile-load.ts";
-import { type Running, reapAtExit, type System, type Tuning } from "./systems/system.ts";
+import { killOnExit, type RunningSystem, type System, type Tuning } from "./systems/system.ts";
 import { deviceBytesWritten, largestResidentMiB, type Usage, usageOf } from "./usage.ts";
-import { yardstickMicros } from "./yardstick.ts";
+import { calibrateCpuMicros } from "./yardstick.ts";
 
 /** One run of one workload on one system. */
 export interface Trial {
   readonly system: System;
-  readonly work: Work;
+  readonly work: WorkloadSpec;
   readonly tuning: Tuning;
   readonly bodyBytes: number;
   readonly warmUpSeconds: number;
@@ -29,7 +29,7 @@ const MONITOR = new URL("./loop-monitor.mjs", import.meta.url).href;
  * The V8 flag for load processes. Messages in flight outlive the default young generation, and the resulting garbage
  * collection should not count against any system.
  */
-export const ROOM_FOR_MESSAGES = "--max-semi-space-size=64";
+export const LARGE_YOUNG_GENERATION_FLAG = "--max-semi-space-size=64";
 const QUEUE = "bench";
 /** A load process that runs longer than this is assumed to hang. */
 const LOAD_TIMEOUT_MS = 15 * 60_000;
@@ -38,14 +38,14 @@ const LOAD_TIMEOUT_MS = 15 * 60_000;
  * Runs `use` against a new cluster. Returns its measurements together with the system's own statistics, the longest
  * stall of an idle process (`bystanderStall`) and the CPU calibration (`yardstick`).
  */
-export async function onSystem(
+export async function withSystem(
   system: System,
-  use: (running: Running) => Promise<Figures>,
-): Promise<Figures> {
+  use: (running: RunningSystem) => Promise<Measurements>,
+): Promise<Measurements> {
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-bench-"));
-  let running: Running | undefined;
+  let running: RunningSystem | undefined;
   let bystander: ChildProcess | undefined;
-  const calibrationMicros = yardstickMicros();
+  const calibrationMicros = calibrateCpuMicros();
   try {
     running = await system.start(folder);
     bystander = startBystander(folder);
@@ -63,34 +63,34 @@ export async function onSystem(
     bystander?.kill();
     await running?.stop();
     rmSync(folder, { recursive: true, force: true, maxRetries: 20, retryDelay: 100 });
-    await untilDiskIsCalm();
+    await waitForIdleDisk();
   }
 }
 
 /** Runs a trial on a new cluster and returns its measurements. */
-export async function runTrial(trial: Trial): Promise<Figures> {
-  return await onSystem(trial.system, (running) => runLoad(running, trial));
+export async function runTrial(trial: Trial): Promise<Measurements> {
+  return await withSystem(trial.system, (running) => runLoad(running, trial));
 }
 
 /** Runs one load process against a running system, and adds resource usage to its measurements. */
 export async function runLoad(
-  running: Running,
+  running: RunningSystem,
   trial: Omit<Trial, "system"> & { readonly queue?: string },
-): Promise<Figures> {
+): Promise<Measurements> {
   const assignment: Assignment = {
-    reach: running.reach,
+    target: running.target,
     queue: trial.queue ?? QUEUE,
     bodyBytes: trial.bodyBytes,
     tuning: trial.tuning,
     warmUpSeconds: trial.warmUpSeconds,
     work: trial.work,
   };
-  const child = fork(await compileLoad(), { execArgv: [ROOM_FOR_MESSAGES] });
-  reapAtExit(child);
+  const child = fork(await compileLoad(), { execArgv: [LARGE_YOUNG_GENERATION_FLAG] });
+  killOnExit(child);
   child.send(assignment);
   return await new Promise((resolve, reject) => {
     let before: Sample | undefined;
-    let cost: Figures = {};
+    let cost: Measurements = {};
     const sample = (): Sample => ({
       first: usageOf(running.pids.slice(0, 1)),
       servers: usageOf(running.pids),
@@ -109,9 +109,9 @@ export async function runLoad(
       } else if (report.kind === "steady") void running.killLeader(assignment.queue);
       else if (report.kind === "done") {
         const residentMiB = largestResidentMiB(running.pids);
-        const { replicas } = running.reach;
+        const { replicas } = running.target;
         const bodyBytes = trial.bodyBytes * replicas;
-        resolve(perMillion({ ...report.figures, ...cost, residentMiB }, bodyBytes));
+        resolve(perMillion({ ...report.measurements, ...cost, residentMiB }, bodyBytes));
       }
     });
     const limit = setTimeout(() => {
@@ -136,7 +136,7 @@ interface Sample {
   readonly diskBytes: number;
 }
 
-function costPerCall(phase: Phase, before: Sample, after: Sample): Figures {
+function costPerCall(phase: Phase, before: Sample, after: Sample): Measurements {
   const { name, calls } = phase;
   const micros = (of: "first" | "servers" | "load"): number =>
     ((after[of].cpuSeconds - before[of].cpuSeconds) / calls) * 1e6;
@@ -147,7 +147,7 @@ function costPerCall(phase: Phase, before: Sample, after: Sample): Figures {
   };
 }
 
-function costOf(before: Sample, after: Sample): Figures {
+function costOf(before: Sample, after: Sample): Measurements {
   return {
     serverCpuSeconds: after.servers.cpuSeconds - before.servers.cpuSeconds,
     driverCpuSeconds: after.load.cpuSeconds - before.load.cpuSeconds,
@@ -156,7 +156,7 @@ function costOf(before: Sample, after: Sample): Figures {
 }
 
 /** Converts total costs to costs per million messages. `bodyBytes` is the size of one body summed over all replicas. */
-function perMillion(measurements: Figures, bodyBytes: number): Figures {
+function perMillion(measurements: Measurements, bodyBytes: number): Measurements {
   const { messages = 0, serverCpuSeconds, driverCpuSeconds, diskBytes, ...rest } = measurements;
   if (messages === 0 || serverCpuSeconds === undefined) return rest;
   return {
@@ -172,6 +172,6 @@ function startBystander(folder: string): ReturnType<typeof fork> {
     execArgv: ["--import", MONITOR],
     env: { ...process.env, LOOP_MONITOR_FOLDER: folder },
   });
-  reapAtExit(child);
+  killOnExit(child);
   return child;
 }

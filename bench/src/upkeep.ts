@@ -9,8 +9,8 @@ import { until } from "../../test/system/harness/condition.ts";
 import { Program } from "../../test/system/harness/node-process.ts";
 import { freePorts } from "../../test/system/harness/ports.ts";
 import { listAt, numberAt, textAt } from "../../test/system/harness/rpc.ts";
-import { endAtSignals } from "./systems/system.ts";
-import { fill, SteadyLoad } from "./workloads/steady.ts";
+import { exitOnSignals } from "./systems/system.ts";
+import { BackgroundLoad, fill } from "./workloads/steady.ts";
 
 const OPERATION_TIMEOUT_MS = 600_000;
 /** The maximum time for which an operation is observed. That gives enough samples even if it has not finished. */
@@ -57,7 +57,7 @@ const rate = integerFlag("rate", flags.rate, 1);
 const times = integerFlag("times", flags.times, 1);
 const bodyBytes = integerFlag("body", flags.body, 1);
 const dataBytes = parseSize(flags.data);
-endAtSignals();
+exitOnSignals();
 const cluster = await layOut({ flags: ["--wal-segment-bytes", "64MiB", "--limits", "relaxed"] });
 /** The joining node's data folder. It is in memory where possible, which stands in for a separate disk. */
 const joinerFolder = mkdtempSync(
@@ -76,7 +76,7 @@ process.exit(0);
 async function drain(): Promise<void> {
   const client = createClient({ endpoints: cluster.endpoints, name: "bench" });
   await client.createQueue("steady");
-  const load = new SteadyLoad(client.queue("steady"));
+  const load = new BackgroundLoad(client.queue("steady"));
   const loadFinished = load.sendAt(rate);
   await pause(5_000);
   for (let time = 1; time <= times; time++) {
@@ -118,7 +118,7 @@ async function measureThroughputLoss(begin: () => Promise<Operation>): Promise<v
     bodyBytes,
   });
   console.log(`stored ${flags.data} in ${(filledMs / 1_000).toFixed(0)} s`);
-  const load = new SteadyLoad(client.queue("steady"));
+  const load = new BackgroundLoad(client.queue("steady"));
   const loadFinished = load.sendAndReceive();
   await pause(10_000);
   const { done, program } = await begin();

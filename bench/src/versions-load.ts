@@ -5,20 +5,20 @@
  * in older versions.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { Figures } from "./assignment.ts";
+import type { Measurements } from "./assignment.ts";
 import { bodySource } from "./bodies.ts";
 import { openDriver } from "./drivers/open.ts";
 import { RawSqsDriver } from "./sqs/raw-driver.ts";
-import type { Reach } from "./systems/system.ts";
+import type { Target } from "./systems/system.ts";
 import { latency } from "./workloads/latency.ts";
 
 /** The workloads that can be compared: batches, latency, single messages, and the SQS API over raw HTTP. */
-export type Kind = "W1" | "W2" | "W3" | "W7";
+export type WorkloadName = "W1" | "W2" | "W3" | "W7";
 
 /** A command from the parent: with `target` it connects, and otherwise it measures one sample of `ms`. */
-export interface Order {
-  readonly reach?: Reach;
-  readonly kind?: Kind | undefined;
+export interface LoadCommand {
+  readonly target?: Target;
+  readonly kind?: WorkloadName | undefined;
   readonly ms?: number;
 }
 
@@ -33,23 +33,23 @@ const BODY_BYTES = 128;
 const SETTLE_MS = 200;
 const QUEUE = "bench";
 
-let measure: (ms: number) => Promise<Figures> = measureRate;
+let measure: (ms: number) => Promise<Measurements> = measureRate;
 let isActive = false;
 let sent = 0;
 let done = 0;
 
-process.on("message", (command: Order) => {
+process.on("message", (command: LoadCommand) => {
   const result =
-    command.reach === undefined
+    command.target === undefined
       ? measure(command.ms ?? 0)
-      : connect(command.reach, command.kind ?? "W3");
+      : connect(command.target, command.kind ?? "W3");
   result.then(
     (measurements) => process.send?.(measurements),
     (error: unknown) => fail(error),
   );
 });
 
-async function connect(target: Reach, kind: Kind): Promise<Figures> {
+async function connect(target: Target, kind: WorkloadName): Promise<Measurements> {
   const driver = await openDriver(target);
   await driver.open(QUEUE);
   if (kind === "W2") {
@@ -86,7 +86,7 @@ async function connect(target: Reach, kind: Kind): Promise<Figures> {
 }
 
 /** Measures messages per second, or for W7 rounds of four calls per second. */
-async function measureRate(ms: number): Promise<Figures> {
+async function measureRate(ms: number): Promise<Measurements> {
   isActive = true;
   await pause(SETTLE_MS);
   const [before, beganMs] = [done, performance.now()];

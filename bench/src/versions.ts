@@ -5,12 +5,12 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { exitWithUsageError, integerFlag, readFlags } from "../../scripts/flags.ts";
-import type { Figures } from "./assignment.ts";
+import type { Measurements } from "./assignment.ts";
 import { compile } from "./compile-load.ts";
 import { median } from "./results.ts";
-import { endAtSignals, reapAtExit, type System } from "./systems/system.ts";
-import { ROOM_FOR_MESSAGES } from "./trial.ts";
-import type { Kind, Order } from "./versions-load.ts";
+import { exitOnSignals, killOnExit, type System } from "./systems/system.ts";
+import { LARGE_YOUNG_GENERATION_FLAG } from "./trial.ts";
+import type { LoadCommand, WorkloadName } from "./versions-load.ts";
 
 const HELP = `node scripts/run.mjs bench/src/versions.ts OLDER NEWER [flags]
 
@@ -31,9 +31,9 @@ Example:
 
 const LOAD = fileURLToPath(new URL("./compare-versions-load.ts", import.meta.url));
 const WARM_UP_SAMPLE_MS = 4_000;
-const WORKLOADS: readonly Kind[] = ["W1", "W2", "W3", "W7"];
+const WORKLOADS: readonly WorkloadName[] = ["W1", "W2", "W3", "W7"];
 /** The compared metrics of each workload. A sample is too short for percentiles above p99. */
-const METRICS: Readonly<Record<Kind, readonly string[]>> = {
+const METRICS: Readonly<Record<WorkloadName, readonly string[]>> = {
   W1: ["perSecond"],
   W2: ["confirmP50Ms", "confirmP99Ms", "endToEndP50Ms", "endToEndP99Ms"],
   W3: ["perSecond"],
@@ -42,7 +42,7 @@ const METRICS: Readonly<Record<Kind, readonly string[]>> = {
 
 interface Version {
   /** Measures one sample of `ms` milliseconds. */
-  measure(ms: number): Promise<Figures>;
+  measure(ms: number): Promise<Measurements>;
   stop(): Promise<void>;
 }
 
@@ -71,7 +71,7 @@ const pairs = integerFlag("pairs", flags.pairs, 1);
 const sampleMs = integerFlag("ms", flags.ms, 100);
 const warmUpMs = integerFlag("warm-up", flags["warm-up"]) * 1_000;
 
-endAtSignals();
+exitOnSignals();
 
 /** For each metric, the mean logarithm of the newer version's speedup in each start. */
 const speedups = new Map(METRICS[kind].map((metric): [string, number[]] => [metric, []]));
@@ -108,7 +108,9 @@ function mean(values: readonly number[]): number {
  * Starts both versions and measures pairs of samples. The start order and the order within a pair alternate, to cancel
  * bias.
  */
-async function compare(at: number): Promise<readonly [older: Figures[], newer: Figures[]]> {
+async function compare(
+  at: number,
+): Promise<readonly [older: Measurements[], newer: Measurements[]]> {
   const folders = [resolve(olderFolder ?? ""), resolve(newerFolder ?? "")];
   const versions: Version[] = [];
   for (const folder of at % 2 === 0 ? folders : folders.toReversed()) {
@@ -118,7 +120,7 @@ async function compare(at: number): Promise<readonly [older: Figures[], newer: F
   for (let ms = 0; ms < warmUpMs; ms += WARM_UP_SAMPLE_MS) {
     for (const version of versions) await version.measure(WARM_UP_SAMPLE_MS);
   }
-  const measurements: [Figures[], Figures[]] = [[], []];
+  const measurements: [Measurements[], Measurements[]] = [[], []];
   for (let pair = 0; pair < pairs; pair++) {
     const samples = versions.map((version, which) => async () => {
       measurements[which]?.push(await version.measure(sampleMs));
@@ -135,19 +137,19 @@ async function start(folder: string): Promise<Version> {
   const files = mkdtempSync(join(tmpdir(), "kqueuey-versions-"));
   const running = await kqueuey.start(files);
   // Do not inherit this process's TypeScript loader, which would recompile the client into slower code than users run.
-  const load = fork(await buildLoad(folder), { execArgv: [ROOM_FOR_MESSAGES] });
-  reapAtExit(load);
-  const sendCommand = (command: Order): Promise<Figures> =>
+  const load = fork(await buildLoad(folder), { execArgv: [LARGE_YOUNG_GENERATION_FLAG] });
+  killOnExit(load);
+  const sendCommand = (command: LoadCommand): Promise<Measurements> =>
     new Promise((done, failed) => {
       const ended = (): void => failed(new Error(`the load process for ${folder} exited`));
       load.once("exit", ended);
-      load.once("message", (measurements: Figures) => {
+      load.once("message", (measurements: Measurements) => {
         load.off("exit", ended);
         done(measurements);
       });
       load.send(command);
     });
-  await sendCommand({ reach: running.reach, kind });
+  await sendCommand({ target: running.target, kind });
   return {
     measure: (ms) => sendCommand({ ms }),
     stop: async () => {

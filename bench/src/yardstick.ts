@@ -12,7 +12,7 @@ const HASHES_PER_ROUND = 20_000;
  * Returns the time in µs for an MD5 of 128 bytes, from the fastest of several rounds. Call it while the machine is
  * idle.
  */
-export function yardstickMicros(): number {
+export function calibrateCpuMicros(): number {
   let fastest = Number.POSITIVE_INFINITY;
   for (let round = 0; round < ROUNDS; round++) {
     const beganMs = performance.now();

@@ -1,5 +1,5 @@
 /** Adapts clients that push messages to the pull-based `Driver.receive`. */
-export class Arrivals<T> {
+export class DeliveryBuffer<T> {
   #items: T[] = [];
   #wake: (() => void) | undefined;
 

@@ -19,7 +19,7 @@ class Connection {
     this.#socket.on("data", (chunk: Buffer) => this.#onData(chunk));
   }
 
-  ask(requests: readonly Uint8Array[]): Promise<{ head: string; body: Buffer }[]> {
+  request(requests: readonly Uint8Array[]): Promise<{ head: string; body: Buffer }[]> {
     return new Promise((resolve) => {
       const responses: { head: string; body: Buffer }[] = [];
       for (const _ of requests) {
@@ -69,11 +69,11 @@ export class BeanstalkdDriver implements Driver {
 
   async open(queue: string): Promise<void> {
     this.#queue = queue;
-    await this.#sending.ask([Buffer.from(`use ${queue}\r\n`)]);
+    await this.#sending.request([Buffer.from(`use ${queue}\r\n`)]);
   }
 
   async send(bodies: readonly Uint8Array[]): Promise<void> {
-    await this.#sending.ask(
+    await this.#sending.request(
       bodies.map((body) =>
         Buffer.concat([
           Buffer.from(`put 0 0 ${TTR_SECONDS} ${body.length}\r\n`),
@@ -89,11 +89,14 @@ export class BeanstalkdDriver implements Driver {
     let connection = this.#idle.pop();
     if (connection === undefined) {
       connection = new Connection(this.#port);
-      await connection.ask([Buffer.from(`watch ${this.#queue}\r\n`)]);
+      await connection.request([Buffer.from(`watch ${this.#queue}\r\n`)]);
     }
     const wait = Buffer.from(`reserve-with-timeout ${Math.ceil(waitMs / 1_000)}\r\n`);
     const now = Buffer.from("reserve-with-timeout 0\r\n");
-    const responses = await connection.ask([wait, ...Array.from({ length: max - 1 }, () => now)]);
+    const responses = await connection.request([
+      wait,
+      ...Array.from({ length: max - 1 }, () => now),
+    ]);
     const reserved = responses.filter(({ head }) => head.startsWith("RESERVED"));
     if (reserved.length === 0) {
       this.#idle.push(connection);
@@ -104,7 +107,7 @@ export class BeanstalkdDriver implements Driver {
       bodies: reserved.map(({ body }) => body),
       // Only the connection that reserved a job may delete it.
       acknowledge: async () => {
-        await holder.ask(
+        await holder.request(
           reserved.map(({ head }) => Buffer.from(`delete ${head.split(" ")[1]}\r\n`)),
         );
         this.#idle.push(holder);
@@ -113,7 +116,7 @@ export class BeanstalkdDriver implements Driver {
   }
 
   async depth(): Promise<number> {
-    const [response] = await this.#stats.ask([Buffer.from(`stats-tube ${this.#queue}\r\n`)]);
+    const [response] = await this.#stats.request([Buffer.from(`stats-tube ${this.#queue}\r\n`)]);
     return Number(/current-jobs-ready: (\d+)/.exec(response?.body.toString() ?? "")?.[1] ?? 0);
   }
 

@@ -6,7 +6,7 @@ import { Queue, Worker } from "bullmq";
 import { Redis } from "ioredis";
 import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES } from "../driver.ts";
-import { Arrivals } from "./arrivals.ts";
+import { DeliveryBuffer } from "./arrivals.ts";
 
 const CONCURRENCY = 500;
 
@@ -18,7 +18,7 @@ interface ActiveJob {
 /** A `Driver` for one BullMQ queue. */
 export class BullmqDriver implements Driver {
   readonly #url: string;
-  readonly #deliveries = new Arrivals<ActiveJob>();
+  readonly #deliveries = new DeliveryBuffer<ActiveJob>();
   #queue: Queue | undefined;
   #worker: Worker | undefined;
 

@@ -5,7 +5,7 @@
 import { type Client, createClient, type Message, type Queue, type Worker } from "@kqueuey/client";
 import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES } from "../driver.ts";
-import { Arrivals } from "./arrivals.ts";
+import { DeliveryBuffer } from "./arrivals.ts";
 
 /** Exceeds the number of receiving callers, because every running handler holds a message for one caller. */
 const CONCURRENCY = 64;
@@ -21,7 +21,7 @@ interface ActiveMessage {
 export class KqueueyDriver implements Driver {
   readonly #client: Client;
   #queue: Queue;
-  readonly #deliveries = new Arrivals<ActiveMessage>();
+  readonly #deliveries = new DeliveryBuffer<ActiveMessage>();
   #worker: Worker | undefined;
 
   constructor(endpoints: readonly string[]) {

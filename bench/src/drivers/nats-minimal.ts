@@ -6,7 +6,7 @@
 import { connect, type Socket } from "node:net";
 import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES } from "../driver.ts";
-import { Arrivals } from "./arrivals.ts";
+import { DeliveryBuffer } from "./arrivals.ts";
 
 const CRLF = Buffer.from("\r\n");
 const PULL = 5_000;
@@ -30,10 +30,10 @@ interface Frame {
 }
 
 /** A `Driver` for one JetStream stream that speaks the NATS protocol directly. */
-export class NatsMinimalDriver implements Driver {
+export class NatsLeanDriver implements Driver {
   readonly #servers: readonly string[];
   readonly #replicas: number;
-  readonly #deliveries = new Arrivals<Delivery>();
+  readonly #deliveries = new DeliveryBuffer<Delivery>();
   readonly #pending = new Map<string, (payload: Buffer) => void>();
   #socket: Socket | undefined;
   #unparsed: Buffer = Buffer.alloc(0);

@@ -17,7 +17,7 @@ import {
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES } from "../driver.ts";
-import { Arrivals } from "./arrivals.ts";
+import { DeliveryBuffer } from "./arrivals.ts";
 
 const PREFETCH = 5_000;
 
@@ -25,7 +25,7 @@ const PREFETCH = 5_000;
 export class NatsDriver implements Driver {
   readonly #servers: readonly string[];
   readonly #replicas: number;
-  readonly #deliveries = new Arrivals<JsMsg>();
+  readonly #deliveries = new DeliveryBuffer<JsMsg>();
   #connection: NatsConnection | undefined;
   #stream: JetStreamClient | undefined;
   #manager: JetStreamManager | undefined;

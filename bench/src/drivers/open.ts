@@ -1,9 +1,9 @@
 /** Selects the driver for a system. Drivers are imported on demand, because their client libraries are slow to load. */
 import type { Driver } from "../driver.ts";
-import type { Reach } from "../systems/system.ts";
+import type { Target } from "../systems/system.ts";
 
 /** Creates the driver that `target` names. The caller then opens a queue with it. */
-export async function openDriver(target: Reach): Promise<Driver> {
+export async function openDriver(target: Target): Promise<Driver> {
   const first = target.addresses[0] ?? "";
   switch (target.driver) {
     case "kqueuey":
@@ -11,7 +11,7 @@ export async function openDriver(target: Reach): Promise<Driver> {
     case "nats":
       return new (await import("./nats.ts")).NatsDriver(target.addresses, target.replicas);
     case "nats-lean":
-      return new (await import("./nats-minimal.ts")).NatsMinimalDriver(
+      return new (await import("./nats-minimal.ts")).NatsLeanDriver(
         target.addresses,
         target.replicas,
       );

@@ -5,7 +5,7 @@
 import { type ChannelModel, type ConfirmChannel, type ConsumeMessage, connect } from "amqplib";
 import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES } from "../driver.ts";
-import { Arrivals } from "./arrivals.ts";
+import { DeliveryBuffer } from "./arrivals.ts";
 
 const PREFETCH = 2_000;
 
@@ -13,7 +13,7 @@ const PREFETCH = 2_000;
 export class RabbitmqDriver implements Driver {
   readonly #urls: readonly string[];
   readonly #replicas: number;
-  readonly #deliveries = new Arrivals<ConsumeMessage>();
+  readonly #deliveries = new DeliveryBuffer<ConsumeMessage>();
   #sending: { readonly connection: ChannelModel; readonly channel: ConfirmChannel } | undefined;
   #receiving: { readonly connection: ChannelModel; readonly channel: ConfirmChannel } | undefined;
   #consuming: Promise<void> | undefined;

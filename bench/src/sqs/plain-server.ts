@@ -3,7 +3,7 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { textSource } from "../bodies.ts";
-import { reapAtExit } from "../systems/system.ts";
+import { killOnExit } from "../systems/system.ts";
 import { usageOf } from "../usage.ts";
 import { BATCH } from "./driver.ts";
 import { RawSqsDriver } from "./raw-driver.ts";
@@ -16,7 +16,7 @@ const CALLS = 20_000;
 /** Returns the server's CPU time in µs per call of ten messages of `bodyBytes`, with `callers` concurrent callers. */
 export async function plainServerMicros(callers: number, bodyBytes: number): Promise<number> {
   const child = fork(SERVER);
-  reapAtExit(child);
+  killOnExit(child);
   const died = once(child, "exit").then(() =>
     Promise.reject(new Error("the baseline server exited")),
   );

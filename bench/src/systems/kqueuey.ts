@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Cluster, layOut } from "../../../test/system/harness/cluster.ts";
-import type { Running, System } from "./system.ts";
+import type { RunningSystem, System } from "./system.ts";
 
 const PROFILER = new URL("../profiler.mjs", import.meta.url).href;
 const MONITOR = new URL("../loop-monitor.mjs", import.meta.url).href;
@@ -14,7 +14,7 @@ const BASE: Omit<System, "start"> = {
     { batch: 100, senders: 8, receivers: 8 },
     { batch: 500, senders: 8, receivers: 8 },
   ],
-  missing: () => undefined,
+  unavailableReason: () => undefined,
 };
 
 /** KQueuey with no additional server flags. */
@@ -25,7 +25,7 @@ export function kqueueyWith(flags: (folder: string) => readonly string[]): Syste
   return { ...BASE, start: (folder) => start(flags(folder)) };
 }
 
-async function start(flags: readonly string[]): Promise<Running> {
+async function start(flags: readonly string[]): Promise<RunningSystem> {
   const cluster = await layOut({
     flags: ["--wal-segment-bytes", "64MiB", ...flags],
     env: (folder) => ({
@@ -44,7 +44,7 @@ async function start(flags: readonly string[]): Promise<Running> {
 }
 
 /** Wraps a started cluster. The initial leader comes first in the addresses and the process ids. */
-function wrapCluster(cluster: Cluster, leader: number): Running {
+function wrapCluster(cluster: Cluster, leader: number): RunningSystem {
   // Stall statistics are captured before a restart. A loading node serves no requests, and the restart time already
   // reports that cost.
   let beforeRestart: Readonly<Record<string, number>> | undefined;
@@ -52,7 +52,7 @@ function wrapCluster(cluster: Cluster, leader: number): Running {
   const ordered = [leader, ...ids.filter((id) => id !== leader)];
   const addresses = ordered.map((id) => cluster.url(id));
   return {
-    reach: { driver: "kqueuey", addresses, replicas: 3 },
+    target: { driver: "kqueuey", addresses, replicas: 3 },
     get pids() {
       return ordered.map((id) => cluster.program(id).pid);
     },

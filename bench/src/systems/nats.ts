@@ -6,7 +6,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "../../../test/system/harness/ports.ts";
-import type { Reach, Running, System, Tuning } from "./system.ts";
+import type { RunningSystem, System, Target, Tuning } from "./system.ts";
 import { eventually, findProgram, startServer, stopServer } from "./system.ts";
 
 const TUNINGS: readonly Tuning[] = [
@@ -31,7 +31,7 @@ function natsSystem(
     name: "nats",
     variant,
     tunings: TUNINGS,
-    missing: () => (program === undefined ? "nats-server is not installed" : undefined),
+    unavailableReason: () => (program === undefined ? "nats-server is not installed" : undefined),
     start: (folder) => start(program ?? "nats-server", folder, options),
   };
 }
@@ -39,8 +39,8 @@ function natsSystem(
 async function start(
   program: string,
   folder: string,
-  options: { readonly driver: Reach["driver"]; readonly fsync: boolean },
-): Promise<Running> {
+  options: { readonly driver: Target["driver"]; readonly fsync: boolean },
+): Promise<RunningSystem> {
   const ports = await freePorts(9);
   const routes = [1, 4, 7].map((index) => `nats-route://127.0.0.1:${ports[index]}`).join(",");
   const nodes = [0, 1, 2].map((i) => {
@@ -70,7 +70,7 @@ async function start(
   };
   await eventually("the JetStream cluster to start", ready);
   return {
-    reach: {
+    target: {
       driver: options.driver,
       addresses: nodes.map(({ client }) => `127.0.0.1:${client}`),
       replicas: 3,

@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { freePorts } from "../../../test/system/harness/ports.ts";
-import type { Running, System } from "./system.ts";
+import type { RunningSystem, System } from "./system.ts";
 import { eventually, findProgram, startServer } from "./system.ts";
 
 const run = promisify(execFile);
@@ -20,7 +20,7 @@ export const rabbitmq: System = {
     { batch: 250, senders: 4, receivers: 1 },
     { batch: 500, senders: 4, receivers: 1 },
   ],
-  missing: () =>
+  unavailableReason: () =>
     findProgram("rabbitmq-server", SBIN) === undefined
       ? "rabbitmq-server is not installed"
       : undefined,
@@ -34,7 +34,7 @@ interface RabbitNode {
   readonly pidFile: string;
 }
 
-async function start(folder: string): Promise<Running> {
+async function start(folder: string): Promise<RunningSystem> {
   const server = findProgram("rabbitmq-server", SBIN) ?? "rabbitmq-server";
   const ports = await freePorts(6);
   const nodes = [0, 1, 2].map((i) => prepareNode(folder, i, ports.slice(2 * i, 2 * i + 2)));
@@ -50,7 +50,7 @@ async function start(folder: string): Promise<Running> {
     await rabbitmqctl(node, "start_app");
   }
   return {
-    reach: {
+    target: {
       driver: "rabbitmq",
       addresses: nodes.map(({ port }) => `amqp://guest:guest@127.0.0.1:${port}`),
       replicas: 3,

@@ -10,7 +10,7 @@ import {
   postgresUrl,
   preparePostgres,
 } from "./postgres.ts";
-import type { Reach, System, Tuning } from "./system.ts";
+import type { System, Target, Tuning } from "./system.ts";
 import { eventually, findProgram, startServer, stopServer } from "./system.ts";
 
 const TUNINGS: readonly Tuning[] = [
@@ -19,7 +19,7 @@ const TUNINGS: readonly Tuning[] = [
 ];
 
 /** Redis Streams, BullMQ, pg-boss and beanstalkd. */
-export const singleSystems: readonly System[] = [
+export const singleServerSystems: readonly System[] = [
   singleServer("redis-streams", "1 node, fsync", {
     program: "redis-server",
     driver: "redis-streams",
@@ -53,7 +53,7 @@ interface ServerDefinition {
   readonly program: string;
   /** Additional folders to search for the program. */
   readonly folders?: readonly string[];
-  readonly driver: Reach["driver"];
+  readonly driver: Target["driver"];
   address(port: number): string;
   args(port: number, folder: string): readonly string[];
   /** Initialises the empty data folder. */
@@ -75,7 +75,8 @@ function singleServer(name: string, variant: string, server: ServerDefinition): 
     name,
     variant,
     tunings: TUNINGS,
-    missing: () => (program === undefined ? `${server.program} is not installed` : undefined),
+    unavailableReason: () =>
+      program === undefined ? `${server.program} is not installed` : undefined,
     start: async (folder) => {
       const [port = 0] = await freePorts(1);
       const data = join(folder, "data");
@@ -89,7 +90,7 @@ function singleServer(name: string, variant: string, server: ServerDefinition): 
       let child = launch();
       await eventually(`${server.program} to accept connections`, () => acceptsConnections(port));
       return {
-        reach: { driver: server.driver, addresses: [server.address(port)], replicas: 1 },
+        target: { driver: server.driver, addresses: [server.address(port)], replicas: 1 },
         get pids() {
           return [child.pid ?? 0];
         },

@@ -9,7 +9,7 @@ import { constants } from "node:os";
 import { delimiter, join } from "node:path";
 
 /** Tells a load process how to connect to a system. It is sent between processes as JSON. */
-export interface Reach {
+export interface Target {
   readonly driver:
     | "kqueuey"
     | "nats"
@@ -25,8 +25,8 @@ export interface Reach {
 }
 
 /** A system whose servers have started. */
-export interface Running {
-  readonly reach: Reach;
+export interface RunningSystem {
+  readonly target: Target;
   /** The process ids of the servers, excluding the load process. */
   readonly pids: readonly number[];
   /** The folder that holds the servers' data. */
@@ -47,8 +47,8 @@ export interface System {
   /** The tunings to try. The best result is reported. */
   readonly tunings: readonly Tuning[];
   /** Returns the reason why the system cannot run on this machine, or undefined if it can. */
-  missing(): string | undefined;
-  start(folder: string): Promise<Running>;
+  unavailableReason(): string | undefined;
+  start(folder: string): Promise<RunningSystem>;
 }
 
 /** The batch size and concurrency with which a workload uses a driver. */
@@ -83,12 +83,12 @@ export function startServer(
     env: { ...process.env, ...env },
     ...identity,
   });
-  reapAtExit(child);
+  killOnExit(child);
   return child;
 }
 
 /** Kills `child` when this process exits. */
-export function reapAtExit(child: ChildProcess): void {
+export function killOnExit(child: ChildProcess): void {
   const kill = (): boolean => child.kill("SIGKILL");
   process.once("exit", kill);
   child.once("exit", () => process.off("exit", kill));
@@ -97,7 +97,7 @@ export function reapAtExit(child: ChildProcess): void {
 /**
  * Turns termination signals into a normal exit. Otherwise the `exit` event, which kills the servers, would not fire.
  */
-export function endAtSignals(): void {
+export function exitOnSignals(): void {
   for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"] as const) {
     process.once(signal, () => process.exit(128 + constants.signals[signal]));
   }

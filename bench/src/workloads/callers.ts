@@ -2,7 +2,7 @@
  * Workload W3: many concurrent callers with one message per call. Half of them send, and half receive and acknowledge.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { Figures, Milestones } from "../assignment.ts";
+import type { Measurements, Milestones } from "../assignment.ts";
 import { bodySource } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
 
@@ -19,7 +19,7 @@ export async function callers(
     readonly callers: number;
   },
   milestones: Milestones,
-): Promise<Figures> {
+): Promise<Measurements> {
   const bodies = bodySource(options.bodyBytes);
   let sent = 0;
   let done = 0;

@@ -3,7 +3,7 @@
  * confirmations and between deliveries, and counts lost and duplicated messages.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { Figures, Milestones } from "../assignment.ts";
+import type { Measurements, Milestones } from "../assignment.ts";
 import { bodySource, numberedBody, numberOf } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
 
@@ -21,7 +21,7 @@ export async function failover(
     readonly rate: number;
   },
   milestones: Milestones,
-): Promise<Figures> {
+): Promise<Measurements> {
   const bodies = bodySource(options.bodyBytes);
   const confirmed = new Set<number>();
   const delivered = new Map<number, number>();
@@ -33,7 +33,7 @@ export async function failover(
     while (running) {
       const messages = await driver.receive(100, 200).catch(() => undefined);
       if (messages === undefined || messages.bodies.length === 0) continue;
-      deliveries.happened();
+      deliveries.record();
       for (const body of messages.bodies) {
         const number = numberOf(body);
         delivered.set(number, (delivered.get(number) ?? 0) + 1);
@@ -60,7 +60,7 @@ export async function failover(
       .send([numberedBody(index, bodies)])
       .then(() => {
         confirmed.add(index);
-        confirms.happened();
+        confirms.record();
       })
       .catch(() => undefined)
       .finally(() => {
@@ -99,7 +99,7 @@ class LongestGap {
     this.#lastMs = performance.now();
   }
 
-  happened(): void {
+  record(): void {
     if (this.#lastMs === undefined) return;
     const nowMs = performance.now();
     this.longestMs = Math.max(this.longestMs, nowMs - this.#lastMs);
@@ -107,7 +107,7 @@ class LongestGap {
   }
 
   end(): void {
-    this.happened();
+    this.record();
     this.#lastMs = undefined;
   }
 }

@@ -1,5 +1,5 @@
 /** Workload W1b: sends a fixed number of messages as fast as possible, then receives and acknowledges them all. */
-import type { Figures } from "../assignment.ts";
+import type { Measurements } from "../assignment.ts";
 import { bodySource } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
 import type { Tuning } from "../systems/system.ts";
@@ -11,7 +11,7 @@ interface FillOptions {
 }
 
 /** Sends `options.messages` messages and returns the send rate. */
-export async function fill(driver: Driver, options: FillOptions): Promise<Figures> {
+export async function fill(driver: Driver, options: FillOptions): Promise<Measurements> {
   const { batch, senders } = options.tuning;
   const bodies = bodySource(options.bodyBytes);
   const startedMs = performance.now();
@@ -28,7 +28,7 @@ export async function fill(driver: Driver, options: FillOptions): Promise<Figure
 }
 
 /** Fills the queue, drains it, and returns both rates. */
-export async function fillDrain(driver: Driver, options: FillOptions): Promise<Figures> {
+export async function fillDrain(driver: Driver, options: FillOptions): Promise<Measurements> {
   const filled = await fill(driver, options);
   const { batch, receivers } = options.tuning;
   const startedMs = performance.now();

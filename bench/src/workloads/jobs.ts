@@ -5,13 +5,13 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import hdr from "hdr-histogram-js";
-import type { Figures, JobsWork, Milestones } from "../assignment.ts";
+import type { JobsSpec, Measurements, Milestones } from "../assignment.ts";
 import { bodySource, numberedBody, numberOf } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
-import { Metronome } from "../metronome.ts";
+import { PreciseTimer } from "../metronome.ts";
 import type { Tuning } from "../systems/system.ts";
 
-interface Options extends JobsWork {
+interface Options extends JobsSpec {
   readonly tuning: Tuning;
   readonly bodyBytes: number;
   readonly warmUpSeconds: number;
@@ -22,7 +22,7 @@ export async function jobs(
   driver: Driver,
   options: Options,
   milestones: Milestones,
-): Promise<Figures> {
+): Promise<Measurements> {
   let handled = 0;
   let onHandlerStart = (_body: Uint8Array): void => {};
   const handle = (body: Uint8Array): void => {
@@ -36,7 +36,7 @@ export async function jobs(
   const latencies = hdr.build({ lowestDiscernibleValue: 1, highestTrackableValue: 120_000_000 });
   const count = options.seconds * options.rate;
   const before = handled;
-  const timer = await Metronome.start();
+  const timer = await PreciseTimer.start();
   const startedMs = performance.now();
   const dueMs = (index: number): number => startedMs + (index * 1_000) / options.rate;
   onHandlerStart = (body) => {
@@ -64,7 +64,7 @@ async function measureThroughput(
   driver: Driver,
   options: Options & { handled(): number },
   milestones: Milestones,
-): Promise<Figures> {
+): Promise<Measurements> {
   const { batch, senders } = options.tuning;
   const bodies = bodySource(options.bodyBytes);
   let sent = 0;

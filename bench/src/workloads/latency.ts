@@ -3,10 +3,10 @@
  * from each message's scheduled send time, so a stall counts for every message that it delays.
  */
 import hdr, { type Histogram } from "hdr-histogram-js";
-import type { Figures } from "../assignment.ts";
+import type { Measurements } from "../assignment.ts";
 import { bodySource, numberedBody, numberOf } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
-import { Metronome } from "../metronome.ts";
+import { PreciseTimer } from "../metronome.ts";
 
 /** Runs W2 and returns percentiles of the time until the send is confirmed and until the message is received. */
 export async function latency(
@@ -17,13 +17,13 @@ export async function latency(
     readonly seconds: number;
     readonly rate: number;
   },
-): Promise<Figures> {
+): Promise<Measurements> {
   const bodies = bodySource(options.bodyBytes);
   const confirmed = histogram();
   const delivered = histogram();
   const skipped = options.warmUpSeconds * options.rate;
   const count = skipped + options.seconds * options.rate;
-  const timer = await Metronome.start();
+  const timer = await PreciseTimer.start();
   const startedMs = performance.now();
   const dueMs = (index: number): number => startedMs + (index * 1_000) / options.rate;
   const record = (into: Histogram, index: number): void => {

@@ -3,7 +3,7 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient, type Queue } from "@kqueuey/client";
-import type { Assignment, Figures, Milestones } from "../assignment.ts";
+import type { Assignment, Measurements, Milestones } from "../assignment.ts";
 import { bodySource } from "../bodies.ts";
 
 const CREATORS = 32;
@@ -15,8 +15,8 @@ export async function queues(
   assignment: Assignment,
   work: { readonly seconds: number; readonly queues: number },
   milestones: Milestones,
-): Promise<Figures> {
-  const endpoints = assignment.reach.addresses;
+): Promise<Measurements> {
+  const endpoints = assignment.target.addresses;
   const client = createClient({ endpoints, name: "bench", timeoutMs: 60_000 });
   const all: Queue[] = Array.from({ length: work.queues }, (_, i) =>
     client.queue(`${assignment.queue}-${i}`),

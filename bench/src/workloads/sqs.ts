@@ -5,7 +5,7 @@
  */
 import { createClient } from "@kqueuey/client";
 import hdr from "hdr-histogram-js";
-import type { Assignment, Figures, Milestones, SqsWork } from "../assignment.ts";
+import type { Assignment, Measurements, Milestones, SqsSpec } from "../assignment.ts";
 import { textSource } from "../bodies.ts";
 import { BATCH, type SqsDriver } from "../sqs/driver.ts";
 import { RawSqsDriver } from "../sqs/raw-driver.ts";
@@ -19,12 +19,12 @@ type Phase = "send" | "sendBatch" | "receive" | "deleteBatch";
 /** Runs W7 and returns the call rate and latency percentiles of each action. */
 export async function sqs(
   assignment: Assignment,
-  work: SqsWork,
+  work: SqsSpec,
   milestones: Milestones,
-): Promise<Figures> {
-  const [url = ""] = assignment.reach.addresses;
+): Promise<Measurements> {
+  const [url = ""] = assignment.target.addresses;
   const { queue } = assignment;
-  const client = createClient({ endpoints: assignment.reach.addresses, name: "bench" });
+  const client = createClient({ endpoints: assignment.target.addresses, name: "bench" });
   await client.createQueue(queue, { attributes: { visibilityTimeoutMs: 600_000 } });
   await client.close();
   const drivers = await openDrivers(url, `${url}/000000000000/${queue}`, work);
@@ -41,7 +41,7 @@ export async function sqs(
 async function openDrivers(
   url: string,
   queueUrl: string,
-  work: SqsWork,
+  work: SqsSpec,
 ): Promise<readonly SqsDriver[]> {
   const { callers, credentials, generator } = work;
   const slots = Array.from({ length: callers });
@@ -59,7 +59,7 @@ interface Round {
   readonly calls: number;
 }
 
-async function round(options: Round, milestones?: Milestones): Promise<Figures> {
+async function round(options: Round, milestones?: Milestones): Promise<Measurements> {
   const { bodies } = options;
   const received: (readonly string[])[] = [];
   const receive = async (driver: SqsDriver): Promise<void> => {
@@ -70,7 +70,7 @@ async function round(options: Round, milestones?: Milestones): Promise<Figures> 
     const handles = received.pop();
     if (handles !== undefined) await driver.deleteBatch(handles);
   };
-  const phase = (name: Phase, call: (driver: SqsDriver) => Promise<void>): Promise<Figures> =>
+  const phase = (name: Phase, call: (driver: SqsDriver) => Promise<void>): Promise<Measurements> =>
     runPhase({ ...options, name, call }, milestones);
   return {
     ...(await phase("sendBatch", (driver) =>
@@ -86,7 +86,7 @@ async function round(options: Round, milestones?: Milestones): Promise<Figures> 
 async function runPhase(
   options: Round & { readonly name: Phase; readonly call: (driver: SqsDriver) => Promise<void> },
   milestones?: Milestones,
-): Promise<Figures> {
+): Promise<Measurements> {
   const micros = hdr.build({ lowestDiscernibleValue: 1, highestTrackableValue: 120_000_000 });
   let left = options.calls;
   const work = async (driver: SqsDriver): Promise<void> => {
@@ -110,7 +110,7 @@ async function runPhase(
 }
 
 /** Deletes the messages left by the single-send phase. This is not measured. */
-async function drain({ drivers }: Round): Promise<Figures> {
+async function drain({ drivers }: Round): Promise<Measurements> {
   const work = async (driver: SqsDriver): Promise<void> => {
     for (;;) {
       const handles = await driver.receive();

@@ -10,7 +10,7 @@ const CALLERS = 8;
 const CALL_BYTES = 1_048_576;
 
 /** Sends messages until it is stopped, and records when the sends are confirmed. */
-export class SteadyLoad {
+export class BackgroundLoad {
   readonly #queue: Queue;
   readonly #body = bodySource(SMALL_BYTES);
   /** The time and message count of every confirmed send. */

@@ -3,7 +3,7 @@
  * when they are `window` messages ahead of the acknowledgements, so the backlog stays bounded.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { Figures, Milestones } from "../assignment.ts";
+import type { Measurements, Milestones } from "../assignment.ts";
 import { bodySource } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
 import type { Tuning } from "../systems/system.ts";
@@ -19,7 +19,7 @@ export async function throughput(
     readonly window: number;
   },
   milestones: Milestones,
-): Promise<Figures> {
+): Promise<Measurements> {
   const { batch, senders, receivers } = options.tuning;
   const bodies = bodySource(options.bodyBytes);
   let sent = 0;

@@ -4,22 +4,22 @@
  */
 
 /** The server's result for one acknowledgement, or "unknown" if the call failed. */
-export type TombstoneOutcome = "effective" | "gone" | "stale" | "unknown";
+export type AckOutcome = "effective" | "gone" | "stale" | "unknown";
 
 /** A batch that a worker processed. Every array has one element per delivery. */
-export interface WorkedBatch {
+export interface ProcessedBatch {
   readonly kind: "processed";
   readonly records: readonly number[];
   readonly messageIds: readonly string[];
   readonly receiveCounts: readonly number[];
   readonly fencingTokens: readonly number[];
-  readonly outcomes: readonly TombstoneOutcome[];
+  readonly outcomes: readonly AckOutcome[];
   /** The values that the worker extracted from each record. */
   readonly countries: readonly string[];
   readonly populations: readonly number[];
   /** When the batch was received and when its acknowledgement returned, in ms of the host's monotonic clock. */
   readonly receivedAtMs: number;
-  readonly answeredAtMs: number;
+  readonly acknowledgedAtMs: number;
 }
 
 /** A batch whose send the cluster confirmed. */
@@ -30,15 +30,15 @@ export interface SentBatch {
 }
 
 /** The totals that the demo prints at the end. */
-export interface Verdict {
+export interface Summary {
   readonly sent: number;
   readonly delivered: number;
-  readonly tombstoned: number;
+  readonly acknowledged: number;
   readonly redelivered: number;
   /** Messages whose send was confirmed but that were never delivered. Must be 0. */
   readonly lost: number;
   /** Messages that were delivered again after a successful acknowledgement. Must be 0. */
-  readonly deliveredAfterTombstone: number;
+  readonly deliveredAfterAck: number;
   /** Messages that a retried send stored more than once. Must be 0. */
   readonly storedTwice: number;
   readonly longestPauseMs: number;
@@ -75,7 +75,7 @@ export class Ledger {
     return this.#delivered;
   }
 
-  get tombstoned(): number {
+  get acknowledged(): number {
     return this.#acknowledged;
   }
 
@@ -91,7 +91,7 @@ export class Ledger {
     });
   }
 
-  recordWorked(batch: WorkedBatch): void {
+  recordProcessed(batch: ProcessedBatch): void {
     this.#arrivals.push(batch.receivedAtMs);
     batch.records.forEach((record, index) => {
       const token = batch.fencingTokens[index] ?? 0;
@@ -108,7 +108,7 @@ export class Ledger {
     });
   }
 
-  verdict(): Verdict {
+  summary(): Summary {
     let lost = 0;
     let deliveredAfterAck = 0;
     this.#deliveries.forEach((deliveries, record) => {
@@ -123,10 +123,10 @@ export class Ledger {
     return {
       sent: this.#sent,
       delivered: this.#delivered,
-      tombstoned: this.#acknowledged,
+      acknowledged: this.#acknowledged,
       redelivered: this.#redelivered,
       lost,
-      deliveredAfterTombstone: deliveredAfterAck,
+      deliveredAfterAck,
       storedTwice: this.#storedTwice,
       longestPauseMs: longestGap(this.#arrivals),
     };

@@ -1,5 +1,5 @@
 /** The IPC messages between the demo's main process and its child processes, and their shared clock. */
-import type { SentBatch, WorkedBatch } from "./ledger.ts";
+import type { ProcessedBatch, SentBatch } from "./ledger.ts";
 
 /** The first message from the main process to a child. */
 export interface Assignment {
@@ -10,7 +10,7 @@ export interface Assignment {
 }
 
 /** A message from a child to the main process. */
-export type Report = SentBatch | WorkedBatch | { readonly kind: "done" };
+export type Report = SentBatch | ProcessedBatch | { readonly kind: "done" };
 
 /** The JSON body of a queue message. */
 export interface Body {
@@ -26,7 +26,7 @@ export function nowMs(): number {
 }
 
 /** Waits for the assignment from the main process. */
-export function assignment(): Promise<Assignment> {
+export function receiveAssignment(): Promise<Assignment> {
   return new Promise((resolve) => {
     process.once("message", (value) => resolve(parseAssignment(value)));
   });

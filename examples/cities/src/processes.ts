@@ -28,7 +28,7 @@ export class DemoProcesses {
       let done = false;
       child.on("message", (value: Report) => {
         if (value.kind === "sent") this.#ledger.recordSent(value);
-        else if (value.kind === "processed") this.#ledger.recordWorked(value);
+        else if (value.kind === "processed") this.#ledger.recordProcessed(value);
         else done = true;
       });
       child.once("error", reject);

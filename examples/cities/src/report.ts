@@ -1,20 +1,20 @@
 /** Formats the demo's final results. */
-import type { Verdict } from "./ledger.ts";
+import type { Summary } from "./ledger.ts";
 
 /** Formats the totals as a table. The last column marks the counts that must be zero. */
-export function verdictTable(summary: Verdict): string {
+export function summaryTable(summary: Summary): string {
   const rows: readonly (readonly [string, string, string])[] = [
-    ["sent", number(summary.sent), ""],
-    ["delivered", number(summary.delivered), ""],
-    ["acknowledged", number(summary.tombstoned), ""],
-    ["redelivered", number(summary.redelivered), ""],
-    ["lost", number(summary.lost), mustBeZero(summary.lost)],
+    ["sent", formatNumber(summary.sent), ""],
+    ["delivered", formatNumber(summary.delivered), ""],
+    ["acknowledged", formatNumber(summary.acknowledged), ""],
+    ["redelivered", formatNumber(summary.redelivered), ""],
+    ["lost", formatNumber(summary.lost), mustBeZero(summary.lost)],
     [
       "delivered after acknowledgement",
-      number(summary.deliveredAfterTombstone),
-      mustBeZero(summary.deliveredAfterTombstone),
+      formatNumber(summary.deliveredAfterAck),
+      mustBeZero(summary.deliveredAfterAck),
     ],
-    ["stored twice", number(summary.storedTwice), mustBeZero(summary.storedTwice)],
+    ["stored twice", formatNumber(summary.storedTwice), mustBeZero(summary.storedTwice)],
     ["longest pause", `${(summary.longestPauseMs / 1_000).toFixed(2)} s`, ""],
   ];
   return rows
@@ -28,7 +28,9 @@ export function topCountries(population: ReadonlyMap<string, number>, count: num
   return [...population]
     .toSorted((a, b) => b[1] - a[1])
     .slice(0, count)
-    .map(([code, sum]) => `  ${(names.of(code) ?? code).padEnd(30)}${number(sum).padStart(16)}`)
+    .map(
+      ([code, sum]) => `  ${(names.of(code) ?? code).padEnd(30)}${formatNumber(sum).padStart(16)}`,
+    )
     .join("\n");
 }
 
@@ -42,7 +44,7 @@ export function sameSums(
 }
 
 /** Formats a number with thousands separators. */
-export function number(value: number): string {
+export function formatNumber(value: number): string {
   return value.toLocaleString("en-US");
 }
 

@@ -1,14 +1,14 @@
 /** The demo's worker process. It receives batches of records, extracts each city's population and acknowledges them. */
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient, type Message, type Queue } from "@kqueuey/client";
-import type { TombstoneOutcome } from "./ledger.ts";
-import { assignment, type Body, nowMs, report } from "./messages.ts";
+import type { AckOutcome } from "./ledger.ts";
+import { type Body, nowMs, receiveAssignment, report } from "./messages.ts";
 
 const BATCH = 250;
 const LOOPS = 2;
 const RETRY_MS = 200;
 
-const { endpoints, queue: name } = await assignment();
+const { endpoints, queue: name } = await receiveAssignment();
 const stopping = new AbortController();
 process.on("message", (value) => {
   if (value === "stop") stopping.abort();
@@ -38,7 +38,7 @@ async function work(source: Queue): Promise<void> {
       countries: bodies.map((body) => body.country),
       populations: bodies.map((body) => body.population),
       receivedAtMs,
-      answeredAtMs: nowMs(),
+      acknowledgedAtMs: nowMs(),
     });
   }
 }
@@ -57,10 +57,7 @@ async function receiveBatch(source: Queue): Promise<Message[]> {
 /**
  * Acknowledges the messages. If the call fails, the outcome is unknown, and unacknowledged messages are redelivered.
  */
-async function acknowledge(
-  source: Queue,
-  messages: readonly Message[],
-): Promise<TombstoneOutcome[]> {
+async function acknowledge(source: Queue, messages: readonly Message[]): Promise<AckOutcome[]> {
   try {
     const outcomes = await source.tombstone(messages);
     return outcomes.map(({ outcome }) => (outcome === "error" ? "unknown" : outcome));

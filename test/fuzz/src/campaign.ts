@@ -50,9 +50,9 @@ export async function runCampaign(
 ): Promise<Outcome> {
   const run = new Campaign(target, seed, deps);
   try {
-    return await run.go();
+    return await run.run();
   } finally {
-    run.end();
+    run.close();
   }
 }
 
@@ -104,7 +104,7 @@ class Campaign {
     this.#coverage = deps.budget.guided ? new Coverage() : undefined;
   }
 
-  async go(): Promise<Outcome> {
+  async run(): Promise<Outcome> {
     const startedMs = performance.now();
     const session = await this.#target.open(new Prng(this.#seed));
     for (const sample of session.samples) this.#addToCorpus(sample);
@@ -121,7 +121,7 @@ class Campaign {
     };
   }
 
-  end(): void {
+  close(): void {
     this.#uncaught.close();
     this.#coverage?.close();
   }

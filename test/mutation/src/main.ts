@@ -6,9 +6,9 @@ import { fileURLToPath } from "node:url";
 import { integerFlag, readFlags } from "../../../scripts/flags.ts";
 import { drawMutants, FOLDERS } from "./draw.ts";
 import type { Mutant } from "./mutate.ts";
-import { Imports, readFrom, sourcesBelow } from "./reach.ts";
-import { KNOWN, sampleOf } from "./sample.ts";
-import { KnownTests, type Result, Trials } from "./trials.ts";
+import { ImportGraph, readFrom, sourcesBelow } from "./reach.ts";
+import { SAMPLE_MUTANTS, sampleOf } from "./sample.ts";
+import { MutantTester, type Result, TestCache } from "./trials.ts";
 
 const HELP = `npm run mutants -- [flags]
 
@@ -49,7 +49,7 @@ const root = fileURLToPath(new URL("../../..", import.meta.url)).replace(/\/$/, 
 const read = readFrom(root);
 
 function selectMutants(): Mutant[] {
-  if (values.sample) return sampleOf(KNOWN, read);
+  if (values.sample) return sampleOf(SAMPLE_MUTANTS, read);
   const files = FOLDERS.flatMap((folder) => sourcesBelow(root, folder));
   const inside = files.filter((file) => file.startsWith(values.in));
   return drawMutants(inside, read, {
@@ -102,17 +102,17 @@ async function run(): Promise<void> {
   const known = loadEarlierResults(path);
   if (known.size === 0) rmSync(path, { force: true });
   const packages = sourcesBelow(root, "packages");
-  const imports = new Imports(packages, read);
-  const tests = new KnownTests();
+  const imports = new ImportGraph(packages, read);
+  const tests = new TestCache();
   const results: Result[] = [];
   const waiting = byFile(mutants);
   const work = async (): Promise<void> => {
-    const tester = new Trials(options, { imports, read, tests });
+    const tester = new MutantTester(options, { imports, read, tests });
     for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
       for (const mutant of group) {
         let result = known.get(JSON.stringify(mutant));
         if (result === undefined) {
-          result = await tester.try(mutant);
+          result = await tester.test(mutant);
           appendFileSync(path, `${JSON.stringify(result)}\n`);
         }
         results.push(result);

@@ -1,13 +1,13 @@
 /** Tests mutant generation, random selection, test ranking and the fixed sample. */
 import { describe, expect, test } from "vitest";
 import { drawMutants } from "./draw.ts";
-import { apply, mutantsOf } from "./mutate.ts";
-import { Imports } from "./reach.ts";
+import { applyMutant, mutantsOf } from "./mutate.ts";
+import { ImportGraph } from "./reach.ts";
 import { sampleOf } from "./sample.ts";
 
 /** Returns the source text of each mutant of `source`. */
 function variants(source: string): string[] {
-  return mutantsOf("a.ts", source).map((mutant) => apply(source, mutant));
+  return mutantsOf("a.ts", source).map((mutant) => applyMutant(source, mutant));
 }
 
 describe("mutantsOf", () => {
@@ -70,7 +70,7 @@ test("the tests that import a file are listed closest first", () => {
     "packages/replica/src/node.test.ts": 'import { a } from "@kqueuey/raft";',
     "packages/queue/src/other.test.ts": 'import { test } from "vitest";',
   };
-  const imports = new Imports(Object.keys(texts), (file) => texts[file] ?? "");
+  const imports = new ImportGraph(Object.keys(texts), (file) => texts[file] ?? "");
   expect(imports.testsOf("packages/raft/src/log.ts")).toEqual([
     "packages/raft/src/log.test.ts",
     "packages/raft/src/entry.test.ts",

@@ -59,7 +59,7 @@ export function mutantsOf(file: string, source: string): Mutant[] {
 }
 
 /** Returns `source` with the mutant applied. */
-export function apply(source: string, { start, end, replacement }: Mutant): string {
+export function applyMutant(source: string, { start, end, replacement }: Mutant): string {
   return source.slice(0, start) + replacement + source.slice(end);
 }
 

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path/posix";
 
 /** The import graph of `files`. Paths are relative to the repository root, and `read` returns a file's text. */
-export class Imports {
+export class ImportGraph {
   /** Maps each file to the files that import it. */
   readonly #importers = new Map<string, string[]>();
 

@@ -11,7 +11,7 @@ interface MutantReference {
 }
 
 /** The mutants of the fixed sample. */
-export const KNOWN: readonly MutantReference[] = [
+export const SAMPLE_MUTANTS: readonly MutantReference[] = [
   {
     file: "packages/raft/src/match-records.ts",
     text: 'if (identity.boot < known.boot) return "stale";',

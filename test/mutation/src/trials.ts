@@ -2,11 +2,11 @@
  * Tests one mutant at a time, cheapest check first: the fast tests that import the file, then the simulator, then the
  * slow tests. The first check that fails kills the mutant.
  */
-import { apply, type Mutant } from "./mutate.ts";
-import type { Imports } from "./reach.ts";
+import { applyMutant, type Mutant } from "./mutate.ts";
+import type { ImportGraph } from "./reach.ts";
 import { simulate } from "./simulation.ts";
 import { PlainProcess } from "./tests/plain-process.ts";
-import type { Order, TestRunner } from "./tests/test-runner.ts";
+import type { TestRequest, TestRunner } from "./tests/test-runner.ts";
 import { VitestProcess } from "./tests/vitest-process.ts";
 
 /** The outcome of testing one mutant. */
@@ -18,7 +18,7 @@ export interface Result {
 }
 
 /** The settings of a `MutantTester`. */
-export interface TrialOptions {
+export interface MutantTesterOptions {
   readonly root: string;
   /** The number of simulation seeds for a mutant that survives the fast tests. 0 skips the simulator. */
   readonly seeds: number;
@@ -33,34 +33,34 @@ const SKIPPED_TESTS =
 const QUICK_MS = 5_000;
 
 /** Caches what is known about each test file across mutants. */
-export class KnownTests {
+export class TestCache {
   /** Whether a test passes on the unmutated code, by runner and test. Only then does its failure kill a mutant. */
-  readonly sound: Map<string, boolean> = new Map();
+  readonly passesUnmutated: Map<string, boolean> = new Map();
   /** The duration of each test's most recent run. */
   readonly tookMs: Map<string, number> = new Map();
 }
 
 /** The collaborators that parallel `MutantTester` instances share. */
-export interface TrialParts {
-  readonly imports: Imports;
+export interface MutantTesterDeps {
+  readonly imports: ImportGraph;
   readonly read: (file: string) => string;
-  readonly tests: KnownTests;
+  readonly tests: TestCache;
 }
 
 /** Runs tests and simulations against mutants. */
-export class Trials {
-  readonly #options: TrialOptions;
-  readonly #deps: TrialParts;
+export class MutantTester {
+  readonly #options: MutantTesterOptions;
+  readonly #deps: MutantTesterDeps;
   /** The runners, fastest first. A test that one runner cannot run falls through to the next. */
   readonly #runners: readonly TestRunner[];
 
-  constructor(options: TrialOptions, deps: TrialParts) {
+  constructor(options: MutantTesterOptions, deps: MutantTesterDeps) {
     this.#options = options;
     this.#deps = deps;
     this.#runners = [new PlainProcess(options.root), new VitestProcess(options.root)];
   }
 
-  async try(mutant: Mutant): Promise<Result> {
+  async test(mutant: Mutant): Promise<Result> {
     const startedMs = performance.now();
     const tests = this.#deps.imports
       .testsOf(mutant.file)
@@ -87,7 +87,7 @@ export class Trials {
   }
 
   async #byTests(mutant: Mutant, tests: readonly string[]): Promise<string | undefined> {
-    const source = apply(this.#deps.read(mutant.file), mutant);
+    const source = applyMutant(this.#deps.read(mutant.file), mutant);
     for (const test of tests) {
       const startedMs = performance.now();
       const foundBy = await this.#byTest({ file: mutant.file, source, test });
@@ -97,10 +97,10 @@ export class Trials {
     return undefined;
   }
 
-  async #byTest(request: Order): Promise<string | undefined> {
+  async #byTest(request: TestRequest): Promise<string | undefined> {
     const { test } = request;
     for (const runner of this.#runners) {
-      if (this.#deps.tests.sound.get(`${runner.name} ${test}`) === false) continue;
+      if (this.#deps.tests.passesUnmutated.get(`${runner.name} ${test}`) === false) continue;
       const response = await runner.run(request);
       if (response?.failed === false) return undefined;
       if (await this.#passesUnmutated(runner, test))
@@ -111,10 +111,10 @@ export class Trials {
 
   async #passesUnmutated(runner: TestRunner, test: string): Promise<boolean> {
     const key = `${runner.name} ${test}`;
-    const known = this.#deps.tests.sound.get(key);
+    const known = this.#deps.tests.passesUnmutated.get(key);
     if (known !== undefined) return known;
     const passes = (await runner.run({ file: undefined, source: "", test }))?.failed === false;
-    this.#deps.tests.sound.set(key, passes);
+    this.#deps.tests.passesUnmutated.set(key, passes);
     return passes;
   }
 
@@ -122,6 +122,6 @@ export class Trials {
     const { seeds } = this.#options;
     if (seeds === 0) return undefined;
     const source = this.#deps.read(mutant.file);
-    return simulate({ file: mutant.file, source, changed: apply(source, mutant) }, seeds);
+    return simulate({ file: mutant.file, source, changed: applyMutant(source, mutant) }, seeds);
   }
 }

@@ -27,8 +27,8 @@ export interface FaultRecord {
 const REST_MS = { from: 8_000, to: 20_000 } as const;
 
 /** Draws faults, injects them and records each one. */
-export class Faults {
-  readonly done: FaultRecord[] = [];
+export class FaultSchedule {
+  readonly injected: FaultRecord[] = [];
   readonly #nemesis: Nemesis;
   readonly #random: Random;
   readonly #nowS: () => number;
@@ -56,8 +56,8 @@ export class Faults {
       if (signal.aborted) return;
       const fault = drawStrike(this.#random);
       const atS = this.#nowS();
-      await this.#nemesis.strike(atS > singleVictimFromS ? aimedAt(this.#victim, fault) : fault);
-      this.done.push({ kind: fault.kind, atS, healedAtS: this.#nowS() });
+      await this.#nemesis.strike(atS > singleVictimFromS ? retarget(this.#victim, fault) : fault);
+      this.injected.push({ kind: fault.kind, atS, healedAtS: this.#nowS() });
     }
   }
 }
@@ -72,6 +72,6 @@ const DISRUPTIVE_KINDS: ReadonlySet<Strike["kind"]> = new Set([
 ]);
 
 /** Redirects a fault that stops a process or modifies its files to `victim`. Other faults are returned unchanged. */
-export function aimedAt(victim: number, fault: Strike): Strike {
+export function retarget(victim: number, fault: Strike): Strike {
   return "who" in fault && DISRUPTIVE_KINDS.has(fault.kind) ? { ...fault, who: victim } : fault;
 }

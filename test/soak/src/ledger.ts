@@ -35,12 +35,12 @@ export class Ledger {
   }
 
   /** The number of deliveries that were granted after an effective tombstone of the same message. */
-  get risen(): number {
+  get resurrected(): number {
     return this.#resurrected;
   }
 
   /** The number of deliveries of messages that were never sent. */
-  get strangers(): number {
+  get phantoms(): number {
     return this.#phantoms;
   }
 

@@ -7,12 +7,12 @@ import { describeMachine } from "../../../bench/src/machine.ts";
 import { integerFlag, readFlags } from "../../../scripts/flags.ts";
 import type { Cluster } from "../../system/harness/cluster.ts";
 import { Arena } from "../../system/nemesis/arena.ts";
-import { Faults } from "./faults.ts";
+import { FaultSchedule } from "./faults.ts";
 import { Load } from "./load.ts";
-import { drawRecord } from "./plot.ts";
-import { complaints, describePage, describeResult, type Result } from "./report.ts";
+import { drawPlot } from "./plot.ts";
+import { describePage, describeResult, listProblems, type Result } from "./report.ts";
 import { leadership, type Sample, sampleNodes } from "./sample.ts";
-import { judge } from "./verdict.ts";
+import { checkGrowth } from "./verdict.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const SAMPLE_EVERY_MS = 5_000;
@@ -87,7 +87,7 @@ async function soak(testbed: Arena, load: Load): Promise<Result> {
   const nowS = (): number => (performance.now() - startedMs) / 1_000;
   const halfS = (minutes * 60) / 2;
   const stop = new AbortController();
-  const faults = new Faults(testbed, seed, nowS);
+  const faults = new FaultSchedule(testbed, seed, nowS);
   await load.start();
   const injecting = faults.run(halfS - Math.min(SETTLE_S, halfS / 5), stop.signal);
   const injectionEnded = injecting.catch(() => stop.abort());
@@ -96,7 +96,7 @@ async function soak(testbed: Arena, load: Load): Promise<Result> {
   while (nowS() < minutes * 60 && !stop.signal.aborted) {
     const startedS = nowS();
     await pause(SAMPLE_EVERY_MS);
-    const { sample, failed } = await takeSample(testbed.cluster, load, { beganS: startedS, nowS });
+    const { sample, failed } = await takeSample(testbed.cluster, load, { startedS, nowS });
     samples.push(sample);
     failures += failed;
     if (samples.length % 12 === 0) printSample(sample);
@@ -110,29 +110,29 @@ async function soak(testbed: Arena, load: Load): Promise<Result> {
   const evaluated = minutes / 2 >= EVALUATED_MINUTES_MIN;
   const terms = samples.map(({ term }) => term).filter((term) => term > 0);
   const { cpu, cores, memoryGiB, system, node, commit, at } = describeMachine(ROOT);
-  const { acknowledged, tombstoned, deliveries, risen, strangers } = load.ledger;
+  const { acknowledged, tombstoned, deliveries, resurrected, phantoms } = load.ledger;
   return {
     ...{ seed, minutes, commit, at, ...options },
     machine: `${cores} cores of ${cpu} with ${memoryGiB} GiB, ${system}, Node ${node}`,
-    ...{ acknowledged, tombstoned, deliveries, failures, risen, strangers, left },
+    ...{ acknowledged, tombstoned, deliveries, failures, resurrected, phantoms, left },
     lost: load.ledger.lost(),
     elections: Math.max(0, ...terms) - Math.min(...terms, Math.max(0, ...terms)),
-    faults: faults.done,
+    faults: faults.injected,
     samples,
-    judgements: evaluated ? judge(samples, halfS) : [],
+    growthChecks: evaluated ? checkGrowth(samples, halfS) : [],
   };
 }
 
 async function takeSample(
   cluster: Cluster,
   load: Load,
-  time: { readonly beganS: number; readonly nowS: () => number },
+  time: { readonly startedS: number; readonly nowS: () => number },
 ): Promise<{ readonly sample: Sample; readonly failed: number }> {
   const nodes = sampleNodes(cluster);
   const leads = await leadership(cluster);
   const { acknowledged, tombstoned, p50Ms, p99Ms, failures } = load.takeProgress();
   const atS = time.nowS();
-  const tookS = atS - time.beganS;
+  const tookS = atS - time.startedS;
   const rates = { sentPerS: acknowledged / tookS, donePerS: tombstoned / tookS };
   const { backlog } = load;
   return { sample: { atS, nodes, ...rates, p50Ms, p99Ms, backlog, ...leads }, failed: failures };
@@ -147,7 +147,7 @@ function printSample({ atS, sentPerS, p50Ms, p99Ms, nodes, backlog }: Sample): v
 
 function writeResults(result: Result): number {
   const title = `${result.minutes} minutes, seed ${result.seed}, ${result.rate} messages per second`;
-  const plot = drawRecord(result.samples, result.faults, `Soak: ${title}`);
+  const plot = drawPlot(result.samples, result.faults, `Soak: ${title}`);
   mkdirSync(flags.out, { recursive: true });
   writeFileSync(join(flags.out, "soak.json"), `${JSON.stringify(result, undefined, 1)}\n`);
   writeFileSync(join(flags.out, "soak.svg"), plot);
@@ -158,7 +158,7 @@ function writeResults(result: Result): number {
   }
   console.log(`\n${describeResult(result)}\n`);
   console.log(`written to ${flags.out}`);
-  const problems = complaints(result);
+  const problems = listProblems(result);
   for (const problem of problems) console.log(`FAILED  ${problem}`);
   if (problems.length === 0) console.log("passed");
   return problems.length === 0 ? 0 : 1;

@@ -48,7 +48,7 @@ const FAULT_CATEGORIES: Readonly<Record<FaultKind, keyof typeof FAULT_COLOURS>> 
 const MIB = 1_048_576;
 
 /** Returns the SVG document for a run's samples and faults. */
-export function drawRecord(
+export function drawPlot(
   samples: readonly Sample[],
   faults: readonly FaultRecord[],
   title: string,

@@ -2,7 +2,7 @@
 import type { FaultKind, FaultRecord } from "./faults.ts";
 import type { Sample } from "./sample.ts";
 import { median } from "./trend.ts";
-import type { Judgement } from "./verdict.ts";
+import type { GrowthCheck } from "./verdict.ts";
 
 /** The settings, counts and samples of one soak run. */
 export interface Result {
@@ -21,28 +21,28 @@ export interface Result {
   /** The number of messages whose send failed or had an unknown outcome, plus other calls that failed after retries. */
   readonly failures: number;
   readonly lost: number;
-  readonly risen: number;
-  readonly strangers: number;
+  readonly resurrected: number;
+  readonly phantoms: number;
   /** The number of messages that were still in the queue at the end. */
   readonly left: number;
   readonly elections: number;
   readonly faults: readonly FaultRecord[];
   readonly samples: readonly Sample[];
   /** Empty if the run was too short to evaluate growth. */
-  readonly judgements: readonly Judgement[];
+  readonly growthChecks: readonly GrowthCheck[];
 }
 
 /** Describes each failed check. The list is empty if the run passed. */
-export function complaints(result: Result): readonly string[] {
+export function listProblems(result: Result): readonly string[] {
   const counts: readonly (readonly [number, string])[] = [
     [result.lost, "acknowledged messages were never delivered"],
-    [result.risen, "deliveries were granted after the message's tombstone"],
-    [result.strangers, "deliveries were of messages that were never sent"],
+    [result.resurrected, "deliveries were granted after the message's tombstone"],
+    [result.phantoms, "deliveries were of messages that were never sent"],
     [result.left, "messages could not be drained"],
   ];
   return [
     ...counts.flatMap(([count, what]) => (count === 0 ? [] : [`${count} ${what}`])),
-    ...result.judgements
+    ...result.growthChecks
       .filter(({ holds }) => !holds)
       .map(
         ({ what, unit, trend }) =>
@@ -61,11 +61,11 @@ export function describeResult(result: Result): string {
       faultRows(result),
     ),
     "",
-    result.judgements.length === 0
+    result.growthChecks.length === 0
       ? "The run was too short to evaluate growth."
       : table(
           ["Measurement", "Median", "Growth in the second half", "Bound", "Within bound"],
-          result.judgements.map(growthCheckRow),
+          result.growthChecks.map(growthCheckRow),
         ),
   ].join("\n");
 }
@@ -115,9 +115,9 @@ function describeLoad({ clients, rate, bodyBytes, backlog }: Result): string {
 }
 
 function describeVerdict(result: Result): string {
-  const problems = complaints(result);
+  const problems = listProblems(result);
   if (problems.length > 0) return problems.join("; ");
-  const grew = result.judgements.length === 0 ? "" : " All growth was within its bound.";
+  const grew = result.growthChecks.length === 0 ? "" : " All growth was within its bound.";
   return `No message was lost or delivered after its tombstone.${grew}`;
 }
 
@@ -132,8 +132,8 @@ function countRows(result: Result): string[][] {
     ["messages tombstoned", formatCount(result.tombstoned)],
     ["failed sends and calls", formatCount(result.failures)],
     ["acknowledged but lost", formatCount(result.lost)],
-    ["delivered after the tombstone", formatCount(result.risen)],
-    ["delivered but never sent", formatCount(result.strangers)],
+    ["delivered after the tombstone", formatCount(result.resurrected)],
+    ["delivered but never sent", formatCount(result.phantoms)],
     ["elections", formatCount(result.elections)],
     ["send latency, median of the medians", latencies(({ p50Ms }) => p50Ms)],
     ["send latency, median of the 99th percentiles", latencies(({ p99Ms }) => p99Ms)],
@@ -156,7 +156,7 @@ function faultRows({ faults }: Result): string[][] {
   });
 }
 
-function growthCheckRow({ what, unit, trend, bound, holds }: Judgement): string[] {
+function growthCheckRow({ what, unit, trend, bound, holds }: GrowthCheck): string[] {
   const limit = trend.level * bound.ofLevel + bound.plus;
   return [
     what,
@@ -167,7 +167,7 @@ function growthCheckRow({ what, unit, trend, bound, holds }: Judgement): string[
   ];
 }
 
-function inUnit(value: number, unit: Judgement["unit"]): string {
+function inUnit(value: number, unit: GrowthCheck["unit"]): string {
   return `${value.toFixed(1)} ${unit}`.trim();
 }
 

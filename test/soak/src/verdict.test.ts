@@ -1,7 +1,7 @@
 /** Tests that the growth check tells a leader's caches filling from a memory leak. */
 import { describe, expect, test } from "vitest";
 import type { Sample } from "./sample.ts";
-import { judge } from "./verdict.ts";
+import { checkGrowth } from "./verdict.ts";
 
 const MIB = 1_048_576;
 
@@ -18,7 +18,7 @@ function buildSamples(memoryAt: (atS: number) => number, ledSinceS: number): Sam
 }
 
 function growing(samples: readonly Sample[]): string[] {
-  return judge(samples, 3_600).flatMap(({ what, holds }) => (holds ? [] : [what]));
+  return checkGrowth(samples, 3_600).flatMap(({ what, holds }) => (holds ? [] : [what]));
 }
 
 describe("checkGrowth", () => {

@@ -3,7 +3,7 @@ import type { Sample } from "./sample.ts";
 import { type Bound, isBounded, type Point, type Trend, trendOf } from "./trend.ts";
 
 /** The result of checking one measurement against its growth bound. */
-export interface Judgement {
+export interface GrowthCheck {
   /** The name of the measurement, including its node. */
   readonly what: string;
   readonly unit: "MiB" | "ms" | "";
@@ -30,7 +30,7 @@ const BOUNDS = {
 } as const satisfies Readonly<Record<string, Bound>>;
 
 /** Checks the samples from `halfS` on, which are the second half of the run. */
-export function judge(samples: readonly Sample[], halfS: number): readonly Judgement[] {
+export function checkGrowth(samples: readonly Sample[], halfS: number): readonly GrowthCheck[] {
   const half = samples.filter(({ atS }) => atS >= halfS);
   const ids = [...new Set(half.flatMap(({ nodes }) => nodes.map(({ id }) => id)))].sort();
   return [
@@ -58,7 +58,7 @@ function cachesFullAt(samples: readonly Sample[], id: number): number {
 }
 
 /** Checks one node. If its process restarted, only disk usage is checked, because a restart would hide a leak. */
-function checkNode(half: readonly Sample[], id: number, fullS: number): readonly Judgement[] {
+function checkNode(half: readonly Sample[], id: number, fullS: number): readonly GrowthCheck[] {
   const seen = half.flatMap(({ atS, nodes }) => {
     const node = nodes.find((one) => one.id === id);
     return node === undefined ? [] : [{ atS, ...node }];
@@ -93,9 +93,9 @@ function checkNode(half: readonly Sample[], id: number, fullS: number): readonly
 
 function checkSeries(
   what: string,
-  unit: Judgement["unit"],
+  unit: GrowthCheck["unit"],
   { points, bound }: { readonly points: readonly Point[]; readonly bound: Bound },
-): readonly Judgement[] {
+): readonly GrowthCheck[] {
   const trend = trendOf(points);
   if (trend === undefined) return [];
   return [{ what, unit, trend, bound, holds: isBounded(trend, bound) }];

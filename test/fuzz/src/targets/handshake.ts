@@ -46,7 +46,7 @@ function run(input: Uint8Array): void {
   const stream = decisions.rest();
   const whole = splitIntoFrames(stream, stream.length);
   const chunked = splitIntoFrames(stream, step);
-  promise(whole.sound === chunked.sound, "the validity of a stream depends on how it is chunked");
+  promise(whole.valid === chunked.valid, "the validity of a stream depends on how it is chunked");
   promise(
     equalBytes(concatBytes(whole.frames), concatBytes(chunked.frames)),
     "the frames depend on how the stream is chunked",
@@ -64,7 +64,7 @@ function run(input: Uint8Array): void {
 }
 
 interface SplitResult {
-  readonly sound: boolean;
+  readonly valid: boolean;
   readonly frames: readonly Uint8Array[];
 }
 
@@ -73,9 +73,9 @@ function splitIntoFrames(stream: Uint8Array, step: number): SplitResult {
   const frames: Uint8Array[] = [];
   for (let at = 0; at < stream.length; at += Math.max(1, step)) {
     const chunk = stream.subarray(at, at + Math.max(1, step));
-    if (!reader.push(chunk, (frame) => frames.push(frame))) return { sound: false, frames };
+    if (!reader.push(chunk, (frame) => frames.push(frame))) return { valid: false, frames };
   }
-  return { sound: true, frames };
+  return { valid: true, frames };
 }
 
 function samples(): readonly Uint8Array[] {

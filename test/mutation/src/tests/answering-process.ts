@@ -3,14 +3,14 @@ import { type ChildProcess, fork, type Serializable } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
 /** The result of running one test file. */
-export interface Answer {
+export interface TestResponse {
   readonly failed: boolean;
 }
 
 const EXEC = ["--conditions=dev", "--import", "tsx"];
 
 /** Starts the child process on first use and sends it requests over IPC. */
-export class AnsweringProcess {
+export class WorkerProcess {
   readonly #module: string;
   readonly #root: string;
   #child: Promise<ChildProcess> | undefined;
@@ -22,12 +22,12 @@ export class AnsweringProcess {
   }
 
   /** Sends a request. Returns undefined if there is no response within `limitMs`. */
-  async ask(request: Serializable, limitMs: number): Promise<Answer | undefined> {
+  async ask(request: Serializable, limitMs: number): Promise<TestResponse | undefined> {
     this.#child ??= this.#start();
     const child = await this.#child;
-    const response = await new Promise<Answer | undefined>((resolve) => {
+    const response = await new Promise<TestResponse | undefined>((resolve) => {
       const timer = setTimeout(() => resolve(undefined), limitMs);
-      const settle = (value: Answer): void => {
+      const settle = (value: TestResponse): void => {
         clearTimeout(timer);
         child.off("exit", onExit);
         resolve(value);

@@ -7,8 +7,8 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build, type Plugin } from "esbuild";
-import { type Answer, AnsweringProcess } from "./answering-process.ts";
-import type { Order, TestRunner } from "./test-runner.ts";
+import { type TestResponse, WorkerProcess } from "./answering-process.ts";
+import type { TestRequest, TestRunner } from "./test-runner.ts";
 
 const VITEST_SHIM = fileURLToPath(new URL("vitest-shim.ts", import.meta.url));
 const LIMIT_MS = 30_000;
@@ -21,16 +21,16 @@ const RUNS_MAX = 40;
 export class PlainProcess implements TestRunner {
   readonly name = "plain";
   readonly #root: string;
-  readonly #process: AnsweringProcess;
+  readonly #process: WorkerProcess;
   #folder: string | undefined;
   #runs = 0;
 
   constructor(root: string) {
     this.#root = root;
-    this.#process = new AnsweringProcess(new URL("plain-worker.ts", import.meta.url), root);
+    this.#process = new WorkerProcess(new URL("plain-worker.ts", import.meta.url), root);
   }
 
-  async run(request: Order): Promise<Answer | undefined> {
+  async run(request: TestRequest): Promise<TestResponse | undefined> {
     // The bundle must be inside the repository, so that Node can resolve its dependencies.
     this.#folder ??= await mkdtemp(join(this.#root, ".kqueuey", "mutants", "plain-"));
     this.#runs += 1;
@@ -52,7 +52,7 @@ export class PlainProcess implements TestRunner {
     this.#folder = undefined;
   }
 
-  async #bundle({ test, file, source }: Order, outfile: string): Promise<void> {
+  async #bundle({ test, file, source }: TestRequest, outfile: string): Promise<void> {
     const replaced = file === undefined ? undefined : { path: join(this.#root, file), source };
     await build({
       entryPoints: [join(this.#root, test)],

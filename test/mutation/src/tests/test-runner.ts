@@ -1,8 +1,8 @@
 /** The interface for running a test file with one source file replaced in memory. */
-import type { Answer } from "./answering-process.ts";
+import type { TestResponse } from "./answering-process.ts";
 
 /** A test file to run, and the source text that replaces `file` during the run. */
-export interface Order {
+export interface TestRequest {
   /** The path of the replaced file from the repository root, or undefined to run the unmutated code. */
   readonly file: string | undefined;
   readonly source: string;
@@ -13,6 +13,6 @@ export interface Order {
 export interface TestRunner {
   readonly name: string;
   /** Runs the test. Returns undefined if it hangs. */
-  run(request: Order): Promise<Answer | undefined>;
+  run(request: TestRequest): Promise<TestResponse | undefined>;
   stop(): Promise<void>;
 }

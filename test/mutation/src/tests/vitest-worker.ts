@@ -5,8 +5,8 @@
 import { join } from "node:path";
 import process from "node:process";
 import { createVitest } from "vitest/node";
-import type { Answer } from "./answering-process.ts";
-import type { Order } from "./test-runner.ts";
+import type { TestResponse } from "./answering-process.ts";
+import type { TestRequest } from "./test-runner.ts";
 
 const replaced = { path: "", source: "" };
 const root = process.argv[2] ?? process.cwd();
@@ -38,7 +38,7 @@ const vitest = await createVitest(
 );
 await vitest.standalone();
 
-async function run({ file, source, test }: Order): Promise<Answer> {
+async function run({ file, source, test }: TestRequest): Promise<TestResponse> {
   if (replaced.path !== "") vitest.invalidateFile(replaced.path);
   replaced.path = file === undefined ? "" : join(root, file);
   replaced.source = source;
@@ -49,7 +49,7 @@ async function run({ file, source, test }: Order): Promise<Answer> {
   return { failed: unhandledErrors.length > 0 || testModules.some((module) => !module.ok()) };
 }
 
-process.on("message", (request: Order) => {
+process.on("message", (request: TestRequest) => {
   run(request).then(
     (response) => process.send?.(response),
     () => process.send?.({ failed: true }),
