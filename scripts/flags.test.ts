@@ -6,8 +6,8 @@ import { ROOT } from "./bootstrap.mjs";
 
 const PROGRAMS = [
   "bench/src/main.ts",
-  "bench/src/upkeep.ts",
-  "bench/src/versions.ts",
+  "bench/src/maintenance.ts",
+  "bench/src/compare-versions.ts",
   "test/fuzz/src/main.ts",
   "test/mutation/src/main.ts",
   "packages/sim/planted/main.ts",

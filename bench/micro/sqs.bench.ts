@@ -9,7 +9,7 @@ import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
 import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { nodeDigests } from "../../packages/server/src/host/digests.ts";
 import { tuneV8 } from "../../packages/server/src/host/v8-tuning.ts";
-import { SingleNode } from "./one-node.ts";
+import { SingleNode } from "./single-node.ts";
 
 const CALLERS = 64;
 const CALLS = 3_000;

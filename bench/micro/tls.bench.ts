@@ -14,7 +14,7 @@ import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
 import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { nodeDigests } from "../../packages/server/src/host/digests.ts";
 import { createListener, type Listener } from "../../packages/server/src/http/listener.ts";
-import { SingleNode } from "./one-node.ts";
+import { SingleNode } from "./single-node.ts";
 
 const CALLERS = 16;
 const CALLS = 1_000;

@@ -2,15 +2,16 @@
  * The entry point of a load process. It receives an `Assignment` from its parent, runs the workload through a driver as
  * an application would, and reports the measurements.
  */
-import type { Assignment, Measurements, Milestones, Report } from "./assignment.ts";
+
 import type { Driver } from "./driver.ts";
 import { openDriver } from "./drivers/open.ts";
-import { callers } from "./workloads/callers.ts";
+import type { Assignment, Measurements, Milestones, Report } from "./load-protocol.ts";
 import { failover } from "./workloads/failover.ts";
 import { fill, fillDrain } from "./workloads/fill.ts";
 import { jobs } from "./workloads/jobs.ts";
 import { latency } from "./workloads/latency.ts";
-import { queues } from "./workloads/queues.ts";
+import { queues } from "./workloads/many-queues.ts";
+import { callers } from "./workloads/single-messages.ts";
 import { sqs } from "./workloads/sqs.ts";
 import { throughput } from "./workloads/throughput.ts";
 

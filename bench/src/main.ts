@@ -6,7 +6,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { exitWithUsageError, integerFlag, readFlags } from "../../scripts/flags.ts";
-import type { Measurements } from "./assignment.ts";
+import type { Measurements } from "./load-protocol.ts";
 import { describeMachine } from "./machine.ts";
 import { type Settings, SYSTEMS, type Workload, workloads } from "./plan.ts";
 import { writePage } from "./report.ts";

@@ -1,12 +1,12 @@
 /** Defines the workloads W1 to W8 (see docs/benchmarks.md) and the systems that take part in each. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Measurements, WorkloadSpec } from "./assignment.ts";
+import type { Measurements, WorkloadSpec } from "./load-protocol.ts";
 import { plainServerMicros } from "./sqs/plain-server.ts";
 import { kqueuey, kqueueyWith } from "./systems/kqueuey.ts";
 import { natsSystems } from "./systems/nats.ts";
 import { rabbitmq } from "./systems/rabbitmq.ts";
-import { singleServerSystems } from "./systems/single.ts";
+import { singleServerSystems } from "./systems/single-server.ts";
 import type { RunningSystem, System, Tuning } from "./systems/system.ts";
 import { runLoad, runTrial, withSystem } from "./trial.ts";
 

@@ -1,5 +1,5 @@
 /** The format of the benchmark's results (`--json`), and the aggregation of trials into medians. */
-import type { Measurements } from "./assignment.ts";
+import type { Measurements } from "./load-protocol.ts";
 import type { Machine } from "./machine.ts";
 import type { Workload } from "./plan.ts";
 import type { System } from "./systems/system.ts";

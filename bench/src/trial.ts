@@ -7,12 +7,12 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Assignment, Measurements, Phase, Report, WorkloadSpec } from "./assignment.ts";
-import { waitForIdleDisk } from "./calm-disk.ts";
 import { compileLoad } from "./compile-load.ts";
+import { calibrateCpuMicros } from "./cpu-calibration.ts";
+import { waitForIdleDisk } from "./idle-disk.ts";
+import type { Assignment, Measurements, Phase, Report, WorkloadSpec } from "./load-protocol.ts";
+import { deviceBytesWritten, largestResidentMiB, type Usage, usageOf } from "./resource-usage.ts";
 import { killOnExit, type RunningSystem, type System, type Tuning } from "./systems/system.ts";
-import { deviceBytesWritten, largestResidentMiB, type Usage, usageOf } from "./usage.ts";
-import { calibrateCpuMicros } from "./yardstick.ts";
 
 /** One run of one workload on one system. */
 export interface Trial {

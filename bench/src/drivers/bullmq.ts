@@ -6,7 +6,7 @@ import { Queue, Worker } from "bullmq";
 import { Redis } from "ioredis";
 import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES } from "../driver.ts";
-import { DeliveryBuffer } from "./arrivals.ts";
+import { DeliveryBuffer } from "./delivery-buffer.ts";
 
 const CONCURRENCY = 500;
 

@@ -5,7 +5,7 @@
 import { type Client, createClient, type Message, type Queue, type Worker } from "@kqueuey/client";
 import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES } from "../driver.ts";
-import { DeliveryBuffer } from "./arrivals.ts";
+import { DeliveryBuffer } from "./delivery-buffer.ts";
 
 /** Exceeds the number of receiving callers, because every running handler holds a message for one caller. */
 const CONCURRENCY = 64;

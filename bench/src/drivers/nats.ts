@@ -17,7 +17,7 @@ import {
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES } from "../driver.ts";
-import { DeliveryBuffer } from "./arrivals.ts";
+import { DeliveryBuffer } from "./delivery-buffer.ts";
 
 const PREFETCH = 5_000;
 

@@ -11,10 +11,7 @@ export async function openDriver(target: Target): Promise<Driver> {
     case "nats":
       return new (await import("./nats.ts")).NatsDriver(target.addresses, target.replicas);
     case "nats-lean":
-      return new (await import("./nats-minimal.ts")).NatsLeanDriver(
-        target.addresses,
-        target.replicas,
-      );
+      return new (await import("./nats-lean.ts")).NatsLeanDriver(target.addresses, target.replicas);
     case "rabbitmq":
       return new (await import("./rabbitmq.ts")).RabbitmqDriver(target.addresses, target.replicas);
     case "redis-streams":

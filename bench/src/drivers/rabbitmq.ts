@@ -5,7 +5,7 @@
 import { type ChannelModel, type ConfirmChannel, type ConsumeMessage, connect } from "amqplib";
 import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES } from "../driver.ts";
-import { DeliveryBuffer } from "./arrivals.ts";
+import { DeliveryBuffer } from "./delivery-buffer.ts";
 
 const PREFETCH = 2_000;
 

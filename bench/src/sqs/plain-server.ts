@@ -3,8 +3,8 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { textSource } from "../bodies.ts";
+import { usageOf } from "../resource-usage.ts";
 import { killOnExit } from "../systems/system.ts";
-import { usageOf } from "../usage.ts";
 import { BATCH } from "./driver.ts";
 import { RawSqsDriver } from "./raw-driver.ts";
 

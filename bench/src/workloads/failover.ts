@@ -3,9 +3,9 @@
  * confirmations and between deliveries, and counts lost and duplicated messages.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { Measurements, Milestones } from "../assignment.ts";
 import { bodySource, numberedBody, numberOf } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
+import type { Measurements, Milestones } from "../load-protocol.ts";
 
 /** The maximum number of sends in flight. At the limit the sender waits, like a client with a bounded buffer. */
 const MAX_IN_FLIGHT = 20_000;

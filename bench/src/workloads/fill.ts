@@ -1,7 +1,8 @@
 /** Workload W1b: sends a fixed number of messages as fast as possible, then receives and acknowledges them all. */
-import type { Measurements } from "../assignment.ts";
+
 import { bodySource } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
+import type { Measurements } from "../load-protocol.ts";
 import type { Tuning } from "../systems/system.ts";
 
 interface FillOptions {

@@ -5,10 +5,10 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import hdr from "hdr-histogram-js";
-import type { JobsSpec, Measurements, Milestones } from "../assignment.ts";
 import { bodySource, numberedBody, numberOf } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
-import { PreciseTimer } from "../metronome.ts";
+import type { JobsSpec, Measurements, Milestones } from "../load-protocol.ts";
+import { PreciseTimer } from "../precise-timer.ts";
 import type { Tuning } from "../systems/system.ts";
 
 interface Options extends JobsSpec {

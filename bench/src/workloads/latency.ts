@@ -3,10 +3,10 @@
  * from each message's scheduled send time, so a stall counts for every message that it delays.
  */
 import hdr, { type Histogram } from "hdr-histogram-js";
-import type { Measurements } from "../assignment.ts";
 import { bodySource, numberedBody, numberOf } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
-import { PreciseTimer } from "../metronome.ts";
+import type { Measurements } from "../load-protocol.ts";
+import { PreciseTimer } from "../precise-timer.ts";
 
 /** Runs W2 and returns percentiles of the time until the send is confirmed and until the message is received. */
 export async function latency(

@@ -5,8 +5,8 @@
  */
 import { createClient } from "@kqueuey/client";
 import hdr from "hdr-histogram-js";
-import type { Assignment, Measurements, Milestones, SqsSpec } from "../assignment.ts";
 import { textSource } from "../bodies.ts";
+import type { Assignment, Measurements, Milestones, SqsSpec } from "../load-protocol.ts";
 import { BATCH, type SqsDriver } from "../sqs/driver.ts";
 import { RawSqsDriver } from "../sqs/raw-driver.ts";
 import { SdkSqsDriver } from "../sqs/sdk-driver.ts";

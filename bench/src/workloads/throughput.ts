@@ -3,9 +3,9 @@
  * when they are `window` messages ahead of the acknowledgements, so the backlog stays bounded.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { Measurements, Milestones } from "../assignment.ts";
 import { bodySource } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
+import type { Measurements, Milestones } from "../load-protocol.ts";
 import type { Tuning } from "../systems/system.ts";
 
 /** Runs W1 and returns the rate of acknowledged messages. */

@@ -1,8 +1,8 @@
 /** Manages the demo's child processes: one sender and several workers. */
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import type { Assignment, Report } from "./ipc.ts";
 import type { Ledger } from "./ledger.ts";
-import type { Assignment, Report } from "./messages.ts";
 
 /** Starts child processes and records their reports in the ledger. */
 export class DemoProcesses {

@@ -1,8 +1,8 @@
 /** The demo's worker process. It receives batches of records, extracts each city's population and acknowledges them. */
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient, type Message, type Queue } from "@kqueuey/client";
+import { type Body, nowMs, receiveAssignment, report } from "./ipc.ts";
 import type { AckOutcome } from "./ledger.ts";
-import { type Body, nowMs, receiveAssignment, report } from "./messages.ts";
 
 const BATCH = 250;
 const LOOPS = 2;

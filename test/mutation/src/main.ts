@@ -5,10 +5,10 @@ import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { integerFlag, readFlags } from "../../../scripts/flags.ts";
 import { drawMutants, FOLDERS } from "./draw.ts";
+import { ImportGraph, readFrom, sourcesBelow } from "./import-graph.ts";
+import { MutantTester, type Result, TestCache } from "./mutant-tester.ts";
 import type { Mutant } from "./mutate.ts";
-import { ImportGraph, readFrom, sourcesBelow } from "./reach.ts";
 import { SAMPLE_MUTANTS, sampleOf } from "./sample.ts";
-import { MutantTester, type Result, TestCache } from "./trials.ts";
 
 const HELP = `npm run mutants -- [flags]
 

@@ -1,8 +1,8 @@
 /** Tests mutant generation, random selection, test ranking and the fixed sample. */
 import { describe, expect, test } from "vitest";
 import { drawMutants } from "./draw.ts";
+import { ImportGraph } from "./import-graph.ts";
 import { applyMutant, mutantsOf } from "./mutate.ts";
-import { ImportGraph } from "./reach.ts";
 import { sampleOf } from "./sample.ts";
 
 /** Returns the source text of each mutant of `source`. */

@@ -7,12 +7,12 @@ import { describeMachine } from "../../../bench/src/machine.ts";
 import { integerFlag, readFlags } from "../../../scripts/flags.ts";
 import type { Cluster } from "../../system/harness/cluster.ts";
 import { Arena } from "../../system/nemesis/arena.ts";
-import { FaultSchedule } from "./faults.ts";
+import { FaultSchedule } from "./fault-schedule.ts";
+import { checkGrowth } from "./growth-check.ts";
 import { Load } from "./load.ts";
 import { drawPlot } from "./plot.ts";
 import { describePage, describeResult, listProblems, type Result } from "./report.ts";
 import { leadership, type Sample, sampleNodes } from "./sample.ts";
-import { checkGrowth } from "./verdict.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const SAMPLE_EVERY_MS = 5_000;

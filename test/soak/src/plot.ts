@@ -1,5 +1,5 @@
 /** Plots a soak run as one SVG, with a panel per measurement over time and a vertical line for each fault. */
-import type { FaultKind, FaultRecord } from "./faults.ts";
+import type { FaultKind, FaultRecord } from "./fault-schedule.ts";
 import type { Sample } from "./sample.ts";
 
 interface Series {

@@ -1,8 +1,8 @@
 /** Formats the result of a soak run, for the terminal and for `docs/internals/soak.md`. */
-import type { FaultKind, FaultRecord } from "./faults.ts";
+import type { FaultKind, FaultRecord } from "./fault-schedule.ts";
+import type { GrowthCheck } from "./growth-check.ts";
 import type { Sample } from "./sample.ts";
 import { median } from "./trend.ts";
-import type { GrowthCheck } from "./verdict.ts";
 
 /** The settings, counts and samples of one soak run. */
 export interface Result {

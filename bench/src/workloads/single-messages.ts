@@ -2,9 +2,9 @@
  * Workload W3: many concurrent callers with one message per call. Half of them send, and half receive and acknowledge.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { Measurements, Milestones } from "../assignment.ts";
 import { bodySource } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
+import type { Measurements, Milestones } from "../load-protocol.ts";
 
 /** Senders stay at most this many messages ahead of the receivers. */
 const WINDOW = 5_000;

@@ -5,9 +5,9 @@
  * in older versions.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { Measurements } from "./assignment.ts";
 import { bodySource } from "./bodies.ts";
 import { openDriver } from "./drivers/open.ts";
+import type { Measurements } from "./load-protocol.ts";
 import { RawSqsDriver } from "./sqs/raw-driver.ts";
 import type { Target } from "./systems/system.ts";
 import { latency } from "./workloads/latency.ts";

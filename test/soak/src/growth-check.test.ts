@@ -1,7 +1,7 @@
 /** Tests that the growth check tells a leader's caches filling from a memory leak. */
 import { describe, expect, test } from "vitest";
+import { checkGrowth } from "./growth-check.ts";
 import type { Sample } from "./sample.ts";
-import { checkGrowth } from "./verdict.ts";
 
 const MIB = 1_048_576;
 

@@ -3,8 +3,8 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient, type Queue } from "@kqueuey/client";
-import type { Assignment, Measurements, Milestones } from "../assignment.ts";
 import { bodySource } from "../bodies.ts";
+import type { Assignment, Measurements, Milestones } from "../load-protocol.ts";
 
 const CREATORS = 32;
 const LOOPS = 16;

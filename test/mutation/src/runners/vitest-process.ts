@@ -1,6 +1,7 @@
 /** Runs a test file under real Vitest in a child process. This is slower than `PlainProcess` but supports any test. */
-import { type TestResponse, WorkerProcess } from "./answering-process.ts";
+
 import type { TestRequest, TestRunner } from "./test-runner.ts";
+import { type TestResponse, WorkerProcess } from "./worker-process.ts";
 
 const LIMIT_MS = 120_000;
 

@@ -5,8 +5,8 @@
 import { join } from "node:path";
 import process from "node:process";
 import { createVitest } from "vitest/node";
-import type { TestResponse } from "./answering-process.ts";
 import type { TestRequest } from "./test-runner.ts";
+import type { TestResponse } from "./worker-process.ts";
 
 const replaced = { path: "", source: "" };
 const root = process.argv[2] ?? process.cwd();

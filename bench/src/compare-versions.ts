@@ -5,14 +5,14 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { exitWithUsageError, integerFlag, readFlags } from "../../scripts/flags.ts";
-import type { Measurements } from "./assignment.ts";
+import type { LoadCommand, WorkloadName } from "./compare-versions-load.ts";
 import { compile } from "./compile-load.ts";
+import type { Measurements } from "./load-protocol.ts";
 import { median } from "./results.ts";
 import { exitOnSignals, killOnExit, type System } from "./systems/system.ts";
 import { LARGE_YOUNG_GENERATION_FLAG } from "./trial.ts";
-import type { LoadCommand, WorkloadName } from "./versions-load.ts";
 
-const HELP = `node scripts/run.mjs bench/src/versions.ts OLDER NEWER [flags]
+const HELP = `node scripts/run.mjs bench/src/compare-versions.ts OLDER NEWER [flags]
 
 Compares two versions, each in a folder where it was installed and built. A machine may change its speed from second
 to second, so they take turns, and it is pairs of turns that are compared. A process keeps what its compiler made of its
@@ -27,7 +27,7 @@ first seconds, which differs by a tenth: so both are started several times.
 
 Example:
   git worktree add ../older ec621ad && (cd ../older && npm install && npm run build)
-  node scripts/run.mjs bench/src/versions.ts ../older .`;
+  node scripts/run.mjs bench/src/compare-versions.ts ../older .`;
 
 const LOAD = fileURLToPath(new URL("./compare-versions-load.ts", import.meta.url));
 const WARM_UP_SAMPLE_MS = 4_000;

@@ -7,8 +7,8 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build, type Plugin } from "esbuild";
-import { type TestResponse, WorkerProcess } from "./answering-process.ts";
 import type { TestRequest, TestRunner } from "./test-runner.ts";
+import { type TestResponse, WorkerProcess } from "./worker-process.ts";
 
 const VITEST_SHIM = fileURLToPath(new URL("vitest-shim.ts", import.meta.url));
 const LIMIT_MS = 30_000;

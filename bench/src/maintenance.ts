@@ -10,7 +10,7 @@ import { Program } from "../../test/system/harness/node-process.ts";
 import { freePorts } from "../../test/system/harness/ports.ts";
 import { listAt, numberAt, textAt } from "../../test/system/harness/rpc.ts";
 import { exitOnSignals } from "./systems/system.ts";
-import { BackgroundLoad, fill } from "./workloads/steady.ts";
+import { BackgroundLoad, fill } from "./workloads/background-load.ts";
 
 const OPERATION_TIMEOUT_MS = 600_000;
 /** The maximum time for which an operation is observed. That gives enough samples even if it has not finished. */
@@ -19,7 +19,7 @@ const MAX_OBSERVATION_MS = 60_000;
 const SAMPLE_MS = 2_500;
 const SETTLE_MS = 500;
 
-const HELP = `node scripts/run.mjs bench/src/upkeep.ts drain|join|backup [flags]
+const HELP = `node scripts/run.mjs bench/src/maintenance.ts drain|join|backup [flags]
 
 What changes of a running cluster cost those who use it:
 

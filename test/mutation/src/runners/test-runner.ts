@@ -1,5 +1,5 @@
 /** The interface for running a test file with one source file replaced in memory. */
-import type { TestResponse } from "./answering-process.ts";
+import type { TestResponse } from "./worker-process.ts";
 
 /** A test file to run, and the source text that replaces `file` during the run. */
 export interface TestRequest {

@@ -6,7 +6,7 @@
 import { connect, type Socket } from "node:net";
 import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES } from "../driver.ts";
-import { DeliveryBuffer } from "./arrivals.ts";
+import { DeliveryBuffer } from "./delivery-buffer.ts";
 
 const CRLF = Buffer.from("\r\n");
 const PULL = 5_000;

@@ -2,12 +2,13 @@
  * Tests one mutant at a time, cheapest check first: the fast tests that import the file, then the simulator, then the
  * slow tests. The first check that fails kills the mutant.
  */
+
+import type { ImportGraph } from "./import-graph.ts";
 import { applyMutant, type Mutant } from "./mutate.ts";
-import type { ImportGraph } from "./reach.ts";
+import { PlainProcess } from "./runners/plain-process.ts";
+import type { TestRequest, TestRunner } from "./runners/test-runner.ts";
+import { VitestProcess } from "./runners/vitest-process.ts";
 import { simulate } from "./simulation.ts";
-import { PlainProcess } from "./tests/plain-process.ts";
-import type { TestRequest, TestRunner } from "./tests/test-runner.ts";
-import { VitestProcess } from "./tests/vitest-process.ts";
 
 /** The outcome of testing one mutant. */
 export interface Result {
