@@ -1,48 +1,67 @@
 /**
- * Which module may import which. Every rule is named for its intent and says in its comment what to
- * do instead. The packages' layers are drawn in docs/ARCHITECTURE.md.
+ * The import rules between packages and between folders. Each rule's comment says what to do instead of the forbidden
+ * import. docs/ARCHITECTURE.md describes the layers.
  */
 
 const PURE = "^packages/(base|contract|raft|queue|storage|replica)/src/";
 const TEST = "\\.test\\.ts$|/test/|/testing/";
-/** The client's entry for tests runs the real engine; it is loaded by those who import it alone. */
+/** The client's testing entry point runs the real engine. Programs that do not import it load no server code. */
 const CLIENT_TESTING = "^packages/client/src/testing/";
 const NODE_CORE = { dependencyTypes: ["core"] };
 
-/** One package, or one folder of it, may import only the named others. */
+/** A rule that lets a package, or one folder of it, import only the named packages. */
 function layer(name, allowed, from = { path: `^packages/${name}/` }) {
   const others = ["base", "contract", "raft", "queue", "storage", "replica", "server", "client"];
   const forbidden = [...others, "cli", "console", "sim"].filter(
     (other) => other !== name && !allowed.includes(other),
   );
   return {
-    name: `${name}-imports-only-what-is-below`,
+    name: `${name}-imports-only-lower-layers`,
     comment:
-      `packages/${name} may import ${allowed.join(", ") || "nothing of ours"}. ` +
-      "Move what you need down, pass it in through a port, or put the code where it belongs.",
+      `packages/${name} may import ${allowed.join(", ") || "no other package"}. ` +
+      "Move the code to a lower package, or pass it in through a port.",
     severity: "error",
     from,
     to: { path: `^packages/(${forbidden.join("|")})/` },
   };
 }
 
+/** Rules that let each folder of a package import only from the folders listed before it. */
+function folderOrder(name, folders, { typesExempt }) {
+  return folders.slice(0, -1).map((folder, index) => ({
+    name: `${name}-folders-import-downward`,
+    comment: `The folders of packages/${name}/src import only from earlier ones: ${folders.join(", ")}.`,
+    severity: "error",
+    from: { path: `^packages/${name}/src/${folder}/`, pathNot: TEST },
+    to: {
+      path: `^packages/${name}/src/(${folders.slice(index + 1).join("|")})/`,
+      ...(typesExempt ? { dependencyTypesNot: ["type-only"] } : {}),
+    },
+  }));
+}
+
+const FOLDERS = {
+  server: "host config transport broker observe members backup http auth api lifecycle",
+  replica:
+    "api wire inspect clock dedup membership health repair snapshot receives leader startup apply routing offline",
+  client: "api async validation rpc admin producer consumer leases worker",
+};
+
 /** @type {import('dependency-cruiser').IConfiguration} */
 export default {
   forbidden: [
     {
-      name: "pure-imports-nothing-impure",
+      name: "deterministic-code-imports-no-node-module",
       comment:
-        "Rings 1 and 2 do no I/O, read no clock, draw no randomness: they are told. Take a port or " +
-        "an argument; the adapter belongs to packages/server/src/host.",
+        "Deterministic packages receive I/O, time and randomness through ports. Put the adapter in packages/server/src/host.",
       severity: "error",
       from: { path: PURE, pathNot: TEST },
       to: NODE_CORE,
     },
     {
-      name: "raft-and-queue-are-strangers",
+      name: "raft-and-queue-are-independent",
       comment:
-        "Consensus does not know what it agrees on, and a queue does not know how it is replicated. " +
-        "packages/replica joins them.",
+        "Raft does not interpret entries, and the queue does not know how it is replicated. packages/replica joins them.",
       severity: "error",
       from: { path: "^packages/(raft|queue)/" },
       to: { path: "^packages/(raft|queue)/", pathNot: "^packages/$1/" },
@@ -62,34 +81,41 @@ export default {
     layer("cli", ["client", "contract", "server"]),
     layer("console", ["contract"]),
     layer("sim", ["base", "contract", "raft", "queue", "storage", "replica"]),
+    ...folderOrder("server", FOLDERS.server.split(" "), { typesExempt: false }),
+    ...folderOrder("replica", FOLDERS.replica.split(" "), { typesExempt: true }),
+    ...folderOrder("client", FOLDERS.client.split(" "), { typesExempt: true }),
     {
-      name: "storage-takes-only-types-of-raft",
-      comment: "Storage keeps raft's records but runs none of its code: write `import type`.",
+      name: "packages-do-not-import-scripts",
+      comment: "The scripts build the packages. Pass what a package's build needs as an argument.",
+      severity: "error",
+      from: { path: "^packages/", pathNot: "^packages/sim/(src|planted)/main\\.ts$" },
+      to: { path: "^scripts/" },
+    },
+    {
+      name: "storage-imports-only-types-of-raft",
+      comment: "Storage persists Raft records but runs no Raft code. Use `import type`.",
       severity: "error",
       from: { path: "^packages/storage/src/", pathNot: TEST },
       to: { path: "^packages/raft/", dependencyTypesNot: ["type-only"] },
     },
     {
-      name: "api-sees-values-not-sockets",
+      name: "api-imports-no-sockets",
       comment:
-        "An API handler gets a request value and answers a response value. Sockets and HTTP belong " +
-        "to packages/server/src/http.",
+        "An API handler takes a request value and returns a response value. Sockets belong in packages/server/src/http.",
       severity: "error",
       from: { path: "^packages/server/src/api/", pathNot: TEST },
-      to: {
-        path: "^(node:)?(net|tls|http|http2|https|fs|fs/promises)$|^packages/server/src/host/",
-      },
+      to: { path: "^(node:)?(net|tls|http|http2|https|fs|fs/promises)$" },
     },
     {
-      name: "adapters-do-not-know-the-api",
-      comment: "The host's adapters and the transport carry bytes; what they mean is the API's.",
+      name: "api-imports-only-types-of-host",
+      comment: "An API handler receives the host's adapters as arguments. Use `import type`.",
       severity: "error",
-      from: { path: "^packages/server/src/(host|transport)/", pathNot: TEST },
-      to: { path: "^packages/server/src/api/" },
+      from: { path: "^packages/server/src/api/", pathNot: TEST },
+      to: { path: "^packages/server/src/host/", dependencyTypesNot: ["type-only"] },
     },
     {
-      name: "only-node-folder-touches-the-disk",
-      comment: "The file system is reached through the Disk port: packages/server/src/host has it.",
+      name: "only-host-imports-fs",
+      comment: "Access the file system through packages/server/src/host.",
       severity: "error",
       from: {
         path: "^packages/server/src/",
@@ -98,8 +124,8 @@ export default {
       to: { path: "^(node:)?(fs|fs/promises)$" },
     },
     {
-      name: "packages-through-the-front-door",
-      comment: "Import another package by its name; what its index does not export is its own.",
+      name: "packages-import-each-other-by-name",
+      comment: "Import another package by its name. Whatever its index does not export is private.",
       severity: "error",
       from: { path: "^packages/([^/]+)/" },
       to: {
@@ -108,11 +134,9 @@ export default {
       },
     },
     {
-      name: "outside-uses-what-users-use",
+      name: "system-tests-use-public-interfaces",
       comment:
-        "System tests, benchmarks, the soak and examples use the published client and the command " +
-        "line, as a user would. Micro benchmarks may look inside, and the judges of histories are the " +
-        "simulator's.",
+        "System tests, benchmarks, the soak test and examples use the published client and the CLI, as a user would. Microbenchmarks and the simulator's history checkers are exempt.",
       severity: "error",
       from: { path: "^(test/system|bench|test/soak|examples)/", pathNot: "^bench/micro/" },
       to: {
@@ -121,31 +145,31 @@ export default {
       },
     },
     {
-      name: "fuzz-is-the-last",
+      name: "nothing-imports-fuzz",
       comment:
-        "The fuzz targets look inside every package, because bytes come in through what no package " +
-        "shows. So nothing may import them.",
+        "The fuzz targets import private parsers of every package, so no other code may import them.",
       severity: "error",
       from: { pathNot: "^test/fuzz/" },
       to: { path: "^test/fuzz/" },
     },
     {
       name: "no-barrels-inside",
-      comment: "index.ts is a package's public face; inside, import the file that has the thing.",
+      comment:
+        "index.ts is for other packages. Inside a package, import the file that declares the symbol.",
       severity: "error",
       from: { path: "^packages/([^/]+)/src/", pathNot: TEST },
       to: { path: "^packages/$1/src/index\\.ts$" },
     },
     {
       name: "no-tests-in-production",
-      comment: "Code that ships does not import tests or their helpers. Planted bugs do not ship.",
+      comment: "Production code must not import tests, fixtures or planted bugs.",
       severity: "error",
       from: { path: "^packages/", pathNot: `^packages/sim/planted/|${TEST}` },
       to: { path: TEST, pathNot: "^node_modules/" },
     },
     {
       name: "no-circular",
-      comment: "Two files that need each other are one thing, or miss a third that both need.",
+      comment: "Merge the files, or move what both need into a third file.",
       severity: "error",
       from: {},
       to: { circular: true },
@@ -163,7 +187,7 @@ export default {
     },
     {
       name: "not-to-dev-dependencies",
-      comment: "What ships may need only what its package.json lists under dependencies.",
+      comment: "Production code may import only what its package.json lists under dependencies.",
       severity: "error",
       from: { path: "^packages/[^/]+/src/", pathNot: TEST },
       to: { dependencyTypes: ["npm-dev"], dependencyTypesNot: ["type-only"] },
@@ -171,8 +195,7 @@ export default {
     {
       name: "resolvable",
       comment:
-        "The import leads nowhere: a wrong path, or a dependency that is not installed. Programs that a test installs " +
-        "somewhere else have theirs there.",
+        "The path is wrong, or the dependency is not installed. Programs that a test installs elsewhere are exempt.",
       severity: "error",
       from: { pathNot: "^test/system/install/programs/" },
       to: { couldNotResolve: true },

@@ -223,7 +223,7 @@ export class ClientPort {
       ...probes,
       ["/metrics", createMetricsHandler((queuesMax) => this.#exposeMetrics(queuesMax))],
       ["/lostz", createLostHandler(() => engine.replica(CATALOGUE))],
-      ["/backup", createBackupHandler(engine, settings)],
+      ["/backup", createBackupHandler(engine, settings, nodeClock)],
       ["/members", createMembersHandler(members)],
       ["/join", createJoinHandler(members)],
       [ACCESS_PATH_PREFIX, createAccessHandler(keys, access)],

@@ -2,13 +2,14 @@
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
+import { nodeClock } from "../../host/clock.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { createBackupHandler } from "./backup-handler.ts";
 
 /** Serves backups from the first node of an in-memory cluster and keeps the cluster's time advancing. */
 async function serve(): Promise<{ readonly server: Server; readonly url: string }> {
   const cluster = new MemoryCluster();
-  const handle = createBackupHandler(cluster.node.engine, cluster.node.settings);
+  const handle = createBackupHandler(cluster.node.engine, cluster.node.settings, nodeClock);
   const server = createServer((request, response) => handle(request, response));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const ticking = setInterval(() => cluster.advance(100), 5);

@@ -17,7 +17,7 @@ import { bytesOfKeys, encodeKeys, keysKnownAt } from "../../backup/dedup-frames.
 import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
-import { nodeClock } from "../../host/clock.ts";
+import type { HostClock } from "../../host/clock.ts";
 import type { NodeHandler, NodeResponse } from "../../http/node-types.ts";
 
 /** A client that reads nothing for this long is treated as disconnected. */
@@ -33,8 +33,14 @@ const KEEP_ALIVE_INTERVAL_MS = 20_000;
 /** Rate limit for the download. Without it, a client on the same machine would take all of the node's CPU time. */
 const BYTES_PER_SECOND = 32 * 1_048_576;
 
+type Clock = Pick<HostClock, "nowMs" | "monotonicMs">;
+
 /** Creates the handler for `GET /backup` and `POST /backup`. */
-export function createBackupHandler(engine: NodeEngine, settings: ClusterSettings): NodeHandler {
+export function createBackupHandler(
+  engine: NodeEngine,
+  settings: ClusterSettings,
+  clock: Clock,
+): NodeHandler {
   let isBusy = false;
   return (request, response) => {
     const { searchParams } = new URL(request.url ?? "", "http://node");
@@ -54,7 +60,7 @@ export function createBackupHandler(engine: NodeEngine, settings: ClusterSetting
       return;
     }
     isBusy = true;
-    writeBackup(engine, { from, withKeys: searchParams.has("keys") }, response)
+    writeBackup(engine, clock, { from, withKeys: searchParams.has("keys") }, response)
       .catch((error: unknown) => {
         if (response.headersSent) {
           // Abort the connection so that the client can see that the file is incomplete.
@@ -105,13 +111,14 @@ async function handleRecordRequest(
 
 async function writeBackup(
   engine: NodeEngine,
+  clock: Clock,
   { from, withKeys }: { readonly from: number; readonly withKeys: boolean },
   response: NodeResponse,
 ): Promise<void> {
-  await waitUntilApplied(engine, from, response);
+  await waitUntilApplied(engine, clock, from, response);
   const replica = engine.replica(CATALOGUE);
   if (replica === undefined) throw new Error("this node is starting");
-  const createdAtMs = nodeClock.nowMs();
+  const createdAtMs = clock.nowMs();
   let snapshotTime = 0;
   const snapshot = await runInEngine<SnapshotSender>(engine, (done) => {
     const { appliedIndex, now } = replica.machine;
@@ -131,7 +138,7 @@ async function writeBackup(
     const type = "application/octet-stream";
     response.writeHead(200, { "content-type": type, "content-length": length });
     await write(response, head);
-    const pacer = new DownloadPacer();
+    const pacer = new DownloadPacer(clock);
     for (let number = 0; number < snapshot.chunkCount; number++) {
       const chunk = await read(number);
       await write(response, encodeChunkLength(chunk.length));
@@ -155,15 +162,16 @@ async function writeBackup(
  */
 async function waitUntilApplied(
   engine: NodeEngine,
+  clock: Clock,
   from: number,
   response: NodeResponse,
 ): Promise<void> {
-  const untilMs = nodeClock.monotonicMs() + CATCH_UP_MS_MAX;
+  const untilMs = clock.monotonicMs() + CATCH_UP_MS_MAX;
   for (;;) {
     const applied = engine.replica(CATALOGUE)?.machine.appliedIndex ?? 0;
     if (applied >= from) return;
     if (response.destroyed) throw new Error("the client disconnected");
-    if (nodeClock.monotonicMs() >= untilMs) {
+    if (clock.monotonicMs() >= untilMs) {
       throw new Error(
         `this node has applied the Raft log only up to index ${applied}, not ${from}: use another node`,
       );
@@ -174,11 +182,17 @@ async function waitUntilApplied(
 
 /** Limits the download to `BYTES_PER_SECOND`. */
 class DownloadPacer {
+  readonly #clock: Clock;
   #aheadMs = 0;
-  #atMs = nodeClock.monotonicMs();
+  #atMs: number;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#atMs = clock.monotonicMs();
+  }
 
   async after(bytes: number): Promise<void> {
-    const nowMs = nodeClock.monotonicMs();
+    const nowMs = this.#clock.monotonicMs();
     this.#aheadMs = Math.max(0, this.#aheadMs - (nowMs - this.#atMs));
     this.#aheadMs += (bytes * 1_000) / BYTES_PER_SECOND;
     this.#atMs = nowMs;
