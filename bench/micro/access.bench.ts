@@ -12,6 +12,7 @@ import { loadConfig } from "../../packages/server/src/config/load.ts";
 import { Conditions } from "../../packages/server/src/observe/conditions.ts";
 import { createLogger } from "../../packages/server/src/observe/log.ts";
 import { MemoryCluster } from "../../packages/server/src/testing/memory-cluster.ts";
+import { median } from "../src/results.ts";
 
 const CALLS = 200_000;
 const SAMPLES = 7;

@@ -13,6 +13,7 @@ import { CallMetrics } from "../../packages/server/src/observe/metrics/call-metr
 import { Histogram } from "../../packages/server/src/observe/metrics/histogram.ts";
 import { renderNodeMetrics } from "../../packages/server/src/observe/metrics/node-metrics.ts";
 import { MemoryCluster } from "../../packages/server/src/testing/memory-cluster.ts";
+import { median } from "../src/results.ts";
 
 const { values: flags } = parseArgs({
   options: {
@@ -118,8 +119,4 @@ async function timeScrape(queuesMax: number) {
 function cpuMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1_000;
-}
-
-function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
 }

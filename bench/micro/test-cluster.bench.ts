@@ -5,6 +5,7 @@
  * Run: npm run build && npx tsx bench/micro/test-cluster.bench.ts
  */
 import { execFileSync } from "node:child_process";
+import { median } from "../src/results.ts";
 
 const PROCESSES = 10;
 
@@ -20,10 +21,6 @@ const program = `
   }
   console.log(JSON.stringify(costs));
 `;
-
-function median(values: readonly number[]): string {
-  return ([...values].sort((a, b) => a - b)[values.length >> 1] ?? 0).toFixed(0);
-}
 
 for (const nodes of [1, 3]) {
   const runs = Array.from({ length: PROCESSES }, (): readonly number[] => {

@@ -14,6 +14,7 @@ import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
 import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { nodeDigests } from "../../packages/server/src/host/digests.ts";
 import { createListener, type Listener } from "../../packages/server/src/http/listener.ts";
+import { median } from "../src/results.ts";
 import { SingleNode } from "./single-node.ts";
 
 const CALLERS = 16;
@@ -107,17 +108,13 @@ async function measure(samples: number): Promise<void> {
       await node.broker.purgeQueue(context, "q");
     }
   }
-  const [plaintext, secure] = [medianOf(micros["http"] ?? []), medianOf(micros["https"] ?? [])];
+  const [plaintext, secure] = [median(micros["http"] ?? []), median(micros["https"] ?? [])];
   const overheadPercent = ((secure / plaintext - 1) * 100).toFixed(1);
   console.log(
     `µs per call: plaintext ${plaintext.toFixed(1)}, TLS ${secure.toFixed(1)} (${overheadPercent} % more)`,
   );
   load.kill();
   await node.stop();
-}
-
-function medianOf(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
 }
 
 if (process.argv[2] === "load") runLoadGenerator();

@@ -9,21 +9,30 @@ import type { LoadCommand, WorkloadName } from "./compare-versions-load.ts";
 import { compile } from "./compile-load.ts";
 import type { Measurements } from "./load-protocol.ts";
 import { median } from "./results.ts";
-import { exitOnSignals, killOnExit, type System } from "./systems/system.ts";
+import {
+  exitOnSignals,
+  killOnExit,
+  type RunningSystem,
+  type System,
+  type Target,
+} from "./systems/system.ts";
 import { LARGE_YOUNG_GENERATION_FLAG } from "./trial.ts";
 
 const HELP = `node scripts/run.mjs bench/src/compare-versions.ts OLDER NEWER [flags]
 
-Compares two versions, each in a folder where it was installed and built. A machine may change its speed from second
-to second, so they take turns, and it is pairs of turns that are compared. A process keeps what its compiler made of its
-first seconds, which differs by a tenth: so both are started several times.
+Compares the performance of two built checkouts. A machine's speed can change from second to second, so short samples
+alternate between the versions and are compared in pairs. Both versions are restarted several times, because the JIT
+compiler's early decisions change a process's speed by about a tenth.
 
-  --workload NAME   W1: 16 callers, 500 messages a call; W2: latency at 500 messages a second; W3: 64 callers, one
-                    message a call; W7: 32 callers of SQS, who send one, send nine, receive ten and delete them (W3)
-  --starts COUNT    of both; 16 tell differences of 3 % (16)
-  --pairs COUNT     of turns after each start (12)
-  --ms COUNT        that a turn is measured (800)
-  --warm-up COUNT   seconds of load on each before, in which it is compiled (28)
+  --workload NAME   the workload to compare (default: W3)
+                      W1  16 callers, 500 messages per call
+                      W2  latency at 500 messages per second
+                      W3  64 callers, one message per call
+                      W7  32 SQS callers that each send one message, send nine, receive ten and delete them
+  --starts COUNT    starts of each version; 16 can resolve a difference of 3 % (default: 16)
+  --pairs COUNT     pairs of samples per start (default: 12)
+  --ms COUNT        duration of one sample, in milliseconds (default: 800)
+  --warm-up COUNT   seconds of load on each version before the first sample (default: 28)
 
 Example:
   git worktree add ../older ec621ad && (cd ../older && npm install && npm run build)
@@ -135,7 +144,9 @@ async function start(folder: string): Promise<Version> {
   const url = pathToFileURL(join(folder, "bench/src/systems/kqueuey.ts")).href;
   const { kqueuey }: { readonly kqueuey: System } = await import(url);
   const files = mkdtempSync(join(tmpdir(), "kqueuey-versions-"));
-  const running = await kqueuey.start(files);
+  const running: RunningSystem & { readonly reach?: Target } = await kqueuey.start(files);
+  // Version 0.2.0 and earlier call the `target` property `reach`.
+  const target = running.reach ?? running.target;
   // Do not inherit this process's TypeScript loader, which would recompile the client into slower code than users run.
   const load = fork(await buildLoad(folder), { execArgv: [LARGE_YOUNG_GENERATION_FLAG] });
   killOnExit(load);
@@ -149,7 +160,7 @@ async function start(folder: string): Promise<Version> {
       });
       load.send(command);
     });
-  await sendCommand({ target: running.target, kind });
+  await sendCommand({ target, kind });
   return {
     measure: (ms) => sendCommand({ ms }),
     stop: async () => {
@@ -167,5 +178,5 @@ function buildLoad(folder: string): Promise<string> {
     resolveDir: join(folder, "bench/src"),
     loader: "ts",
   } as const;
-  return compile({ stdin: source }, join(folder, "bench/dist/versions-load.mjs"));
+  return compile({ stdin: source }, join(folder, "bench/dist/compare-versions-load.mjs"));
 }

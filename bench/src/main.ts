@@ -22,19 +22,20 @@ const SWEEP = { seconds: 4, warmUpSeconds: 10 };
 
 const HELP = `npm run bench -- [flags]
 
-Measures KQueuey and its peers in turns. Peers that are not installed are skipped by name; bench/README.md says how
-each is installed.
+Benchmarks KQueuey and its peers, interleaved on this machine. Peers that are not installed are skipped.
+bench/README.md explains how to install them, and docs/benchmarks.md defines the workloads.
 
-  --workloads NAME,…  some of ${[...new Set(workloads().map(({ name }) => name))].join(", ")} (all)
-  --peers NAME,…      some of ${[...new Set(SYSTEMS.map(({ name }) => name))].join(", ")}, or none (all)
-  --runs COUNT        of each workload on each system (5)
-  --seconds COUNT     that are measured in a run (10)
-  --warm-up COUNT     seconds before them (10)
-  --growth COUNT,…    messages that wait in W5, in steps (0,100000,1000000,10000000)
-  --json FILE         gets the results
-  --docs              writes the tables of docs/benchmarks.md
-  --profile FOLDER    gets a CPU profile of each KQueuey node, and what its threads, its garbage collections and its
-                      files took; node bench/src/read-profile.mjs FOLDER/PID.cpuprofile reads one
+  --workloads NAME,…  workloads to run: ${[...new Set(workloads().map(({ name }) => name))].join(", ")} (default: all)
+  --peers NAME,…      systems to run: ${[...new Set(SYSTEMS.map(({ name }) => name))].join(", ")},
+                      or "none" for KQueuey alone (default: all)
+  --runs COUNT        runs of each workload on each system (default: 5)
+  --seconds COUNT     measured seconds per run (default: 10)
+  --warm-up COUNT     seconds of load before the measurement starts (default: 10)
+  --growth COUNT,…    backlog sizes for W5, in messages (default: 0,100000,1000000,10000000)
+  --json FILE         write the results to FILE as JSON
+  --docs              update the tables and the chart of docs/benchmarks.md
+  --profile FOLDER    write each KQueuey node's CPU profile and its thread, garbage collection and file statistics;
+                      read a profile with: node bench/src/read-profile.mjs FOLDER/PID.cpuprofile
 
 Examples:
   npm run bench -- --workloads W1,W2 --peers nats

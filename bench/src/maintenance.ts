@@ -9,6 +9,7 @@ import { until } from "../../test/system/harness/condition.ts";
 import { Program } from "../../test/system/harness/node-process.ts";
 import { freePorts } from "../../test/system/harness/ports.ts";
 import { listAt, numberAt, textAt } from "../../test/system/harness/rpc.ts";
+import { median } from "./results.ts";
 import { exitOnSignals } from "./systems/system.ts";
 import { BackgroundLoad, fill } from "./workloads/background-load.ts";
 
@@ -21,19 +22,19 @@ const SETTLE_MS = 500;
 
 const HELP = `node scripts/run.mjs bench/src/maintenance.ts drain|join|backup [flags]
 
-What changes of a running cluster cost those who use it:
+Measures how a maintenance operation affects clients:
 
-  drain    the longest pause in confirms while a leader is drained
-  join     the rate while a new node copies what is there
-  backup   the rate while a backup is written
+  drain    the longest pause between confirmed sends while the leader is drained
+  join     the throughput lost while a new node copies the stored data
+  backup   the throughput lost while a backup is written
 
-  --data SIZE    that is there, for join and backup (2GiB)
-  --body COUNT   bytes of each of its messages (16384)
-  --rate COUNT   messages a second, for drain (500)
-  --times COUNT  of drain (6)
+  --data SIZE    data to store before a join or backup (default: 2GiB)
+  --body COUNT   body size of the stored messages, in bytes (default: 16384)
+  --rate COUNT   sends per second during a drain (default: 500)
+  --times COUNT  number of drains (default: 6)
 
-Three nodes, their load, and what joins or writes the backup share this machine. A node that joins gets what the others
-leave of the processors, and a disk in memory: in production it has its own.`;
+The three nodes, the load and the operation share this machine. A joining node runs at the lowest CPU priority and keeps
+its data in memory, to approximate a node with its own cores and disk.`;
 
 const { positionals, values: flags } = readFlags(HELP, {
   allowPositionals: true,
@@ -142,17 +143,13 @@ async function measureThroughputLoss(begin: () => Promise<Operation>): Promise<v
     }
   }
   program.signal("SIGCONT");
-  const [on, off] = [medianOf(rates.on), medianOf(rates.off)];
+  const [on, off] = [median(rates.on), median(rates.off)];
   const lossPercent = (100 * (1 - on / off)).toFixed(0);
   const summary = `${Math.round(on)} messages/s during the operation, ${Math.round(off)} while it is suspended`;
   console.log(`${summary}: ${lossPercent} % less (medians of ${rates.on.length} samples)`);
   load.stop();
   await loadFinished;
   await client.close();
-}
-
-function medianOf(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
 }
 
 async function joinNode(): Promise<Operation> {
@@ -197,10 +194,10 @@ async function writeBackup(): Promise<Operation> {
 
 /** Calls the leader's membership endpoint directly. Running `kqueuey cluster` would take CPU time from the nodes. */
 async function callMembersApi(
-  what: Readonly<Record<string, unknown>> | undefined,
+  request: Readonly<Record<string, unknown>> | undefined,
 ): Promise<unknown> {
   const headers = { "content-type": "application/json" };
-  const init = what === undefined ? {} : { method: "POST", body: JSON.stringify(what) };
+  const init = request === undefined ? {} : { method: "POST", body: JSON.stringify(request) };
   return await until(
     async () => {
       const { leader } = await cluster.status(1);

@@ -11,49 +11,57 @@
  */
 import { readSamples } from "./cpu-profile.mjs";
 
-const [file = "", turnsShown = "5", part] = process.argv.slice(2);
+const [file = "", iterationsShown = "5", pathFilter] = process.argv.slice(2);
 const names = new Map();
 
-const alone = new Map();
-const withCalls = new Map();
-const turns = [];
+const selfTime = new Map();
+const totalTime = new Map();
+const iterations = [];
 let [busyMs, endMs] = [0, 0];
 for (const { atMs, ms, frames } of readSamples(file)) {
   endMs = atMs;
   const stack = namesOf(frames);
   const entry = stack[0] ?? "(root)";
   if (entry.startsWith("(idle)")) {
-    turns.push({ entry, ms: 0, partMs: 0, atMs, samples: [] });
+    iterations.push({ entry, ms: 0, matchingMs: 0, atMs, samples: [] });
     continue;
   }
   busyMs += ms;
-  add(alone, stack.at(-1), ms);
-  for (const name of new Set(stack)) add(withCalls, name, ms);
-  const partMs = part !== undefined && frames.some(({ url }) => url.includes(part)) ? ms : 0;
-  const last = turns.at(-1);
-  const goesOn = last?.entry === entry || /^\((garbage|program)/.test(entry);
-  if (last !== undefined && goesOn) {
+  add(selfTime, stack.at(-1), ms);
+  for (const name of new Set(stack)) add(totalTime, name, ms);
+  const matchingMs =
+    pathFilter !== undefined && frames.some(({ url }) => url.includes(pathFilter)) ? ms : 0;
+  const last = iterations.at(-1);
+  const continues = last?.entry === entry || /^\((garbage|program)/.test(entry);
+  if (last !== undefined && continues) {
     last.ms += ms;
-    last.partMs += partMs;
+    last.matchingMs += matchingMs;
     last.samples.push([stack, ms]);
-  } else turns.push({ entry, ms, partMs, atMs, samples: [[stack, ms]] });
+  } else iterations.push({ entry, ms, matchingMs, atMs, samples: [[stack, ms]] });
 }
 
 console.log(`busy ${(busyMs / 1_000).toFixed(1)} s of ${(endMs / 1_000).toFixed(1)} s`);
-if (part !== undefined) {
-  const most = turns.map(({ partMs }) => partMs).toSorted((a, b) => b - a);
+if (pathFilter !== undefined) {
+  const most = iterations.map(({ matchingMs }) => matchingMs).toSorted((a, b) => b - a);
   const each = most.slice(0, 5).map((ms) => ms.toFixed(1));
   const sumMs = most.reduce((sum, ms) => sum + ms, 0);
   console.log(
-    `${part}: ${sumMs.toFixed(0)} ms in total; most in one iteration: ${each.join(", ")} ms`,
+    `${pathFilter}: ${sumMs.toFixed(0)} ms in total; most in one iteration: ${each.join(", ")} ms`,
   );
 }
-show("self time", alone, 40);
-show("total time, including callees", withCalls, 60);
-for (const turn of turns.toSorted((a, b) => b.ms - a.ms).slice(0, Number(turnsShown))) {
-  const inTurn = new Map();
-  for (const [stack, ms] of turn.samples) for (const name of new Set(stack)) add(inTurn, name, ms);
-  show(`iteration of ${turn.ms.toFixed(1)} ms at ${(turn.atMs / 1_000).toFixed(3)} s`, inTurn, 25);
+show("self time", selfTime, 40);
+show("total time, including callees", totalTime, 60);
+for (const iteration of iterations
+  .toSorted((a, b) => b.ms - a.ms)
+  .slice(0, Number(iterationsShown))) {
+  const timeByFunction = new Map();
+  for (const [stack, ms] of iteration.samples)
+    for (const name of new Set(stack)) add(timeByFunction, name, ms);
+  show(
+    `iteration of ${iteration.ms.toFixed(1)} ms at ${(iteration.atMs / 1_000).toFixed(3)} s`,
+    timeByFunction,
+    25,
+  );
 }
 
 function namesOf(frames) {
