@@ -6,7 +6,7 @@ export interface Bar {
 
 const WIDTH = 760;
 const ROW = 34;
-const LABEL = 300;
+const LABEL = 320;
 
 /** Returns the SVG source of a chart. KQueuey's bar is highlighted. */
 export function barChart(title: string, bars: readonly Bar[]): string {
