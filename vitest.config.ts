@@ -6,10 +6,9 @@ import { EXTENDED_TESTS } from "./scripts/checks/extended-tests.ts";
 const dev = { resolve: { conditions: ["dev"] }, ssr: { resolve: { conditions: ["dev"] } } };
 
 /**
- * These files mock modules or import text as a module, so they need Vite's module runner and a process of their own.
+ * These files mock modules, so they need Vite's module runner and a process of their own.
  */
 const LOADED_BY_VITE = [
-  "packages/console/src/words/conditions.test.ts",
   "packages/raft/test/planted-older-term.test.ts",
   "packages/sim/test/upgrades/newer-format.test.ts",
 ];

@@ -7,6 +7,7 @@ import {
   authorizationOf,
   isAccessKeyId,
   isAccessKeySecret,
+  isRecord,
   KQueueyError,
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
@@ -57,7 +58,6 @@ import {
   integerInRange,
   invalidValue,
   isFunction,
-  isRecord,
   isString,
   oneOf,
   type RulesOf,

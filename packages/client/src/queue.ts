@@ -1,6 +1,6 @@
 /** The handle of one queue, which combines its sender, receiver, receipt batches and workers. */
 
-import { isFifoQueueName, RELAXED_LIMITS } from "@kqueuey/contract";
+import { isFifoQueueName, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { QueueDescription } from "./api/client-types.ts";
 import type { NewMessage } from "./api/new-message.ts";
 import type {
@@ -40,7 +40,6 @@ import {
   isFunction,
   isId,
   isLease,
-  isRecord,
   isWait,
   oneOf,
   RELEASE_RULES,

@@ -3,11 +3,10 @@
  * context is propagated in message attributes named after the W3C Trace Context headers, as in the instrumentation of
  * the AWS SDKs.
  */
-import { RELAXED_LIMITS } from "@kqueuey/contract";
+import { errorMessage, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { NewMessage } from "./api/new-message.ts";
 import type { Handler, SendBatchResult, Sent } from "./api/types.ts";
 import { isPromiseLike } from "./async/promise-like.ts";
-import { isRecord } from "./validation/arguments.ts";
 import { InvalidMessage } from "./validation/data-schema.ts";
 import { isAbort } from "./worker/active-handlers.ts";
 
@@ -149,7 +148,7 @@ export class Tracing {
   }
 
   #fail(span: TelemetrySpan, error: unknown): void {
-    const message = error instanceof Error ? error.message : String(error);
+    const message = errorMessage(error);
     span.recordException(error instanceof Error ? error : message);
     span.setStatus({ code: this.#api.SpanStatusCode.ERROR, message });
   }

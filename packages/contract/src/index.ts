@@ -53,6 +53,7 @@ export {
   REQUESTS_IN_FLIGHT_MAX,
   STREAM_PATH,
 } from "./stream.ts";
+export { errorMessage, isRecord } from "./unknown-values.ts";
 export type { ProtocolVersion } from "./version.ts";
 export { PROTOCOL_HISTORY, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from "./version.ts";
 export type { HotAttribute } from "./wire/attributes.ts";

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { constants } from "node:fs";
 import { mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { KQueueyError } from "@kqueuey/contract";
+import { errorMessage, KQueueyError } from "@kqueuey/contract";
 import { type BackupStore, LOST_AND_FOUND, type StoredFile } from "@kqueuey/server";
 
 /** Suffix of a file that is still being written. */
@@ -70,7 +70,7 @@ export class FolderStore implements BackupStore {
   }
 
   #toError(error: unknown): KQueueyError {
-    const text = error instanceof Error ? error.message : String(error);
+    const text = errorMessage(error);
     return new KQueueyError("INVALID_ARGUMENT", `${this.where} cannot be used: ${text}`);
   }
 }

@@ -10,7 +10,7 @@ import {
   S3Client,
   S3ServiceException,
 } from "@aws-sdk/client-s3";
-import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
+import { type ErrorCode, errorMessage, KQueueyError } from "@kqueuey/contract";
 import type { BackupStore, StoredFile } from "@kqueuey/server";
 
 const ATTEMPTS_MAX = 6;
@@ -141,7 +141,7 @@ export class S3Store implements BackupStore {
   }
 
   #explain(error: unknown): KQueueyError {
-    const text = error instanceof Error ? error.message : String(error);
+    const text = errorMessage(error);
     const [code, why] = this.#reasonOf(error);
     const message = `${this.where}: ${why}${why.endsWith(":") ? ` ${text}` : ""}`;
     return new KQueueyError(code, message, { cause: error, details: { place: this.where } });

@@ -1,5 +1,5 @@
 /** HTTP client for the access key API (`/access/…`), which any node serves. */
-import { isErrorCode, KQueueyError } from "@kqueuey/contract";
+import { errorMessage, isErrorCode, KQueueyError } from "@kqueuey/contract";
 import { targetOf } from "../contexts/target.ts";
 import type { CliContext } from "../environment.ts";
 import { EXIT_CODE } from "../errors/exit-code.ts";
@@ -53,7 +53,7 @@ export async function callAccessApi(
       } catch (error) {
         if (KQueueyError.is(error) && !error.retryable) throw error;
         if (lostResponseAdvice !== undefined && mayHaveHappened(error)) {
-          const text = error instanceof Error ? error.message : String(error);
+          const text = errorMessage(error);
           const lost = new KQueueyError("OUTCOME_UNKNOWN", `${text}; ${lostResponseAdvice}`);
           if (!context.signal.aborted) throw lost;
           context.err(options.json === true ? renderJson(errorToJson(lost)) : renderError(lost));

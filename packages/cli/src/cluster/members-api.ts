@@ -1,5 +1,5 @@
 /** HTTP client for the membership API (`/members`), which only the leader serves. */
-import { KQueueyError } from "@kqueuey/contract";
+import { isRecord, KQueueyError } from "@kqueuey/contract";
 import type { CliContext } from "../environment.ts";
 import { authHeadersFor, type ClusterOptions, withClient } from "./cluster-command.ts";
 import { causeOf } from "./fetch-failure.ts";
@@ -162,10 +162,6 @@ function parse(text: string): Readonly<Record<string, unknown>> | undefined {
   } catch {
     return undefined;
   }
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null;
 }
 
 function isNode(value: unknown): value is ClusterNode {

@@ -6,7 +6,14 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, realpathSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { type AccessKey, isAccessKeyId, isAccessKeySecret, KQueueyError } from "@kqueuey/contract";
+import {
+  type AccessKey,
+  errorMessage,
+  isAccessKeyId,
+  isAccessKeySecret,
+  isRecord,
+  KQueueyError,
+} from "@kqueuey/contract";
 import { InvalidArgumentError } from "commander";
 import { readText } from "../args/input/text-file.ts";
 import { parseEndpoints } from "../args/values.ts";
@@ -88,7 +95,7 @@ export function writeContexts(context: CliContext, saved: SavedContexts): void {
       throw error;
     }
   } catch (error) {
-    throw invalidFile(path, `it cannot be written: ${textOf(error)}`);
+    throw invalidFile(path, `it cannot be written: ${errorMessage(error)}`);
   }
 }
 
@@ -107,13 +114,13 @@ function readRaw(path: string): Readonly<Record<string, unknown>> | undefined {
     text = readText(path);
   } catch (error) {
     if (error instanceof Error && "code" in error && error.code === "ENOENT") return undefined;
-    throw invalidFile(path, `it cannot be read: ${textOf(error)}`);
+    throw invalidFile(path, `it cannot be read: ${errorMessage(error)}`);
   }
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw invalidFile(path, `invalid JSON: ${textOf(error)}`);
+    throw invalidFile(path, `invalid JSON: ${errorMessage(error)}`);
   }
   if (!isRecord(value)) throw invalidFile(path, "it must be an object");
   const { version } = value;
@@ -150,14 +157,6 @@ function accessKeyIn(path: string, name: string, entry: unknown): AccessKey | un
   const { id, secret } = isRecord(accessKey) ? accessKey : {};
   if (isAccessKeyId(id) && isAccessKeySecret(secret)) return { id, secret };
   throw invalidFile(path, `the accessKey of ${name} needs a valid id and secret`);
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 function invalidFile(path: string, what: string): KQueueyError {

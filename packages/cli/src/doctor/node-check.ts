@@ -1,4 +1,5 @@
 /** Checks one node from the outside for `kqueuey doctor`: its response time, clock and metrics. */
+import { errorMessage } from "@kqueuey/contract";
 import { formatShortDuration } from "../render/progress.ts";
 import { type Finding, findingOf } from "./finding.ts";
 import { checkMemory, checkRoundTrips, type MetricLookup, parseMetrics } from "./metric-checks.ts";
@@ -45,7 +46,7 @@ export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
     const { findings, version } = await readMetrics(node, where);
     return { findings: [...conditionFindings, speed, ...findings], clockOffsetMs, version };
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = errorMessage(error);
     const what = `${node.clientUrl} is unreachable from this machine: ${why}`;
     const next = "check that the node is running and that no firewall blocks it";
     const finding: Finding = { severity: "critical", where, what, next };

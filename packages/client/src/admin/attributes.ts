@@ -5,6 +5,7 @@ import {
   type Fairness as FairnessMessage,
   type FifoAttributes as FifoMessage,
   isFifoQueueName,
+  isRecord,
   KQueueyError,
   parseQueueName,
   QUEUE_ATTRIBUTE_DEFAULTS,
@@ -21,7 +22,6 @@ import {
   checkValues,
   integerInRange,
   invalidValue,
-  isRecord,
   oneOf,
   type Rules,
 } from "../validation/arguments.ts";

@@ -1,13 +1,7 @@
 /** Computes the exponential backoff before a failed message is redelivered. */
-import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import { isRecord, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Message, RetryDelays, WorkOptions } from "../api/types.ts";
-import {
-  checkedLater,
-  checkRange,
-  invalidValue,
-  isRecord,
-  type RulesOf,
-} from "../validation/arguments.ts";
+import { checkedLater, checkRange, invalidValue, type RulesOf } from "../validation/arguments.ts";
 import { warnUnknownOptions } from "../validation/unknown-options.ts";
 
 const FIRST_MS = 1_000;

@@ -1,5 +1,5 @@
 /** Validates the messages that users send and converts them to the form that the codec encodes. */
-import { type HotAttribute, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import { type HotAttribute, isRecord, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type {
   AttributeValue,
   BodyMessage,
@@ -14,7 +14,6 @@ import {
   integerInRange,
   invalidValue,
   isId,
-  isRecord,
   isTraceHeader,
   type RulesOf,
 } from "../validation/arguments.ts";

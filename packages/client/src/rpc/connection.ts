@@ -9,6 +9,7 @@ import {
   beginFrame,
   decodeErrorPayload,
   decodeFrame,
+  errorMessage,
   FRAME_KIND,
   type Frame,
   HANDSHAKE_TIMEOUT_MS,
@@ -216,7 +217,7 @@ export class Connection {
       this.#dispatch(decodeFrame(bytes));
     } catch (error) {
       // After a malformed frame the rest of the stream cannot be trusted.
-      this.#close(error instanceof Error ? error.message : String(error));
+      this.#close(errorMessage(error));
     }
   }
 

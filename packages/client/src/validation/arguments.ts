@@ -2,7 +2,13 @@
  * Validates arguments before anything is sent. JavaScript callers can pass values that the types forbid, and any caller
  * can pass a number that is out of range. Each error names the argument, shows its value and says what is expected.
  */
-import { type ErrorCode, KQueueyError, parseQueueName, RELAXED_LIMITS } from "@kqueuey/contract";
+import {
+  type ErrorCode,
+  isRecord,
+  KQueueyError,
+  parseQueueName,
+  RELAXED_LIMITS,
+} from "@kqueuey/contract";
 import type { CallOptions } from "../api/types.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
 import { warnUnknownOptions } from "./unknown-options.ts";
@@ -41,11 +47,6 @@ export function invalidValue(
   code: ErrorCode = "INVALID_ARGUMENT",
 ): KQueueyError {
   return new KQueueyError(code, `${name} is ${describeValue(value)}; it must be ${expected}`);
-}
-
-/** Whether the value is an object other than null or an array. */
-export function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /**

@@ -3,7 +3,7 @@
  * validates the data after a JSON round trip, because that is what consumers will see: a Date, for example, arrives as
  * a string.
  */
-import { KQueueyError } from "@kqueuey/contract";
+import { errorMessage, KQueueyError } from "@kqueuey/contract";
 import type { SchemaIssue, SchemaResult, StandardSchema } from "../api/standard-schema.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
 import { invalidValue } from "./arguments.ts";
@@ -48,7 +48,7 @@ export function jsonOf(data: unknown): string {
   try {
     text = JSON.stringify(data);
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = errorMessage(cause);
     throw new KQueueyError("INVALID_MESSAGE", `data cannot be serialised as JSON: ${reason}`, {
       cause,
     });

@@ -1,10 +1,9 @@
 /** Tracks the handlers that a worker is running, and provides their abort signals. */
-import { KQueueyError } from "@kqueuey/contract";
+import { isRecord, KQueueyError } from "@kqueuey/contract";
 import type { HandlerContext } from "../api/types.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
-import { isRecord } from "../validation/arguments.ts";
 
 /**
  * Whether `error` comes from a deliberate abort: it is the abort `reason` itself, a CANCELLED error or an AbortError.

@@ -1,4 +1,5 @@
 /** Assembles a node's access control from its key file, the cluster's keys, the queue policies and the audit log. */
+import { errorMessage } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { formatAddress } from "../config/parse.ts";
@@ -87,7 +88,7 @@ export class NodeAccess {
     try {
       this.#clusterKeys.setSealingKeys(loadSealingKeys(this.#config.sealingKeyFile));
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
+      const why = errorMessage(error);
       this.#logger.error("keys.refused", {
         why,
         advice: "the previous sealing keys remain in use",

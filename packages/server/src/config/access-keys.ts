@@ -4,7 +4,13 @@
  * secret` grants all rights, and `AKIDEXAMPLE: { secret: …, allow: [send:orders-*] }` grants only the listed ones.
  */
 import { readFileSync } from "node:fs";
-import { isAccessKeyId, isAccessKeySecret, KQueueyError } from "@kqueuey/contract";
+import {
+  errorMessage,
+  isAccessKeyId,
+  isAccessKeySecret,
+  isRecord,
+  KQueueyError,
+} from "@kqueuey/contract";
 import { parse as parseYaml } from "yaml";
 import type { Parsed } from "./parse.ts";
 import { checkRights } from "./rights-syntax.ts";
@@ -72,14 +78,10 @@ function parseKey(id: string, entry: unknown): Parsed<FileKey> {
     if (texts.length < rights.length) throw new Error("allow must be a list of rights");
     checkRights(texts);
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = errorMessage(error);
     return { ok: false, problem: `has invalid rights for ${id}: ${why}` };
   }
   return { ok: true, value: { secret, allow: texts } };
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Reads the file at `path`; throws CONFIG_INVALID. */
@@ -91,7 +93,7 @@ export function readAccessKeys(
   try {
     text = readFile(path);
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = errorMessage(error);
     throw new KQueueyError("CONFIG_INVALID", `accessKeysFile ${path} could not be read: ${why}`);
   }
   const parsed = parseAccessKeys(text);

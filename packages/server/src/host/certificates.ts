@@ -7,7 +7,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createSecureContext } from "node:tls";
-import { KQueueyError } from "@kqueuey/contract";
+import { errorMessage, KQueueyError } from "@kqueuey/contract";
 
 /** The PEM contents of a certificate directory. */
 export interface Credentials {
@@ -88,7 +88,7 @@ function readCredentials({
 }
 
 function invalid(directory: string, what: string, cause: unknown): KQueueyError {
-  const why = cause instanceof Error ? cause.message : String(cause);
+  const why = errorMessage(cause);
   const advice =
     "it must contain tls.crt, tls.key and, for peer connections, ca.crt: see kqueuey certs --help";
   return new KQueueyError("CONFIG_INVALID", `${directory}: ${what} (${why}); ${advice}`, { cause });

@@ -12,7 +12,7 @@ import { randomInt, randomUUID } from "node:crypto";
 import fs from "node:fs/promises";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { KQueueyError } from "@kqueuey/contract";
+import { errorMessage, KQueueyError } from "@kqueuey/contract";
 
 /** The JSON content of a lock file. */
 interface Holder {
@@ -51,7 +51,7 @@ export async function lockDirectory(
     return hold(await acquire(directory, holder), onLost);
   } catch (error) {
     if (KQueueyError.is(error)) throw error;
-    const text = error instanceof Error ? error.message : String(error);
+    const text = errorMessage(error);
     const message = `the data directory ${directory} cannot be used: ${text}`;
     throw new KQueueyError("CONFIG_INVALID", message, { cause: error });
   }

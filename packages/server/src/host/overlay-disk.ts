@@ -2,9 +2,11 @@
  * A copy-on-write `Disk` over a data directory: writes are kept in memory, in blocks, and the real files are never
  * modified. It is used to inspect the directory of a stopped node, so synchronous reads are acceptable.
  */
+
 import fs from "node:fs";
 import path from "node:path";
 import { assert } from "@kqueuey/base";
+import { errorMessage } from "@kqueuey/contract";
 import {
   assertDiskPath,
   type ByteRange,
@@ -284,7 +286,7 @@ function later<T>(done: DiskDone<T>, operation: () => DiskResult<T>): void {
     try {
       result = operation();
     } catch (error) {
-      result = failure("io", error instanceof Error ? error.message : String(error));
+      result = failure("io", errorMessage(error));
     }
     done(result);
   });

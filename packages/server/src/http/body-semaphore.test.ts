@@ -1,6 +1,8 @@
 /** Tests the admission control for large request bodies. */
+
 import http from "node:http";
 import { afterEach, expect, test, vi } from "vitest";
+import { until } from "../../test/until.ts";
 import { BodySemaphore, type ReleasePermit } from "./body-semaphore.ts";
 import type { PlainRequest, PlainResponse } from "./exchange.ts";
 import type { HttpLimits } from "./limits.ts";
@@ -43,10 +45,6 @@ function send(port: number, bytes: number, headers = {}): Promise<number | undef
     request.on("error", reject);
     request.end(Buffer.alloc(bytes));
   });
-}
-
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }
 
 test("large bodies beyond the limit wait for a permit, while small ones pass", async () => {

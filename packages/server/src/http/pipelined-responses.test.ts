@@ -1,6 +1,8 @@
 /** Tests pipelined HTTP/1.1 requests, including those whose client disconnects. */
+
 import net from "node:net";
 import { afterEach, expect, test } from "vitest";
+import { until } from "../../test/until.ts";
 import type { CallSignal } from "../broker/call-signal.ts";
 import type { DeliveryHooks, PlainResponse } from "./exchange.ts";
 import { createListener, type Listener } from "./listener.ts";
@@ -38,10 +40,6 @@ function responseOf(outcomes: string[], stillFresh = (): boolean => true): Plain
     undelivered: () => outcomes.push("undelivered"),
   };
   return { status: 200, headers: {}, body: "messages", deliveryHooks };
-}
-
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }
 
 test("a disconnect aborts every pipelined request and releases its body budget and messages", async () => {

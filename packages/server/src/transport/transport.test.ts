@@ -1,8 +1,10 @@
 /** Tests the peer transport over real sockets, through a proxy that can partition or stall the connection. */
+
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { incarnation, type NodeId, nodeId } from "@kqueuey/base";
 import { afterEach, expect, test } from "vitest";
+import { until } from "../../test/until.ts";
 import { plainSockets } from "./peer-sockets.ts";
 import { Transport, type TransportOptions } from "./transport.ts";
 
@@ -129,10 +131,6 @@ async function startPair(
   }
   if (canConnect) await until(() => pair.every(({ events }) => events.includes("up main")));
   return pair;
-}
-
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setTimeout(resolve, 5));
 }
 
 test("a silent connection is dropped and redialled, and both ends are notified", async () => {

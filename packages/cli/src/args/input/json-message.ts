@@ -1,6 +1,6 @@
 /** Parses one line of `send --jsonl`. The output of `kqueuey receive --json` is valid input. */
 import type { AttributeValue, NewMessage } from "@kqueuey/client";
-import { KQueueyError } from "@kqueuey/contract";
+import { errorMessage, KQueueyError } from "@kqueuey/contract";
 
 type MessageObject = Exclude<NewMessage, string | Uint8Array>;
 
@@ -52,7 +52,7 @@ function parse(line: string | Uint8Array): object {
   try {
     value = JSON.parse(typeof line === "string" ? line : decoder.decode(line));
   } catch (error) {
-    throw invalidMessage(`invalid JSON: ${error instanceof Error ? error.message : String(error)}`);
+    throw invalidMessage(`invalid JSON: ${errorMessage(error)}`);
   }
   if (typeof value === "object" && value !== null && !Array.isArray(value)) return value;
   throw invalidMessage('a message must be a JSON object, such as {"body":"hello"}');

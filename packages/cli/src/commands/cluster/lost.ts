@@ -1,5 +1,5 @@
 /** `kqueuey cluster lost`: lists messages whose bodies are lost on all replicas, and discards them on request. */
-import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
+import { type ErrorCode, isRecord, KQueueyError } from "@kqueuey/contract";
 import { type Command, Option } from "commander";
 import {
   addClusterOptions,
@@ -144,8 +144,4 @@ function parseLost(body: unknown): {
     offset: Number(each["offset"]),
   }));
   return { count: Number(body["count"]), messages };
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null;
 }

@@ -1,6 +1,6 @@
 /** `kqueuey send`: sends an argument, a file or the lines of standard input. */
 import type { NewMessage } from "@kqueuey/client";
-import { RELAXED_LIMITS } from "@kqueuey/contract";
+import { errorMessage, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { parseJsonMessage } from "../../args/input/json-message.ts";
 import { UsageError } from "../../args/usage-error.ts";
@@ -111,7 +111,7 @@ async function readBody(context: CliContext, path: string): Promise<Uint8Array> 
     }
     return context.readFile(path);
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
+    const text = errorMessage(error);
     throw new UsageError(`--file ${path} cannot be read: ${text}`);
   }
 }

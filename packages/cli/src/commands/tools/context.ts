@@ -1,5 +1,7 @@
 /** `kqueuey context`: manages named clusters and selects the default one. */
+
 import type { AccessKey } from "@kqueuey/client";
+import { errorMessage } from "@kqueuey/contract";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { decodeText } from "../../args/input/text-file.ts";
 import { UsageError } from "../../args/usage-error.ts";
@@ -100,7 +102,7 @@ function readAccessKey(context: CliContext, file: string): AccessKey {
   try {
     text = decodeText(context.readFile(file));
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = errorMessage(error);
     throw new UsageError(`${file} cannot be read: ${why}`);
   }
   return parseAccessKey(file, text);

@@ -1,5 +1,7 @@
 /** The buttons that transfer leadership to a member, drain it or remove it. */
+
 import { Toast } from "@base-ui/react/toast";
+import { errorMessage } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import {
   changeMember,
@@ -92,6 +94,6 @@ function describe({ does, votersAfter, mayFailAfter }: RemovalPlan): string {
 
 function toastOf(error: unknown): ErrorToast {
   const isOutcomeUnknown = error instanceof MemberRequestError && error.isOutcomeUnknown;
-  const why = error instanceof Error ? error.message : String(error);
+  const why = errorMessage(error);
   return errorToast(isOutcomeUnknown, "The action failed", why);
 }

@@ -9,7 +9,7 @@
  * `POST /backup` records in the cluster where a completed backup is stored.
  */
 import { logIndex } from "@kqueuey/base";
-import { ERRORS, KQueueyError } from "@kqueuey/contract";
+import { ERRORS, errorMessage, KQueueyError } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { SnapshotSender, StoreDone, StoreResult } from "@kqueuey/storage";
 import { encodeBackupHead, encodeChunkLength } from "../../backup/backup-file.ts";
@@ -68,7 +68,7 @@ export function createBackupHandler(
           return;
         }
         response.writeHead(503, TEXT);
-        response.end(`${error instanceof Error ? error.message : String(error)}\n`);
+        response.end(`${errorMessage(error)}\n`);
       })
       .finally(() => {
         isBusy = false;

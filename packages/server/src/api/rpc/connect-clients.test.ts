@@ -1,4 +1,5 @@
 /** Tests the native API with generated Connect, gRPC and gRPC-Web clients, including their deliveries. */
+
 import { connect as connectHttp2 } from "node:http2";
 import { Code, ConnectError, createClient, type Transport } from "@connectrpc/connect";
 import {
@@ -16,6 +17,7 @@ import {
 } from "@kqueuey/contract";
 import { describe, expect, it } from "vitest";
 import { startConnectFixture } from "../../../test/rpc/connect-fixture.ts";
+import { until } from "../../../test/until.ts";
 
 async function failure(call: Promise<unknown>): Promise<{ code: Code; detail: string }> {
   try {
@@ -318,8 +320,3 @@ describe("deliveries over Connect", () => {
     expect((await t.queues.receive({ queue: "q" })).messages[0]?.receiveCount).toBe(1);
   });
 });
-
-/** Yields to the event loop until `condition` holds. */
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise<void>((resolve) => setImmediate(resolve));
-}

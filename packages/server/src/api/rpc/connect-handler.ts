@@ -15,7 +15,7 @@ import {
   universalRequestFromNodeRequest,
   universalResponseToNodeResponse,
 } from "@connectrpc/connect-node";
-import { ERRORS, KQueueyError } from "@kqueuey/contract";
+import { ERRORS, errorMessage, KQueueyError } from "@kqueuey/contract";
 import type { Broker, Delivery } from "../../broker/broker.ts";
 import { CALL_ID_HEADER, callIdOf } from "../../broker/call-id.ts";
 import { BodyBudget } from "../../http/body.ts";
@@ -128,7 +128,7 @@ async function serve(exchange: Exchange): Promise<void> {
 }
 
 function malformedHead(error: unknown): KQueueyError {
-  const text = error instanceof Error ? error.message : String(error);
+  const text = errorMessage(error);
   return new KQueueyError("MALFORMED_REQUEST", `invalid request line or headers: ${text}`);
 }
 

@@ -26,6 +26,7 @@ import {
   encodeReceiptResponse,
   encodeReceiveResponse,
   encodeSendResponse,
+  errorMessage,
   KQueueyError,
   ListMoveTasksRequestSchema,
   ListMoveTasksResponseSchema,
@@ -246,7 +247,7 @@ export function decode<S extends DescMessage>(schema: S, bytes: Uint8Array): Mes
   try {
     return fromBinary(schema, bytes);
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
+    const text = errorMessage(error);
     throw new KQueueyError(
       "MALFORMED_REQUEST",
       `the payload is not a valid ${schema.typeName}: ${text}`,

@@ -1,4 +1,5 @@
 /** Tests the native API's WebSocket stream: handshake, calls, deliveries, malformed input, shutdown and keep-alive. */
+
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
   CreateQueueRequestSchema,
@@ -24,6 +25,7 @@ import {
 import { afterEach, describe, expect, it } from "vitest";
 import { startRpcServer } from "../../../test/rpc/rpc-server.ts";
 import { TestClient } from "../../../test/rpc/stream-client.ts";
+import { until } from "../../../test/until.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import type { StreamLimits } from "./stream-connection.ts";
 
@@ -58,11 +60,6 @@ async function setUp(limits: Partial<StreamLimits> = {}) {
     server.stream.sweep();
   };
   return { broker, node, clock, server, client, connect, context, elapse };
-}
-
-/** Yields to the event loop until `condition` holds. */
-async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await new Promise<void>((resolve) => setImmediate(resolve));
 }
 
 describe("stream handshake", () => {

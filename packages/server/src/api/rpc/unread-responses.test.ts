@@ -1,6 +1,8 @@
 /** Tests Connect calls whose clients do not read the response. */
+
 import { connect } from "node:net";
 import { expect, test } from "vitest";
+import { until } from "../../../test/until.ts";
 import { createListener } from "../../http/listener.ts";
 import { pathPrefix } from "../../http/router.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
@@ -37,7 +39,3 @@ test("a client that does not read its response is disconnected, and its messages
   client.destroy();
   await listener.stop(0);
 }, 10_000);
-
-async function until(condition: () => Promise<boolean>): Promise<void> {
-  while (!(await condition())) await new Promise((resolve) => setImmediate(resolve));
-}

@@ -2,6 +2,7 @@
  * The access keys in a node's key file. The file is read at startup and again on SIGHUP. If a reload fails, the
  * previous keys remain in use.
  */
+import { errorMessage } from "@kqueuey/contract";
 import { type AccessKeys, readAccessKeys } from "../../config/access-keys.ts";
 import type { Logger } from "../../observe/log.ts";
 import { type KeySource, type LoadedKey, loadKey } from "./loaded-key.ts";
@@ -33,7 +34,7 @@ export class KeyFile implements KeySource {
       this.#keys = loadKeys(keys);
       this.#logger.info("keys.read", { path, keys: keys.size });
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
+      const why = errorMessage(error);
       this.#logger.error("keys.refused", { why, advice: "the previous access keys remain in use" });
     }
   }
