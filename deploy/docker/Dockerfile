@@ -1,11 +1,12 @@
-# One node. Build from the repository's root: docker build --file deploy/docker/Dockerfile --tag kqueuey .
+# The image of one KQueuey node. No image is published, so build it from the root of the repository:
+#   docker build --file deploy/docker/Dockerfile --tag kqueuey .
 FROM node:24-slim AS build
 WORKDIR /build
 COPY . .
 RUN npm ci --no-audit --no-fund && npm run build
 
 FROM node:24-slim
-# The log never waits for a thread.
+# UV_THREADPOOL_SIZE ensures that writes to the write-ahead log never wait for a free thread.
 ENV NODE_ENV=production UV_THREADPOOL_SIZE=12 \
     KQUEUEY_CLIENT_LISTEN=0.0.0.0:9324 KQUEUEY_PEER_LISTEN=0.0.0.0:9325 \
     KQUEUEY_STORAGE_DIRECTORY=/data KQUEUEY_LOG_FORMAT=json
@@ -17,7 +18,7 @@ RUN ln -s /kqueuey/bin/kqueuey.js /usr/local/bin/kqueuey && mkdir /data && chown
 USER node
 VOLUME /data
 EXPOSE 9324 9325
-# A node that can't serve for a while is no reason to start it anew: see /readyz for that.
+# Checks liveness, not readiness (/readyz), so that a quorum loss does not cause restart loops.
 HEALTHCHECK --start-period=30s CMD ["node", "-e", "fetch('http://127.0.0.1:9324/healthz').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
 ENTRYPOINT ["kqueuey"]
 CMD ["serve"]

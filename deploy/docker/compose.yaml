@@ -1,11 +1,11 @@
-# A cluster of three on one machine: docker compose --file deploy/docker/compose.yaml up --build
-# Programs on this machine reach it at http://127.0.0.1:9324, 9334 and 9344.
+# A three-node cluster on one machine. Clients on that machine reach it at http://127.0.0.1, ports 9324, 9334 and 9344.
+#   docker compose --file deploy/docker/compose.yaml up --build
 name: kqueuey
 
 x-node: &node
   image: kqueuey
   restart: unless-stopped
-  # Longer than drainTimeoutMs.
+  # Must exceed drainTimeoutMs, so that a graceful shutdown can finish.
   stop_grace_period: 15s
   mem_limit: 1g
 

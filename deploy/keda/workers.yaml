@@ -1,16 +1,16 @@
-# As many workers as the queue `orders` needs: one for each 100 messages that wait or are being worked on, none while there
-# are none. KEDA asks Prometheus, which has the figures from the nodes' /metrics.
+# Scales the workers of the queue `orders` by its depth: one worker per 100 available or in-flight messages, and zero
+# while there are none. KEDA reads the depth from Prometheus, which scrapes the nodes' /metrics.
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
 metadata:
   name: orders-worker
 spec:
-  # The deployment that runs the workers.
+  # The Deployment that runs the workers.
   scaleTargetRef:
     name: orders-worker
   minReplicaCount: 0
   maxReplicaCount: 20
-  # Workers that end give back what they hold, so going down a little late costs less than going up and down.
+  # Waits two minutes before scaling to zero, to avoid flapping. A stopping worker releases the messages that it holds.
   cooldownPeriod: 120
   triggers:
     - type: prometheus

@@ -1,7 +1,7 @@
 apiVersion: v2
 name: kqueuey
-description: A message queue with the API of Amazon SQS, replicated by Raft.
+description: A Raft-replicated message queue that is compatible with the Amazon SQS API.
 type: application
-version: 0.1.0
-appVersion: 0.1.0
+version: 0.3.0
+appVersion: 0.3.0
 kubeVersion: ">=1.25.0-0"

@@ -1,37 +1,40 @@
-# 3 or 5. A cluster's nodes are those it was founded with: choose once.
+# The number of nodes: 3 or 5. Do not change it after installation, because it defines the cluster's initial members.
 nodes: 3
 
 image:
+  # No image is published. Build deploy/docker/Dockerfile and push the image to your own registry.
   repository: kqueuey
-  # The chart's appVersion unless given.
+  # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
 
-# Anything of docs/operate/config.md, by the names of its variables, such as KQUEUEY_LIMITS: relaxed.
+# Additional settings as environment variables, such as KQUEUEY_LIMITS: relaxed. See docs/operate/config.md.
 config: {}
 
 storage:
+  # The size of each node's volume.
   size: 10Gi
-  # The cluster's default unless given. Local disks are fastest: every send waits for the disks of a majority.
+  # Defaults to the default storage class. Prefer local disks, because every send waits for an fsync on a quorum.
   className: ""
 
+# The CPU and memory of each node. The default settings need 1 GiB (see docs/operate/limits.md).
 resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 1Gi }
 
-# Secrets with tls.crt, tls.key and, for peers, ca.crt, as cert-manager makes them. The one for peers is shown by every
-# node, so it has all their names: node-1, node-2, node-3.
+# The names of the Secrets for client TLS and peer mTLS, in cert-manager's format: tls.crt, tls.key and, for peers,
+# ca.crt. All nodes share the peer certificate, so it must list all their DNS names: node-1, node-2, node-3.
 tls:
   clientSecret: ""
   peerSecret: ""
 
-# How long a pod still takes connections after it was told to go, so that load balancers hear of it first.
+# How long a terminating pod keeps accepting connections, so that load balancers have time to stop routing to it.
 drainNotice: 5s
 
-# Spreads the nodes, so that one zone or machine never takes a majority away.
+# Spreads the pods where possible, so that the loss of one zone or machine does not cause a quorum loss.
 topologyKeys: [topology.kubernetes.io/zone, kubernetes.io/hostname]
 
-# A ServiceMonitor for the Prometheus operator.
+# Creates a ServiceMonitor for the Prometheus Operator.
 serviceMonitor:
   enabled: false
   interval: 15s

@@ -7,7 +7,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ if .Values.tls.clientSecret }}https{{ else }}http{{ end }}
 {{- end }}
 
-{{/* Where the nodes find each other: 1@NAME-0.NAME-nodes:9325,2@… */}}
+{{/* The value of KQUEUEY_PEERS, with each pod's stable DNS name: 1@NAME-0.NAME-nodes:9325,2@… */}}
 {{- define "kqueuey.peers" -}}
 {{- $name := .Release.Name -}}
 {{- $peers := list -}}

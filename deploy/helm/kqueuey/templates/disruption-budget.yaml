@@ -1,4 +1,4 @@
-# One at a time, and only while the others are ready.
+# Preserves the quorum during evictions: one pod may be evicted at a time, and only while all others are ready.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

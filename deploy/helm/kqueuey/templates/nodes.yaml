@@ -1,3 +1,4 @@
+# The cluster's nodes: one pod and one persistent volume each.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -6,7 +7,7 @@ metadata:
 spec:
   replicas: {{ .Values.nodes }}
   serviceName: {{ .Release.Name }}-nodes
-  # The first is not ready before there is a second.
+  # No pod is ready without a quorum, so an ordered start would wait for the first pod forever.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {{- include "kqueuey.labels" . | nindent 6 }}
@@ -14,9 +15,9 @@ spec:
     metadata:
       labels: {{- include "kqueuey.labels" . | nindent 8 }}
     spec:
-      # A Service of the same name must not look like configuration.
+      # A Service named kqueuey would inject KQUEUEY_* variables, which look like configuration settings.
       enableServiceLinks: false
-      # Longer than drainTimeoutMs.
+      # Must exceed drainTimeoutMs, so that a graceful shutdown can finish.
       terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true
@@ -36,7 +37,7 @@ spec:
         - name: kqueuey
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          # Pods are numbered from 0, nodes from 1.
+          # Derives the node id from the pod's ordinal. Ordinals start at 0, and node ids start at 1.
           command: [sh, -c]
           args:
             - |
@@ -62,7 +63,7 @@ spec:
           ports:
             - { name: http, containerPort: 9324 }
             - { name: peers, containerPort: 9325 }
-          # A node without a majority lives and is not ready: to start it anew would help nobody.
+          # Liveness does not depend on quorum, so a quorum loss does not cause restart loops.
           livenessProbe:
             httpGet: { path: /healthz, port: http, scheme: {{ include "kqueuey.scheme" . | upper }} }
             periodSeconds: 10
@@ -70,7 +71,7 @@ spec:
           readinessProbe:
             httpGet: { path: /readyz, port: http, scheme: {{ include "kqueuey.scheme" . | upper }} }
             periodSeconds: 2
-          # Much data takes its time.
+          # Allows ten minutes for a node with a large data directory to start.
           startupProbe:
             httpGet: { path: /healthz, port: http, scheme: {{ include "kqueuey.scheme" . | upper }} }
             periodSeconds: 2

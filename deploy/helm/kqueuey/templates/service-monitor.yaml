@@ -5,7 +5,7 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- include "kqueuey.labels" . | nindent 4 }}
 spec:
-  # The alert rules ask for the job "kqueuey".
+  # Sets the job label to "kqueuey", which the alert rules and the dashboard select.
   jobLabel: app.kubernetes.io/name
   selector:
     matchLabels:

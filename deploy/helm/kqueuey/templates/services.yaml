@@ -1,4 +1,4 @@
-# For clients: nodes that are ready.
+# The Service for clients. It routes only to nodes that are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -9,7 +9,8 @@ spec:
   ports:
     - { name: http, port: 9324, targetPort: http }
 ---
-# For the nodes themselves. None is ready before a majority has met, so the others' names must be known before that.
+# The headless Service for peer connections. No node is ready until a quorum has connected, so the nodes' DNS names
+# must resolve before they are ready.
 apiVersion: v1
 kind: Service
 metadata:
