@@ -1,4 +1,4 @@
-/** Certificates of `kqueuey certs`, between the nodes and for clients. */
+/** Tests TLS between nodes and for clients, with certificates from `kqueuey certs`. */
 import { cpSync, readFileSync } from "node:fs";
 import { connect } from "node:http2";
 import { request } from "node:https";
@@ -30,7 +30,7 @@ test("a cluster moves to TLS node by node, and trusts certificates alone from th
   for (const id of [1, 2]) {
     const clients = { KQUEUEY_CLIENT_TLS_DIRECTORY: join(ours, `node-${id}`) };
     await restart(id, { ...peers(id), ...clients, KQUEUEY_TLS_OPTIONAL: "true" });
-    // The tests' own calls still come in clear text.
+    // TLS is optional at this stage, so the test's plaintext calls still work.
     await cluster.leader();
   }
   const ca = readFileSync(join(ours, "ca.crt"));

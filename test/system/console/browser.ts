@@ -1,4 +1,4 @@
-/** The system's own Chromium, as a visitor of the console. */
+/** Drives the system's Chromium for the console's browser tests. */
 import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import type { AxeResults } from "axe-core";
@@ -6,28 +6,31 @@ import { type Browser, type BrowserContextOptions, chromium, type Page } from "p
 
 const PATHS = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
 
-/** Undefined where there is none: tests are then left out by name. */
+/** The path of Chromium, or undefined if it is not installed. The tests are then skipped with a reason. */
 export const browserPath: string | undefined =
   process.env["CHROMIUM"] ?? PATHS.find((path) => existsSync(path));
 
+/** The reason reported for skipped browser tests. */
 export const NO_BROWSER = "no Chromium on this machine: apt-get install chromium";
 
+/** Launches headless Chromium. */
 export async function openBrowser(): Promise<Browser> {
   if (browserPath === undefined) throw new Error(NO_BROWSER);
   return await chromium.launch({
     executablePath: browserPath,
-    // In a container root has no user namespaces to build its sandbox of.
+    // Chromium's sandbox needs user namespaces, which root in a container does not have.
     args: ["--no-sandbox", "--disable-dev-shm-usage"],
   });
 }
 
+/** An open page and the errors that it has caused. */
 export interface Visit {
   readonly page: Page;
-  /** What the page should not have done: errors, and requests to other hosts. */
+  /** Page errors and requests to other hosts. Tests expect this list to stay empty. */
   readonly complaints: string[];
 }
 
-/** A new visitor. `expected` tells complaints that the test brings about itself. */
+/** Opens `url` in a new browser context and starts collecting the page's errors. */
 export async function visit(
   browser: Browser,
   url: string,
@@ -39,7 +42,7 @@ export async function visit(
   const { host } = new URL(url);
   page.on("pageerror", (error) => complaints.push(error.message));
   page.on("console", (message) => {
-    // A node that is gone, or refuses, is not the page's fault.
+    // A failed request to a stopped or rejecting node is not an error in the page.
     const isNetwork = message.text().startsWith("Failed to load resource");
     if (message.type() === "error" && !isNetwork) complaints.push(message.text());
   });
@@ -53,11 +56,11 @@ export async function visit(
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 
-/** What axe finds that keeps people out, in the light and in the dark: each with the elements that it is about. */
+/** Returns the serious accessibility violations that axe finds in the light and dark themes, with their elements. */
 export async function barriersOn(page: Page): Promise<readonly string[]> {
   await page.evaluate(AXE);
   const light = await page.evaluate<AxeResults>("axe.run()");
-  // Nothing but the colours is different then.
+  // The dark theme differs only in its colours, so only contrast is checked again.
   await page.emulateMedia({ colorScheme: "dark" });
   const contrast = '{ runOnly: { type: "rule", values: ["color-contrast"] } }';
   const dark = await page.evaluate<AxeResults>(`axe.run(${contrast})`);
@@ -67,7 +70,7 @@ export async function barriersOn(page: Page): Promise<readonly string[]> {
     .map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html).join(" | ")}`);
 }
 
-/** Run by the page: turns the picture at `source` into WebP. */
+/** Runs in the page and converts the image at `source` to WebP. */
 const TO_WEBP = `async (source) => {
   const image = new Image();
   image.src = source;
@@ -79,7 +82,7 @@ const TO_WEBP = `async (source) => {
   return canvas.toDataURL("image/webp", 0.86);
 }`;
 
-/** What is on the screen as WebP, which the browser itself makes of its PNG. */
+/** Takes a screenshot and has the browser convert it to WebP. */
 export async function pictureOf(page: Page): Promise<Buffer> {
   const png = await page.screenshot({ animations: "disabled" });
   const source = JSON.stringify(`data:image/png;base64,${png.toString("base64")}`);

@@ -1,6 +1,6 @@
 /**
- * The console in a real browser, one cluster for all checks. `REWRITE=1` makes the pictures of docs/operate/console.md
- * anew.
+ * Tests the web console in a real browser, against one shared cluster. `REWRITE=1` also regenerates the screenshots of
+ * docs/operate/console.md.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,7 +15,7 @@ import { barriersOn, browserPath, NO_BROWSER, openBrowser, visit } from "./brows
 import { keepPicture, keepPictures } from "./pictures.ts";
 import { Traffic } from "./traffic.ts";
 
-/** Beside those of `Traffic`; for the pictures as many as the list is made for. */
+/** Screenshots use 10,000 extra queues, the size that the list is designed for. Ordinary runs use fewer. */
 const isRewriting = process.env["REWRITE"] === "1";
 const TENANTS = isRewriting ? 10_000 : 2_000;
 const ALL = `${(TENANTS + 4).toLocaleString("en-US")} queues`;
@@ -161,7 +161,7 @@ describe("the console", () => {
     await cluster.kill(leader);
     await page.getByText(`Node ${leader} does not answer`).waitFor();
     await page.getByText("leads", { exact: true }).waitFor();
-    // The page of the node that is gone keeps what it showed, and knows where to go.
+    // The killed node's page keeps its last data and links to a node that is still up.
     await other.page.getByText("This node does not answer.").waitFor();
     await other.page.getByRole("link", { name: `node ${follower}` }).click();
     await other.page.getByText(`Node ${leader} does not answer`).waitFor();
@@ -169,7 +169,7 @@ describe("the console", () => {
     cluster.start(leader);
     await page.getByText("All is well.").waitFor();
     expect(complaints).toEqual([]);
-    // The node tells what changes: nobody asks again and again.
+    // The node pushes changes, so the page must not poll.
     expect(asked.filter((url) => /\/(Status|ListQueueFigures)$/.test(url))).toEqual([]);
     await Promise.all([page.context().close(), other.page.context().close()]);
   });
@@ -211,7 +211,7 @@ describe("the console", () => {
   });
 });
 
-/** Each with words that are there once it is loaded. */
+/** Each page's path, with text that appears once it has loaded. */
 const PAGES: readonly (readonly [string, string])[] = [
   ["/queues", ALL],
   ["/queues/orders", "Oldest message"],
@@ -226,13 +226,13 @@ function nodeOn(page: Page, id: number): Locator {
   return page.getByRole("article", { name: `Node ${id}` });
 }
 
-/** Clicks until `done` is there: orders are given on the leader's page alone, and the leader may change meanwhile. */
+/** Clicks `button` until `done` is visible. Only the leader's page offers these actions, and the leader may change. */
 async function order(page: Page, button: Locator, done: Locator): Promise<void> {
   const leaders = page.getByRole("link", { name: "the leader’s page" });
   const isDone = async (): Promise<boolean> => {
     await done.or(button).or(leaders).first().waitFor();
     if (await done.isVisible()) return true;
-    // It may be gone, or wait for the answer to the last click: then one looks again.
+    // The button may have disappeared or be waiting for the last click's response. `until` then retries.
     await ((await leaders.isVisible()) ? leaders : button).click({ timeout: 500 });
     return false;
   };

@@ -1,6 +1,6 @@
 /**
- * What an open page costs the nodes, over 10,000 queues: their processor time while a follower serves it, less that
- * without a page. `npx tsx test/system/console/cost.ts` prints it.
+ * Measures the CPU cost of an open console page on a cluster with 10,000 queues: the nodes' CPU time while a follower
+ * serves the page, minus their CPU time without it. Run it with `npx tsx test/system/console/cost.ts`.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient } from "@kqueuey/client";
@@ -9,7 +9,7 @@ import { openBrowser, visit } from "./browser.ts";
 
 const QUEUES = 10_000;
 const WATCHED_MS = 20_000;
-/** A page's first calls load and compile what serves them. */
+/** The warm-up time, during which the page's first calls load and compile the server's code. */
 const SETTLED_MS = 8_000;
 const PAGES = ["", "/queues", "/queues/q-00001", "/cluster"];
 
@@ -42,7 +42,7 @@ try {
   await cluster.stop();
 }
 
-/** Of a core, by each node's process, in the time that follows. */
+/** Measures the fraction of a core that each node uses during the next `MEASURE_MS`. */
 async function sharesUsed(nodes: readonly number[]): Promise<readonly number[]> {
   const before = await Promise.all(nodes.map(processorSeconds));
   await new Promise((done) => setTimeout(done, WATCHED_MS));

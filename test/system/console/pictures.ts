@@ -1,4 +1,4 @@
-/** The pictures of docs/operate/console.md. */
+/** Regenerates the screenshots of docs/operate/console.md. */
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
@@ -15,9 +15,10 @@ const PICTURES: readonly (readonly [string, string, BrowserContextOptions])[] = 
   ["phone-dark", "", { ...PHONE, colorScheme: "dark" }],
 ];
 
-/** Until then the charts have little to show. */
+/** How long the pages stay open first, so that their charts have data to show. */
 const WATCHED_MS = 75_000;
 
+/** Opens the documented pages and saves a screenshot of each. `at` maps a console path to its URL. */
 export async function keepPictures(browser: Browser, at: (path: string) => string): Promise<void> {
   const visits = await Promise.all(
     PICTURES.map(async ([name, path, options]) => {
@@ -32,6 +33,7 @@ export async function keepPictures(browser: Browser, at: (path: string) => strin
   }
 }
 
+/** Saves a screenshot of `page` in the documentation folder. */
 export async function keepPicture(page: Page, name: string): Promise<void> {
   writeFileSync(`${FOLDER}${name}.webp`, await pictureOf(page));
 }

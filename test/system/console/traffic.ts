@@ -1,4 +1,4 @@
-/** What a visitor of the console finds: many queues, and some where something happens. */
+/** Generates the data that the console tests display: many idle queues and a few active ones. */
 import { type Client, createClient, DeadLetter } from "@kqueuey/client";
 
 const ORDER = {
@@ -10,7 +10,7 @@ const ORDER = {
 const EVERY_MS = 100;
 const WORK_MS = 400;
 
-/** Senders and workers of a few queues, until it is stopped. */
+/** Runs senders and workers on a few queues until it is stopped. */
 export class Traffic {
   readonly #client: Client;
   #timer: ReturnType<typeof setInterval> | undefined;
@@ -20,7 +20,7 @@ export class Traffic {
     this.#client = createClient({ endpoints: [...endpoints] });
   }
 
-  /** `tenants`: how many queues there are beside, empty ones. */
+  /** Creates `tenants` empty queues and starts the traffic on the active ones. */
   async start(tenants: number): Promise<void> {
     const numbers = Array.from({ length: tenants }, (_, index) => String(index).padStart(5, "0"));
     await Promise.all(numbers.map((number) => this.#client.createQueue(`tenant-${number}`)));
@@ -34,22 +34,22 @@ export class Traffic {
     await this.#client.close();
   }
 
-  /** Many messages, and workers that keep up. */
+  /** Starts a busy queue whose workers keep up with the senders. */
   async #orders(): Promise<void> {
     await this.#client.ensureQueue("orders");
     const orders = this.#client.queue("orders");
     orders.work(() => new Promise((done) => setTimeout(done, WORK_MS)), { concurrency: 100 });
     this.#timer = setInterval(() => {
       this.#round += 1;
-      // A few more or fewer each time, so that the charts show something.
+      // The rate varies so that the charts are not flat.
       const count = 6 + Math.round(4 * Math.sin(this.#round / 15));
       const bodies = Array.from({ length: count }, () => JSON.stringify(ORDER));
-      // A leader may be missing: the charts show that, too.
+      // Sends fail during a failover, which the charts should show.
       orders.sendBatch(bodies).catch(() => undefined);
     }, EVERY_MS);
   }
 
-  /** Messages that no worker can handle, with the reason. */
+  /** Fills a dead-letter queue with messages that carry a failure reason. */
   async #invoices(): Promise<void> {
     await this.#client.ensureQueue("invoices-dead");
     const deadLetter = { queue: "invoices-dead", maximumReceives: 3 };
@@ -62,7 +62,7 @@ export class Traffic {
     invoices.work(fail, { onError: () => undefined });
   }
 
-  /** A group whose first message a worker has. */
+  /** Creates a FIFO group that is blocked because its first message is in flight. */
   async #emails(): Promise<void> {
     await this.#client.ensureQueue("emails.fifo");
     const emails = this.#client.queue("emails.fifo");

@@ -1,3 +1,4 @@
+/** Runs the `examples/cities` demo end to end. */
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";

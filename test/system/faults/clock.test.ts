@@ -1,3 +1,4 @@
+/** Injects wall-clock jumps into the leader of a cluster under load. */
 import { expect, test } from "vitest";
 import { call, listAt, numberAt } from "../harness/rpc.ts";
 import { startField } from "../nemesis/fixture.ts";
@@ -12,7 +13,7 @@ test("wall clocks that jump move no deadline and lose nothing", async () => {
   }
   expect(await finish()).toEqual([]);
 
-  // That the clock does move, as far as the node can see.
+  // Confirm that the fault is real: the node must observe the shifted clock.
   const leader = await arena.findLeader();
   const url = arena.cluster.url(leader);
   await call(url, "QueueService/CreateQueue", { queue: "times" });

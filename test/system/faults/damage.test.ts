@@ -1,3 +1,4 @@
+/** Corrupts or wipes the data directory of a stopped node while the cluster is under load. */
 import { describe, expect, test } from "vitest";
 import { until } from "../harness/condition.ts";
 import { call } from "../harness/rpc.ts";
@@ -8,7 +9,7 @@ import type { DamageKind, FileKind } from "../nemesis/strike.ts";
 const startField = shareArena();
 
 describe("files of one of three nodes, damaged while it is down and load goes on", () => {
-  // What Jepsen found in NATS JetStream: a flipped bit in one node's files lost whole streams.
+  // Jepsen found this in NATS JetStream: a flipped bit in one node's files lost entire streams.
   test("a bit in each kind of file: told, mended from the others, never served", {
     timeout: 240_000,
   }, async () => {
@@ -58,7 +59,8 @@ describe("data lost on one node while another is down", () => {
     emptyDirectory(arena.cluster.place(wiped).directory);
     await arena.kill([down]);
     arena.start(wiped);
-    // It finds one node that knows the cluster: not enough to take it in, nor to begin a new one.
+    // The wiped node reaches only one member. That is not enough to readmit it, and it must not bootstrap a new
+    // cluster.
     await inProbation(field, wiped);
     await expectNothingAcknowledged(field, good);
     arena.start(down);
@@ -72,8 +74,8 @@ describe("data lost on one node while another is down", () => {
 });
 
 /**
- * What needs a majority is refused by the node that is left, after its bounded wait; and of the load, which goes on
- * meanwhile, nothing is acknowledged.
+ * Expects that the healthy node rejects a call that needs a quorum after its bounded wait, and that no send of the
+ * running load is acknowledged during that time.
  */
 async function expectNothingAcknowledged({ arena, load }: Field, good: number): Promise<void> {
   const acknowledged = load.acknowledgedCount;
@@ -83,7 +85,7 @@ async function expectNothingAcknowledged({ arena, load }: Field, good: number): 
   expect(load.acknowledgedCount).toBe(acknowledged);
 }
 
-/** Waits until the node says that it neither votes nor counts. */
+/** Waits until the node reports that it is in probation, where it neither votes nor counts towards a quorum. */
 async function inProbation({ arena }: Field, id: number): Promise<void> {
   await until(
     async () => {

@@ -1,3 +1,4 @@
+/** Tests that a leader that has been deposed without knowing it serves no stale reads and grants no message twice. */
 import { afterAll, describe, expect, onTestFailed, test } from "vitest";
 import { until } from "../harness/condition.ts";
 import { CallFailure, call, listAt, numberAt, textAt } from "../harness/rpc.ts";
@@ -11,11 +12,11 @@ interface Scene {
   readonly others: readonly number[];
 }
 
-/** One cluster for both tests, which leave it whole. */
+/** Both tests share one cluster, and each leaves it healthy. */
 let made: Arena | undefined;
 afterAll(() => made?.close());
 
-/** A cluster with ten messages in `queue`, and its leader. */
+/** Sends ten messages to a new queue, and returns the cluster with its current leader. */
 async function withTenMessages(queue: string): Promise<Scene> {
   const isNew = made === undefined;
   made ??= await Arena.create({ flags: ["--request-timeout-ms", "3000"] });
@@ -30,7 +31,7 @@ async function withTenMessages(queue: string): Promise<Scene> {
   return { arena, queue, old, others: arena.ids.filter((id) => id !== old) };
 }
 
-/** Another leader takes the ten messages and tombstones them, and one is sent that the old one has not seen. */
+/** Through the new leader, receives and tombstones the ten messages and sends one that the old leader has not seen. */
 async function finishElsewhere({ arena, queue, others }: Scene): Promise<void> {
   const url = arena.cluster.url(await arena.cluster.leader({ ids: others }));
   const taken = await until(
@@ -46,7 +47,7 @@ async function finishElsewhere({ arena, queue, others }: Scene): Promise<void> {
   await call(url, "QueueService/Send", { queue, messages: [{ text: "later" }] });
 }
 
-/** Calls that reach the old leader; each is answered rightly or refused, and never from what it has. */
+/** Calls the old leader. Each call must return current data or fail, and never use the old leader's stale state. */
 function askOld({ arena, queue, old }: Scene): Promise<PromiseSettledResult<unknown>[]> {
   const url = arena.cluster.url(old);
   const ask = (method: string, fields: Readonly<Record<string, unknown>>): Promise<unknown> =>
@@ -63,7 +64,7 @@ function expectNothingStale(answers: readonly PromiseSettledResult<unknown>[]): 
   for (const described of [first, second]) {
     if (described?.status !== "fulfilled") continue;
     const { value } = described;
-    // Ten would be what the old leader has. The message sent later may be leased by the receive beside.
+    // The stale state has ten messages. The one sent later may be in flight because of the concurrent receive.
     expect(numberAt(value, "available") + numberAt(value, "inFlight")).toBe(1);
   }
   if (received?.status === "fulfilled") {
@@ -80,7 +81,7 @@ describe("a client of a leader that is deposed and does not know it", () => {
     const scene = await withTenMessages("paused");
     const { arena, old } = scene;
     arena.cluster.pause(old);
-    // Their bytes are in its socket when it wakes up: it reads them before it hears from anyone.
+    // The requests are already in the node's socket when it resumes, so it reads them before any message from a peer.
     const answers = askOld(scene);
     await finishElsewhere(scene);
     arena.cluster.resume(old);
@@ -98,7 +99,8 @@ describe("a client of a leader that is deposed and does not know it", () => {
     const early = askOld(scene);
     await finishElsewhere(scene);
     const late = await askOld(scene);
-    // A receive that finds nothing it could promise is answered empty at once, which says nothing of the queue.
+    // A receive with nothing to grant returns empty at once, which makes no claim about the queue. Only the reads must
+    // fail.
     expect([late[0]?.status, late[2]?.status]).toEqual(["rejected", "rejected"]);
     expectNothingStale(late);
     expectNothingStale(await early);

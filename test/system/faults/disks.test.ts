@@ -1,3 +1,4 @@
+/** Injects full, stalled and slow disks into a cluster under load. Each node has its own file system. */
 import { randomUUID } from "node:crypto";
 import { describe, expect } from "vitest";
 import { until } from "../harness/condition.ts";
@@ -8,10 +9,10 @@ import { startField, testNeeding } from "../nemesis/fixture.ts";
 
 const DISK_BYTES = 160 * 1_048_576;
 const BODY_BYTES = 200_000;
-/** Entries. */
+/** The lag, in Raft log entries, at which a node counts as having fallen behind. */
 const FAR_BEHIND = 200;
 
-/** What came of one message sent to the leader: "stored", or the code of the refusal. */
+/** Sends one message to the leader. Returns "stored", or the error code if it is rejected. */
 async function sendOne(arena: Arena, queue = "bulk", groupId?: string): Promise<string> {
   const url = arena.cluster.url(await arena.findLeader());
   const message = {
@@ -42,7 +43,7 @@ describe("disks of the nodes' own", () => {
       });
       const followers = arena.ids.filter((id) => id !== leader);
       for (const id of followers) await arena.disks?.fill(id);
-      // The log has room that was taken ahead; when that is used up, it says so.
+      // The WAL has preallocated space, so sends fail only after that is used up.
       let bytes = 0;
       while ((await sendOne(arena)) !== "STORAGE_FULL") {
         bytes += BODY_BYTES;

@@ -1,3 +1,4 @@
+/** Injects partitions and flapping, slow and lossy links into a cluster under load. */
 import { describe, expect, test } from "vitest";
 import { shareArena, startField } from "../nemesis/fixture.ts";
 import { PARTITION_SHAPES } from "../nemesis/strike.ts";

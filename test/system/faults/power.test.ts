@@ -1,3 +1,4 @@
+/** Simulates power failures, which discard all data that was not fsynced, in a cluster under load. */
 import { describe, expect } from "vitest";
 import { powerReason } from "../lab/rights.ts";
 import { shareArena, testNeeding } from "../nemesis/fixture.ts";
@@ -5,7 +6,7 @@ import { shareArena, testNeeding } from "../nemesis/fixture.ts";
 const startField = shareArena();
 
 describe("machines that lose their power: what was not synced is gone", () => {
-  // What Jepsen found in NATS JetStream: acknowledged before the sync.
+  // Jepsen found this in NATS JetStream: writes were acknowledged before the fsync.
   testNeeding(
     powerReason(),
     "all at once, right after acknowledgements: nothing acknowledged is lost",
@@ -27,7 +28,7 @@ describe("machines that lose their power: what was not synced is gone", () => {
       const leader = await arena.findLeader();
       const follower = arena.cluster.otherThan(leader);
       await load.acknowledged(100);
-      // What the paused leader acknowledged last is on this follower, or on the other, or on both.
+      // The paused leader's last acknowledged writes may be on this follower, on the other one, or on both.
       arena.cluster.pause(leader);
       await arena.losePower([follower]);
       const others = arena.ids.filter((id) => id !== leader);

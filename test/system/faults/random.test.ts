@@ -1,3 +1,4 @@
+/** Runs a short random nemesis plan whose seed comes from the current commit. */
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** A cluster whose nodes have each something wrong around them that is no reason to stop. */
+/** Runs a cluster in which every node has a problem in its host environment that must not stop it. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -12,7 +12,7 @@ import { ask } from "../sqs/raw-request.ts";
 const lab = (name: string): string => fileURLToPath(new URL(`../lab/${name}`, import.meta.url));
 const THIRTY_YEARS_MS = 30 * 365 * 86_400_000;
 
-/** The words that give a program an output of this kind. */
+/** Command prefixes that give a program a broken standard output. */
 const OUTPUT = {
   /** A pipe that is open, full, and never read. */
   unread: [
@@ -46,20 +46,20 @@ test("logs that nobody takes, a wrong clock, no MD5, foreign variables: nodes go
       .poll(() => readinessOf(cluster.url(Number(id))), { timeout: 10_000 })
       .toEqual({ status: 200, reason: "", conditions });
   }
-  // Each node knows it of the others, too.
+  // Each node also knows the conditions of the others.
   const told = async (): Promise<unknown> => {
     const status = await call(cluster.url(2), "ClusterService/Status", {});
     return listAt(status, "nodes").map((node) => listAt(node, "conditions"));
   };
   await expect.poll(told, { timeout: 10_000 }).toEqual(Object.values(wrong));
 
-  // By SQS, whose answers have an MD5.
+  // Use the SQS API, because its responses need an MD5 digest.
   const queue = { QueueUrl: "orders" };
   expect((await ask(cluster.url(3), "CreateQueue", { QueueName: "orders" })).status).toBe(200);
   const sent = await ask(cluster.url(3), "SendMessage", { ...queue, MessageBody: "a" });
   expect(sent.output["MD5OfMessageBody"]).toBe("0cc175b9c0f1b6a831c399e269772661");
 
-  // What other services take as "open your log anew".
+  // Log rotation tools send these signals to make a service reopen its log file.
   for (const id of cluster.running) {
     for (const signal of ["SIGUSR1", "SIGHUP"] as const) cluster.program(id).signal(signal);
   }

@@ -1,4 +1,4 @@
-/** What a cluster of some version is given to keep, and what every later version must find of it. */
+/** Defines the data that one version writes into a format fixture, and checks that later versions read all of it. */
 import assert from "node:assert/strict";
 import type { Client, Message } from "@kqueuey/client";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
@@ -15,16 +15,19 @@ const DELETED = 50;
 const HELD = 20;
 const AFTER_CHECKPOINT = 10;
 
-/** Receipts of what was in flight: they must go on to mean what they meant. */
+/** Metadata stored with a fixture, including receipt handles of in-flight messages, which must stay valid. */
 export interface Notes {
-  /** Wall clock: time that passes while no node runs counts, and the files are older than any message may be. */
+  /**
+   * The wall-clock time of writing. Downtime counts towards retention, so the test shifts the clock back to this time.
+   */
   readonly writtenAtMs: number;
   readonly held: readonly string[];
   readonly step: string;
-  /** A message under this key was sent to `bulk` and worked off: there is no second one. Absent in older versions. */
+  /** The deduplication key of a message that was sent to `bulk` and acknowledged. Older fixtures do not have it. */
   readonly key?: string;
 }
 
+/** Decodes the metadata of a fixture. */
 export function notesOf(value: unknown): Notes {
   const hasKey = typeof value === "object" && value !== null && "key" in value;
   return {
@@ -35,7 +38,7 @@ export function notesOf(value: unknown): Notes {
   };
 }
 
-/** `checkpoint` resolves when what was stored so far is in one. */
+/** Writes the fixture's queues and messages. `checkpoint` must resolve once all data so far is checkpointed. */
 export async function fill(client: Client, checkpoint: () => Promise<void>): Promise<Notes> {
   await client.createQueue("dead", { attributes: { retentionMs: RETENTION_MS } });
   await client.createQueue("orders", { attributes: ATTRIBUTES, tags: { team: "a" } });
@@ -51,7 +54,7 @@ export async function fill(client: Client, checkpoint: () => Promise<void>): Pro
   return { writtenAtMs: Date.now(), held: held.map(({ receiptHandle }) => receiptHandle), step };
 }
 
-/** Sends a message under a key and works it off. */
+/** Sends a message with a deduplication key, then receives and acknowledges it. */
 export async function useKey(client: Client, key: string): Promise<void> {
   const bulk = client.queue("bulk");
   await bulk.send({ body: "once", deduplicationId: key });
@@ -80,7 +83,7 @@ function order(number: number): { body: string; attributes: Record<string, strin
   };
 }
 
-/** Throws when something of what `fill` stored is not there, or is not what it was. */
+/** Throws unless everything that `populate` stored is present and unchanged. */
 export async function judge(client: Client, notes: Notes): Promise<void> {
   const { queues } = await client.listQueues();
   assert.deepEqual(queues, ["bulk", "dead", "orders", "steps.fifo"]);
@@ -120,7 +123,7 @@ async function judgeFifo(client: Client, step: string): Promise<void> {
   const steps = client.queue("steps.fifo");
   const texts = async (): Promise<string[]> =>
     (await steps.receive({ maxMessages: 20 })).map(({ text }) => text);
-  // Group a waits for its first message, which somebody holds.
+  // Group a is blocked, because its first message is in flight.
   assert.deepEqual(
     await texts(),
     Array.from({ length: 10 }, (_, i) => `b${i}`),

@@ -1,3 +1,6 @@
-/** Where directories of earlier versions are kept, and how the cluster was run that wrote them. */
+/** Constants shared by the format fixtures' writer and their test. */
+
+/** The folder that holds the packed data directories of earlier versions. */
 export const DATA_FOLDER: URL = new URL("./data/", import.meta.url);
+/** The cluster id under which the fixtures were written. */
 export const CLUSTER_ID = "formats";

@@ -1,3 +1,4 @@
+/** Starts the current version on data directories that earlier versions wrote. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createClient } from "@kqueuey/client";
@@ -21,7 +22,7 @@ describe("what an earlier version stored is found whole", () => {
     });
     const cluster = await layCluster({ id: CLUSTER_ID, env });
     const notes = notesOf(unpack(readFileSync(new URL(file, DATA_FOLDER)), cluster.folder));
-    // The nodes believe that they stood still for a minute.
+    // Shift the nodes' clocks so that they appear to have been down for one minute.
     const offsetMs = notes.writtenAtMs + 60_000 - Date.now();
     writeFileSync(clockFile(cluster.folder), String(offsetMs));
     cluster.startAll();

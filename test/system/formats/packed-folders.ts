@@ -1,4 +1,4 @@
-/** Folders in one small file. Logs are allocated ahead: the zeroes at their ends, most of their bytes, aren't kept. */
+/** Packs a folder into one small file. Trailing zeroes are dropped, because they make up most of a preallocated WAL. */
 import {
   mkdirSync,
   readdirSync,
@@ -13,7 +13,7 @@ import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 interface PackedFile {
   readonly path: string;
   readonly bytes: number;
-  /** Without the zeroes at the end. */
+  /** The length without the trailing zeroes. */
   readonly kept: number;
 }
 
@@ -22,7 +22,7 @@ interface Head {
   readonly files: readonly PackedFile[];
 }
 
-/** The folder's files, with `notes` beside them: a line of JSON, then the files' bytes one after the other. */
+/** Packs the folder's files and `notes` as a JSON header line followed by the files' bytes, compressed with Brotli. */
 export function pack(folder: string, notes: unknown): Uint8Array {
   const contents: Uint8Array[] = [];
   const files = readdirSync(folder, { recursive: true, encoding: "utf8" })
@@ -37,12 +37,12 @@ export function pack(folder: string, notes: unknown): Uint8Array {
     });
   const head: Head = { notes, files };
   const line = Buffer.from(`${JSON.stringify(head)}\n`);
-  // The replicas' files are alike, and far apart.
+  // The replicas' files are similar but far apart in the stream, so use the largest window.
   const params = { [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS };
   return brotliCompressSync(Buffer.concat([line, ...contents]), { params });
 }
 
-/** Writes the files below `folder`; answers the notes. */
+/** Writes the packed files below `folder` and returns the notes. */
 export function unpack(packed: Uint8Array, folder: string): unknown {
   const all = brotliDecompressSync(packed);
   let at = all.indexOf("\n") + 1;

@@ -1,6 +1,6 @@
 /**
- * Writes data directories as some version of KQueuey leaves them, for formats.test.ts. Run it once for each new
- * format, from the root, with the name of the file and the program of a built checkout of that version:
+ * Records the data directories of one version as a fixture for formats.test.ts. Run it once for each new format, from
+ * the repository root, with the fixture's name and the program of a built checkout of that version:
  *
  *     SYSTEM_TEST_PROGRAM=/path/to/kqueuey/packages/cli/bin/kqueuey.js \
  *       node --conditions=dev --import tsx test/system/formats/write.ts 0.1.0
@@ -14,7 +14,7 @@ import { fill, useKey } from "./contents.ts";
 import { CLUSTER_ID, DATA_FOLDER } from "./directories.ts";
 import { pack } from "./packed-folders.ts";
 
-/** More than the log that a checkpoint waits for, whichever node it is. */
+/** More data than any node's Raft log holds before a checkpoint is due. */
 const BULK_BYTES = 100 * 1_048_576;
 const BODY_BYTES = 1_000_000;
 
@@ -36,10 +36,11 @@ const notes = await fill(client, async () => {
 });
 const key = "order-17";
 await useKey(client, key);
-// What a checkpoint has no more lies beside it after a minute or two, in a cluster that has something to do.
+// In an active cluster, deduplication keys are archived to `keys-*` files next to the checkpoint within a minute or
+// two.
 await until(
   async () => {
-    // Seldom: request ids are random bytes, which take room in the file.
+    // Send rarely, because request ids are random bytes that do not compress in the fixture.
     await pause(3_000);
     await client.queue("bulk").send("other");
     return cluster.places.every(({ directory }) =>

@@ -1,4 +1,4 @@
-/** One request, also to a node with certificates of `kqueuey certs`: Node's fetch takes no authority of one's own. */
+/** Sends one HTTP or HTTPS request. Node's `fetch` cannot take a custom CA, which nodes with test certificates need. */
 import { request } from "node:https";
 
 interface Asked {
@@ -6,10 +6,11 @@ interface Asked {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
   readonly signal: AbortSignal;
-  /** The authority's certificate. */
+  /** The CA certificate to trust. */
   readonly ca?: Buffer | undefined;
 }
 
+/** Sends a request and returns the status and body of the response. */
 export async function ask(
   url: string,
   { ca, ...asked }: Asked,

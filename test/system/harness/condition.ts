@@ -1,22 +1,23 @@
-/** Waiting for what must become true, instead of for time to pass. */
+/** Polls for a condition, so that tests do not depend on fixed sleeps. */
 import { setTimeout as pause } from "node:timers/promises";
 
-/** The first pause between two looks. They grow with the wait: asking nodes that start keeps them from it. */
+/** The initial polling interval. It grows with the wait, because frequent polling slows down starting nodes. */
 const POLL_MS = 10;
 const POLL_MS_MAX = 200;
-/** So much longer than needed a wait may take, about. */
+/** The interval as a fraction of the time waited so far, which is roughly how much a wait may overshoot. */
 const POLL_SHARE = 0.1;
 
+/** The settings of `until`. */
 export interface WaitOptions {
-  /** Completes "waited for …" in the error; asked for then, if it is a function. */
+  /** Completes the error message "waited N ms for …". A function is called only when the wait times out. */
   readonly what: string | (() => string);
-  /** 30 s unless told. */
+  /** The default is 30 s. */
   readonly timeoutMs?: number;
 }
 
 /**
- * The first answer of `probe` that is neither undefined nor false. A probe that throws is asked again;
- * its last error is the cause of the failure.
+ * Calls `probe` until it returns something other than undefined or false, and returns that value. A probe that throws
+ * is retried, and its last error becomes the cause of the timeout error.
  */
 export async function until<T>(
   probe: () => Promise<T | undefined | false> | T | undefined | false,

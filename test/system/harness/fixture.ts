@@ -1,4 +1,4 @@
-/** Clusters for tests: whoever started one ends it, and a test that failed shows the logs. */
+/** Vitest fixtures for clusters. They stop the cluster afterwards and print the nodes' output when a test fails. */
 import { afterAll, onTestFailed, onTestFinished } from "vitest";
 import { type Cluster, type ClusterOptions, layOut } from "./cluster.ts";
 
@@ -10,7 +10,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   return cluster;
 }
 
-/** A cluster with nothing running yet. */
+/** Creates a cluster for the current test without starting any node. */
 export async function layCluster(options: ClusterOptions = {}): Promise<Cluster> {
   const cluster = await layOut(options);
   onTestFailed(() => console.log(cluster.logs()));
@@ -19,8 +19,8 @@ export async function layCluster(options: ClusterOptions = {}): Promise<Cluster>
 }
 
 /**
- * Called beside the tests of a file: one running cluster for all that ask for it, since starting one costs more than
- * most tests do. Each has queues of its own. Nodes that a test before it ended are started again.
+ * Shares one cluster among the tests of a file, because starting a cluster takes longer than most tests. Call it at the
+ * top level. Each test must use its own queues. Nodes that an earlier test stopped are restarted.
  */
 export function shareCluster(options: ClusterOptions = {}): () => Promise<Cluster> {
   let laid: Cluster | undefined;

@@ -1,3 +1,4 @@
+/** Tests that the system tests' history reports each kind of violation, and none for a valid run. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { type Delivery, History } from "./history.ts";
 

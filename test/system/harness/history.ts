@@ -1,6 +1,6 @@
 /**
- * What senders and workers saw, recorded in the form that the simulator's clients write too, and judged by the
- * same judges: each call is a message's, with the instants between which it took effect.
+ * Records what senders and workers observed, in the history format of the simulator, so that the same checkers can
+ * verify it. Each message is recorded as its own operation, with the interval in which it took effect.
  */
 import {
   type AttributeValues,
@@ -12,22 +12,22 @@ import {
   History as Record,
 } from "@kqueuey/sim";
 
-/** A message handed to a worker. Instants are ms of the test's monotonic clock. */
+/** A message delivered to a worker. Times are milliseconds on the test's monotonic clock. */
 export interface Delivery {
-  /** The key that its sender wrote into the body. */
+  /** The unique key that the sender wrote into the body. */
   readonly key: string;
   readonly messageId: string;
   readonly receiptHandle: string;
   readonly receiveCount: number;
   readonly fencingToken: number;
-  /** When the receive was called, and when its answer had come. */
+  /** When the receive was called, and when its response arrived. */
   readonly calledAtMs: number;
   readonly answeredAtMs: number;
-  /** What the answer said was left of the lease. */
+  /** The remaining lease time according to the response. */
   readonly leaseRemainingMs: number;
 }
 
-/** A reading of a queue's attributes and counters, and between which instants it was made. */
+/** One read of a queue's attributes and counters, with the interval in which it happened. */
 export interface Reading {
   readonly attributes: AttributeValues;
   readonly counters: Counters;
@@ -35,6 +35,7 @@ export interface Reading {
   readonly answeredAtMs: number;
 }
 
+/** The operations observed on one queue. */
 export class History {
   readonly #queue: string;
   readonly #record: Record = new Record();
@@ -43,18 +44,18 @@ export class History {
   readonly #tombstoned = new Set<string>();
   #delivered = 0;
 
-  /** Of one queue. */
+  /** A history covers a single queue. */
   constructor(queue = "work") {
     this.#queue = queue;
   }
 
-  /** A send is about to be called: from here on the message may exist. */
+  /** Records that a send is about to start. From now on the message may exist. */
   attempted(key: string, atMs: number = performance.now()): void {
     const operation = { kind: "send", queue: this.#queue, messages: [{ body: key }] } as const;
     this.#sends.set(key, this.#record.invoke(operation, { client: 0, atMs }));
   }
 
-  /** A send was acknowledged: from here on the message must exist. */
+  /** Records that a send was acknowledged. From now on the message must exist. */
   acknowledged(key: string, messageId: string, atMs: number = performance.now()): void {
     const call = this.#sends.get(key);
     if (call === undefined) throw new Error(`${key} was acknowledged and not attempted`);
@@ -78,12 +79,12 @@ export class History {
     );
   }
 
-  /** The lease may have been given up by its holder (release, extension, a tombstone without an answer). */
+  /** Records that the holder may have ended the lease early: by a release, an extension or an unconfirmed tombstone. */
   ended(delivery: Delivery, calledAtMs: number): void {
     this.#record.invoke(this.#settling("release", delivery), { client: 0, atMs: calledAtMs });
   }
 
-  /** A tombstone was reported effective. */
+  /** Records a tombstone that was reported as effective. */
   tombstoned(
     delivery: Delivery,
     calledAtMs: number,
@@ -97,7 +98,7 @@ export class History {
     );
   }
 
-  /** The queue was made with these attributes. */
+  /** Records that the queue was created with these attributes. */
   created(attributes: AttributeValues, calledAtMs: number): void {
     this.#note(
       { kind: "create", queue: this.#queue, attributes },
@@ -106,7 +107,7 @@ export class History {
     );
   }
 
-  /** Attributes are about to be changed; the answer tells whether they were. */
+  /** Records the start of an attribute change. Call the returned function with the outcome. */
   changing(attributes: AttributeValues, calledAtMs: number): (answer: "done" | "unknown") => void {
     const operation = { kind: "set", queue: this.#queue, attributes } as const;
     const call = this.#record.invoke(operation, { client: 0, atMs: calledAtMs });
@@ -137,22 +138,22 @@ export class History {
     return this.#delivered;
   }
 
-  /** All that was recorded, for whoever looks into a failure. */
+  /** All recorded events, for investigating a failure. */
   get events(): readonly HistoryEvent[] {
     return this.#record.events;
   }
 
-  /** Acknowledged and not yet seen as tombstoned. */
+  /** Returns the keys of acknowledged messages that have no recorded tombstone. */
   unfinished(): string[] {
     return [...this.#acknowledged].filter((key) => !this.#tombstoned.has(key));
   }
 
   /**
-   * Every breach of a promise, in words; empty when all was well. `drained`: workers took everything until
-   * nothing was left, so an acknowledged message that was never delivered is lost.
+   * Runs the checkers and describes each violation. `drained` means that the workers emptied the queue, so an
+   * acknowledged message that was never delivered counts as lost.
    */
   violations(end: { readonly drained: boolean } = { drained: true }): string[] {
-    // A copy, since a history is taken apart once and this one may go on.
+    // Check a copy, because a history is indexed only once and this one may still grow.
     const record = new Record(this.#record.events);
     return checkHistory(record, end).map(({ promise, what }) => `${promise}: ${what}`);
   }

@@ -1,13 +1,13 @@
-/** One node as a process: `kqueuey serve`, with the signals that a test needs. */
+/** Runs the `kqueuey` program as a child process, captures its output and sends it signals. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { until } from "./condition.ts";
 
 const PACKAGE = new URL("../../../packages/cli/", import.meta.url);
 
-/** While profiles are taken, the program before its files were joined: profiles name the file of each function. */
+/** Returns the entry file. Profiling uses the unbundled build, so that profiles show each function's source file. */
 function programPath(): string {
-  // That of another version, say.
+  // The variable overrides the program, for example with another version.
   const told = process.env["SYSTEM_TEST_PROGRAM"];
   if (told !== undefined) return told;
   const isProfiled = process.env["PROFILE_FOLDER"] !== undefined;
@@ -16,35 +16,35 @@ function programPath(): string {
 
 const OUTPUT_LINES_MAX = 400;
 
-/** Processes that are alive: none may outlive the test run, however it ends. */
+/** The running child processes. They are killed when the test process exits. */
 const alive = new Set<ChildProcess>();
 process.on("exit", () => {
   for (const child of alive) child.kill("SIGKILL");
 });
 
-/** How a process ended. */
+/** How a process exited. */
 export interface ExitStatus {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
 }
 
-/** A running program whose output is kept. */
+/** A `kqueuey` process whose output is captured. */
 export class Program {
   readonly #child: ChildProcess;
   readonly #lines: string[] = [];
   readonly #exit: Promise<ExitStatus>;
   #stdout = "";
 
-  /** Runs the CLI with `args`. Its environment has no KQUEUEY_ variables but those of `env`. */
+  /** Runs the CLI with `args`. Inherited `KQUEUEY_` variables are removed, so only those in `env` apply. */
   constructor(
     args: readonly string[],
     options: {
       readonly env?: Readonly<Record<string, string>>;
       readonly cwd?: string;
       readonly input?: string;
-      /** Words before the program: whatever starts it elsewhere, as another host. */
+      /** A command prefix, for example one that enters a network namespace. */
       readonly enter?: readonly string[];
-      /** The main file of another version. */
+      /** The entry file of another version. */
       readonly program?: string | undefined;
     } = {},
   ) {
@@ -56,7 +56,7 @@ export class Program {
       ...args,
     ];
     this.#child = spawn(command, words, {
-      // As kqueuey dev starts its nodes: enough threads for the log never to wait for other file work.
+      // Match `kqueuey dev`: enough threads that WAL writes never queue behind other file operations.
       env: { UV_THREADPOOL_SIZE: "12", ...Object.fromEntries(inherited), ...options.env },
       stdio: ["pipe", "pipe", "pipe"],
       ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
@@ -78,7 +78,7 @@ export class Program {
       this.#keep(chunk.toString("utf8"));
     });
     this.#child.stderr?.on("data", (chunk: Buffer) => this.#keep(chunk.toString("utf8")));
-    // A program that ended before it read its input is no error of the test.
+    // It is not an error if the program exits before it reads its input.
     this.#child.stdin?.on("error", () => undefined);
     this.#child.stdin?.end(options.input ?? "");
   }
@@ -92,7 +92,7 @@ export class Program {
     return this.#stdout;
   }
 
-  /** The last lines of both outputs. */
+  /** The last lines of standard output and standard error. */
   get output(): string {
     return this.#lines.join("\n");
   }
@@ -105,7 +105,7 @@ export class Program {
     this.#child.kill(signal);
   }
 
-  /** Waits for the end. Fails, and kills it, when it takes longer than `timeoutMs` (30 s unless told). */
+  /** Waits for the process to exit. Kills it and throws if that takes longer than `timeoutMs`. */
   async ended(timeoutMs = 30_000): Promise<ExitStatus> {
     await until(() => !this.running, { what: `the end of process ${this.pid}`, timeoutMs }).catch(
       (error: unknown) => {
@@ -116,7 +116,7 @@ export class Program {
     return await this.#exit;
   }
 
-  /** kill -9, also of a stopped process, and waits until it is gone. */
+  /** Sends SIGKILL, which also ends a paused process, and waits for the exit. */
   async kill(): Promise<void> {
     if (this.running) this.signal("SIGKILL");
     await this.#exit;

@@ -1,11 +1,11 @@
-/** Free TCP ports of 127.0.0.1. */
+/** Finds free TCP ports on 127.0.0.1. */
 import { createServer, type Server } from "node:net";
 
-/** Below the range from which outgoing connections take theirs: a killed node must get its port back. */
+/** The ports are below the ephemeral range, so that no outgoing connection takes the port of a killed node. */
 const FIRST = 15_000;
 const LAST = 31_000;
 
-/** Test files that run at once draw from parts of their own: a killed node's port is free, and still its own. */
+/** Each Vitest worker has its own part of the range, so that a parallel test does not take a killed node's port. */
 const LANES = 4;
 const LANE_WIDTH = (LAST - FIRST) / LANES;
 const lane = Number(process.env["VITEST_POOL_ID"] ?? 0) % LANES;
@@ -14,7 +14,7 @@ function anyPort(): number {
   return FIRST + lane * LANE_WIDTH + Math.floor(Math.random() * LANE_WIDTH);
 }
 
-/** `count` different ports on which nothing listens now. */
+/** Returns `count` distinct ports that are currently free. */
 export async function freePorts(count: number): Promise<number[]> {
   const held: Server[] = [];
   const ports: number[] = [];
@@ -40,7 +40,7 @@ function tryListen(port: number): Promise<Server | undefined> {
   });
 }
 
-/** A port of which each of `offsets` further is free too. */
+/** Returns a base port such that the port at each of `offsets` from it is free. */
 export async function freePortBase(offsets: readonly number[]): Promise<number> {
   for (;;) {
     const base = anyPort();

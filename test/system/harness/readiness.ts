@@ -1,12 +1,13 @@
-/** What a node says of itself to probes. */
+/** Reads a node's readiness probe. */
 
+/** The status code and body of a `/readyz` response. */
 export interface Readiness {
   readonly status: number;
   readonly reason: string;
   readonly conditions: readonly string[];
 }
 
-/** The answer of `/readyz`; status 0 when there is none. */
+/** Returns the response of `/readyz`, with status 0 if the node does not respond. */
 export async function readinessOf(url: string): Promise<Readiness> {
   const nothing = { status: 0, reason: "no answer", conditions: [] };
   try {

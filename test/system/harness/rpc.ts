@@ -1,21 +1,22 @@
-/** The native API as curl sees it: JSON over HTTP. No library of ours is between a test and a node. */
+/** Calls the native API with plain JSON over HTTP, so that a test does not depend on the client library. */
 
 import { ask } from "./ask.ts";
 
+/** The settings of one call. */
 export interface CallOptions {
-  /** 15 s unless told. */
+  /** The default is 15 s. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
-  /** Who signed the node's certificate, if it has one. */
+  /** The CA that signed the node's certificate, if the node uses TLS. */
   readonly ca?: Buffer | undefined;
 }
 
-/** A call that did not answer 200. */
+/** The error of a call that did not return status 200. */
 export class CallFailure extends Error {
   override readonly name = "CallFailure";
-  /** HTTP status; 0 when there was no answer. */
+  /** The HTTP status, or 0 if there was no response. */
   readonly status: number;
-  /** Code of the error table, "" when the answer has none. */
+  /** The KQueuey error code, or "" if the response has none. */
   readonly code: string;
   readonly retryable: boolean;
 
@@ -35,7 +36,7 @@ export class CallFailure extends Error {
   }
 }
 
-/** Calls `method`, as in "QueueService/Send", at `url` and answers the decoded JSON. */
+/** Calls `method` (for example "QueueService/Send") at `url` and returns the decoded JSON response. */
 export async function call(
   url: string,
   method: string,
@@ -69,7 +70,7 @@ function failureOf(call: string, status: number, text: string): CallFailure {
   return new CallFailure(`${call} answered ${status}: ${text}`, { status, code, retryable });
 }
 
-/** The ErrorDetail of a Connect error, in its JSON form. */
+/** Extracts the JSON form of the `ErrorDetail` from a Connect error. */
 function findDetail(text: string): unknown {
   try {
     return listAt(JSON.parse(text), "details")
@@ -80,25 +81,25 @@ function findDetail(text: string): unknown {
   }
 }
 
-/** The field `key` of a decoded JSON object, or undefined. */
+/** Returns the field `key` of a decoded JSON object, or undefined. */
 export function at(value: unknown, key: string): unknown {
   if (typeof value !== "object" || value === null) return undefined;
   return Object.entries(value).find(([name]) => name === key)?.[1];
 }
 
-/** A text field; "" when absent, as protobuf's JSON leaves empty texts out. */
+/** Returns a string field, or "" if it is missing, because protobuf JSON omits empty strings. */
 export function textAt(value: unknown, key: string): string {
   const found = at(value, key);
   return typeof found === "string" ? found : "";
 }
 
-/** A number field, also one written as text, as protobuf's JSON writes 64-bit numbers; 0 when absent. */
+/** Returns a number field, or 0 if it is missing. It accepts strings, which protobuf JSON uses for 64-bit numbers. */
 export function numberAt(value: unknown, key: string): number {
   const found = at(value, key);
   return typeof found === "number" || typeof found === "string" ? Number(found) : 0;
 }
 
-/** A list field; empty when absent. */
+/** Returns a list field, or an empty list if it is missing. */
 export function listAt(value: unknown, key: string): readonly unknown[] {
   const found = at(value, key);
   return Array.isArray(found) ? found : [];

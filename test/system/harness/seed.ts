@@ -1,7 +1,7 @@
-/** What is drawn by chance is drawn alike for the same commit: one that passed does not fail later. */
+/** Derives random seeds from the commit, so that a commit that passed once does not fail later with another seed. */
 import { execFileSync } from "node:child_process";
 
-/** A number of 32 bits out of the commit's name; a fixed one where there is no history. */
+/** Returns the first 32 bits of the commit hash, or 1 outside a git repository. */
 export function seedOfCommit(): number {
   try {
     const head = execFileSync("git", ["rev-parse", "HEAD"], {

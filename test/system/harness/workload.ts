@@ -1,6 +1,6 @@
 /**
- * Senders and workers that go on through faults, over plain HTTP: every call is retried, with one
- * request id, on the next node. What they saw is in a History.
+ * Senders and workers that keep running through faults, over plain HTTP. A failed call is retried on the next node with
+ * the same request id. Everything that they observe is recorded in a `History`.
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
@@ -8,28 +8,30 @@ import { until } from "./condition.ts";
 import { type Delivery, History } from "./history.ts";
 import { CallFailure, call, listAt, numberAt, textAt } from "./rpc.ts";
 
-/** How long a sender rests between its calls: a few hundred messages a second find what thousands would. */
+/** A sender's pause between calls. A few hundred messages per second find the same bugs as thousands would. */
 const REST_MS = 50;
 const RETRY_MS = 50;
 const RETRY_FOR_MS = 60_000;
 const ATTEMPT = { timeoutMs: 5_000 } as const;
 
+/** The settings of a workload. */
 export interface WorkloadOptions {
   readonly endpoints: readonly string[];
   readonly queue: string;
-  /** 10 s unless told. */
+  /** The default is 10 s. */
   readonly visibilityTimeoutMs?: number;
-  /** Messages a send, and at most a receive; 20 unless told. */
+  /** The number of messages per send and the maximum per receive. The default is 20. */
   readonly batch?: number;
 }
 
-/** Counters of a queue. */
+/** The message counts of a queue. */
 export interface Depth {
   readonly available: number;
   readonly inFlight: number;
   readonly delayed: number;
 }
 
+/** Sends, receives and acknowledges messages on one queue. */
 export class Workload {
   readonly history: History = new History();
   readonly #options: WorkloadOptions;
@@ -86,7 +88,7 @@ export class Workload {
     this.#throwFailure();
   }
 
-  /** Waits until the workers have emptied the queue, and stops them. */
+  /** Stops the senders, waits until the workers have emptied the queue, and stops the workers. */
   async drain(timeoutMs = 60_000): Promise<void> {
     await this.stopSenders();
     await until(
@@ -138,7 +140,7 @@ export class Workload {
     });
   }
 
-  /** Answers the outcomes, in order. */
+  /** Tombstones the deliveries and returns the outcomes in the same order. */
   async tombstone(deliveries: readonly Delivery[]): Promise<string[]> {
     if (deliveries.length === 0) return [];
     const calledAtMs = performance.now();
@@ -167,7 +169,7 @@ export class Workload {
     };
   }
 
-  /** A mutating call, retried under one request id. */
+  /** Makes a mutating call, with one request id for all attempts. */
   async call(method: string, fields: Readonly<Record<string, unknown>>): Promise<unknown> {
     const { endpoints, queue } = this.#options;
     const body = { queue, requestId: randomUUID(), ...fields };
@@ -177,7 +179,10 @@ export class Workload {
     });
   }
 
-  /** Calls until a node answers. Fails at once on what no retry can mend, and after a minute. */
+  /**
+   * Retries on the next node until a call succeeds. Throws at once on a non-retryable error, and after a minute
+   * otherwise.
+   */
   async #retried(attempt: (turn: number) => Promise<unknown>): Promise<unknown> {
     const deadlineMs = performance.now() + RETRY_FOR_MS;
     for (;;) {
@@ -192,7 +197,7 @@ export class Workload {
     }
   }
 
-  /** Runs `turn` over and over until `signal`. What it throws is kept for whoever waits for the workload. */
+  /** Repeats `step` until `signal` aborts. An error ends the loop and is rethrown when the workload is stopped. */
   async #loop(signal: AbortSignal, turn: () => Promise<void>): Promise<void> {
     try {
       while (!signal.aborted) await turn();
@@ -208,7 +213,7 @@ export class Workload {
 
 const PADDING = ".".repeat(80);
 
-/** The body of a message: its key, made longer. */
+/** Builds a message body from its key, so that the body can be verified on delivery. */
 function bodyOf(key: string): string {
   return `${key}|${PADDING}${key}`;
 }

@@ -1,4 +1,4 @@
-/** The packages of a release, as users install and load them. Most compilers and runners are this repository's. */
+/** Installs the release packages as a user would, and loads them with various module systems, compilers and runners. */
 import { cpSync, existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
@@ -9,7 +9,7 @@ import { LATEST_NODE, TOOLS } from "../tools/catalogue.ts";
 import { installProject, NODE_MODULES, type Project, ROOT } from "./installed.ts";
 import { copyPrograms, deadLinks } from "./readme.ts";
 
-/** Packing rolls up types, which a busy machine takes its time for. */
+/** Packing bundles the type declarations, which is slow on a busy machine. */
 const PACKING_TIMEOUT_MS = 240_000;
 
 let cluster: Cluster;
@@ -83,7 +83,7 @@ describe("the client, installed alone", () => {
 
   test("has types that ask for no others, checked whole", async () => {
     const tsc = join(NODE_MODULES, "typescript", "bin", "tsc");
-    // One is CommonJS for the compiler, the other an ES module.
+    // The compiler treats the .ts file as CommonJS and the .mts file as an ES module.
     cpSync(join(project.folder, "order.ts"), join(project.folder, "order.mts"));
     const files = ["order.ts", "order.mts"];
     for (const module of ["nodenext", "preserve"]) {
@@ -103,7 +103,7 @@ describe("the client's README, as it is installed", () => {
   test("has programs that do what it says", async () => {
     const readme = readFileSync(join(project.client, "README.md"), "utf8");
     const [endpoint = ""] = cluster.endpoints;
-    // Ends as on Ctrl-C when both orders are shipped, and waits less for the truck.
+    // Send SIGINT once both orders are processed. The example's retry delay is also shortened below.
     const end = `
       const ends = setInterval(() => {
         if (worker.stats().completed < 2) return;
@@ -188,7 +188,7 @@ test("NestJS has a worker that begins and ends with the application", {
   timeout: 240_000,
 }, async ({ skip }) => {
   const tools = modulesOf(TOOLS.nest, skip);
-  // Node looks for an ES module's imports beside it, whatever NODE_PATH says.
+  // Node ignores NODE_PATH for ES modules, so the packages must be linked into the project.
   for (const name of readdirSync(tools).filter((entry) => !entry.startsWith("."))) {
     symlinkSync(join(tools, name), join(project.folder, "node_modules", name));
   }
@@ -201,7 +201,7 @@ test("Node 26 runs it, too", { timeout: 240_000 }, async ({ skip }) => {
   expect(await project.run(node, "--version")).toBe(`v${LATEST_NODE.version}\n`);
   expect(await project.run(node, "order.mjs")).toBe(`${WORKED}\n`);
   expect(await project.run(node, "order.cjs")).toBe(`${WORKED} true\n`);
-  // It takes the types away by itself.
+  // This Node version strips the types itself.
   cpSync(join(project.folder, "order.ts"), join(project.folder, "order.mts"));
   expect(await project.run(node, "order.mts")).toBe("order 1 test\n");
 });

@@ -1,26 +1,27 @@
-/** What npm makes of this repository's packages, installed in an empty folder as a user has them. */
+/** Packs this repository's packages and installs them in an empty project, as a user would. */
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type RunResult, run } from "../tools/run.ts";
 
+/** The repository root. */
 export const ROOT: string = fileURLToPath(new URL("../../..", import.meta.url));
 
-/** Where programs of this repository's own installation are: compilers and runners that need no registry here. */
+/** This repository's `node_modules`, which provides compilers and test runners without a registry. */
 export const NODE_MODULES: string = join(ROOT, "node_modules");
 
-/** A project of a user's with both packages in it. */
+/** A temporary project in which the client and the command line are installed. */
 export interface Project {
   readonly folder: string;
-  /** Where the client is in it. */
+  /** The folder of the installed client package. */
   readonly client: string;
-  /** Runs a command in it; its output, if it ended well. Throws it otherwise. */
+  /** Runs a command in the project and returns its output. If the command fails, throws an error with that output. */
   run(command: string, ...args: readonly string[]): Promise<string>;
   remove(): void;
 }
 
-/** Packs what is built here and installs it, without a registry: the packages need nothing else. */
+/** Packs the current build and installs it offline, which works because the packages have no dependencies. */
 export async function installProject(env: Readonly<Record<string, string>>): Promise<Project> {
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-install-"));
   const project: Project = {

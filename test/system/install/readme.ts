@@ -1,15 +1,15 @@
-/** The programs of the client's README, as a newcomer copies them. */
+/** Extracts the example programs from Markdown pages and checks the pages' links. */
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-/** Writes each `js` block of `readme` to the file that its first line names. */
+/** Writes each `js` code block of `readme` to the file named in its first line, after applying `change`. */
 export function copyPrograms(readme: string, folder: string, change: (code: string) => string) {
   for (const [, name = "", code = ""] of readme.matchAll(/^```js\n\/\/ (\S+)\n([\s\S]*?)^```$/gm)) {
     writeFileSync(join(folder, name), change(code));
   }
 }
 
-/** Links to files in the pages of `folder` that lead nowhere. */
+/** Returns the relative links in the Markdown pages of `folder` whose targets do not exist. */
 export function deadLinks(folder: string): string[] {
   const pages = readdirSync(folder, { recursive: true, encoding: "utf8" });
   return pages

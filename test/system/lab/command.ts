@@ -1,9 +1,9 @@
-/** Commands of the host: `ip`, `tc`, `mount` and their kind. A failure says what was asked and what was answered. */
+/** Runs host commands such as `ip`, `tc` and `mount`. An error includes the command line and its error output. */
 import { execFile, execFileSync } from "node:child_process";
 
 const TIMEOUT_MS = 30_000;
 
-/** Runs a command and answers what it printed. */
+/** Runs a command and returns its standard output. */
 export function run(command: string, ...args: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     execFile(command, args, { timeout: TIMEOUT_MS }, (error, stdout, stderr) => {
@@ -13,7 +13,7 @@ export function run(command: string, ...args: readonly string[]): Promise<string
   });
 }
 
-/** The same while the process ends, when nothing may be waited for. */
+/** Runs a command synchronously, for use in exit handlers. */
 export function runNow(command: string, ...args: readonly string[]): string {
   return execFileSync(command, args, {
     encoding: "utf8",
@@ -22,7 +22,7 @@ export function runNow(command: string, ...args: readonly string[]): string {
   });
 }
 
-/** Whether a command succeeds; what it changes is the caller's to undo. */
+/** Runs a command synchronously and returns whether it succeeded. The caller must undo its effects. */
 export function succeeds(command: string, ...args: readonly string[]): boolean {
   try {
     runNow(command, ...args);

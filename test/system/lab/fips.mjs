@@ -1,4 +1,4 @@
-/** Loaded before a node (`--import`): a host in FIPS mode, whose OpenSSL refuses MD5 and nothing else that is used here. */
+/** Preloaded into a node with `--import` to imitate a host in FIPS mode, whose OpenSSL rejects MD5. */
 import crypto from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
 

@@ -1,7 +1,7 @@
 /**
- * A host of its own for each node: a network namespace with an address, tied to a bridge that stands
- * for the switch. The test's own processes are on the bridge too and reach every node, whatever is cut
- * between the nodes. Faults are on the switch's side, so that no node can tell them from a real network's.
+ * Gives each node its own network namespace and address, attached to a bridge that acts as the switch. The test process
+ * is also on the bridge and reaches every node, whichever links between nodes are cut. Faults are applied on the bridge
+ * side, so to a node they look like real network faults.
  */
 import { run, runNow, succeeds } from "./command.ts";
 import { ownerName, removeLeftovers } from "./leftovers.ts";
@@ -15,6 +15,7 @@ process.on("exit", () => {
   for (const network of open) network.closeNow();
 });
 
+/** A network of Linux namespaces with fault injection through `tc`. It requires root. */
 export class HostNetwork implements Links {
   readonly kind = "namespaces";
   readonly leftOut: readonly string[];
@@ -31,7 +32,7 @@ export class HostNetwork implements Links {
     open.add(this);
   }
 
-  /** Makes the hosts of nodes `ids`, after what earlier runs left behind was removed. */
+  /** Removes the leftovers of earlier runs, then creates a namespace for each node in `ids`. */
   static async create(ids: readonly number[]): Promise<HostNetwork> {
     removeLeftovers();
     const network = new HostNetwork(claimNumber(), ids);
@@ -71,7 +72,7 @@ export class HostNetwork implements Links {
   async setSlowness(id: number, slowness: Slowness | undefined): Promise<void> {
     const root = ["dev", this.#port(id), "root"];
     if (slowness === undefined) {
-      // It fails when there is nothing to remove, and then all is well.
+      // The command fails if there is no qdisc to remove, which is harmless.
       await run("tc", "qdisc", "del", ...root).catch(() => undefined);
       return;
     }
@@ -96,7 +97,10 @@ export class HostNetwork implements Links {
     await Promise.resolve();
   }
 
-  /** Cables first: with its namespace a cable goes too, but not before the command has ended. */
+  /**
+   * Removes the network synchronously. Each veth pair is deleted first, because deleting a namespace removes it only
+   * later.
+   */
   closeNow(): void {
     if (!open.delete(this)) return;
     for (const id of this.#ids) {
@@ -130,13 +134,15 @@ export class HostNetwork implements Links {
     return `kqueuey-${this.#number}-${id}`;
   }
 
-  /** The switch's end of a node's cable. */
+  /** Returns the name of the bridge's end of a node's veth pair. */
   #port(id: number): string {
     return `kqp${this.#number}-${id}`;
   }
 }
 
-/** The bridge's name is the claim: making a second one of that name fails, in whatever process. */
+/**
+ * Claims a free subnet number by creating its bridge. Interface names are unique, so this is atomic across processes.
+ */
 function claimNumber(): number {
   for (let number = 0; number < NETWORKS_MAX; number += 1) {
     const bridge = bridgeName(number);

@@ -1,4 +1,4 @@
-/** That the instruments do what tests believe they do: a fault that isn't there proves nothing. */
+/** Tests the fault injectors themselves, because a test proves nothing if its fault does not actually occur. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import {
@@ -27,7 +27,7 @@ import { SmallDisks } from "./small-disks.ts";
 const MIB = 1_048_576;
 const LEFTOVERS = fileURLToPath(new URL("./testing/leave-behind.ts", import.meta.url));
 
-/** Whether node `from` gets an answer to one UDP packet sent to node `to`, which answers whatever comes. */
+/** Returns whether node `from` gets a reply to a UDP packet sent to an echo server on node `to`. */
 async function answers(network: HostNetwork, from: number, to: number): Promise<boolean> {
   const server = runIn(
     network,
@@ -62,7 +62,7 @@ describe("hosts of the nodes' own", () => {
     const network = await HostNetwork.create([1, 2, 3]);
     onTestFinished(() => network.close());
     expect(await answers(network, 1, 2)).toBe(true);
-    // The question arrives and the answer does not: one way is enough for silence, either way.
+    // The request arrives but the reply is dropped. A fault in either direction is enough to prevent a reply.
     await network.setLink({ from: 2, to: 1 }, { cut: true });
     expect(await answers(network, 1, 2)).toBe(false);
     expect(await answers(network, 3, 2)).toBe(true);
@@ -132,7 +132,7 @@ describe("relays between nodes", () => {
     await until(() => heard.join("") === "a", { what: "the first byte" });
     await network.setLink({ from: 1, to: 2 }, { cut: true });
     client.write("b");
-    // The other way is open: a byte that comes through it is later than any that was let through.
+    // The reverse direction is open. Once its byte has arrived, any byte that leaked through the cut would have too.
     const answer = once(client, "data");
     accepted[0]?.write("c");
     expect(String((await answer)[0])).toBe("c");

@@ -1,23 +1,22 @@
 /**
- * What a test run that was killed could not give back: processes, network namespaces, bridges, mounted
- * images, control groups. Each carries its owner's name, so that the next run removes what nobody owns
- * and nothing else.
+ * Cleans up what a killed test run left behind: processes, network namespaces, bridges, mounted images and control
+ * groups. Each resource is labelled with its owner process, so only those whose owner has exited are removed.
  */
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runNow, succeeds } from "./command.ts";
 
-/** Folders of small disks begin so; the owner follows. */
+/** The prefix of disk folder names. The owner's name follows it. */
 export const DISKS_PREFIX = "kqueuey-disks-";
 const CONTROL_GROUPS = "/sys/fs/cgroup/blkio";
 
-/** Names this process among all that ran on the host since it was started. */
+/** Returns a name for this process that is unique since the host booted. */
 export function ownerName(): string {
   return `${process.pid}-${startedAt(process.pid)}`;
 }
 
-/** Removes what belongs to owners that are gone. */
+/** Removes the resources whose owner has exited. */
 export function removeLeftovers(): void {
   for (const number of orphanedNetworks()) {
     for (const space of spacesOf(number)) {
@@ -40,25 +39,26 @@ export function removeLeftovers(): void {
   }
 }
 
-/** Unmounts every image in a folder of small disks and removes it. */
+/** Unmounts every disk image in `folder` and removes the folder. */
 export function removeDisks(folder: string): void {
   const mounts = readFileSync("/proc/mounts", "utf8")
     .split("\n")
     .map((line) => line.split(" ")[1] ?? "")
     .filter((mount) => mount.startsWith(`${folder}/`));
   for (const mount of mounts) {
-    // A frozen file system cannot be unmounted, and one that is not frozen cannot be thawed.
+    // A frozen file system cannot be unmounted. Thawing fails harmlessly if it is not frozen.
     succeeds("fsfreeze", "--unfreeze", mount);
     if (!succeeds("umount", mount)) succeeds("umount", "--lazy", mount);
   }
   rmSync(folder, { recursive: true, force: true, maxRetries: 5, retryDelay: 100 });
 }
 
+/** Removes a folder if it exists and is empty. */
 export function removeEmptyFolder(path: string): void {
   try {
     rmdirSync(path);
   } catch {
-    // Something is in it still, or it is gone already.
+    // The folder is not empty or is already gone.
   }
 }
 
@@ -90,17 +90,17 @@ function endProcess(pid: number): void {
   try {
     process.kill(pid, "SIGKILL");
   } catch {
-    // It ended by itself.
+    // The process has already exited.
   }
 }
 
-/** `owner` may go on with more after the process and its start. */
+/** Returns whether the owner has exited. `owner` starts with a process id and start time, and may have a suffix. */
 function isOrphan(owner: string): boolean {
   const [pid = "", started = ""] = owner.split("-");
   return startedAt(Number(pid)) !== started;
 }
 
-/** When a process began, in the kernel's ticks; "" when there is none. A pid alone may be given again. */
+/** Returns a process's start time in kernel ticks, or "" if it does not exist. This detects reused process ids. */
 function startedAt(pid: number): string {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");

@@ -1,40 +1,41 @@
-/** The network between the nodes of a cluster, as far as a test may break it. */
+/** The interface for injecting faults into the network between a cluster's nodes. */
 
-/** What is wrong with one direction of a link; `{}` is a good one. */
+/** The fault on one direction of a link. `{}` means no fault. */
 export interface LinkFault {
-  /** Nothing comes through, and nobody is told. */
+  /** Whether all packets are dropped silently. */
   readonly cut?: boolean;
-  /** Share of the packets that vanish, 0 to 1. */
+  /** The fraction of packets that are dropped, from 0 to 1. */
   readonly lost?: number;
 }
 
-/** One direction: what `from` sends to `to`. */
+/** One direction of a link: the traffic that `from` sends to `to`. */
 export interface Direction {
   readonly from: number;
   readonly to: number;
 }
 
-/** How slow everything is that is on its way to a node. */
+/** The delay and bandwidth limit applied to all traffic towards a node. */
 export interface Slowness {
   readonly delayMs: number;
   readonly kilobitsPerSecond: number;
 }
 
+/** A network whose links can be cut, slowed down or made lossy. */
 export interface Links {
   readonly kind: "namespaces" | "relays";
-  /** What this network cannot do, in words, with the reason. */
+  /** The faults that this network cannot inject, each with the reason. */
   readonly leftOut: readonly string[];
-  /** Where node `id` listens. */
+  /** Returns the address on which node `id` listens. */
   hostOf(id: number): string;
-  /** What comes before a program that is to run as node `id`. */
+  /** Returns the command prefix that runs a program on the host of node `id`. */
   enter(id: number): readonly string[];
-  /** Where node `from` dials node `to`, which listens on `port`. */
+  /** Returns the address at which node `from` reaches node `to`, which listens on `port`. */
   peerAddress(direction: Direction, port: number): string;
   setLink(direction: Direction, fault: LinkFault): Promise<void>;
-  /** Undefined heals. */
+  /** Slows down the traffic towards node `id`. Undefined removes the slowdown. */
   setSlowness(id: number, slowness: Slowness | undefined): Promise<void>;
-  /** Every link is good again. */
+  /** Removes all faults. */
   heal(): Promise<void>;
-  /** Gives everything back. Call when no node runs any more. */
+  /** Releases all resources. Call it after every node has stopped. */
   close(): Promise<void>;
 }

@@ -1,20 +1,19 @@
 /**
- * What becomes of the packets that a host sends, as a classic BPF program for `tc`'s direct action.
- * Written by hand because the kernels that tests run on often lack the other means (`netem`, `gact`);
- * this one needs `cls_bpf` alone.
+ * Generates a classic BPF program that drops a host's outgoing packets, for the direct-action mode of `tc`. The kernels
+ * that run the tests often lack `netem` and `gact`, whereas this needs only `cls_bpf`.
  */
 
-/** What happens to packets to one address; to all others nothing does. */
+/** A drop rule for packets to one address. Packets to other addresses pass. */
 export interface PacketFate {
-  /** Dotted, as in 10.77.0.2. */
+  /** An IPv4 address in dotted notation, such as 10.77.0.2. */
   readonly to: string;
-  /** Share of the packets that vanish: 1 is a cut, 0 is none. */
+  /** The fraction of packets to drop: 1 cuts the link and 0 drops nothing. */
   readonly lost: number;
 }
 
 interface Instruction {
   readonly code: number;
-  /** Instructions to skip when a comparison holds, and when it does not. */
+  /** The number of instructions to skip if a comparison is true, and if it is false. */
   readonly yes?: number;
   readonly no?: number;
   readonly operand: number;
@@ -29,13 +28,13 @@ const RETURN = 0x06;
 const TYPE_OFFSET = 12;
 const DESTINATION_OFFSET = 30;
 const IPV4 = 0x0800;
-/** Reading there gives a random number instead of a byte of the packet (SKF_AD_OFF + SKF_AD_RANDOM). */
+/** A load from this offset returns a random number instead of packet data (SKF_AD_OFF + SKF_AD_RANDOM). */
 const RANDOM_OFFSET = 0xfffff038;
 
 const PASS: Instruction = { code: RETURN, operand: 0 };
 const DROP: Instruction = { code: RETURN, operand: 2 };
 
-/** The program in `tc`'s notation. What is no IPv4, such as the search for an address, always passes. */
+/** Returns the program in the bytecode notation of `tc`. Packets other than IPv4, such as ARP, always pass. */
 export function packetFilter(fates: readonly PacketFate[]): string {
   const program = [
     { code: LOAD_HALF, operand: TYPE_OFFSET },

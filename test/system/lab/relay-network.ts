@@ -1,17 +1,17 @@
 /**
- * The network for hosts that allow no namespaces: every node dials its peers through a relay in the
- * test's process, which may hold back or delay what goes one way. A held link does not close: as on a
- * real network that lost its cable, neither end is told.
+ * The fallback network for hosts without network namespaces. Each node connects to its peers through TCP relays in the
+ * test process, which can hold or delay the traffic of one direction. A cut link is not closed, so neither end is
+ * notified, as with an unplugged cable.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { freePorts } from "../harness/ports.ts";
 import type { Direction, LinkFault, Links, Slowness } from "./links.ts";
 
 const LOOPBACK = "127.0.0.1";
-/** Held bytes stay in the sender's kernel, as on a network that loses them: no more is read. */
+/** Above this buffer size a relay stops reading, so the data stays in the sender's kernel, as on a real network. */
 const HIGH_WATER_BYTES = 256 * 1024;
 
-/** One way of one connection. */
+/** One direction of one connection. */
 interface Flow {
   readonly direction: Direction;
   readonly from: Socket;
@@ -23,6 +23,7 @@ interface PeerPort {
   readonly port: number;
 }
 
+/** A loopback network with fault injection through TCP relays. It needs no privileges. */
 export class RelayNetwork implements Links {
   readonly kind = "relays";
   readonly leftOut: readonly string[];
@@ -37,7 +38,7 @@ export class RelayNetwork implements Links {
     ];
   }
 
-  /** One relay for each ordered pair of `peers`; `reason` is why there is no better network. */
+  /** Creates a relay for each ordered pair of `peers`. `reason` explains why namespaces are unavailable. */
   static async create(peers: readonly PeerPort[], reason: string): Promise<RelayNetwork> {
     const network = new RelayNetwork(reason);
     const pairs = peers.flatMap((from) =>
@@ -102,7 +103,7 @@ export class RelayNetwork implements Links {
     ports: { readonly dialled: number; readonly target: number },
   ): Promise<void> {
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (near) => {
-      // Dialled at once: whether the peer is there shows when its bytes do, or do not.
+      // Connect to the peer immediately. If it is down, the connection closes.
       const far = connect({ host: LOOPBACK, port: ports.target, allowHalfOpen: true });
       this.#couple({ direction, from: near, into: far });
       this.#couple({
@@ -129,7 +130,7 @@ export class RelayNetwork implements Links {
     });
     into.on("drain", () => this.#regulate(flow));
     from.on("error", () => from.destroy());
-    // The end of one side is news for the other, and news do not pass a link that is cut.
+    // A close must not cross a cut link, so in that case the other side is closed only after an idle timeout.
     from.on("close", () => {
       this.#flows.delete(flow);
       if (!this.#cut.has(keyOf(direction))) into.destroy();

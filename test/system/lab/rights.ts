@@ -1,16 +1,17 @@
 /**
- * What this host lets a test do. Each answer is a reason why not, or undefined: a test that is left out
- * says so by name. Asked by trying, once, since root in a container may do less than root.
+ * Detects which kinds of fault injection this host supports. Each function returns the reason why a capability is
+ * unavailable, or undefined, so that a skipped test can report it. Each capability is probed once by trying it, because
+ * root in a container may lack privileges.
  */
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runNow } from "./command.ts";
 
-/** Set to prove that the rest runs on a host that allows nothing of it. */
+/** Disables every capability, to check that the remaining tests run on an unprivileged host. */
 const NONE = process.env["SYSTEM_TEST_WITHOUT_RIGHTS"] === "1";
 
-/** Network namespaces with bridges, cables and packet filters. */
+/** Probes for network namespaces, veth pairs and packet filters. */
 export const networkReason: () => string | undefined = once("network namespaces", () => {
   const name = `kqp${process.pid}`;
   const space = `kqueuey-try-${process.pid}`;
@@ -41,7 +42,7 @@ export const networkReason: () => string | undefined = once("network namespaces"
   );
 });
 
-/** Delays and losses in the kernel's network emulator. */
+/** Probes for the kernel's network emulator, which injects delay. */
 export const netemReason: () => string | undefined = once("tc netem", () => {
   const name = `kqe${process.pid}`;
   return attempt(
@@ -53,7 +54,7 @@ export const netemReason: () => string | undefined = once("tc netem", () => {
   );
 });
 
-/** File systems of one's own in images, frozen at will. */
+/** Probes for loop-mounted file systems that can be frozen. */
 export const diskReason: () => string | undefined = once("mounted disk images", () =>
   withImage((image, mount) =>
     attempt(
@@ -68,7 +69,7 @@ export const diskReason: () => string | undefined = once("mounted disk images", 
   ),
 );
 
-/** Taking a file system's power: what was not synced is lost. */
+/** Probes for the file system shutdown that simulates a power failure by discarding unsynced data. */
 export const powerReason: () => string | undefined = once("power loss of a disk", () =>
   withImage((image, mount) =>
     attempt(
@@ -82,15 +83,15 @@ export const powerReason: () => string | undefined = once("power loss of a disk"
   ),
 );
 
-/** Limits on the writes a second of one process to one disk. */
+/** Probes for limiting one process's writes per second to one disk. */
 export const throttleReason: () => string | undefined = once("slow disks", () => {
   const file = "/sys/fs/cgroup/blkio/blkio.throttle.write_iops_device";
   return diskReason() ?? (existsSync(file) ? undefined : `there is no ${file}`);
 });
 
 /**
- * EXT4_IOC_SHUTDOWN without flushing the journal, for each mount named: from then on nothing reaches the
- * image, and what the cache held is gone.
+ * A Perl program that issues EXT4_IOC_SHUTDOWN without a journal flush on each mount given as an argument. No further
+ * write reaches the image, and the contents of the page cache are lost.
  */
 export const SHUTDOWN_PROGRAM: string = [
   "for (@ARGV) { open(my $d, '<', $_) or die $!; push @open, $d; }",
@@ -116,7 +117,7 @@ function reasonOf(what: string, find: () => string | undefined): string | undefi
 
 type Command = readonly [string, ...string[]];
 
-/** Runs `steps` until one fails, then `undo` whatever happened; answers why it failed. */
+/** Runs `steps` until one fails, and then always runs `undo`. Returns the reason for the failure, if any. */
 function attempt(steps: readonly Command[], undo: readonly Command[]): string | undefined {
   try {
     for (const [command, ...args] of steps) runNow(command, ...args);
@@ -128,7 +129,7 @@ function attempt(steps: readonly Command[], undo: readonly Command[]): string | 
       try {
         runNow(command, ...args);
       } catch {
-        // The step that it undoes was the one that failed.
+        // The step that this command undoes may not have run.
       }
     }
   }

@@ -1,7 +1,6 @@
 /**
- * A file system of its own for each node: an image, mounted, of a size that a test can fill. It can be
- * full, slow, stalled, and it can lose its power: what the page cache held is then really gone, as after
- * a machine's power loss, which `kill -9` alone cannot do.
+ * Gives each node its own file system on a loop-mounted image that is small enough to fill. A disk can be made full,
+ * slow or stalled, or can lose power. A power failure discards the page cache, which `kill -9` alone does not.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,7 +17,7 @@ import { SHUTDOWN_PROGRAM } from "./rights.ts";
 
 const BALLAST = "ballast";
 const CONTROL_GROUPS = "/sys/fs/cgroup/blkio";
-/** Less than this left over is full. */
+/** A disk with less free space than this counts as full. */
 const FULL_BYTES = 64 * 1024;
 
 const open = new Set<SmallDisks>();
@@ -26,6 +25,7 @@ process.on("exit", () => {
   for (const disks of open) disks.closeNow();
 });
 
+/** One loop-mounted ext4 image per node, with fault injection. It requires root. */
 export class SmallDisks {
   readonly folder: string;
   readonly #throttled = new Map<number, string>();
@@ -35,7 +35,7 @@ export class SmallDisks {
     open.add(this);
   }
 
-  /** Makes and mounts a disk of `bytes` for each node. */
+  /** Creates and mounts a disk of `bytes` for each node. */
   static async create(ids: readonly number[], bytes: number): Promise<SmallDisks> {
     removeLeftovers();
     const disks = new SmallDisks();
@@ -43,7 +43,7 @@ export class SmallDisks {
       for (const id of ids) {
         mkdirSync(disks.mountOf(id));
         await run("truncate", "--size", String(bytes), disks.#image(id));
-        // No blocks for root alone: a node is root here and must find the disk full when it is.
+        // Reserve no blocks for root, because the node runs as root here and must see the disk as full.
         await run("mkfs.ext4", "-q", "-F", "-m", "0", "-J", "size=8", disks.#image(id));
         await disks.mount(id);
       }
@@ -54,7 +54,7 @@ export class SmallDisks {
     }
   }
 
-  /** Where node `id`'s disk is. */
+  /** Returns the mount point of the disk of node `id`. */
   mountOf(id: number): string {
     return join(this.folder, `disk-${id}`);
   }
@@ -63,19 +63,19 @@ export class SmallDisks {
     await run("mount", "-o", "loop", this.#image(id), this.mountOf(id));
   }
 
-  /** Only when no process uses it any more. */
+  /** Unmounts the disk. No process may still be using it. */
   async unmount(id: number): Promise<void> {
     await run("umount", this.mountOf(id));
   }
 
-  /** Takes the rest of the disk away. */
+  /** Fills all free space with a ballast file. */
   async fill(id: number): Promise<void> {
     const ballast = join(this.mountOf(id), BALLAST);
     for (let taken = 0; ; ) {
       const { bavail, bsize } = statfsSync(this.mountOf(id));
       let bytes = bavail * bsize;
       if (bytes < FULL_BYTES) return;
-      // Part of what is free is needed for the bookkeeping of the rest.
+      // Some of the free space is needed for file system metadata, so retry with less.
       while (!succeeds("fallocate", "-o", String(taken), "-l", String(bytes), ballast)) {
         bytes = Math.floor(bytes / 2);
         if (bytes < FULL_BYTES) return;
@@ -88,7 +88,7 @@ export class SmallDisks {
     rmSync(join(this.mountOf(id), BALLAST), { force: true });
   }
 
-  /** No write completes until `thaw`. Thaw before the node is killed: a stalled write cannot be. */
+  /** Blocks all writes until `thaw`. Thaw before killing the node, because a blocked write cannot be interrupted. */
   async freeze(id: number): Promise<void> {
     await run("fsfreeze", "--freeze", this.mountOf(id));
   }
@@ -97,7 +97,7 @@ export class SmallDisks {
     await run("fsfreeze", "--unfreeze", this.mountOf(id));
   }
 
-  /** Process `pid` writes to node `id`'s disk at most so many times a second. */
+  /** Limits the writes of process `pid` to the disk of node `id`. */
   throttle(id: number, pid: number, writesPerSecond: number): void {
     const group = join(CONTROL_GROUPS, `${basename(this.folder)}-${id}`);
     mkdirSync(group, { recursive: true });
@@ -121,12 +121,12 @@ export class SmallDisks {
     removeEmptyFolder(group);
   }
 
-  /** All disks of `ids` lose their power at once. Processes that use them see errors from then on. */
+  /** Cuts the power of all disks in `ids` at once. Processes that use them get I/O errors from then on. */
   async cutPower(ids: readonly number[]): Promise<void> {
     await run("perl", "-e", SHUTDOWN_PROGRAM, ...ids.map((id) => this.mountOf(id)));
   }
 
-  /** Power is back: the file system recovers as far as its journal goes. No process may use the disk. */
+  /** Remounts the disks, which replays their journals. No process may still be using them. */
   async restorePower(ids: readonly number[]): Promise<void> {
     for (const id of ids) {
       await this.unmount(id);
@@ -149,7 +149,7 @@ export class SmallDisks {
     return join(this.folder, `disk-${id}.img`);
   }
 
-  /** Major and minor number of the loop device that the image is on. */
+  /** Returns the major and minor number of the image's loop device. */
   #device(id: number): string {
     return runNow("findmnt", "--noheadings", "--output", "MAJ:MIN", this.mountOf(id)).trim();
   }

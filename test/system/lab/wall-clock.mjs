@@ -1,6 +1,6 @@
 /**
- * Loaded before a node (`--import`): its wall clock is off by the milliseconds that a file says, read
- * again and again. The monotonic clock stays as it is. No other process on the host notices.
+ * Preloaded into a node with `--import` to shift its wall clock by the number of milliseconds in a file, which it
+ * rereads periodically. The monotonic clock and other processes are not affected.
  */
 import { readFileSync } from "node:fs";
 
@@ -13,7 +13,7 @@ function look() {
   try {
     offsetMs = Number(readFileSync(path, "utf8")) || 0;
   } catch {
-    // Between its removal and its return the file is not there; the clock stays.
+    // The file does not exist at the moment. Keep the current offset.
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * A cluster on hosts, links and disks that can be broken, as far as this machine allows it, and what is
- * known of it: who leads, who is whole, which process ended that nobody had ended.
+ * A cluster whose network, disks and clocks support fault injection, as far as this host allows. It also finds the
+ * leader, waits for recovery and detects processes that exit unexpectedly.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,31 +17,33 @@ import { SmallDisks } from "../lab/small-disks.ts";
 import { filesOf } from "./damage.ts";
 import type { FileKind, Victim } from "./strike.ts";
 
+/** The settings of a testbed. */
 export interface ArenaOptions {
-  /** 3 unless told. */
+  /** The number of nodes. The default is 3. */
   readonly nodes?: number;
   readonly flags?: readonly string[];
-  /** Of each node's disk, where it has one of its own; 1 GiB unless told, of which only what is used is taken. */
+  /** The size of each node's disk image, if images are available. The default is 1 GiB, allocated sparsely. */
   readonly diskBytes?: number;
-  /** Modules that every node loads first. */
+  /** Modules that every node preloads. */
   readonly imports?: readonly string[];
 }
 
 const MIB = 1_048_576;
 const BULK_QUEUE = "bulk";
-/** Messages sent between two looks at whether it is enough: a node tells of a full disk once a second. */
+/** The number of bulk messages between two checks of the condition. A node reports a full disk only once a second. */
 const BULK_PART = 16;
 const BULK_BODY_BYTES = MIB / 4;
 const WALL_CLOCK = fileURLToPath(new URL("../lab/wall-clock.mjs", import.meta.url));
 
+/** The cluster, network and disks on which the nemesis injects faults. */
 export class Arena {
   readonly cluster: Cluster;
   readonly links: Links;
-  /** Undefined where no disk image may be mounted. */
+  /** Undefined if this host cannot mount disk images. */
   readonly disks: SmallDisks | undefined;
-  /** What this machine does not let us do, with the reasons. */
+  /** The faults that this host cannot inject, each with the reason. */
   readonly leftOut: readonly string[];
-  /** Processes that we ended, or that may end for what was done to their disk. */
+  /** The processes that are expected to exit, because the test stops them or corrupts their disk. */
   readonly #excused = new Set<Program>();
   readonly #started = new Map<number, Program[]>();
   #closed = false;
@@ -54,7 +56,7 @@ export class Arena {
     this.leftOut = [...links.leftOut, ...reasons.filter((reason) => reason !== undefined)];
   }
 
-  /** Everything laid out, and nothing running. */
+  /** Creates the network, disks and cluster without starting any node. */
   static async create(options: ArenaOptions = {}): Promise<Arena> {
     const nodes = options.nodes ?? 3;
     const ids = Array.from({ length: nodes }, (_, index) => index + 1);
@@ -97,21 +99,21 @@ export class Arena {
     return Math.floor(this.ids.length / 2) + 1;
   }
 
-  /** Starts all nodes and waits until they are a cluster. */
+  /** Starts all nodes and waits until the cluster is healthy. */
   async begin(): Promise<void> {
     for (const id of this.ids) this.start(id);
     await this.whole();
   }
 
   start(id: number): Program {
-    // A strike that goes on after its test was given up must not leave a process behind.
+    // A fault that is still running after its test timed out must not start another process.
     if (this.#closed) throw new Error("the arena is closed");
     const program = this.cluster.start(id, { SYSTEM_TEST_CLOCK_FILE: this.#clockFile(id) });
     this.#started.set(id, [...(this.#started.get(id) ?? []), program]);
     return program;
   }
 
-  /** Nobody is to wonder why the process of node `id` ends. */
+  /** Marks the current process of node `id` as expected to exit. */
   excuse(id: number): void {
     this.#excused.add(this.cluster.program(id));
   }
@@ -121,7 +123,7 @@ export class Arena {
     await Promise.all(ids.map((id) => this.cluster.kill(id)));
   }
 
-  /** The machines of `ids` lose their power and get it back: what was not synced is gone. */
+  /** Cuts the power of the nodes `ids`, which discards unsynced data, and restarts them. */
   async losePower(ids: readonly number[]): Promise<void> {
     const { disks } = this;
     if (disks === undefined) throw new Error(diskReason() ?? "no disks of their own");
@@ -132,13 +134,13 @@ export class Arena {
     for (const id of ids) this.start(id);
   }
 
-  /** From now on node `id`'s wall clock is off by so much. */
+  /** Shifts the wall clock of node `id` by `offsetMs`. */
   setClock(id: number, offsetMs: number): void {
     mkdirSync(this.cluster.folder, { recursive: true });
     writeFileSync(this.#clockFile(id), String(offsetMs));
   }
 
-  /** The node that the most answer to be the leader, of the newest term that is known. */
+  /** Returns the leader of the highest term that any running node reports. */
   async findLeader(): Promise<number> {
     return await until(
       async () => {
@@ -162,12 +164,12 @@ export class Arena {
     return victim === "leader" ? leader : this.cluster.otherThan(leader);
   }
 
-  /** Waits until every node runs, votes, and has applied what the leader had when it was asked. */
+  /** Waits until every node is running, is a voter and has caught up with the leader. Returns the leader's id. */
   async whole(timeoutMs = 60_000): Promise<number> {
     let last = "nothing";
     const outcome = await until(
       async () => {
-        // A process that ended by itself does not come back: waiting for it would only hide why.
+        // A process that exited unexpectedly will not return, and a timeout would hide the cause.
         const ended = this.unexpectedEnds();
         if (ended.length > 0) return { ended };
         const leader = await this.cluster.leader({ ids: this.ids, timeoutMs: 1_000 });
@@ -183,7 +185,7 @@ export class Arena {
     return outcome.leader;
   }
 
-  /** Whether a node says of itself that it votes, and has applied the entry `index`. */
+  /** Returns whether a node reports that it is a voter and has applied the entry at `index`. */
   async #votesAt(id: number, index: number): Promise<boolean> {
     const { nodes } = await this.cluster.status(id);
     const own = nodes.find((node) => node.id === id);
@@ -192,16 +194,16 @@ export class Arena {
   }
 
   /**
-   * Sends as much as it takes for every node to write a checkpoint, and deletes it again: from then on
-   * there are files of every kind to damage.
+   * Sends bulk data until every node has written a checkpoint, then purges it. Afterwards there are checkpoint files to
+   * corrupt.
    */
   async checkpointAll(): Promise<void> {
-    // How much makes a checkpoint due differs from node to node, and is more for the leader.
+    // The checkpoint threshold differs between nodes and is higher on the leader.
     const isEnough = (): boolean => this.#allHold("manifest") && this.#allHold("pages");
     await this.withBulk({ what: "a checkpoint on every node", isEnough });
   }
 
-  /** Sends to a queue of its own until that is enough, has it wait while `meanwhile` lasts, and deletes it again. */
+  /** Sends to a separate queue until `isEnough` holds, runs `meanwhile`, and then purges that queue. */
   async withBulk(
     { what, isEnough }: { readonly what: string; isEnough: () => boolean | Promise<boolean> },
     meanwhile?: () => Promise<void>,
@@ -229,7 +231,7 @@ export class Arena {
     return this.cluster.places.every(({ directory }) => filesOf(directory, kind).length > 0);
   }
 
-  /** Processes that ended though nobody had ended them. */
+  /** Describes each process that exited although the test did not stop it. */
   unexpectedEnds(): string[] {
     return [...this.#started].flatMap(([id, programs]) =>
       programs
@@ -238,7 +240,7 @@ export class Arena {
     );
   }
 
-  /** Everything that was started or made is gone when this is done. */
+  /** Stops all processes and removes the network and disks. */
   async close(): Promise<void> {
     this.#closed = true;
     const disks = this.disks;
@@ -256,7 +258,7 @@ export class Arena {
   }
 }
 
-/** Hosts of the nodes' own where namespaces are allowed; relays between them where they are not. */
+/** Creates a network of namespaces if the host allows it, and of TCP relays otherwise. */
 async function breakableLinks(
   peers: readonly { readonly id: number; readonly port: number }[],
 ): Promise<Links> {

@@ -1,9 +1,10 @@
-/** A client program built on the package that we publish. */
+/** The load's adapter for the KQueuey client library. */
 import { type Client, createClient, type Message } from "@kqueuey/client";
 import type { Caller, CallerOptions, Outcome, Received } from "./caller.ts";
 
 const TIMEOUT_MS = 15_000;
 
+/** Makes calls through `@kqueuey/client`. */
 export class ClientCaller implements Caller {
   readonly name: string;
   readonly #client: Client;

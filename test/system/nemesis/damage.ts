@@ -1,4 +1,4 @@
-/** What may happen to the files of a node that is down. Each answers what it did, in words. */
+/** Corrupts, copies and deletes the files of a stopped node. */
 import {
   closeSync,
   cpSync,
@@ -15,18 +15,18 @@ import {
 import { join, relative } from "node:path";
 import type { DamageKind, FileKind } from "./strike.ts";
 
-/** Paths, within a data directory, of the files of each kind. */
+/** Matches the paths of each kind of file, relative to the data directory. */
 const NAMES: Readonly<Record<FileKind, RegExp>> = {
   identity: /^node\.meta$/,
   log: /^wal\/\d+\.seg$/,
   current: /^groups\/\d+\/current$/,
-  // Not `manifest.tmp`: that is of a checkpoint that was not finished, and counts for nobody.
+  // This excludes `manifest.tmp`, which belongs to an unfinished checkpoint and is never read.
   manifest: /manifest$/,
   pages: /pages-\d+/,
   bodies: /bodies-\d+/,
 };
 
-/** The files of a kind, in the order of their names: the newest is the last. */
+/** Lists the files of one kind, sorted by name, so that the newest is last. */
 export function filesOf(directory: string, kind: FileKind): string[] {
   if (!existsSync(directory)) return [];
   return readdirSync(directory, { recursive: true, withFileTypes: true })
@@ -36,13 +36,13 @@ export function filesOf(directory: string, kind: FileKind): string[] {
     .sort();
 }
 
-/** Damages one file of the kind; undefined when there is none yet. */
+/** Corrupts one file of the given kind and describes the change. Returns undefined if there is no such file yet. */
 export function damageFile(
   directory: string,
   damage: { readonly file: FileKind; readonly how: DamageKind; readonly share: number },
 ): string | undefined {
   const files = filesOf(directory, damage.file);
-  // Segments are filled ahead: of the log, the first is the one that surely holds something.
+  // WAL segments are preallocated, so only the first is certain to contain data.
   const path = damage.file === "log" ? files[0] : files.at(-1);
   if (path === undefined) return undefined;
   const name = relative(directory, path);
@@ -59,13 +59,13 @@ export function damageFile(
   }
 }
 
-/** Flips a bit in a byte that is not zero, if there is one behind the place. Answers where. */
+/** Flips one bit at the fraction `position` of the file's used length, and returns the byte offset. */
 export function flipBit(path: string, share: number): number {
   const file = openSync(path, "r+");
   try {
     const bytes = Buffer.alloc(fstatSync(file).size);
     readSync(file, bytes, 0, bytes.length, 0);
-    // Behind what was written a segment is zeroes that nobody reads: only bytes up to there matter.
+    // The zeroes after a segment's data are never read, so corrupting them would test nothing.
     let used = bytes.length;
     while (used > 1 && bytes[used - 1] === 0) used -= 1;
     const at = Math.min(Math.floor(used * share), used - 1);
@@ -76,12 +76,13 @@ export function flipBit(path: string, share: number): number {
   }
 }
 
-/** Copies a data directory, of a node that is down. */
+/** Replaces `to` with a copy of the data directory `from`. The node must be stopped. */
 export function copyDirectory(from: string, to: string): void {
   rmSync(to, { recursive: true, force: true });
   cpSync(from, to, { recursive: true, preserveTimestamps: true });
 }
 
+/** Deletes a data directory. */
 export function emptyDirectory(directory: string): void {
   rmSync(directory, { recursive: true, force: true });
 }

@@ -1,20 +1,23 @@
-/** Arenas and loads for tests: the running test ends what it started, and shows what it knows if it failed. */
+/**
+ * Vitest fixtures for fault tests. They clean up afterwards and print the journal and node output when a test fails.
+ */
 import { afterAll, onTestFailed, onTestFinished, test } from "vitest";
 import { Arena, type ArenaOptions } from "./arena.ts";
 import { Load, type LoadOptions } from "./load.ts";
 import { Nemesis } from "./nemesis.ts";
 
+/** A cluster under load, and the nemesis that injects faults into it. */
 export interface Field {
   readonly arena: Arena;
   readonly load: Load;
   readonly nemesis: Nemesis;
-  /** Ends the load; answers every broken promise, and every process that ended by itself. */
+  /** Drains the load, and returns all violations and unexpected process exits. */
   finish(): Promise<string[]>;
 }
 
 type Loading = Omit<LoadOptions, "endpoints">;
 
-/** A cluster under load. */
+/** Starts a testbed and a load for the current test. */
 export async function startField(options: ArenaOptions & Loading = {}): Promise<Field> {
   const arena = await Arena.create(options);
   onTestFinished(() => arena.close());
@@ -24,8 +27,8 @@ export async function startField(options: ArenaOptions & Loading = {}): Promise<
 }
 
 /**
- * Called beside the tests of a file: one cluster for all that ask for a field, since starting one costs more than many
- * a strike. Each has a load of its own, and leaves the cluster whole.
+ * Shares one testbed among the tests of a file, because starting one takes longer than many faults. Call it at the top
+ * level. Each test gets its own load and must leave the cluster healthy.
  */
 export function shareArena(options: ArenaOptions = {}): () => Promise<Field> {
   let arena: Arena | undefined;
@@ -59,7 +62,7 @@ async function loadField(arena: Arena, options: Loading): Promise<Field> {
   return { arena, load, nemesis: new Nemesis(arena, (line) => journal.push(line)), finish };
 }
 
-/** A test that is left out, by name and with the reason, where this machine does not let it run. */
+/** Defines a test that is skipped if `reason` is set. The reason is added to its title. */
 export function testNeeding(
   reason: string | undefined,
   title: string,

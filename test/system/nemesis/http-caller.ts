@@ -1,4 +1,4 @@
-/** A client that has no library: JSON over HTTP, each call retried on the next node under one request id. */
+/** The load's adapter for plain JSON over HTTP. A failed call is retried on the next node with the same request id. */
 import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { CallFailure, call, listAt, numberAt, textAt } from "../harness/rpc.ts";
@@ -8,6 +8,7 @@ const ATTEMPT_MS = 3_000;
 const RETRY_FOR_MS = 15_000;
 const RETRY_MS = 100;
 
+/** Makes calls without a client library. */
 export class HttpCaller implements Caller {
   readonly name: string;
   readonly #options: CallerOptions;
@@ -70,6 +71,7 @@ export class HttpCaller implements Caller {
   }
 }
 
+/** Converts an outcome string of the API to an `Outcome`. */
 export function outcomeOf(word: string): Outcome {
   return word === "effective" || word === "gone" || word === "stale" ? word : "unknown";
 }

@@ -1,6 +1,6 @@
 /**
- * Senders and workers of several kinds that go on whatever happens to the nodes, and the history of what
- * they saw. Some workers forget a message, some give one back: redelivery happens all the time.
+ * The load of the fault tests: senders and workers on three client libraries that keep running through any fault, and
+ * the histories of what they observe. Workers abandon some messages and release others, so redelivery is constant.
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
@@ -14,34 +14,36 @@ import { ClientCaller } from "./client-caller.ts";
 import { HttpCaller } from "./http-caller.ts";
 import { SdkCaller } from "./sdk-caller.ts";
 
+/** The settings of the load. */
 export interface LoadOptions {
   readonly endpoints: readonly string[];
-  /** Of a body, about; 200 unless told. */
+  /** The approximate body size. The default is 200. */
   readonly bodyBytes?: number;
-  /** 3 s unless told. */
+  /** The default is 3 s. */
   readonly visibilityTimeoutMs?: number;
-  /** How long a sender rests between its calls: this is a load, not a benchmark. 50 unless told. */
+  /** A sender's pause between calls, because throughput is not the goal. The default is 50. */
   readonly restMs?: number;
-  /** What the names of its queues end in, where the cluster has those of another load. */
+  /** A suffix for the queue names, for a cluster that already has the queues of another load. */
   readonly suffix?: string;
 }
 
 const BATCH = 10;
-/** A batch of SQS takes no more than 1 MiB in all. */
+/** An SQS batch may hold at most 1 MiB in total. */
 const SQS_BODY_BYTES_MAX = 20_000;
 const POLL_MS = 1_000;
-/** Of so many deliveries a worker forgets one, and gives another back. */
+/** Out of this many deliveries, a worker abandons one and releases another. */
 const FORGET_EVERY = 40;
 const FAILED_REST_MS = 200;
 const OPERATOR_REST_MS = 250;
-/** Four days, as by default; changes add a little. */
+/** The default retention of four days. Each attribute change adds a millisecond. */
 const RETENTION_MS = 345_600_000;
 const ATTEMPT = { timeoutMs: 3_000 } as const;
 
-/** Both the native API and the SQS API, each on a queue of its own: they order grants differently. */
+/** The native API and the SQS API use separate queues, because their callers order grants differently. */
 const QUEUES = ["native", "sqs"] as const;
 type QueueName = (typeof QUEUES)[number];
 
+/** Runs the senders, workers and attribute changes, and records their histories. */
 export class Load {
   readonly histories: Readonly<Record<QueueName, History>> = {
     native: new History("native"),
@@ -94,12 +96,12 @@ export class Load {
     return this.histories.native.acknowledgedCount + this.histories.sqs.acknowledgedCount;
   }
 
-  /** Calls that were answered, or failed, since the start. */
+  /** The number of loop iterations that have completed or failed. */
   get answeredCount(): number {
     return this.#answered;
   }
 
-  /** Waits until `count` more sends were acknowledged. */
+  /** Waits until `count` more sends have been acknowledged. */
   async acknowledged(count: number, timeoutMs = 60_000): Promise<void> {
     const goal = this.acknowledgedCount + count;
     await until(() => this.acknowledgedCount >= goal, {
@@ -108,7 +110,7 @@ export class Load {
     });
   }
 
-  /** Ends the senders, waits until the workers have emptied the queues, and ends them too. */
+  /** Stops the senders, waits until the workers have emptied the queues, and stops the workers. */
   async drain(timeoutMs = 60_000): Promise<void> {
     this.#sending.abort();
     await Promise.all(this.#senders);
@@ -132,7 +134,7 @@ export class Load {
     await Promise.all(this.#callers.map((caller) => caller.close()));
   }
 
-  /** Every breach of a promise, in words. Call when the queues were drained. */
+  /** Describes every violation. Call it after `drain`. */
   violations(): string[] {
     return [
       ...this.#changed,
@@ -142,7 +144,7 @@ export class Load {
     ];
   }
 
-  /** What the load did so far, in one line. */
+  /** Returns a one-line summary of the load so far. */
   summary(): string {
     const parts = QUEUES.map((queue) => {
       const { acknowledgedCount, deliveredCount, tombstonedCount } = this.histories[queue];
@@ -202,7 +204,9 @@ export class Load {
     this.#workers.push(this.#loop(`${caller.name} work`, this.#working.signal, turn));
   }
 
-  /** Changes an attribute to a value that it never had, and reads it from one node after the other. */
+  /**
+   * Repeatedly sets an attribute to a new unique value and reads it from each node in turn, to check linearizability.
+   */
   #operator(kind: QueueName): void {
     const history = this.histories[kind];
     const queue = this.#nameOf(kind);
@@ -267,7 +271,7 @@ export class Load {
     const answeredAtMs = performance.now();
     held.forEach(({ delivery }, index) => {
       const outcome = outcomes[index] ?? "unknown";
-      // The SQS API does not say; but while the lease lasts, the receipt is the one that counts.
+      // The SQS API does not report whether a delete took effect, but it must have if the lease was still valid.
       const inTime = answeredAtMs < delivery.calledAtMs + 0.9 * delivery.leaseRemainingMs;
       const sure = caller instanceof SdkCaller ? inTime : true;
       if (outcome === "effective" && sure) history.tombstoned(delivery, calledAtMs);
@@ -275,7 +279,7 @@ export class Load {
     });
   }
 
-  /** Runs `turn` until `signal`; what fails is counted and gone on from. */
+  /** Repeats `step` until `signal` aborts. Errors are counted and the loop continues. */
   async #loop(what: string, signal: AbortSignal, turn: () => Promise<void>): Promise<void> {
     while (!signal.aborted) {
       try {

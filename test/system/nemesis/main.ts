@@ -1,4 +1,4 @@
-/** `npm run nemesis`: clusters of real processes under random strikes. */
+/** The entry point of `npm run nemesis`, which injects random faults into clusters of real processes. */
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

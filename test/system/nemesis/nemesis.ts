@@ -1,6 +1,6 @@
 /**
- * Carries out strikes, one after the other. After each the cluster mends: the fault budget of the
- * promises is a minority of damaged nodes, and a node counts as damaged until it is whole again.
+ * Injects faults one at a time and waits for recovery after each. The guarantees hold only while a minority of nodes
+ * has lost data, and a node counts towards that limit until it has fully recovered.
  */
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -15,7 +15,7 @@ import { describeStrike, type Strike } from "./strike.ts";
 
 type Of<K extends Strike["kind"]> = Extract<Strike, { readonly kind: K }>;
 
-/** Kinds that need a file system of the node's own. */
+/** The kinds of fault that need a separate file system for each node. */
 const DISK_KINDS: ReadonlySet<Strike["kind"]> = new Set([
   "full-disk",
   "slow-disk",
@@ -23,6 +23,7 @@ const DISK_KINDS: ReadonlySet<Strike["kind"]> = new Set([
   "power-loss",
 ]);
 
+/** Injects faults into a testbed and logs each step. */
 export class Nemesis {
   readonly #arena: Arena;
   readonly #log: (line: string) => void;
@@ -32,7 +33,7 @@ export class Nemesis {
     this.#log = log;
   }
 
-  /** Does the strike, lets it last, undoes it, and waits until the cluster is whole. */
+  /** Injects a fault, removes it after its duration, and waits until the cluster is healthy. */
   async strike(strike: Strike): Promise<void> {
     this.#log(`strike: ${describeStrike(strike)}`);
     const reason = this.#reasonAgainst(strike.kind);
@@ -150,7 +151,7 @@ export class Nemesis {
     const isFull = async (): Promise<boolean> =>
       (await this.#arena.cluster.conditions(id)).includes("disk.full");
     await this.#disks().fill(id);
-    // A node goes on with the log that it has, which outlasts a strike: so that is used up first.
+    // A node keeps writing to its preallocated WAL for longer than the fault lasts, so use that space up first.
     await this.#arena.withBulk(
       { what: `node ${id} to say that its disk is full`, isEnough: isFull },
       () => pause(lastsMs),
@@ -191,8 +192,8 @@ export class Nemesis {
   }
 
   /**
-   * Starts a node whose directory was damaged. It may refuse to start on it (an identity that nobody can
-   * read): then, as its message says, the operator moves the directory away.
+   * Starts a node whose data directory was corrupted. The node may refuse to start, for example if its identity file is
+   * unreadable. The directory is then removed, as the error message tells an operator to do.
    */
   async startDamaged(id: number): Promise<void> {
     const { cluster } = this.#arena;

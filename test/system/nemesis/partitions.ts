@@ -1,8 +1,8 @@
-/** Which directions of which links are cut for a partition of some shape. */
+/** Computes which link directions to cut for each partition shape. */
 import type { Direction } from "../lab/links.ts";
 import type { PartitionShape } from "./strike.ts";
 
-/** `leader` is the node that leads now, of `ids`. */
+/** Returns the directions to cut. `leader` is the current leader among `ids`. */
 export function cutsOf(
   shape: PartitionShape,
   ids: readonly number[],
@@ -26,7 +26,7 @@ export function cutsOf(
     case "deaf-follower":
       return oneWay(without(ids, [follower]), [follower]);
     case "bridge": {
-      // The leader loses half of the others, and they hear each other through none but one.
+      // The first follower is the bridge. The leader's side and the other side reach each other only through it.
       const rest = others.slice(1);
       const half = Math.ceil(rest.length / 2);
       return between([leader, ...rest.slice(half)], rest.slice(0, half));
@@ -34,7 +34,7 @@ export function cutsOf(
   }
 }
 
-/** Everything to and from one node. */
+/** Returns all directions to and from one node. */
 export function around(id: number, ids: readonly number[]): readonly Direction[] {
   return between([id], without(ids, [id]));
 }

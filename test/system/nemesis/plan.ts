@@ -1,21 +1,23 @@
-/** A whole run as data, drawn from its seed alone. */
+/** Generates the plan of a nemesis run. The plan depends only on the seed and the number of faults. */
 import { Random } from "./random.ts";
 import { FILE_KINDS, PARTITION_SHAPES, type Strike, type Victim } from "./strike.ts";
 
+/** The cluster size, body size and faults of one run. */
 export interface Plan {
   readonly seed: number;
-  /** 3 or 5. */
+  /** The number of nodes, 3 or 5. */
   readonly nodes: number;
-  /** Of a message's body, about. */
+  /** The approximate size of a message body. */
   readonly bodyBytes: number;
   readonly strikes: readonly Strike[];
 }
 
-/** Two in three clusters have three nodes, as most have. */
+/** Two thirds of the clusters have three nodes, the most common size in practice. */
 const SIZES = [3, 3, 5] as const;
-/** The large ones fill the log fast enough for checkpoints, reclaimed segments and snapshots. */
+/** Large bodies fill the log fast enough to cause checkpoints, segment reclamation and snapshots. */
 const BODY_BYTES = [200, 200, 2_000, 20_000] as const;
 
+/** Generates a plan with the given number of faults. */
 export function planOf(seed: number, strikes: number): Plan {
   const random = new Random(seed);
   return {
@@ -28,7 +30,7 @@ export function planOf(seed: number, strikes: number): Plan {
 
 type Draw = (random: Random) => Strike;
 
-/** Every kind as likely as every other. */
+/** Draws a random fault. All kinds are equally likely. */
 export function drawStrike(random: Random): Strike {
   return random.pick(DRAWS)(random);
 }

@@ -1,4 +1,6 @@
-/** A small seeded generator (mulberry32): the same seed draws the same, on every machine. */
+/** A small seeded random number generator (mulberry32) that gives the same sequence on every machine. */
+
+/** Generates integers and choices from a 32-bit seed. */
 export class Random {
   #state: number;
 
@@ -6,7 +8,7 @@ export class Random {
     this.#state = seed >>> 0;
   }
 
-  /** 0 … 2^32 - 1. */
+  /** Returns an integer from 0 to 2^32 - 1. */
   next(): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0;
     let mixed = Math.imul(this.#state ^ (this.#state >>> 15), this.#state | 1);
@@ -14,7 +16,7 @@ export class Random {
     return (mixed ^ (mixed >>> 14)) >>> 0;
   }
 
-  /** An integer in `from … to`, both included. */
+  /** Returns an integer from `from` to `to`, inclusive. */
   between(from: number, to: number): number {
     return from + (this.next() % (to - from + 1));
   }

@@ -1,4 +1,4 @@
-/** One run: a cluster, load on it, the strikes of a plan, and what the history says in the end. */
+/** Runs one nemesis plan: starts a cluster and a load, injects the plan's faults and checks the histories. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Arena } from "./arena.ts";
@@ -6,28 +6,31 @@ import { Load } from "./load.ts";
 import { Nemesis } from "./nemesis.ts";
 import type { Plan } from "./plan.ts";
 
+/** The result of one run. */
 export interface RunReport {
   readonly plan: Plan;
-  /** Broken promises, in words; empty when all was well. */
+  /** A description of each violation. The list is empty if the run passed. */
   readonly violations: readonly string[];
-  /** What the load did, in one line. */
+  /** A one-line summary of the load. */
   readonly summary: string;
-  /** What this machine did not let us do. */
+  /** The faults that this host cannot inject. */
   readonly leftOut: readonly string[];
   readonly journal: readonly string[];
 }
 
+/** The settings of one run. */
 export interface RunOptions {
-  /** Where a failing run leaves its plan, journal, logs and history. */
+  /** The folder to which a failed run saves its plan, journal, logs and histories. */
   readonly keepIn: string;
   readonly onLine?: (line: string) => void;
-  /** Ends the run before its next strike. */
+  /** Stops the run before its next fault. */
   readonly signal?: AbortSignal;
 }
 
-/** Sends that must have been acknowledged between two strikes. */
+/** The number of sends that must be acknowledged between two faults. */
 const BETWEEN = 100;
 
+/** Runs a plan on a new cluster. Errors during the run are reported as violations. */
 export async function runPlan(plan: Plan, options: RunOptions): Promise<RunReport> {
   const beganMs = performance.now();
   const journal: string[] = [];

@@ -1,7 +1,7 @@
 /**
- * A client program built on the AWS SDK, which knows one node at a time: after a failure it turns to the
- * next. The SQS API gives no fencing token and calls a stale receipt's deletion a success, so grants are
- * ordered by their receive counts, and whether a deletion was effective follows from the lease alone.
+ * The load's adapter for the AWS SDK. An SDK client has one endpoint, so the adapter switches to the next node after a
+ * failure. The SQS API has no fencing token and reports success for deleting with a stale receipt handle. Grants are
+ * therefore ordered by receive count, and the load infers from the lease whether a delete took effect.
  */
 import {
   ChangeMessageVisibilityBatchCommand,
@@ -14,6 +14,7 @@ import type { Caller, CallerOptions, Outcome, Received } from "./caller.ts";
 
 const ATTEMPT_MS = 5_000;
 
+/** Makes calls through `@aws-sdk/client-sqs`. */
 export class SdkCaller implements Caller {
   readonly name: string;
   readonly #options: CallerOptions;

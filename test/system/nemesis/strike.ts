@@ -1,37 +1,42 @@
 /**
- * What can go wrong, as data. A plan is a list of these and nothing else, drawn from a seed; a strike's
- * length is a part of it. Victims are resolved when it comes.
+ * Describes faults as plain data. A plan is a list of faults drawn from a seed, including their durations. A target
+ * such as "leader" is resolved to a node when the fault is injected.
  */
 
-/** The node that leads then, one that does not, or a node by its number. */
+/** The node that a fault hits: the current leader, a follower, or a node id. */
 export type Victim = "leader" | "follower" | number;
 
-/** What a file of a data directory holds. */
+/** The kinds of file in a data directory. */
 export const FILE_KINDS = ["identity", "log", "current", "manifest", "pages", "bodies"] as const;
+/** One of `FILE_KINDS`. */
 export type FileKind = (typeof FILE_KINDS)[number];
 
+/** The network partitions that the nemesis can create. */
 export const PARTITION_SHAPES = [
-  /** The leader hears nobody and nobody hears it. */
+  /** The leader is cut off in both directions. */
   "isolated-leader",
   "isolated-follower",
-  /** Two sides: the larger has a majority, and the leader is in the smaller. */
+  /** The cluster splits into two sides, and the leader is in the minority. */
   "halves",
-  /** The leader's words arrive, what the others answer does not. */
+  /** The leader can send but receives nothing. */
   "deaf-leader",
-  /** The leader hears, and is not heard. */
+  /** The leader receives but cannot send. */
   "mute-leader",
   "deaf-follower",
-  /** One node is heard by all; the others are in two halves that do not hear each other. */
+  /** One node reaches all others, which are split into two sides that cannot reach each other. */
   "bridge",
 ] as const;
+/** One of `PARTITION_SHAPES`. */
 export type PartitionShape = (typeof PARTITION_SHAPES)[number];
 
+/** How a file is corrupted. */
 export type DamageKind = "flip" | "truncate" | "remove";
 
+/** One fault and its parameters. */
 export type Strike =
-  /** kill -9, and a start after a while. "two" is a majority of three. */
+  /** SIGKILL, and a restart after the duration. "two" kills two nodes, which is a majority of three. */
   | { readonly kind: "kill"; readonly who: Victim | "two" | "all"; readonly lastsMs: number }
-  /** SIGTERM and a start. */
+  /** SIGTERM, and an immediate restart. */
   | { readonly kind: "restart"; readonly who: Victim }
   | { readonly kind: "pause"; readonly who: Victim; readonly lastsMs: number }
   | { readonly kind: "partition"; readonly shape: PartitionShape; readonly lastsMs: number }
@@ -39,7 +44,7 @@ export type Strike =
       readonly kind: "flap";
       readonly who: Victim;
       readonly times: number;
-      /** For how long the link is cut, and then good, each time. */
+      /** How long the links stay cut, and then healed, in each cycle. */
       readonly everyMs: number;
     }
   | {
@@ -58,9 +63,11 @@ export type Strike =
       readonly lastsMs: number;
     }
   | { readonly kind: "stalled-disk"; readonly who: Victim; readonly lastsMs: number }
-  /** The machines lose their power: what was not synced is gone. */
+  /** A power failure, which discards unsynced data. */
   | { readonly kind: "power-loss"; readonly who: Victim | "all" }
-  /** While the node is down, `share` of the way into its newest file of that kind. */
+  /**
+   * Corrupts a file of the stopped node. `position` is the fraction of the file at which it is changed or truncated.
+   */
   | {
       readonly kind: "damage";
       readonly who: Victim;
@@ -68,7 +75,7 @@ export type Strike =
       readonly how: DamageKind;
       readonly share: number;
     }
-  /** The directory as it was a while ago is put back while the node is down. */
+  /** Replaces the stopped node's data directory with an older copy of it. */
   | { readonly kind: "old-copy"; readonly who: Victim; readonly lastsMs: number }
   | { readonly kind: "wipe"; readonly who: Victim }
   | {
@@ -78,7 +85,7 @@ export type Strike =
       readonly lastsMs: number;
     };
 
-/** A strike in one line, for logs. */
+/** Formats a fault as one line for the journal. */
 export function describeStrike(strike: Strike): string {
   const { kind, ...rest } = strike;
   const words = Object.entries(rest).map(([name, value]) => `${name}=${String(value)}`);

@@ -1,4 +1,6 @@
-/** The SDK for JavaScript of before 2.1492.0: the Query protocol. It checks every digest by itself. */
+/**
+ * Tests the AWS SDK for JavaScript v2 before 2.1492.0, which uses the Query protocol and verifies all digests itself.
+ */
 import SQS from "aws-sdk/clients/sqs.js";
 import { describe, expect, test } from "vitest";
 import { CREDENTIALS, startSigningCluster } from "./errand.ts";

@@ -1,4 +1,4 @@
-/** The SDK for JavaScript of today, and libraries on top of it, against a cluster that checks signatures. */
+/** Tests the AWS SDK for JavaScript v3 and sqs-producer against a cluster that verifies signatures. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import {

@@ -1,4 +1,7 @@
-/** Current boto3 uses the JSON protocol. The older version in Debian 12 uses the Query protocol. */
+/**
+ * Runs the SDK scenario with boto3. The current version uses the JSON protocol, and Debian 12's uses the Query
+ * protocol.
+ */
 import { join } from "node:path";
 import { test } from "vitest";
 import { requireTool } from "../tools/cache.ts";

@@ -1,4 +1,4 @@
-/** Celery of today, which polls with an HTTP client of its own that signs for itself, over its SQS transport. */
+/** Tests Celery's SQS transport, which long-polls with its own HTTP client and signs those requests itself. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { until } from "../harness/condition.ts";

@@ -1,7 +1,8 @@
-/** A client in another language as a process: its lines, its end, its environment. */
+/** Runs a client written in another language as a child process. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { until } from "../harness/condition.ts";
 
+/** A client process whose output and exit code are captured. */
 export class ClientProgram {
   readonly #child: ChildProcess;
   #output = "";
@@ -33,7 +34,7 @@ export class ClientProgram {
     return this.#output;
   }
 
-  /** Waits until the program has said `line`. */
+  /** Waits until the program has printed `line`. */
   async said(line: string): Promise<void> {
     await until(
       () => {
@@ -45,7 +46,7 @@ export class ClientProgram {
     );
   }
 
-  /** Waits for its end and gives its exit code. */
+  /** Waits for the program to exit and returns its exit code. */
   async ended(): Promise<number> {
     return await until(
       () => (this.#exitCode === undefined ? undefined : { code: this.#exitCode }),

@@ -1,9 +1,10 @@
 /**
- * The errand that a client of every language runs (its rules stand in each program's own words): make a queue
- * with attributes and tags, send messages one by one and in batches with every kind of attribute, say "half"
- * half-way, receive and delete every one of them, meet the errors that programs compare, delete the queue.
- * The cluster speaks TLS, checks signatures and holds the key to its rights; where asked, its leader is killed at
- * "half".
+ * Runs the scenario that the client in each language implements: create a queue with attributes and tags, send messages
+ * singly and in batches with every attribute type, print "half" midway, receive and delete all messages, check the
+ * error codes, and delete the queue.
+ *
+ * The cluster uses TLS, verifies signatures and enforces the access key's permissions. The leader can be killed when
+ * the client prints "half".
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,18 +15,20 @@ import { startCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { ClientProgram } from "./client-program.ts";
 
-/** What AWS's documentation signs its examples with. */
+/** The example credentials from the AWS documentation. */
 export const CREDENTIALS: { readonly accessKeyId: string; readonly secretAccessKey: string } = {
   accessKeyId: "AKIAIOSFODNN7EXAMPLE",
   secretAccessKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",
 };
 
-/** Three nodes that take requests of `CREDENTIALS` alone, in clear text. */
+/** Starts a plaintext three-node cluster that accepts only requests signed with `CREDENTIALS`. */
 export async function startSigningCluster(): Promise<Cluster> {
   return startCluster({ flags: keyFlags(CREDENTIALS.secretAccessKey) });
 }
 
-/** The same by https; the key may use the queue `name`, and see that there are no others. */
+/**
+ * Starts a cluster with TLS and signature checks. The access key may use only the queue `name`, and may list queues.
+ */
 export async function startSecureCluster(name: string): Promise<Cluster> {
   const allow = ["watch", ...["manage", "send", "receive"].map((action) => `${action}:${name}`)];
   const key = JSON.stringify({ secret: CREDENTIALS.secretAccessKey, allow });
@@ -56,7 +59,7 @@ export async function certificates(): Promise<string> {
   return certificateFolder;
 }
 
-/** The environment in which every SDK finds the credentials, and nothing of this machine's own. */
+/** Returns an environment that gives every SDK the test credentials and hides this machine's AWS configuration. */
 export function clientEnv(endpoint: string): Record<string, string> {
   return {
     AWS_ACCESS_KEY_ID: CREDENTIALS.accessKeyId,
@@ -70,7 +73,7 @@ export function clientEnv(endpoint: string): Record<string, string> {
   };
 }
 
-/** Starts a client program that ends with the test. */
+/** Starts a client program that is killed when the test ends. */
 export function startProgram(
   command: readonly string[],
   options: { readonly cwd: string; readonly env: Readonly<Record<string, string>> },
@@ -81,7 +84,7 @@ export function startProgram(
   return program;
 }
 
-/** Runs the errand of `command` on a fresh cluster. */
+/** Runs a scenario client against a new cluster and expects it to exit with code 0. */
 export async function runErrand(
   command: readonly string[],
   options: { readonly cwd: string; readonly killLeader: boolean },

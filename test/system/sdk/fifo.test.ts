@@ -1,4 +1,4 @@
-/** FIFO queues by the SDK for JavaScript against three nodes, the leader killed half-way. */
+/** Tests FIFO queues through the AWS SDK for JavaScript on a three-node cluster whose leader is killed midway. */
 import {
   CreateQueueCommand,
   DeleteMessageBatchCommand,
@@ -35,7 +35,7 @@ function entry(at: number): { Id: string; MessageBody: string; MessageGroupId: s
   };
 }
 
-/** Sends messages `from` to `to` in batches of ten, in order; gives their ids. */
+/** Sends the messages numbered `from` up to `to` in order, in batches of ten, and returns their ids. */
 async function sendAll(
   sqs: SQSClient,
   QueueUrl: string,
@@ -82,7 +82,7 @@ describe("a FIFO queue, the leader killed while messages are sent and received",
     await cluster.kill(leader);
     await take();
     const rest = await sending;
-    // Sent again within five minutes, under another leader: the same messages.
+    // A resend within five minutes is deduplicated by the new leader and returns the original ids.
     const again = await sendAll(sqs, QueueUrl, { from: 0, to: 20 });
     expect(again).toEqual(first.slice(0, 20));
     while (received.length < MESSAGES) await take();

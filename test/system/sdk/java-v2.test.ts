@@ -1,4 +1,4 @@
-/** The AWS SDK for Java v2, which verifies the digests of bodies and attributes itself. */
+/** Runs the SDK scenario with the AWS SDK for Java v2, which verifies the digests of bodies and attributes itself. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { requireTool } from "../tools/cache.ts";

@@ -1,3 +1,4 @@
+/** Tests the basic SQS operations through the AWS SDK for JavaScript v3 against a real cluster. */
 import { createHash } from "node:crypto";
 import {
   ChangeMessageVisibilityCommand,
@@ -73,7 +74,7 @@ describe("the AWS SDK", () => {
         },
       }),
     );
-    // The SDK checks MD5OfMessageBody by itself; MD5OfMessageAttributes it leaves to us.
+    // The SDK verifies MD5OfMessageBody itself, but not MD5OfMessageAttributes.
     expect(sent.MD5OfMessageBody).toBe(md5("hello, Grüße, 你好"));
     const [message] = await receive(sdk(cluster, 2), url);
     expect(message).toMatchObject({
@@ -218,7 +219,7 @@ describe("the AWS SDK", () => {
   });
 });
 
-/** Available, in flight, delayed. */
+/** Returns the numbers of available, in-flight and delayed messages. */
 async function counts(client: SQSClient, url: string): Promise<number[]> {
   const { Attributes } = await client.send(
     new GetQueueAttributesCommand({ QueueUrl: url, AttributeNames: ["All"] }),

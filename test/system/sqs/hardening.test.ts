@@ -1,4 +1,7 @@
-/** Requests that want to cost more than they should: each is answered or cut off, and the node goes on. */
+/**
+ * Sends resource-exhausting requests to the SQS API. Each must be rejected or disconnected while the node keeps
+ * serving.
+ */
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -8,7 +11,7 @@ import { shareCluster } from "../harness/fixture.ts";
 import { ask } from "./raw-request.ts";
 
 const MIB = 1_048_576;
-/** What a node may come to use more while it is under attack. */
+/** The maximum growth of the node's resident memory during these requests. */
 const GROWTH_BYTES_MAX = 700 * MIB;
 
 const JSON_TYPE = "application/x-amz-json-1.0";
@@ -22,7 +25,7 @@ async function startNode(): Promise<Cluster> {
   return cluster;
 }
 
-/** Resident bytes of the node's process; undefined where the system does not tell. */
+/** Returns the resident memory of the node's process, or undefined if /proc is unavailable. */
 function residentBytes(cluster: Cluster): number | undefined {
   try {
     const status = readFileSync(`/proc/${cluster.program(1).pid}/status`, "utf8");
@@ -49,7 +52,7 @@ async function stillWell(cluster: Cluster): Promise<void> {
   expect(sent.status).toBe(200);
 }
 
-/** A connection on which `text` was written and nothing follows. */
+/** Opens a connection, writes `text` and leaves the connection open. */
 function half(cluster: Cluster, text: string): Promise<Socket> {
   const { host, clientPort } = cluster.place(1);
   return new Promise((resolve) => {
@@ -64,7 +67,7 @@ function half(cluster: Cluster, text: string): Promise<Socket> {
   });
 }
 
-/** What the other side says until it ends the connection. */
+/** Returns everything that the node sends until it closes the connection. */
 function lastWords(socket: Socket): Promise<string> {
   return new Promise((resolve) => {
     let text = "";
@@ -75,7 +78,7 @@ function lastWords(socket: Socket): Promise<string> {
   });
 }
 
-/** Type and body by name. */
+/** Bodies that are expensive to parse, each with a name and a content type. */
 const BOMBS: readonly (readonly [string, string, string])[] = [
   ["nested lists", JSON_TYPE, `{"QueueUrl":${"[".repeat(4 * MIB)}`],
   ["nested objects", JSON_TYPE, '{"a":'.repeat(MIB)],

@@ -1,4 +1,4 @@
-/** A move task goes on under the next leader: nothing is lost, nothing is there twice, and the rate is kept. */
+/** Tests that a message move task survives failovers and restarts without losing or duplicating messages. */
 import {
   CancelMessageMoveTaskCommand,
   CreateQueueCommand,
@@ -32,7 +32,7 @@ function sdk(endpoint: string): SQSClient {
   return client;
 }
 
-/** Runs `call` for 0, 1, …, a few at a time. */
+/** Runs `call` for each index below `count`, with limited concurrency. */
 async function each(count: number, call: (i: number) => Promise<void>): Promise<void> {
   let next = 0;
   const run = async (): Promise<void> => {
@@ -48,7 +48,7 @@ async function createQueues(client: SQSClient): Promise<void> {
   await client.send(new CreateQueueCommand({ QueueName: "q", Attributes: attributes }));
 }
 
-/** Sends `count` messages and receives each once, which makes dead letters of them. */
+/** Sends `count` messages and receives them until all have moved to the dead-letter queue. */
 async function bury(client: SQSClient, count: number): Promise<void> {
   await each(count / BATCH, async (batch) => {
     const entries = Array.from({ length: BATCH }, (_, i) => {
@@ -79,7 +79,7 @@ async function newestTask(client: SQSClient): Promise<ListMessageMoveTasksResult
   return results?.[0] ?? {};
 }
 
-/** Takes everything out of a queue; gives the bodies. */
+/** Receives and deletes all messages of a queue, and returns their bodies. */
 async function drain(client: SQSClient, queue: string, count: number): Promise<string[]> {
   const bodies: string[] = [];
   await until(

@@ -1,4 +1,4 @@
-/** What is decided about a queue is decided once, whichever node is asked, and by the next leader too. */
+/** Tests that queue-level operations are decided once for the cluster, whichever node receives them. */
 import { randomUUID } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { until } from "../harness/condition.ts";

@@ -1,13 +1,13 @@
-/** Requests of SQS without an SDK, for what an SDK would not do or would hide. */
+/** Sends SQS requests without an SDK, for cases that an SDK would prevent or hide. */
 
-/** An answer, its body parsed. */
+/** A response with its parsed body. */
 export interface RawReply {
   readonly status: number;
   readonly headers: Headers;
   readonly output: Readonly<Record<string, unknown>>;
 }
 
-/** One call of the JSON protocol at `nodeUrl`. Rejects when there is no answer in time. */
+/** Makes one call in the JSON protocol to `nodeUrl`. Rejects if there is no response within 30 s. */
 export async function ask(
   nodeUrl: string,
   action: string,

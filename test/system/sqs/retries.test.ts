@@ -1,11 +1,11 @@
-/** A call that an SDK tries again is one call, also when the leader that answered first is dead by then. */
+/** Tests that an SDK's retry is deduplicated by its invocation id, even after the original leader has died. */
 import { randomUUID } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { until } from "../harness/condition.ts";
 import { startCluster } from "../harness/fixture.ts";
 import { ask, type RawReply } from "./raw-request.ts";
 
-/** Tries until the answer is no refusal that asks for another try, as an SDK does. */
+/** Retries while the response is 503, as an SDK does. */
 async function persist(call: () => Promise<RawReply>): Promise<RawReply> {
   return await until(
     async () => {

@@ -1,3 +1,4 @@
+/** Tests the sqs-consumer library against a real cluster. */
 import {
   CreateQueueCommand,
   GetQueueAttributesCommand,
@@ -45,7 +46,7 @@ test("sqs-consumer works through a queue, across the death of the leader", async
       return message;
     },
   });
-  // Its errors are the election's; it goes on polling.
+  // The consumer emits errors during the election and keeps polling.
   consumer.on("error", () => undefined);
   consumer.on("processing_error", () => undefined);
   onTestFinished(() => consumer.stop({ abort: true }));

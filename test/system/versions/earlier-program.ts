@@ -1,4 +1,4 @@
-/** The program `kqueuey` of an earlier commit, made from the repository's history. */
+/** Builds the `kqueuey` program of an earlier commit from the repository's history. */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,12 +8,12 @@ import { build } from "esbuild";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
-/** As scripts/bundle.mjs has it. */
+/** The same banner as in scripts/bundle.mjs, which lets bundled CommonJS code call `require`. */
 const REQUIRE =
   'import { createRequire as __createRequire } from "node:module";\n' +
   "const require = __createRequire(import.meta.url);";
 
-/** Undefined where the history does not reach so far back, as in a shallow clone. */
+/** Resolves a commit name. Returns undefined if the history does not contain it, as in a shallow clone. */
 export function findCommit(name: string): string | undefined {
   try {
     return execFileSync("git", ["rev-parse", "--verify", `${name}^{commit}`], {
@@ -26,7 +26,9 @@ export function findCommit(name: string): string | undefined {
   }
 }
 
-/** Gives the path of its main file. Libraries are those of today: versions of the program differ, not theirs. */
+/**
+ * Bundles the program of `commit` with the currently installed dependencies, and returns the path of its entry file.
+ */
 export async function buildProgram(commit: string): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-version-"));
   const archive = execFileSync("git", ["archive", commit, "packages"], {
@@ -49,7 +51,7 @@ export async function buildProgram(commit: string): Promise<string> {
     format: "esm",
     platform: "node",
     target: "node20",
-    // Sources, not what a build would have made of them.
+    // Resolve workspace packages to their sources, because the old commit has not been built.
     conditions: ["dev"],
     nodePaths: [join(ROOT, "node_modules")],
     banner: { js: REQUIRE },

@@ -1,4 +1,4 @@
-// NestJS: one client for the application, and a worker that begins and ends with it.
+// A NestJS application with one client, and a worker that starts and stops with the application.
 import { createClient } from "@kqueuey/client";
 import { Module } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";

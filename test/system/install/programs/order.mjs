@@ -1,4 +1,4 @@
-// An ES module: sends an order and works on it.
+// Loads the client as an ES module, then sends and processes one message.
 import { createClient, KQueueyError } from "@kqueuey/client";
 
 const client = createClient({ endpoints: [process.env.KQUEUEY_TEST_ENDPOINT] });

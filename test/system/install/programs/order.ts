@@ -1,4 +1,4 @@
-/** As a user's own TypeScript: types are read by compilers old and new, and tsx runs it. */
+/** A user's TypeScript program. Old and new compilers type-check it, and tsx runs it. */
 import { type Client, createClient, type Message } from "@kqueuey/client";
 import { startTestCluster } from "@kqueuey/client/testing";
 

@@ -1,4 +1,6 @@
-/** Makes a network and a disk, says which, and waits to be killed: what it can't give back is the test's. */
+/**
+ * Creates a network and a disk, prints their names and waits to be killed. lab.test.ts checks that they are cleaned up.
+ */
 import { HostNetwork } from "../host-network.ts";
 import { SmallDisks } from "../small-disks.ts";
 
