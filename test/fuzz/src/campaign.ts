@@ -158,7 +158,7 @@ class Campaign {
     let error: Error | undefined;
     try {
       const running = session.run(input.slice());
-      // //
+      // Most targets are synchronous, and awaiting them would cost a microtask per input.
       if (running !== undefined) await running;
       this.#uncaught.rethrow();
     } catch (thrown) {

@@ -13,12 +13,12 @@ async function makeCertificates(out: string, ...nodes: string[]): Promise<void> 
   expect((await program.ended()).code, program.output).toBe(0);
 }
 
-test("a cluster moves to TLS node by node, and trusts certificates alone from then on", async () => {
+test("a cluster switches to TLS in a rolling restart, then rejects peers with the wrong certificate", async () => {
   const cluster = await layCluster({ nodes: 2 });
-  const [ours, others] = [join(cluster.folder, "ours"), join(cluster.folder, "others")];
-  await makeCertificates(ours);
-  await makeCertificates(others);
-  const peers = (id: number, from = ours): Record<string, string> => ({
+  const [trusted, untrusted] = [join(cluster.folder, "ours"), join(cluster.folder, "others")];
+  await makeCertificates(trusted);
+  await makeCertificates(untrusted);
+  const peers = (id: number, from = trusted): Record<string, string> => ({
     KQUEUEY_PEER_TLS_DIRECTORY: join(from, `node-${id}`),
   });
   const restart = async (id: number, env: Record<string, string>): Promise<Program> => {
@@ -28,40 +28,44 @@ test("a cluster moves to TLS node by node, and trusts certificates alone from th
   cluster.startAll();
   await cluster.leader();
   for (const id of [1, 2]) {
-    const clients = { KQUEUEY_CLIENT_TLS_DIRECTORY: join(ours, `node-${id}`) };
+    const clients = { KQUEUEY_CLIENT_TLS_DIRECTORY: join(trusted, `node-${id}`) };
     await restart(id, { ...peers(id), ...clients, KQUEUEY_TLS_OPTIONAL: "true" });
     // TLS is optional at this stage, so the test's plaintext calls still work.
     await cluster.leader();
   }
-  const ca = readFileSync(join(ours, "ca.crt"));
+  const ca = readFileSync(join(trusted, "ca.crt"));
   expect(await statusOf(`https://127.0.0.1:${cluster.place(1).clientPort}/readyz`, ca)).toBe(200);
   for (const id of [1, 2]) {
     await restart(id, peers(id));
     await cluster.leader();
   }
 
-  const wrong = await restart(2, peers(1));
-  await until(() => /peer\.refused|peers\.untrusted/.test(wrong.output), { what: "a refusal" });
+  const wrongIdentity = await restart(2, peers(1));
+  await until(() => /peer\.refused|peers\.untrusted/.test(wrongIdentity.output), {
+    what: "the certificate of another node to be rejected",
+  });
   expect(await cluster.ready(2)).toBe(false);
-  const stranger = await restart(2, peers(2, others));
-  await until(() => stranger.output.includes("peers.untrusted"), { what: "word of the stranger" });
+  const untrustedNode = await restart(2, peers(2, untrusted));
+  await until(() => untrustedNode.output.includes("peers.untrusted"), {
+    what: "the untrusted certificate to be logged",
+  });
   expect(await cluster.ready(2)).toBe(false);
-  cpSync(join(ours, "node-2"), join(others, "node-2"), { recursive: true });
-  stranger.signal("SIGHUP");
+  cpSync(join(trusted, "node-2"), join(untrusted, "node-2"), { recursive: true });
+  untrustedNode.signal("SIGHUP");
   await cluster.leader();
 });
 
 function statusOf(url: string, ca: Buffer): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
-    const asked = request(url, { ca, agent: false }, (response) => {
+    const outgoing = request(url, { ca, agent: false }, (response) => {
       response.resume();
       resolve(response.statusCode);
     });
-    asked.on("error", reject).end();
+    outgoing.on("error", reject).end();
   });
 }
 
-test("clients come by https, of either version, and are given https URLs", async () => {
+test("a TLS client port serves HTTP/1.1 and HTTP/2, returns https queue URLs and rejects plaintext", async () => {
   const cluster = await layCluster({ nodes: 1 });
   const out = join(cluster.folder, "certs");
   await makeCertificates(out, "1");
@@ -76,17 +80,17 @@ test("clients come by https, of either version, and are given https URLs", async
     const create = new Program(["queue", "create", "orders", "--endpoint", endpoint], { env });
     expect((await create.ended()).code, create.output).toBe(0);
     const ca = readFileSync(join(out, "ca.crt"));
-    const answer = await new Promise<string>((resolve, reject) => {
+    const body = await new Promise<string>((resolve, reject) => {
       const headers = {
         "content-type": "application/x-amz-json-1.0",
         "x-amz-target": "AmazonSQS.GetQueueUrl",
       };
-      const asked = request(endpoint, { method: "POST", ca, headers }, (response) => {
+      const outgoing = request(endpoint, { method: "POST", ca, headers }, (response) => {
         response.setEncoding("utf8").once("data", resolve);
       });
-      asked.on("error", reject).end(JSON.stringify({ QueueName: "orders" }));
+      outgoing.on("error", reject).end(JSON.stringify({ QueueName: "orders" }));
     });
-    expect(answer).toContain(`"${endpoint}/`);
+    expect(body).toContain(`"${endpoint}/`);
     const session = connect(endpoint, { ca });
     const status = await new Promise((resolve, reject) => {
       session.on("error", reject);

@@ -11,7 +11,7 @@ export const browserPath: string | undefined =
   process.env["CHROMIUM"] ?? PATHS.find((path) => existsSync(path));
 
 /** The reason reported for skipped browser tests. */
-export const NO_BROWSER = "no Chromium on this machine: apt-get install chromium";
+export const NO_BROWSER = "Chromium is not installed: run apt-get install chromium";
 
 /** Launches headless Chromium. */
 export async function openBrowser(): Promise<Browser> {
@@ -38,20 +38,21 @@ export async function visit(
 ): Promise<Visit> {
   const context = await browser.newContext({ viewport: { width: 1280, height: 900 }, ...options });
   const page = await context.newPage();
-  const complaints: string[] = [];
+  const errors: string[] = [];
   const { host } = new URL(url);
-  page.on("pageerror", (error) => complaints.push(error.message));
+  page.on("pageerror", (error) => errors.push(error.message));
   page.on("console", (message) => {
     // A failed request to a stopped or rejecting node is not an error in the page.
     const isNetwork = message.text().startsWith("Failed to load resource");
-    if (message.type() === "error" && !isNetwork) complaints.push(message.text());
+    if (message.type() === "error" && !isNetwork) errors.push(message.text());
   });
   page.on("request", (request) => {
-    const asked = new URL(request.url());
-    if (asked.protocol !== "data:" && asked.host !== host) complaints.push(`asked ${asked.host}`);
+    const target = new URL(request.url());
+    if (target.protocol !== "data:" && target.host !== host)
+      errors.push(`request to another host: ${target.host}`);
   });
   await page.goto(url);
-  return { page, complaints };
+  return { page, complaints: errors };
 }
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
@@ -86,6 +87,6 @@ const TO_WEBP = `async (source) => {
 export async function pictureOf(page: Page): Promise<Buffer> {
   const png = await page.screenshot({ animations: "disabled" });
   const source = JSON.stringify(`data:image/png;base64,${png.toString("base64")}`);
-  const made = await page.evaluate<string>(`(${TO_WEBP})(${source})`);
-  return Buffer.from(made.slice(made.indexOf(",") + 1), "base64");
+  const dataUrl = await page.evaluate<string>(`(${TO_WEBP})(${source})`);
+  return Buffer.from(dataUrl.slice(dataUrl.indexOf(",") + 1), "base64");
 }

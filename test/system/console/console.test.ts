@@ -44,23 +44,23 @@ describe("the console", () => {
     if (browserPath === undefined) skip(NO_BROWSER);
   });
 
-  const at = (path: string, node = 1): string => `${cluster.url(node)}/console${path}`;
+  const consoleUrl = (path: string, node = 1): string => `${cluster.url(node)}/console${path}`;
 
-  test("keeps nobody out, in the light and in the dark", async () => {
-    const { page, complaints } = await visit(browser, at(""));
+  test("every page passes the accessibility checks in the light and dark themes", async () => {
+    const { page, complaints } = await visit(browser, consoleUrl(""));
     await page.getByText("All is well.").waitFor();
     expect(await barriersOn(page)).toEqual([]);
-    for (const [path, sign] of PAGES) {
-      await page.goto(at(path));
-      await page.getByText(sign).first().waitFor();
+    for (const [path, marker] of PAGES) {
+      await page.goto(consoleUrl(path));
+      await page.getByText(marker).first().waitFor();
       expect(await barriersOn(page), path).toEqual([]);
     }
     expect(complaints).toEqual([]);
     await page.context().close();
   });
 
-  test("finds one of thousands of queues, and sorts them", async () => {
-    const { page } = await visit(browser, at("/queues"));
+  test("the queue list filters, sorts and scrolls through thousands of queues", async () => {
+    const { page } = await visit(browser, consoleUrl("/queues"));
     await page.getByText(ALL).waitFor();
     await page.keyboard.press("/");
     await page.keyboard.type("01777");
@@ -75,8 +75,8 @@ describe("the console", () => {
     await page.context().close();
   });
 
-  test("takes a queue through its life", async () => {
-    const { page, complaints } = await visit(browser, at("/queues"));
+  test("a queue can be created, sent to, inspected, purged and deleted from the console", async () => {
+    const { page, complaints } = await visit(browser, consoleUrl("/queues"));
     await page.getByRole("button", { name: "New queue" }).click();
     await page.getByRole("textbox", { name: "Name" }).fill("letters");
     await page.getByRole("button", { name: "Create queue" }).click();
@@ -106,33 +106,33 @@ describe("the console", () => {
     await page.context().close();
   });
 
-  test("says why a message waits, and moves dead letters back", async () => {
-    const { page } = await visit(browser, at("/queues/emails.fifo/messages"));
+  test("the console explains why a message is blocked, and redrives dead letters", async () => {
+    const { page } = await visit(browser, consoleUrl("/queues/emails.fifo/messages"));
     await page.getByRole("button", { name: "All" }).click();
     await page.locator("summary", { hasText: "Your first order" }).click();
     await page.getByText("What becomes of it").click();
     await page.getByText("See the message that it waits for").waitFor();
     if (isRewriting) await keepPicture(page, "message");
 
-    await page.goto(at("/queues/invoices/dead-letters"));
+    await page.goto(consoleUrl("/queues/invoices/dead-letters"));
     await page.getByText("From invoices: the total is not a number").first().waitFor();
     await page.getByRole("button", { name: "Move all back" }).click();
     await page.getByText(/Moved \d+ back/).waitFor();
     await page.context().close();
   });
 
-  test("asks for an access key, and shows what the key may see", async () => {
+  test("with authentication on, the console requires sign-in and does not store the secret", async () => {
     const folder = mkdtempSync(join(tmpdir(), "kqueuey-console-"));
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
     const keys = join(folder, "keys.yaml");
     writeFileSync(keys, "ops: right-secret\n", { mode: 0o600 });
-    const guarded = await layCluster({
+    const secured = await layCluster({
       nodes: 1,
       flags: ["--auth", "all", "--access-keys-file", keys],
     });
-    guarded.startAll();
-    await until(() => guarded.ready(1), { what: "the node to be ready" });
-    const { page, complaints } = await visit(browser, `${guarded.url(1)}/console/queues`);
+    secured.startAll();
+    await until(() => secured.ready(1), { what: "the node to be ready" });
+    const { page, complaints } = await visit(browser, `${secured.url(1)}/console/queues`);
     await page.getByLabel("Access key id").fill("ops");
     await page.getByLabel("Secret").fill("wrong-secret");
     await page.getByRole("button", { name: "Sign in" }).click();
@@ -147,16 +147,18 @@ describe("the console", () => {
     await page.context().close();
   });
 
-  test("goes on when the leader is killed, and says so", { timeout: 240_000 }, async () => {
+  test("the console reports a killed leader and keeps working through the failover", {
+    timeout: 240_000,
+  }, async () => {
     const leader = await cluster.leader();
     const follower = cluster.otherThan(leader);
-    const { page, complaints } = await visit(browser, at("", follower));
-    const asked: string[] = [];
-    page.on("request", (request) => asked.push(request.url()));
-    const other = await visit(browser, at("", leader));
+    const { page, complaints } = await visit(browser, consoleUrl("", follower));
+    const requested: string[] = [];
+    page.on("request", (request) => requested.push(request.url()));
+    const other = await visit(browser, consoleUrl("", leader));
     await page.getByText("All is well.").waitFor();
     await other.page.getByText("All is well.").waitFor();
-    if (isRewriting) await keepPictures(browser, (path) => at(path, follower));
+    if (isRewriting) await keepPictures(browser, (path) => consoleUrl(path, follower));
 
     await cluster.kill(leader);
     await page.getByText(`Node ${leader} does not answer`).waitFor();
@@ -170,11 +172,11 @@ describe("the console", () => {
     await page.getByText("All is well.").waitFor();
     expect(complaints).toEqual([]);
     // The node pushes changes, so the page must not poll.
-    expect(asked.filter((url) => /\/(Status|ListQueueFigures)$/.test(url))).toEqual([]);
+    expect(requested.filter((url) => /\/(Status|ListQueueFigures)$/.test(url))).toEqual([]);
     await Promise.all([page.context().close(), other.page.context().close()]);
   });
 
-  test("tells the last backup, drains a node, has it lead, and removes one", async () => {
+  test("the cluster page shows the last backup, drains a node, transfers leadership and removes a node", async () => {
     const leader = await cluster.leader();
     const other = cluster.otherThan(leader);
     const folder = mkdtempSync(join(tmpdir(), "kqueuey-console-"));
@@ -182,7 +184,7 @@ describe("the console", () => {
     const backup = new Program(["backup", `${folder}/`, "--endpoint", cluster.url(other)]);
     expect((await backup.ended()).code, backup.output).toBe(0);
 
-    const { page } = await visit(browser, at("/cluster", leader));
+    const { page } = await visit(browser, consoleUrl("/cluster", leader));
     await page.getByText(`ago, in ${folder}`).waitFor();
     await nodeOn(page, other)
       .getByText(/ free of /)
@@ -193,16 +195,16 @@ describe("the console", () => {
     }
     const button = (name: string): Locator =>
       nodeOn(page, other).getByRole("button", { name, exact: true });
-    await order(page, button("Drain"), button("End drain"));
-    await order(page, button("End drain"), button("Drain"));
-    await order(
+    await clickUntil(page, button("Drain"), button("End drain"));
+    await clickUntil(page, button("End drain"), button("Drain"));
+    await clickUntil(
       page,
       button("Have it lead"),
       nodeOn(page, other).getByText("leads", { exact: true }),
     );
     const remove = nodeOn(page, leader).getByRole("button", { name: "Remove …" });
     const name = page.getByLabel("Type its name to go on");
-    await order(page, remove, name);
+    await clickUntil(page, remove, name);
     await page.getByText("2 nodes have the data then, and none may fail").waitFor();
     await name.fill(`node ${leader}`);
     await page.getByRole("button", { name: "Remove node" }).click();
@@ -227,16 +229,16 @@ function nodeOn(page: Page, id: number): Locator {
 }
 
 /** Clicks `button` until `done` is visible. Only the leader's page offers these actions, and the leader may change. */
-async function order(page: Page, button: Locator, done: Locator): Promise<void> {
-  const leaders = page.getByRole("link", { name: "the leader’s page" });
+async function clickUntil(page: Page, button: Locator, done: Locator): Promise<void> {
+  const leaderLink = page.getByRole("link", { name: "the leader’s page" });
   const isDone = async (): Promise<boolean> => {
-    await done.or(button).or(leaders).first().waitFor();
+    await done.or(button).or(leaderLink).first().waitFor();
     if (await done.isVisible()) return true;
     // The button may have disappeared or be waiting for the last click's response. `until` then retries.
-    await ((await leaders.isVisible()) ? leaders : button).click({ timeout: 500 });
+    await ((await leaderLink.isVisible()) ? leaderLink : button).click({ timeout: 500 });
     return false;
   };
-  await until(isDone, { what: "the order to be carried out" });
+  await until(isDone, { what: "the action to complete" });
 }
 
 async function chooseMore(page: Page, queue: string, action: string): Promise<void> {

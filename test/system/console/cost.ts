@@ -8,9 +8,9 @@ import { layOut } from "../harness/cluster.ts";
 import { openBrowser, visit } from "./browser.ts";
 
 const QUEUES = 10_000;
-const WATCHED_MS = 20_000;
+const MEASURE_MS = 20_000;
 /** The warm-up time, during which the page's first calls load and compile the server's code. */
-const SETTLED_MS = 8_000;
+const WARM_UP_MS = 8_000;
 const PAGES = ["", "/queues", "/queues/q-00001", "/cluster"];
 
 const [browser, cluster] = await Promise.all([openBrowser(), layOut()]);
@@ -25,15 +25,15 @@ try {
   await client.close();
 
   for (const path of PAGES) {
-    const alone = await sharesUsed([leader, follower]);
-    console.log(`no page: leader ${percent(alone[0])}, follower ${percent(alone[1])}`);
+    const baseline = await measureCpu([leader, follower]);
+    console.log(`no page: leader ${percent(baseline[0])}, follower ${percent(baseline[1])}`);
     const { page } = await visit(browser, `${cluster.url(follower)}/console${path}`);
     await page.locator("h1").waitFor();
-    await pause(SETTLED_MS);
-    const used = await sharesUsed([leader, follower]);
-    const [more, moreHere] = used.map((share, at) => share - (alone[at] ?? 0));
+    await pause(WARM_UP_MS);
+    const used = await measureCpu([leader, follower]);
+    const [leaderExtra, followerExtra] = used.map((share, at) => share - (baseline[at] ?? 0));
     console.log(
-      `/console${path}: leader ${percent(more)} more, follower ${percent(moreHere)} more`,
+      `/console${path}: leader ${percent(leaderExtra)} more, follower ${percent(followerExtra)} more`,
     );
     await page.context().close();
   }
@@ -43,14 +43,14 @@ try {
 }
 
 /** Measures the fraction of a core that each node uses during the next `MEASURE_MS`. */
-async function sharesUsed(nodes: readonly number[]): Promise<readonly number[]> {
-  const before = await Promise.all(nodes.map(processorSeconds));
-  await new Promise((done) => setTimeout(done, WATCHED_MS));
-  const after = await Promise.all(nodes.map(processorSeconds));
-  return after.map((seconds, at) => ((seconds - (before[at] ?? 0)) * 1_000) / WATCHED_MS);
+async function measureCpu(nodes: readonly number[]): Promise<readonly number[]> {
+  const before = await Promise.all(nodes.map(cpuSeconds));
+  await new Promise((done) => setTimeout(done, MEASURE_MS));
+  const after = await Promise.all(nodes.map(cpuSeconds));
+  return after.map((seconds, at) => ((seconds - (before[at] ?? 0)) * 1_000) / MEASURE_MS);
 }
 
-async function processorSeconds(node: number): Promise<number> {
+async function cpuSeconds(node: number): Promise<number> {
   const metrics = await (await fetch(`${cluster.url(node)}/metrics?queues=1`)).text();
   return Number(/^process_cpu_seconds_total (\S+)/m.exec(metrics)?.[1]);
 }

@@ -8,7 +8,7 @@ const FOLDER = fileURLToPath(new URL("../../../docs/operate/console/", import.me
 
 const PHONE = { viewport: { width: 390, height: 780 }, isMobile: true, hasTouch: true };
 
-const PICTURES: readonly (readonly [string, string, BrowserContextOptions])[] = [
+const SCREENSHOTS: readonly (readonly [string, string, BrowserContextOptions])[] = [
   ["overview", "", { viewport: { width: 1280, height: 1040 } }],
   ["queue-dark", "/queues/orders", { colorScheme: "dark", viewport: { width: 1280, height: 560 } }],
   ["phone", "/queues", PHONE],
@@ -16,17 +16,17 @@ const PICTURES: readonly (readonly [string, string, BrowserContextOptions])[] = 
 ];
 
 /** How long the pages stay open first, so that their charts have data to show. */
-const WATCHED_MS = 75_000;
+const CHART_FILL_MS = 75_000;
 
 /** Opens the documented pages and saves a screenshot of each. `at` maps a console path to its URL. */
 export async function keepPictures(browser: Browser, at: (path: string) => string): Promise<void> {
   const visits = await Promise.all(
-    PICTURES.map(async ([name, path, options]) => {
+    SCREENSHOTS.map(async ([name, path, options]) => {
       const { page } = await visit(browser, at(path), options);
       return { name, page };
     }),
   );
-  await visits[0]?.page.waitForTimeout(WATCHED_MS);
+  await visits[0]?.page.waitForTimeout(CHART_FILL_MS);
   for (const { name, page } of visits) {
     await keepPicture(page, name);
     await page.context().close();

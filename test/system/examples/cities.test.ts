@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 
 const MAIN = fileURLToPath(new URL("../../../examples/cities/src/main.ts", import.meta.url));
 
-test("the demo kills its leader half-way, loses nothing, and computes what is right", async () => {
+test("the cities demo kills its leader midway, loses no message and computes the correct result", async () => {
   const child = spawn(process.execPath, ["--import", "tsx", MAIN, "--records", "30000"], {
     stdio: ["ignore", "pipe", "pipe"],
   });

@@ -5,7 +5,7 @@ import { startField } from "../nemesis/fixture.ts";
 
 const DAY_MS = 86_400_000;
 
-test("wall clocks that jump move no deadline and lose nothing", async () => {
+test("wall-clock jumps neither change lease deadlines nor lose messages", async () => {
   const { arena, load, nemesis, finish } = await startField();
   for (const offsetMs of [-DAY_MS, 3_650 * DAY_MS]) {
     await nemesis.strike({ kind: "wall-clock", who: "leader", offsetMs, lastsMs: 2_000 });
@@ -20,8 +20,8 @@ test("wall clocks that jump move no deadline and lose nothing", async () => {
   arena.setClock(leader, 3_650 * DAY_MS);
   const sentAtMs = async (): Promise<number> => {
     await call(url, "QueueService/Send", { queue: "times", messages: [{ text: "now" }] });
-    const answer = await call(url, "QueueService/Receive", { queue: "times", maxMessages: 10 });
-    return Math.max(0, ...listAt(answer, "messages").map((one) => numberAt(one, "sentAtMs")));
+    const response = await call(url, "QueueService/Receive", { queue: "times", maxMessages: 10 });
+    return Math.max(0, ...listAt(response, "messages").map((one) => numberAt(one, "sentAtMs")));
   };
   await expect.poll(sentAtMs, { timeout: 10_000 }).toBeGreaterThan(Date.now() + 3_000 * DAY_MS);
 });

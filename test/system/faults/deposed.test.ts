@@ -5,7 +5,7 @@ import { CallFailure, call, listAt, numberAt, textAt } from "../harness/rpc.ts";
 import { Arena } from "../nemesis/arena.ts";
 import { around } from "../nemesis/partitions.ts";
 
-interface Scene {
+interface Scenario {
   readonly arena: Arena;
   readonly queue: string;
   readonly old: number;
@@ -13,14 +13,14 @@ interface Scene {
 }
 
 /** Both tests share one cluster, and each leaves it healthy. */
-let made: Arena | undefined;
-afterAll(() => made?.close());
+let sharedTestbed: Arena | undefined;
+afterAll(() => sharedTestbed?.close());
 
 /** Sends ten messages to a new queue, and returns the cluster with its current leader. */
-async function withTenMessages(queue: string): Promise<Scene> {
-  const isNew = made === undefined;
-  made ??= await Arena.create({ flags: ["--request-timeout-ms", "3000"] });
-  const arena = made;
+async function withTenMessages(queue: string): Promise<Scenario> {
+  const isNew = sharedTestbed === undefined;
+  sharedTestbed ??= await Arena.create({ flags: ["--request-timeout-ms", "3000"] });
+  const arena = sharedTestbed;
   onTestFailed(() => console.log(arena.cluster.logs()));
   await (isNew ? arena.begin() : arena.whole());
   const old = await arena.findLeader();
@@ -32,35 +32,35 @@ async function withTenMessages(queue: string): Promise<Scene> {
 }
 
 /** Through the new leader, receives and tombstones the ten messages and sends one that the old leader has not seen. */
-async function finishElsewhere({ arena, queue, others }: Scene): Promise<void> {
+async function finishElsewhere({ arena, queue, others }: Scenario): Promise<void> {
   const url = arena.cluster.url(await arena.cluster.leader({ ids: others }));
-  const taken = await until(
+  const received = await until(
     async () => {
-      const answer = await call(url, "QueueService/Receive", { queue, maxMessages: 10 });
-      return listAt(answer, "messages");
+      const result = await call(url, "QueueService/Receive", { queue, maxMessages: 10 });
+      return listAt(result, "messages");
     },
-    { what: "the ten messages from another leader" },
+    { what: "the new leader to deliver the ten messages" },
   );
-  expect(taken).toHaveLength(10);
-  const receiptHandles = taken.map((message) => textAt(message, "receiptHandle"));
+  expect(received).toHaveLength(10);
+  const receiptHandles = received.map((message) => textAt(message, "receiptHandle"));
   await call(url, "QueueService/Tombstone", { queue, receiptHandles });
   await call(url, "QueueService/Send", { queue, messages: [{ text: "later" }] });
 }
 
 /** Calls the old leader. Each call must return current data or fail, and never use the old leader's stale state. */
-function askOld({ arena, queue, old }: Scene): Promise<PromiseSettledResult<unknown>[]> {
+function callOldLeader({ arena, queue, old }: Scenario): Promise<PromiseSettledResult<unknown>[]> {
   const url = arena.cluster.url(old);
-  const ask = (method: string, fields: Readonly<Record<string, unknown>>): Promise<unknown> =>
+  const request = (method: string, fields: Readonly<Record<string, unknown>>): Promise<unknown> =>
     call(url, `QueueService/${method}`, { queue, ...fields }, { timeoutMs: 30_000 });
   return Promise.allSettled([
-    ask("DescribeQueue", {}),
-    ask("Receive", { maxMessages: 10 }),
-    ask("DescribeQueue", {}),
+    request("DescribeQueue", {}),
+    request("Receive", { maxMessages: 10 }),
+    request("DescribeQueue", {}),
   ]);
 }
 
-function expectNothingStale(answers: readonly PromiseSettledResult<unknown>[]): void {
-  const [first, received, second] = answers;
+function expectNothingStale(results: readonly PromiseSettledResult<unknown>[]): void {
+  const [first, received, second] = results;
   for (const described of [first, second]) {
     if (described?.status !== "fulfilled") continue;
     const { value } = described;
@@ -71,34 +71,34 @@ function expectNothingStale(answers: readonly PromiseSettledResult<unknown>[]): 
     const texts = listAt(received.value, "messages").map((message) => textAt(message, "text"));
     expect(texts.filter((text) => text !== "later")).toEqual([]);
   }
-  for (const answer of answers) {
-    if (answer.status === "rejected") expect(answer.reason).toBeInstanceOf(CallFailure);
+  for (const result of results) {
+    if (result.status === "rejected") expect(result.reason).toBeInstanceOf(CallFailure);
   }
 }
 
-describe("a client of a leader that is deposed and does not know it", () => {
-  test("paused and woken up: nothing stale is read, nothing is granted twice", async () => {
-    const scene = await withTenMessages("paused");
-    const { arena, old } = scene;
+describe("a deposed leader", () => {
+  test("a leader that was paused during a failover serves no stale read and grants nothing twice", async () => {
+    const scenario = await withTenMessages("paused");
+    const { arena, old } = scenario;
     arena.cluster.pause(old);
     // The requests are already in the node's socket when it resumes, so it reads them before any message from a peer.
-    const answers = askOld(scene);
-    await finishElsewhere(scene);
+    const results = callOldLeader(scenario);
+    await finishElsewhere(scenario);
     arena.cluster.resume(old);
-    expectNothingStale(await answers);
+    expectNothingStale(await results);
     await arena.whole();
     expect(arena.unexpectedEnds()).toEqual([]);
   });
 
-  test("cut off from the others, and still reached by clients: the same", async () => {
-    const scene = await withTenMessages("cut-off");
-    const { arena, old } = scene;
+  test("a leader that is partitioned from its peers but reachable by clients serves no stale read", async () => {
+    const scenario = await withTenMessages("cut-off");
+    const { arena, old } = scenario;
     for (const direction of around(old, arena.ids)) {
       await arena.links.setLink(direction, { cut: true });
     }
-    const early = askOld(scene);
-    await finishElsewhere(scene);
-    const late = await askOld(scene);
+    const early = callOldLeader(scenario);
+    await finishElsewhere(scenario);
+    const late = await callOldLeader(scenario);
     // A receive with nothing to grant returns empty at once, which makes no claim about the queue. Only the reads must
     // fail.
     expect([late[0]?.status, late[2]?.status]).toEqual(["rejected", "rejected"]);
@@ -106,7 +106,7 @@ describe("a client of a leader that is deposed and does not know it", () => {
     expectNothingStale(await early);
     await arena.links.heal();
     await arena.whole();
-    expectNothingStale(await askOld(scene));
+    expectNothingStale(await callOldLeader(scenario));
     expect(arena.unexpectedEnds()).toEqual([]);
   });
 });

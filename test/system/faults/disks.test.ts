@@ -21,18 +21,18 @@ async function sendOne(arena: Arena, queue = "bulk", groupId?: string): Promise<
     deduplicationId: queue === "bulk" ? undefined : randomUUID(),
   };
   try {
-    const answer = await call(url, "QueueService/Send", { queue, messages: [message] });
-    return listAt(answer, "results").length === 1 ? "stored" : "nothing";
+    const response = await call(url, "QueueService/Send", { queue, messages: [message] });
+    return listAt(response, "results").length === 1 ? "stored" : "nothing";
   } catch (error) {
     if (error instanceof CallFailure) return error.code;
     throw error;
   }
 }
 
-describe("disks of the nodes' own", () => {
+describe("disk faults", () => {
   testNeeding(
     diskReason(),
-    "two full ones: sends are refused until there is room, and the rest goes on",
+    "with two of three disks full, sends are rejected until space is freed, while acknowledgements continue",
     async () => {
       const { arena, load, finish } = await startField({ diskBytes: DISK_BYTES });
       const leader = await arena.findLeader();
@@ -57,7 +57,7 @@ describe("disks of the nodes' own", () => {
       });
       for (const id of followers) arena.disks?.empty(id);
       await until(async () => (await sendOne(arena)) === "stored", {
-        what: "a send to be stored when there is room",
+        what: "a send to succeed after space was freed",
       });
       expect(await finish()).toEqual([]);
       expect(arena.cluster.running).toEqual(arena.ids);
@@ -66,7 +66,7 @@ describe("disks of the nodes' own", () => {
 
   testNeeding(
     diskReason(),
-    "a full leader: another leads and takes sends, and it is back when they were purged",
+    "a leader with a full disk hands over leadership, and catches up after the queue is purged",
     async () => {
       const { arena, finish } = await startField({ diskBytes: 4 * DISK_BYTES });
       const { cluster } = arena;
@@ -83,26 +83,22 @@ describe("disks of the nodes' own", () => {
     },
   );
 
-  testNeeding(
-    diskReason(),
-    "one that stalls, one that crawls: nothing is acknowledged that could be lost",
-    async () => {
-      const { load, nemesis, finish } = await startField();
-      await nemesis.strike({ kind: "stalled-disk", who: "leader", lastsMs: 2_500 });
+  testNeeding(diskReason(), "a stalled or slow disk loses no acknowledged message", async () => {
+    const { load, nemesis, finish } = await startField();
+    await nemesis.strike({ kind: "stalled-disk", who: "leader", lastsMs: 2_500 });
+    await load.acknowledged(50);
+    await nemesis.strike({ kind: "stalled-disk", who: "follower", lastsMs: 1_500 });
+    await load.acknowledged(50);
+    if (throttleReason() === undefined) {
+      const slow = {
+        kind: "slow-disk",
+        who: "leader",
+        writesPerSecond: 20,
+        lastsMs: 2_500,
+      } as const;
+      await nemesis.strike(slow);
       await load.acknowledged(50);
-      await nemesis.strike({ kind: "stalled-disk", who: "follower", lastsMs: 1_500 });
-      await load.acknowledged(50);
-      if (throttleReason() === undefined) {
-        const slow = {
-          kind: "slow-disk",
-          who: "leader",
-          writesPerSecond: 20,
-          lastsMs: 2_500,
-        } as const;
-        await nemesis.strike(slow);
-        await load.acknowledged(50);
-      }
-      expect(await finish()).toEqual([]);
-    },
-  );
+    }
+    expect(await finish()).toEqual([]);
+  });
 });

@@ -3,10 +3,12 @@ import { describe, expect, test } from "vitest";
 import { shareArena, startField } from "../nemesis/fixture.ts";
 import { PARTITION_SHAPES } from "../nemesis/strike.ts";
 
-const startThree = shareArena();
+const startThreeNodeTest = shareArena();
 
-describe("links between nodes that are cut, flap, lose and crawl, under load", () => {
-  test("partitions of every shape among five", { timeout: 240_000 }, async () => {
+describe("network faults", () => {
+  test("a five-node cluster keeps its guarantees under every partition shape", {
+    timeout: 240_000,
+  }, async () => {
     const { load, nemesis, finish } = await startField({ nodes: 5 });
     for (const shape of PARTITION_SHAPES) {
       await nemesis.strike({ kind: "partition", shape, lastsMs: 1_500 });
@@ -15,8 +17,8 @@ describe("links between nodes that are cut, flap, lose and crawl, under load", (
     expect(await finish()).toEqual([]);
   });
 
-  test("of the leader of three: flapping, then slow, then lossy", async () => {
-    const { load, nemesis, finish } = await startThree();
+  test("the cluster keeps its guarantees when the leader's links flap, slow down and lose packets", async () => {
+    const { load, nemesis, finish } = await startThreeNodeTest();
     await nemesis.strike({ kind: "flap", who: "leader", times: 4, everyMs: 400 });
     await nemesis.strike({
       kind: "slow-link",
@@ -30,13 +32,13 @@ describe("links between nodes that are cut, flap, lose and crawl, under load", (
     expect(await finish()).toEqual([]);
   });
 
-  test("a partition that heals while the new leader is paused", async () => {
-    const { arena, load, finish } = await startThree();
-    const old = await arena.findLeader();
-    for (const to of arena.ids.filter((id) => id !== old)) {
-      await arena.links.setLink({ from: old, to }, { cut: true });
+  test("the cluster keeps its guarantees when a partition heals while the new leader is paused", async () => {
+    const { arena, load, finish } = await startThreeNodeTest();
+    const oldLeader = await arena.findLeader();
+    for (const to of arena.ids.filter((id) => id !== oldLeader)) {
+      await arena.links.setLink({ from: oldLeader, to }, { cut: true });
     }
-    const next = await arena.cluster.leader({ ids: arena.ids.filter((id) => id !== old) });
+    const next = await arena.cluster.leader({ ids: arena.ids.filter((id) => id !== oldLeader) });
     await load.acknowledged(50);
     arena.cluster.pause(next);
     await arena.links.heal();

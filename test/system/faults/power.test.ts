@@ -3,15 +3,15 @@ import { describe, expect } from "vitest";
 import { powerReason } from "../lab/rights.ts";
 import { shareArena, testNeeding } from "../nemesis/fixture.ts";
 
-const startField = shareArena();
+const startTest = shareArena();
 
-describe("machines that lose their power: what was not synced is gone", () => {
+describe("power failure", () => {
   // Jepsen found this in NATS JetStream: writes were acknowledged before the fsync.
   testNeeding(
     powerReason(),
-    "all at once, right after acknowledgements: nothing acknowledged is lost",
+    "no acknowledged message is lost when all nodes lose power at once",
     async () => {
-      const { load, nemesis, finish } = await startField();
+      const { load, nemesis, finish } = await startTest();
       for (let round = 0; round < 2; round += 1) {
         await nemesis.strike({ kind: "power-loss", who: "all" });
         await load.acknowledged(50);
@@ -22,9 +22,9 @@ describe("machines that lose their power: what was not synced is gone", () => {
 
   testNeeding(
     powerReason(),
-    "one, while the leader is paused: the two that are left lose nothing",
+    "no acknowledged message is lost when a follower loses power while the leader is paused",
     async () => {
-      const { arena, load, finish } = await startField();
+      const { arena, load, finish } = await startTest();
       const leader = await arena.findLeader();
       const follower = arena.cluster.otherThan(leader);
       await load.acknowledged(100);

@@ -6,17 +6,21 @@ import { seedOfCommit } from "../harness/seed.ts";
 import { planOf } from "../nemesis/plan.ts";
 import { runPlan } from "../nemesis/run.ts";
 
-const STRIKES = 5;
+const FAULTS = 5;
 
-test("random strikes on a cluster under load, from the seed of this commit", {
+test("a cluster under load keeps its guarantees under random faults seeded by the commit", {
   timeout: 240_000,
 }, async () => {
   const seed = seedOfCommit();
-  const again = `npm run nemesis -- --rounds 1 --seed ${seed} --strikes ${STRIKES}`;
-  console.log(`again: ${again}`);
+  const reproduce = `npm run nemesis -- --rounds 1 --seed ${seed} --faults ${FAULTS}`;
+  console.log(`to reproduce: ${reproduce}`);
   const keepIn = join(tmpdir(), `kqueuey-nemesis-${seed}`);
-  const { violations, journal } = await runPlan(planOf(seed, STRIKES), { keepIn });
-  const reasons = journal.filter((line) => line.includes("left out"));
+  const { violations, journal } = await runPlan(planOf(seed, FAULTS), { keepIn });
+  const reasons = journal.filter((line) => line.includes("skipped"));
   if (reasons.length > 0) console.log(reasons.join("\n"));
-  expect({ violations, again, kept: keepIn }).toEqual({ violations: [], again, kept: keepIn });
+  expect({ violations, again: reproduce, kept: keepIn }).toEqual({
+    violations: [],
+    again: reproduce,
+    kept: keepIn,
+  });
 });

@@ -26,7 +26,7 @@ const OUTPUT = {
   full: ["bash", "-c", 'exec "$@" >/dev/full', "bash"],
 } as const;
 
-test("logs that nobody takes, a wrong clock, no MD5, foreign variables: nodes go on and say so", async () => {
+test("nodes keep serving with blocked log output, a wrong clock, no MD5 or foreign variables, and report their conditions", async () => {
   const cluster = await layCluster();
   const clock = join(cluster.folder, "clock");
   writeFileSync(clock, String(-THIRTY_YEARS_MS));
@@ -40,18 +40,18 @@ test("logs that nobody takes, a wrong clock, no MD5, foreign variables: nodes go
   });
   await cluster.leader();
 
-  const wrong = { 1: ["log.blocked"], 2: ["log.blocked"], 3: ["clock.wrong"] };
-  for (const [id, conditions] of Object.entries(wrong)) {
+  const expected = { 1: ["log.blocked"], 2: ["log.blocked"], 3: ["clock.wrong"] };
+  for (const [id, conditions] of Object.entries(expected)) {
     await expect
       .poll(() => readinessOf(cluster.url(Number(id))), { timeout: 10_000 })
       .toEqual({ status: 200, reason: "", conditions });
   }
   // Each node also knows the conditions of the others.
-  const told = async (): Promise<unknown> => {
+  const reportedConditions = async (): Promise<unknown> => {
     const status = await call(cluster.url(2), "ClusterService/Status", {});
     return listAt(status, "nodes").map((node) => listAt(node, "conditions"));
   };
-  await expect.poll(told, { timeout: 10_000 }).toEqual(Object.values(wrong));
+  await expect.poll(reportedConditions, { timeout: 10_000 }).toEqual(Object.values(expected));
 
   // Use the SQS API, because its responses need an MD5 digest.
   const queue = { QueueUrl: "orders" };

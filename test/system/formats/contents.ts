@@ -12,7 +12,7 @@ const ATTRIBUTES = {
 } as const;
 const MESSAGES = 300;
 const DELETED = 50;
-const HELD = 20;
+const IN_FLIGHT = 20;
 const AFTER_CHECKPOINT = 10;
 
 /** Metadata stored with a fixture, including receipt handles of in-flight messages, which must stay valid. */
@@ -44,10 +44,10 @@ export async function fill(client: Client, checkpoint: () => Promise<void>): Pro
   await client.createQueue("orders", { attributes: ATTRIBUTES, tags: { team: "a" } });
   const orders = client.queue("orders");
   await orders.sendBatch(Array.from({ length: MESSAGES }, (_, i) => order(i)));
-  const gone = await orders.receive({ maxMessages: DELETED });
-  await orders.tombstone(gone);
-  const held = await orders.receive({ maxMessages: HELD });
-  const step = await fillFifo(client);
+  const deleted = await orders.receive({ maxMessages: DELETED });
+  await orders.tombstone(deleted);
+  const held = await orders.receive({ maxMessages: IN_FLIGHT });
+  const step = await populateFifo(client);
   await checkpoint();
   const later = Array.from({ length: AFTER_CHECKPOINT }, (_, i) => order(MESSAGES + i));
   await orders.sendBatch(later);
@@ -61,7 +61,7 @@ export async function useKey(client: Client, key: string): Promise<void> {
   await bulk.tombstone(await bulk.receive({ maxMessages: 10 }));
 }
 
-async function fillFifo(client: Client): Promise<string> {
+async function populateFifo(client: Client): Promise<string> {
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
   const attributes = { fifo, visibilityTimeoutMs: LEASE_MS, retentionMs: RETENTION_MS };
   await client.createQueue("steps.fifo", { attributes });
@@ -91,19 +91,19 @@ export async function judge(client: Client, notes: Notes): Promise<void> {
   const { visibilityTimeoutMs, retentionMs, deadLetter } = described.attributes;
   assert.deepEqual({ visibilityTimeoutMs, retentionMs, deadLetter }, ATTRIBUTES);
   assert.deepEqual(described.tags, { team: "a" });
-  const waiting = MESSAGES + AFTER_CHECKPOINT - DELETED - HELD;
-  assert.deepEqual([described.available, described.inFlight], [waiting, HELD]);
+  const waiting = MESSAGES + AFTER_CHECKPOINT - DELETED - IN_FLIGHT;
+  assert.deepEqual([described.available, described.inFlight], [waiting, IN_FLIGHT]);
 
   const orders = client.queue("orders");
   const received = await orders.receive({ maxMessages: 1_000 });
   const numbers = received.map((message) => numberOf(message));
   assert.deepEqual(
     numbers,
-    Array.from({ length: waiting }, (_, i) => DELETED + HELD + i),
+    Array.from({ length: waiting }, (_, i) => DELETED + IN_FLIGHT + i),
   );
   const outcomes = await orders.tombstone([...received, ...notes.held]);
   assert.ok(outcomes.every(({ outcome }) => outcome === "effective"));
-  await judgeFifo(client, notes.step);
+  await checkFifo(client, notes.step);
   if (notes.key === undefined) return;
   await client.queue("bulk").send({ body: "twice", deduplicationId: notes.key });
   assert.equal((await client.describeQueue("bulk")).available, 0);
@@ -119,7 +119,7 @@ function numberOf(message: Message): number {
   return number;
 }
 
-async function judgeFifo(client: Client, step: string): Promise<void> {
+async function checkFifo(client: Client, step: string): Promise<void> {
   const steps = client.queue("steps.fifo");
   const texts = async (): Promise<string[]> =>
     (await steps.receive({ maxMessages: 20 })).map(({ text }) => text);

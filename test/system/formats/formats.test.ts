@@ -10,11 +10,11 @@ import { unpack } from "./packed-folders.ts";
 
 const WALL_CLOCK = new URL("../lab/wall-clock.mjs", import.meta.url).href;
 
-describe("what an earlier version stored is found whole", () => {
+describe("disk format compatibility", () => {
   const files = readdirSync(DATA_FOLDER);
   expect(files.length).toBeGreaterThan(0);
 
-  test.each(files)("%s", async (file) => {
+  test.each(files)("the data in fixture %s is read completely and unchanged", async (file) => {
     const clockFile = (folder: string): string => join(folder, "clock");
     const env = (folder: string) => ({
       NODE_OPTIONS: `--import ${WALL_CLOCK}`,

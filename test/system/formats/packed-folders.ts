@@ -17,7 +17,7 @@ interface PackedFile {
   readonly kept: number;
 }
 
-interface Head {
+interface Header {
   readonly notes: unknown;
   readonly files: readonly PackedFile[];
 }
@@ -29,14 +29,14 @@ export function pack(folder: string, notes: unknown): Uint8Array {
     .filter((path) => statSync(join(folder, path)).isFile())
     .sort()
     .map((path): PackedFile => {
-      const whole = readFileSync(join(folder, path));
-      let kept = whole.length;
-      while (kept > 0 && whole[kept - 1] === 0) kept -= 1;
-      contents.push(whole.subarray(0, kept));
-      return { path, bytes: whole.length, kept };
+      const data = readFileSync(join(folder, path));
+      let kept = data.length;
+      while (kept > 0 && data[kept - 1] === 0) kept -= 1;
+      contents.push(data.subarray(0, kept));
+      return { path, bytes: data.length, kept };
     });
-  const head: Head = { notes, files };
-  const line = Buffer.from(`${JSON.stringify(head)}\n`);
+  const header: Header = { notes, files };
+  const line = Buffer.from(`${JSON.stringify(header)}\n`);
   // The replicas' files are similar but far apart in the stream, so use the largest window.
   const params = { [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS };
   return brotliCompressSync(Buffer.concat([line, ...contents]), { params });
@@ -46,7 +46,7 @@ export function pack(folder: string, notes: unknown): Uint8Array {
 export function unpack(packed: Uint8Array, folder: string): unknown {
   const all = brotliDecompressSync(packed);
   let at = all.indexOf("\n") + 1;
-  const { notes, files }: Head = JSON.parse(all.toString("utf8", 0, at));
+  const { notes, files }: Header = JSON.parse(all.toString("utf8", 0, at));
   for (const { path, bytes, kept } of files) {
     const file = join(folder, path);
     mkdirSync(dirname(file), { recursive: true });

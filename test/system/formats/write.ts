@@ -19,7 +19,7 @@ const BULK_BYTES = 100 * 1_048_576;
 const BODY_BYTES = 1_000_000;
 
 const [name] = process.argv.slice(2);
-if (name === undefined) throw new Error("give the name of the file, such as 0.1.0");
+if (name === undefined) throw new Error("missing argument: the name of the fixture, such as 0.1.0");
 
 const cluster = await layOut({ id: CLUSTER_ID });
 cluster.startAll();
@@ -47,7 +47,7 @@ await until(
       readdirSync(directory).some((file) => file.startsWith("keys-")),
     );
   },
-  { what: "the key on every disk", timeoutMs: 300_000 },
+  { what: "the deduplication key to be archived on every node", timeoutMs: 300_000 },
 );
 await client.purgeQueue("bulk");
 await client.close();

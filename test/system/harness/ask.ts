@@ -1,7 +1,7 @@
 /** Sends one HTTP or HTTPS request. Node's `fetch` cannot take a custom CA, which nodes with test certificates need. */
 import { request } from "node:https";
 
-interface Asked {
+interface RequestOptions {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
@@ -13,13 +13,13 @@ interface Asked {
 /** Sends a request and returns the status and body of the response. */
 export async function ask(
   url: string,
-  { ca, ...asked }: Asked,
+  { ca, ...init }: RequestOptions,
 ): Promise<{ readonly status: number; readonly text: string }> {
   if (ca === undefined) {
-    const response = await fetch(url, asked);
+    const response = await fetch(url, init);
     return { status: response.status, text: await response.text() };
   }
-  const { body, ...options } = asked;
+  const { body, ...options } = init;
   return new Promise((resolve, reject) => {
     const call = request(url, { ...options, ca }, (response) => {
       let text = "";

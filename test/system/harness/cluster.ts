@@ -84,13 +84,13 @@ export class Cluster {
   }
 
   get endpoints(): string[] {
-    return this.places.map((place) => place.clientUrl);
+    return this.places.map((node) => node.clientUrl);
   }
 
   place(id: number): NodePlace {
-    const place = this.places.find((one) => one.id === id);
-    if (place === undefined) throw new Error(`the cluster has no node ${id}`);
-    return place;
+    const node = this.places.find((one) => one.id === id);
+    if (node === undefined) throw new Error(`the cluster has no node ${id}`);
+    return node;
   }
 
   url(id: number): string {
@@ -106,16 +106,16 @@ export class Cluster {
 
   /** Returns the `serve` flags of node `id`. */
   flagsOf(id: number): string[] {
-    const place = this.place(id);
+    const node = this.place(id);
     const peers = this.places.map(
-      (one) => `${one.id}@${this.#dialled(place, one)}=${one.clientUrl}`,
+      (one) => `${one.id}@${this.#peerAddress(node, one)}=${one.clientUrl}`,
     );
     return [
       ...["--cluster-id", this.id, "--node-id", String(id)],
-      ...["--client-listen", `${place.host}:${place.clientPort}`],
-      ...["--peer-listen", `${place.host}:${place.peerPort}`],
+      ...["--client-listen", `${node.host}:${node.clientPort}`],
+      ...["--peer-listen", `${node.host}:${node.peerPort}`],
       ...["--peers", peers.join(",")],
-      ...["--storage-directory", place.directory],
+      ...["--storage-directory", node.directory],
       ...(this.#certificates === undefined
         ? []
         : ["--client-tls-directory", join(this.#certificates, `node-${id}`)]),
@@ -149,7 +149,7 @@ export class Cluster {
   }
 
   startAll(): void {
-    for (const place of this.places) this.start(place.id);
+    for (const node of this.places) this.start(node.id);
   }
 
   async kill(id: number): Promise<void> {
@@ -167,13 +167,13 @@ export class Cluster {
   /** The ids of the nodes whose process is running. */
   get running(): number[] {
     return this.places
-      .map((place) => place.id)
+      .map((node) => node.id)
       .filter((id) => this.#programs.get(id)?.running === true);
   }
 
   /** Returns the cluster status as node `id` reports it. */
   async status(id: number): Promise<Status> {
-    const answer = await call(
+    const response = await call(
       this.url(id),
       "ClusterService/Status",
       {},
@@ -183,9 +183,9 @@ export class Cluster {
       },
     );
     return {
-      leader: numberAt(answer, "leader"),
-      term: numberAt(answer, "term"),
-      nodes: listAt(answer, "nodes").map((node) => ({
+      leader: numberAt(response, "leader"),
+      term: numberAt(response, "term"),
+      nodes: listAt(response, "nodes").map((node) => ({
         id: numberAt(node, "id"),
         role: textAt(node, "role"),
         appliedIndex: numberAt(node, "appliedIndex"),
@@ -205,22 +205,22 @@ export class Cluster {
       readonly timeoutMs?: number;
     } = {},
   ): Promise<number> {
-    const asked = options.ids ?? this.running;
+    const queried = options.ids ?? this.running;
     return await until(
       async () => {
-        const statuses = await Promise.all(asked.map((id) => this.status(id)));
+        const statuses = await Promise.all(queried.map((id) => this.status(id)));
         const [first] = statuses;
         if (first === undefined || first.leader === 0) return undefined;
-        if (first.leader === options.except || !asked.includes(first.leader)) return undefined;
+        if (first.leader === options.except || !queried.includes(first.leader)) return undefined;
         const agreed = statuses.every(
           (status) => status.leader === first.leader && status.term === first.term,
         );
         if (!agreed) return undefined;
-        const ready = await Promise.all(asked.map((id) => this.ready(id)));
+        const ready = await Promise.all(queried.map((id) => this.ready(id)));
         return ready.every(Boolean) ? first.leader : undefined;
       },
       {
-        what: `a leader that nodes ${asked.join(", ")} agree on`,
+        what: `a leader that nodes ${queried.join(", ")} agree on`,
         ...(options.timeoutMs === undefined ? {} : { timeoutMs: options.timeoutMs }),
       },
     );
@@ -229,8 +229,8 @@ export class Cluster {
   /** Returns whether `/readyz` of node `id` responds with 200. */
   async ready(id: number): Promise<boolean> {
     const signal = AbortSignal.timeout(2_000);
-    const asked = ask(`${this.url(id)}/readyz`, { signal, ca: this.#ca });
-    return (await asked.catch(() => undefined))?.status === 200;
+    const queried = ask(`${this.url(id)}/readyz`, { signal, ca: this.#ca });
+    return (await queried.catch(() => undefined))?.status === 200;
   }
 
   /** Returns the conditions that node `id` reports in `/readyz`. */
@@ -243,7 +243,7 @@ export class Cluster {
   /** Returns a running node other than `id`. */
   otherThan(id: number): number {
     const other = this.running.find((one) => one !== id);
-    if (other === undefined) throw new Error("no other node runs");
+    if (other === undefined) throw new Error("no other node is running");
     return other;
   }
 
@@ -255,7 +255,7 @@ export class Cluster {
   }
 
   /** Returns the address at which node `from` connects to node `to`. */
-  #dialled(from: NodePlace, to: NodePlace): string {
+  #peerAddress(from: NodePlace, to: NodePlace): string {
     if (this.links === undefined || from.id === to.id) return `${to.host}:${to.peerPort}`;
     return this.links.peerAddress({ from: from.id, to: to.id }, to.peerPort);
   }

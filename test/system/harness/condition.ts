@@ -5,7 +5,7 @@ import { setTimeout as pause } from "node:timers/promises";
 const POLL_MS = 10;
 const POLL_MS_MAX = 200;
 /** The interval as a fraction of the time waited so far, which is roughly how much a wait may overshoot. */
-const POLL_SHARE = 0.1;
+const POLL_FRACTION = 0.1;
 
 /** The settings of `until`. */
 export interface WaitOptions {
@@ -24,20 +24,20 @@ export async function until<T>(
   options: WaitOptions,
 ): Promise<T> {
   const timeoutMs = options.timeoutMs ?? 30_000;
-  const beganMs = performance.now();
+  const startedMs = performance.now();
   let cause: unknown;
   for (;;) {
     try {
-      const answer = await probe();
-      if (answer !== undefined && answer !== false) return answer;
+      const result = await probe();
+      if (result !== undefined && result !== false) return result;
     } catch (error) {
       cause = error;
     }
-    const waitedMs = performance.now() - beganMs;
+    const waitedMs = performance.now() - startedMs;
     if (waitedMs > timeoutMs) {
       const what = typeof options.what === "string" ? options.what : options.what();
       throw new Error(`waited ${timeoutMs} ms for ${what}`, { cause });
     }
-    await pause(Math.min(POLL_MS_MAX, Math.max(POLL_MS, POLL_SHARE * waitedMs)));
+    await pause(Math.min(POLL_MS_MAX, Math.max(POLL_MS, POLL_FRACTION * waitedMs)));
   }
 }

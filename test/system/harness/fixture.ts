@@ -23,11 +23,11 @@ export async function layCluster(options: ClusterOptions = {}): Promise<Cluster>
  * top level. Each test must use its own queues. Nodes that an earlier test stopped are restarted.
  */
 export function shareCluster(options: ClusterOptions = {}): () => Promise<Cluster> {
-  let laid: Cluster | undefined;
-  afterAll(() => laid?.stop());
+  let shared: Cluster | undefined;
+  afterAll(() => shared?.stop());
   return async () => {
-    laid ??= await layOut(options);
-    const cluster = laid;
+    shared ??= await layOut(options);
+    const cluster = shared;
     onTestFailed(() => console.log(cluster.logs()));
     const missing = cluster.places.filter(({ id }) => !cluster.running.includes(id));
     for (const { id } of missing) cluster.start(id);

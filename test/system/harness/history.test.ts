@@ -21,7 +21,7 @@ const second: Delivery = {
   answeredAtMs: 6_020,
 };
 
-describe("what a history of senders and workers proves", () => {
+describe("History", () => {
   let history = new History();
   beforeEach(() => {
     history = new History();
@@ -29,7 +29,7 @@ describe("what a history of senders and workers proves", () => {
     history.acknowledged("k1", "m1", 950);
   });
 
-  test("a message sent, delivered twice and tombstoned is as promised", () => {
+  test("a message that is sent, delivered twice and tombstoned causes no violation", () => {
     history.delivered(first);
     history.delivered(second);
     history.tombstoned(second, 6_100, 6_110);
@@ -37,13 +37,13 @@ describe("what a history of senders and workers proves", () => {
     expect(history.unfinished()).toEqual([]);
   });
 
-  test("an acknowledged message that never came is lost", () => {
+  test("an acknowledged message that is never delivered is reported as lost", () => {
     expect(history.violations()).toEqual([
       expect.stringMatching(/never lost: k1: acknowledged .* never seen again/),
     ]);
   });
 
-  test("a send without an answer may be there or not", () => {
+  test("a send with an unknown outcome may or may not be delivered", () => {
     history.delivered(first);
     history.attempted("k2", 900);
     expect(history.violations()).toEqual([]);
@@ -51,7 +51,7 @@ describe("what a history of senders and workers proves", () => {
     expect(history.violations()).toEqual([]);
   });
 
-  test("a message that nobody sent", () => {
+  test("a delivery of a message that was never sent is a violation", () => {
     history.delivered(first);
     history.delivered({ ...first, key: "k9" });
     expect(history.violations()).toEqual([
@@ -59,7 +59,7 @@ describe("what a history of senders and workers proves", () => {
     ]);
   });
 
-  test("a retried send that was stored twice", () => {
+  test("a retried send that was stored twice is a violation", () => {
     history.delivered(first);
     history.delivered({ ...first, messageId: "m2", fencingToken: 10 });
     expect(history.violations()).toEqual([
@@ -67,7 +67,7 @@ describe("what a history of senders and workers proves", () => {
     ]);
   });
 
-  test("a message that rose from its tombstone, even if that was seen first", () => {
+  test("a grant after an effective tombstone is a violation, even if it was observed first", () => {
     history.delivered(first);
     history.delivered(second);
     history.tombstoned(first, 2_000, 2_010);
@@ -76,7 +76,7 @@ describe("what a history of senders and workers proves", () => {
     ]);
   });
 
-  test("a lease that ended early", () => {
+  test("a redelivery before the lease expired is a violation", () => {
     history.delivered(first);
     history.delivered({ ...second, calledAtMs: 5_000, answeredAtMs: 5_100 });
     expect(history.violations()).toEqual([
@@ -84,14 +84,14 @@ describe("what a history of senders and workers proves", () => {
     ]);
   });
 
-  test("a lease that its holder gave back may end early", () => {
+  test("a redelivery before the lease's deadline is valid after the holder released it", () => {
     history.delivered(first);
     history.ended(first, 2_000);
     history.delivered({ ...second, calledAtMs: 2_000, answeredAtMs: 2_100 });
     expect(history.violations()).toEqual([]);
   });
 
-  test("a receive count that does not grow", () => {
+  test("a receive count that does not increase is a violation", () => {
     history.delivered(first);
     history.delivered({ ...second, receiveCount: 1 });
     expect(history.violations()).toEqual([
@@ -99,7 +99,7 @@ describe("what a history of senders and workers proves", () => {
     ]);
   });
 
-  test("an attribute that was read as it was before it was changed", () => {
+  test("a stale read of a changed attribute is a linearizability violation", () => {
     history.delivered(first);
     const counters = { available: 0, inFlight: 0, delayed: 0 };
     history.created({ retentionMs: 60_000 }, 0);

@@ -58,7 +58,8 @@ export class History {
   /** Records that a send was acknowledged. From now on the message must exist. */
   acknowledged(key: string, messageId: string, atMs: number = performance.now()): void {
     const call = this.#sends.get(key);
-    if (call === undefined) throw new Error(`${key} was acknowledged and not attempted`);
+    if (call === undefined)
+      throw new Error(`${key} was acknowledged without having been attempted`);
     this.#acknowledged.add(key);
     this.#record.complete(call, { kind: "sent", messageIds: [messageId] }, { atMs });
   }
@@ -72,7 +73,7 @@ export class History {
       receiveCount: delivery.receiveCount,
       remainingMs: delivery.leaseRemainingMs,
     };
-    this.#note(
+    this.#recordCompleted(
       { kind: "receive", queue: this.#queue, limit: 1, waitMs: 0 },
       { kind: "granted", messages: [message] },
       delivery,
@@ -81,26 +82,29 @@ export class History {
 
   /** Records that the holder may have ended the lease early: by a release, an extension or an unconfirmed tombstone. */
   ended(delivery: Delivery, calledAtMs: number): void {
-    this.#record.invoke(this.#settling("release", delivery), { client: 0, atMs: calledAtMs });
+    this.#record.invoke(this.#settleOperation("release", delivery), {
+      client: 0,
+      atMs: calledAtMs,
+    });
   }
 
   /** Records a tombstone that was reported as effective. */
   tombstoned(
     delivery: Delivery,
     calledAtMs: number,
-    answeredAtMs: number = performance.now(),
+    respondedAtMs: number = performance.now(),
   ): void {
     this.#tombstoned.add(delivery.key);
-    this.#note(
-      this.#settling("tombstone", delivery),
+    this.#recordCompleted(
+      this.#settleOperation("tombstone", delivery),
       { kind: "settled", results: ["ok"] },
-      { calledAtMs, answeredAtMs },
+      { calledAtMs, answeredAtMs: respondedAtMs },
     );
   }
 
   /** Records that the queue was created with these attributes. */
   created(attributes: AttributeValues, calledAtMs: number): void {
-    this.#note(
+    this.#recordCompleted(
       { kind: "create", queue: this.#queue, attributes },
       { kind: "done", changed: true },
       { calledAtMs, answeredAtMs: performance.now() },
@@ -108,18 +112,21 @@ export class History {
   }
 
   /** Records the start of an attribute change. Call the returned function with the outcome. */
-  changing(attributes: AttributeValues, calledAtMs: number): (answer: "done" | "unknown") => void {
+  changing(
+    attributes: AttributeValues,
+    calledAtMs: number,
+  ): (response: "done" | "unknown") => void {
     const operation = { kind: "set", queue: this.#queue, attributes } as const;
     const call = this.#record.invoke(operation, { client: 0, atMs: calledAtMs });
-    return (answer) => {
-      if (answer === "unknown") return;
+    return (response) => {
+      if (response === "unknown") return;
       this.#record.complete(call, { kind: "done", changed: true }, { atMs: performance.now() });
     };
   }
 
   read(reading: Reading): void {
     const { attributes, counters } = reading;
-    this.#note(
+    this.#recordCompleted(
       { kind: "describe", queue: this.#queue },
       { kind: "described", attributes, counters },
       reading,
@@ -158,17 +165,17 @@ export class History {
     return checkHistory(record, end).map(({ promise, what }) => `${promise}: ${what}`);
   }
 
-  #settling(action: "tombstone" | "release", { key, fencingToken }: Delivery): Operation {
+  #settleOperation(action: "tombstone" | "release", { key, fencingToken }: Delivery): Operation {
     const receipts = [{ body: key, token: fencingToken }];
     return { kind: "settle", action, queue: this.#queue, receipts };
   }
 
-  #note(
+  #recordCompleted(
     operation: Operation,
-    answer: ClientResponse,
+    response: ClientResponse,
     at: { readonly calledAtMs: number; readonly answeredAtMs: number },
   ): void {
     const call = this.#record.invoke(operation, { client: 0, atMs: at.calledAtMs });
-    this.#record.complete(call, answer, { atMs: at.answeredAtMs });
+    this.#record.complete(call, response, { atMs: at.answeredAtMs });
   }
 }

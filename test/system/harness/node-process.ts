@@ -8,8 +8,8 @@ const PACKAGE = new URL("../../../packages/cli/", import.meta.url);
 /** Returns the entry file. Profiling uses the unbundled build, so that profiles show each function's source file. */
 function programPath(): string {
   // The variable overrides the program, for example with another version.
-  const told = process.env["SYSTEM_TEST_PROGRAM"];
-  if (told !== undefined) return told;
+  const override = process.env["SYSTEM_TEST_PROGRAM"];
+  if (override !== undefined) return override;
   const isProfiled = process.env["PROFILE_FOLDER"] !== undefined;
   return fileURLToPath(new URL(isProfiled ? "dist/main.js" : "bin/kqueuey.js", PACKAGE));
 }
@@ -49,13 +49,13 @@ export class Program {
     } = {},
   ) {
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("KQUEUEY_"));
-    const [command = process.execPath, ...words] = [
+    const [command = process.execPath, ...commandArgs] = [
       ...(options.enter ?? []),
       process.execPath,
       options.program ?? programPath(),
       ...args,
     ];
-    this.#child = spawn(command, words, {
+    this.#child = spawn(command, commandArgs, {
       // Match `kqueuey dev`: enough threads that WAL writes never queue behind other file operations.
       env: { UV_THREADPOOL_SIZE: "12", ...Object.fromEntries(inherited), ...options.env },
       stdio: ["pipe", "pipe", "pipe"],
@@ -68,16 +68,16 @@ export class Program {
         resolve({ code, signal });
       });
       this.#child.once("error", (error) => {
-        this.#keep(String(error));
+        this.#capture(String(error));
         alive.delete(this.#child);
         resolve({ code: null, signal: null });
       });
     });
     this.#child.stdout?.on("data", (chunk: Buffer) => {
       this.#stdout += chunk.toString("utf8");
-      this.#keep(chunk.toString("utf8"));
+      this.#capture(chunk.toString("utf8"));
     });
-    this.#child.stderr?.on("data", (chunk: Buffer) => this.#keep(chunk.toString("utf8")));
+    this.#child.stderr?.on("data", (chunk: Buffer) => this.#capture(chunk.toString("utf8")));
     // It is not an error if the program exits before it reads its input.
     this.#child.stdin?.on("error", () => undefined);
     this.#child.stdin?.end(options.input ?? "");
@@ -107,7 +107,7 @@ export class Program {
 
   /** Waits for the process to exit. Kills it and throws if that takes longer than `timeoutMs`. */
   async ended(timeoutMs = 30_000): Promise<ExitStatus> {
-    await until(() => !this.running, { what: `the end of process ${this.pid}`, timeoutMs }).catch(
+    await until(() => !this.running, { what: `process ${this.pid} to exit`, timeoutMs }).catch(
       (error: unknown) => {
         this.signal("SIGKILL");
         throw error;
@@ -122,7 +122,7 @@ export class Program {
     await this.#exit;
   }
 
-  #keep(text: string): void {
+  #capture(text: string): void {
     this.#lines.push(...text.trimEnd().split("\n"));
     if (this.#lines.length > OUTPUT_LINES_MAX) {
       this.#lines.splice(0, this.#lines.length - OUTPUT_LINES_MAX);

@@ -9,15 +9,15 @@ export interface Readiness {
 
 /** Returns the response of `/readyz`, with status 0 if the node does not respond. */
 export async function readinessOf(url: string): Promise<Readiness> {
-  const nothing = { status: 0, reason: "no answer", conditions: [] };
+  const noResponse = { status: 0, reason: "no response", conditions: [] };
   try {
     const response = await fetch(`${url}/readyz`, {
       headers: { connection: "close" },
       signal: AbortSignal.timeout(2_000),
     });
-    const answer: unknown = await response.json();
-    if (typeof answer !== "object" || answer === null) return nothing;
-    const fields = new Map<string, unknown>(Object.entries(answer));
+    const body: unknown = await response.json();
+    if (typeof body !== "object" || body === null) return noResponse;
+    const fields = new Map<string, unknown>(Object.entries(body));
     const conditions = fields.get("conditions");
     return {
       status: response.status,
@@ -25,6 +25,6 @@ export async function readinessOf(url: string): Promise<Readiness> {
       conditions: Array.isArray(conditions) ? conditions.map(String) : [],
     };
   } catch {
-    return nothing;
+    return noResponse;
   }
 }

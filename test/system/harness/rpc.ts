@@ -22,17 +22,17 @@ export class CallFailure extends Error {
 
   constructor(
     message: string,
-    facts: {
+    details: {
       readonly status: number;
       readonly code: string;
       readonly retryable: boolean;
       readonly cause?: unknown;
     },
   ) {
-    super(message, facts.cause === undefined ? undefined : { cause: facts.cause });
-    this.status = facts.status;
-    this.code = facts.code;
-    this.retryable = facts.retryable;
+    super(message, details.cause === undefined ? undefined : { cause: details.cause });
+    this.status = details.status;
+    this.code = details.code;
+    this.retryable = details.retryable;
   }
 }
 
@@ -56,8 +56,8 @@ export async function call(
       ca: options.ca,
     }));
   } catch (cause) {
-    const facts = { status: 0, code: "", retryable: true, cause };
-    throw new CallFailure(`${method} at ${url} got no answer: ${String(cause)}`, facts);
+    const details = { status: 0, code: "", retryable: true, cause };
+    throw new CallFailure(`${method} at ${url} got no response: ${String(cause)}`, details);
   }
   if (status === 200) return JSON.parse(text);
   throw failureOf(`${method} at ${url}`, status, text);
@@ -67,7 +67,11 @@ function failureOf(call: string, status: number, text: string): CallFailure {
   const detail = findDetail(text);
   const code = detail === undefined ? "" : textAt(detail, "code");
   const retryable = detail === undefined ? false : at(detail, "retryable") === true;
-  return new CallFailure(`${call} answered ${status}: ${text}`, { status, code, retryable });
+  return new CallFailure(`${call} failed with status ${status}: ${text}`, {
+    status,
+    code,
+    retryable,
+  });
 }
 
 /** Extracts the JSON form of the `ErrorDetail` from a Connect error. */

@@ -9,7 +9,7 @@ import { type Delivery, History } from "./history.ts";
 import { CallFailure, call, listAt, numberAt, textAt } from "./rpc.ts";
 
 /** A sender's pause between calls. A few hundred messages per second find the same bugs as thousands would. */
-const REST_MS = 50;
+const SEND_PAUSE_MS = 50;
 const RETRY_MS = 50;
 const RETRY_FOR_MS = 60_000;
 const ATTEMPT = { timeoutMs: 5_000 } as const;
@@ -41,7 +41,7 @@ export class Workload {
   readonly #senders: Promise<void>[] = [];
   readonly #workers: Promise<void>[] = [];
   #next = 0;
-  #turn = 0;
+  #endpointIndex = 0;
   #failure: { readonly error: unknown } | undefined;
 
   constructor(options: WorkloadOptions) {
@@ -59,7 +59,7 @@ export class Workload {
       this.#senders.push(
         this.#loop(this.#sending.signal, async () => {
           await this.send(this.#batch);
-          await pause(REST_MS);
+          await pause(SEND_PAUSE_MS);
         }),
       );
     }
@@ -106,8 +106,8 @@ export class Workload {
     const keys = Array.from({ length: count }, () => `k${this.#next++}`);
     for (const key of keys) this.history.attempted(key);
     const messages = keys.map((key) => ({ text: bodyOf(key) }));
-    const answer = await this.call("Send", { messages });
-    listAt(answer, "results").forEach((result, index) => {
+    const response = await this.call("Send", { messages });
+    listAt(response, "results").forEach((result, index) => {
       const key = keys[index];
       const messageId = textAt(result, "messageId");
       if (key === undefined || messageId === "") {
@@ -122,9 +122,9 @@ export class Workload {
     options: { readonly waitMs?: number; readonly visibilityTimeoutMs?: number } = {},
   ): Promise<Delivery[]> {
     const calledAtMs = performance.now();
-    const answer = await this.call("Receive", { maxMessages, ...options });
+    const response = await this.call("Receive", { maxMessages, ...options });
     const answeredAtMs = performance.now();
-    return listAt(answer, "messages").map((message) => {
+    return listAt(response, "messages").map((message) => {
       const delivery: Delivery = {
         key: keyOf(textAt(message, "text")),
         messageId: textAt(message, "messageId"),
@@ -145,11 +145,12 @@ export class Workload {
     if (deliveries.length === 0) return [];
     const calledAtMs = performance.now();
     const receiptHandles = deliveries.map((delivery) => delivery.receiptHandle);
-    const answer = await this.call("Tombstone", { receiptHandles });
-    return listAt(answer, "results").map((result, index) => {
+    const response = await this.call("Tombstone", { receiptHandles });
+    return listAt(response, "results").map((result, index) => {
       const outcome = textAt(result, "outcome");
       const delivery = deliveries[index];
-      if (delivery === undefined) throw new Error("more outcomes than receipts");
+      if (delivery === undefined)
+        throw new Error("the response has more outcomes than the request had receipt handles");
       if (outcome === "effective") this.history.tombstoned(delivery, calledAtMs);
       else if (outcome === "gone") this.history.ended(delivery, calledAtMs);
       return outcome;
@@ -158,14 +159,14 @@ export class Workload {
 
   async depth(): Promise<Depth> {
     const { endpoints, queue } = this.#options;
-    const answer = await this.#retried((turn) => {
-      const endpoint = endpoints[turn % endpoints.length] ?? "";
+    const response = await this.#withRetries((endpointIndex) => {
+      const endpoint = endpoints[endpointIndex % endpoints.length] ?? "";
       return call(endpoint, "QueueService/DescribeQueue", { queue }, ATTEMPT);
     });
     return {
-      available: numberAt(answer, "available"),
-      inFlight: numberAt(answer, "inFlight"),
-      delayed: numberAt(answer, "delayed"),
+      available: numberAt(response, "available"),
+      inFlight: numberAt(response, "inFlight"),
+      delayed: numberAt(response, "delayed"),
     };
   }
 
@@ -173,8 +174,8 @@ export class Workload {
   async call(method: string, fields: Readonly<Record<string, unknown>>): Promise<unknown> {
     const { endpoints, queue } = this.#options;
     const body = { queue, requestId: randomUUID(), ...fields };
-    return await this.#retried((turn) => {
-      const endpoint = endpoints[turn % endpoints.length] ?? "";
+    return await this.#withRetries((endpointIndex) => {
+      const endpoint = endpoints[endpointIndex % endpoints.length] ?? "";
       return call(endpoint, `QueueService/${method}`, body, ATTEMPT);
     });
   }
@@ -183,24 +184,24 @@ export class Workload {
    * Retries on the next node until a call succeeds. Throws at once on a non-retryable error, and after a minute
    * otherwise.
    */
-  async #retried(attempt: (turn: number) => Promise<unknown>): Promise<unknown> {
+  async #withRetries(attempt: (endpointIndex: number) => Promise<unknown>): Promise<unknown> {
     const deadlineMs = performance.now() + RETRY_FOR_MS;
     for (;;) {
       try {
-        return await attempt(this.#turn);
+        return await attempt(this.#endpointIndex);
       } catch (error) {
-        const lasting = error instanceof CallFailure && !error.retryable;
-        if (lasting || performance.now() > deadlineMs) throw error;
+        const permanent = error instanceof CallFailure && !error.retryable;
+        if (permanent || performance.now() > deadlineMs) throw error;
       }
-      this.#turn += 1;
+      this.#endpointIndex += 1;
       await pause(RETRY_MS);
     }
   }
 
   /** Repeats `step` until `signal` aborts. An error ends the loop and is rethrown when the workload is stopped. */
-  async #loop(signal: AbortSignal, turn: () => Promise<void>): Promise<void> {
+  async #loop(signal: AbortSignal, step: () => Promise<void>): Promise<void> {
     try {
-      while (!signal.aborted) await turn();
+      while (!signal.aborted) await step();
     } catch (error) {
       this.#failure ??= { error };
     }
@@ -220,6 +221,7 @@ function bodyOf(key: string): string {
 
 function keyOf(body: string): string {
   const key = body.split("|", 1).join("");
-  if (body !== bodyOf(key)) throw new Error(`a body came back changed: ${body}`);
+  if (body !== bodyOf(key))
+    throw new Error(`a delivered body differs from the one that was sent: ${body}`);
   return key;
 }

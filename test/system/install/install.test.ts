@@ -28,10 +28,10 @@ afterAll(async () => {
   project.remove();
 });
 
-const WORKED = "order 1 true KQueueyError QUEUE_NOT_FOUND";
+const EXPECTED_OUTPUT = "order 1 true KQueueyError QUEUE_NOT_FOUND";
 
-describe("the client, installed alone", () => {
-  test("has its licence and read-me, and neither tests nor sources nor ways to them", () => {
+describe("the installed client package", () => {
+  test("the client package contains its licence and README, and no tests, sources, source maps or dependencies", () => {
     const files = readdirSync(project.client, { recursive: true, encoding: "utf8" });
     expect(files).toEqual(expect.arrayContaining(["LICENSE", "README.md", "dist/LICENSES.txt"]));
     expect(files.filter((name) => /\.test\.|src|\.map$|(?<!\.d)\.ts$/.test(name))).toEqual([]);
@@ -52,28 +52,28 @@ describe("the client, installed alone", () => {
     expect(loaded).toEqual(["@kqueuey", "kqueuey"]);
   });
 
-  test("works as an ES module, whatever conditions the program has", async () => {
-    expect(await project.run("node", "order.mjs")).toBe(`${WORKED}\n`);
-    expect(await project.run("node", "--conditions=dev", "order.mjs")).toBe(`${WORKED}\n`);
+  test("the client loads as an ES module, with or without the dev export condition", async () => {
+    expect(await project.run("node", "order.mjs")).toBe(`${EXPECTED_OUTPUT}\n`);
+    expect(await project.run("node", "--conditions=dev", "order.mjs")).toBe(`${EXPECTED_OUTPUT}\n`);
   });
 
-  test("works in CommonJS, as the same client, and where ES modules can't be required", async () => {
-    expect(await project.run("node", "order.cjs")).toBe(`${WORKED} true\n`);
+  test("the client loads from CommonJS, sharing the ES module's instance where Node can require ES modules", async () => {
+    expect(await project.run("node", "order.cjs")).toBe(`${EXPECTED_OUTPUT} true\n`);
     const old = await project.run("node", "--no-experimental-require-module", "order.cjs");
-    expect(old).toBe(`${WORKED} false\n`);
+    expect(old).toBe(`${EXPECTED_OUTPUT} false\n`);
   });
 
-  test("works in a bundle of either kind", async () => {
+  test("the client works in an ES module bundle and in a CommonJS bundle", async () => {
     for (const format of ["esm", "cjs"] as const) {
       const source = format === "esm" ? "order.mjs" : "order.cjs";
       const outfile = `bundled-${source}`;
       const paths = { entryPoints: [source], outfile, absWorkingDir: project.folder };
       await build({ ...paths, bundle: true, platform: "node", format, logLevel: "warning" });
-      expect(await project.run("node", outfile)).toMatch(WORKED);
+      expect(await project.run("node", outfile)).toMatch(EXPECTED_OUTPUT);
     }
   });
 
-  test("works in tsx and in Vitest, with the engine in the test's process", async () => {
+  test("the in-process test cluster works under tsx and Vitest", async () => {
     const tsx = join(NODE_MODULES, "tsx", "dist", "cli.mjs");
     expect(await project.run("node", tsx, "order.ts")).toBe("order 1 test\n");
     const vitest = join(NODE_MODULES, "vitest", "vitest.mjs");
@@ -81,7 +81,7 @@ describe("the client, installed alone", () => {
     expect(await project.run("node", vitest, "run", ...flags)).toContain("1 passed");
   });
 
-  test("has types that ask for no others, checked whole", async () => {
+  test("the client's type declarations compile in strict mode without other type packages", async () => {
     const tsc = join(NODE_MODULES, "typescript", "bin", "tsc");
     // The compiler treats the .ts file as CommonJS and the .mts file as an ES module.
     cpSync(join(project.folder, "order.ts"), join(project.folder, "order.mts"));
@@ -99,8 +99,8 @@ describe("the client, installed alone", () => {
   });
 });
 
-describe("the client's README, as it is installed", () => {
-  test("has programs that do what it says", async () => {
+describe("the installed client README", () => {
+  test("the README's example programs produce the documented output", async () => {
     const readme = readFileSync(join(project.client, "README.md"), "utf8");
     const [endpoint = ""] = cluster.endpoints;
     // Send SIGINT once both orders are processed. The example's retry delay is also shortened below.
@@ -123,21 +123,21 @@ describe("the client's README, as it is installed", () => {
     expect(lines.toSorted()).toEqual(shown.trim().split("\n").toSorted());
   });
 
-  test("leads to pages that are there, too", () => {
+  test("the installed package's pages have no broken links", () => {
     expect(deadLinks(project.client)).toEqual([]);
   });
 });
 
-describe("the command line, installed alone", () => {
-  test("sends and receives", async () => {
+describe("the installed command line", () => {
+  test("the installed kqueuey command sends and receives a message", async () => {
     const command = join("node_modules", ".bin", "kqueuey");
     expect(existsSync(join(project.folder, command))).toBe(true);
     await project.run(command, "queue", "create", "lines");
     await project.run(command, "send", "lines", "hello");
-    expect(await project.run(command, "poll", "lines", "--ack")).toContain("hello");
+    expect(await project.run(command, "receive", "lines", "--ack")).toContain("hello");
   });
 
-  test("does with the client what the quick start says", async () => {
+  test("the quick start's commands and program work with the installed packages", async () => {
     const page = readFileSync(join(ROOT, "docs", "quick-start.md"), "utf8");
     const [endpoint = ""] = cluster.endpoints;
     const end = `
@@ -146,11 +146,11 @@ describe("the command line, installed alone", () => {
         clearInterval(ends);
         process.kill(process.pid, "SIGINT");
       }, 10);`;
-    const changed = (text: string): string =>
+    const adapt = (text: string): string =>
       text.replaceAll("orders", "first-orders").replace("http://127.0.0.1:9324", endpoint);
-    copyPrograms(page, project.folder, (code) => changed(code) + end);
+    copyPrograms(page, project.folder, (code) => adapt(code) + end);
     const [, lines = ""] = /^```sh\n(npx kqueuey [\s\S]*?)^```$/m.exec(page) ?? [];
-    await project.run("sh", "-ec", changed(lines));
+    await project.run("sh", "-ec", adapt(lines));
     expect(await project.run("node", "worker.mjs")).toBe("order 7\n");
   });
 });
@@ -160,7 +160,7 @@ function modulesOf(tool: Tool, skip: TestContext["skip"]): string {
   return join(requireTool(tool, skip), "node_modules");
 }
 
-test("Jest runs a test with the engine in it", { timeout: 240_000 }, async ({ skip }) => {
+test("the in-process test cluster works under Jest", { timeout: 240_000 }, async ({ skip }) => {
   const tools = modulesOf(TOOLS.jest, skip);
   const flags = ["--rootDir", ".", "--testMatch", "**/order.test.cjs"];
   expect(await project.run("node", join(tools, "jest", "bin", "jest.js"), ...flags)).toContain(
@@ -168,23 +168,23 @@ test("Jest runs a test with the engine in it", { timeout: 240_000 }, async ({ sk
   );
 });
 
-test("TypeScript 5.0 reads the types whole, however it looks for modules", {
+test("TypeScript 5.0 compiles the type declarations with every module resolution mode", {
   timeout: 240_000,
 }, async ({ skip }) => {
   const tools = modulesOf(TOOLS.oldTypeScript, skip);
   const shared = ["--strict", "--noEmit", "--target", "es2022"];
-  const ways = [
+  const modes = [
     ["--module", "commonjs", "--moduleResolution", "node"],
     ["--module", "node16", "--moduleResolution", "node16"],
     ["--module", "esnext", "--moduleResolution", "bundler"],
   ];
-  for (const way of ways) {
+  for (const mode of modes) {
     const tsc = join(tools, "typescript", "bin", "tsc");
-    expect(await project.run("node", tsc, "order.ts", ...shared, ...way)).toBe("");
+    expect(await project.run("node", tsc, "order.ts", ...shared, ...mode)).toBe("");
   }
 });
 
-test("NestJS has a worker that begins and ends with the application", {
+test("a worker starts and stops with a NestJS application", {
   timeout: 240_000,
 }, async ({ skip }) => {
   const tools = modulesOf(TOOLS.nest, skip);
@@ -195,12 +195,12 @@ test("NestJS has a worker that begins and ends with the application", {
   expect(await project.run("node", "nest.mjs")).toBe("nest [ 7 ]\n");
 });
 
-test("Node 26 runs it, too", { timeout: 240_000 }, async ({ skip }) => {
+test("the client runs on Node 26", { timeout: 240_000 }, async ({ skip }) => {
   const tools = modulesOf(TOOLS.latestNode, skip);
   const node = join(tools, LATEST_NODE.name, "bin", "node");
   expect(await project.run(node, "--version")).toBe(`v${LATEST_NODE.version}\n`);
-  expect(await project.run(node, "order.mjs")).toBe(`${WORKED}\n`);
-  expect(await project.run(node, "order.cjs")).toBe(`${WORKED} true\n`);
+  expect(await project.run(node, "order.mjs")).toBe(`${EXPECTED_OUTPUT}\n`);
+  expect(await project.run(node, "order.cjs")).toBe(`${EXPECTED_OUTPUT} true\n`);
   // This Node version strips the types itself.
   cpSync(join(project.folder, "order.ts"), join(project.folder, "order.mts"));
   expect(await project.run(node, "order.mts")).toBe("order 1 test\n");

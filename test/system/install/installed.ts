@@ -32,8 +32,8 @@ export async function installProject(env: Readonly<Record<string, string>>): Pro
   };
   const packages = join(folder, "packages");
   const pack = ["--import", "tsx", "scripts/pack.ts", "--dirty", "--to", packages];
-  const made = outputOf(await run(process.execPath, pack, { cwd: ROOT }));
-  const paths = made
+  const packed = outputOf(await run(process.execPath, pack, { cwd: ROOT }));
+  const paths = packed
     .trim()
     .split("\n")
     .map((path) => join(ROOT, path));

@@ -2,7 +2,7 @@
 import crypto from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
 
-const refusing =
+const rejectMd5 =
   (make) =>
   (name, ...more) => {
     if (String(name).toLowerCase() === "md5")
@@ -10,6 +10,6 @@ const refusing =
     return make(name, ...more);
   };
 
-crypto.hash = refusing(crypto.hash);
-crypto.createHash = refusing(crypto.createHash);
+crypto.hash = rejectMd5(crypto.hash);
+crypto.createHash = rejectMd5(crypto.createHash);
 syncBuiltinESMExports();

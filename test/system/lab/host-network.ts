@@ -28,7 +28,7 @@ export class HostNetwork implements Links {
     this.#ids = ids;
     const reason = netemReason();
     this.leftOut =
-      reason === undefined ? [] : [`delays of a fixed length (a narrow link instead): ${reason}`];
+      reason === undefined ? [] : [`fixed delays (a bandwidth limit is used instead): ${reason}`];
     open.add(this);
   }
 
@@ -50,7 +50,7 @@ export class HostNetwork implements Links {
   }
 
   enter(id: number): readonly string[] {
-    return ["nsenter", `--net=/run/netns/${this.#space(id)}`, "--"];
+    return ["nsenter", `--net=/run/netns/${this.#namespace(id)}`, "--"];
   }
 
   peerAddress(direction: Direction, port: number): string {
@@ -61,12 +61,12 @@ export class HostNetwork implements Links {
     const faults = this.#faults.get(from) ?? new Map<number, LinkFault>();
     faults.set(to, fault);
     this.#faults.set(from, faults);
-    const fates = [...faults].map(([id, { cut, lost }]) => ({
+    const rules = [...faults].map(([id, { cut, lost }]) => ({
       to: this.hostOf(id),
       lost: cut === true ? 1 : (lost ?? 0),
     }));
     const where = ["dev", this.#port(from), "ingress", "prio", "1", "handle", "1"];
-    await run("tc", "filter", "replace", ...where, "bpf", "da", "bytecode", packetFilter(fates));
+    await run("tc", "filter", "replace", ...where, "bpf", "da", "bytecode", packetFilter(rules));
   }
 
   async setSlowness(id: number, slowness: Slowness | undefined): Promise<void> {
@@ -105,7 +105,7 @@ export class HostNetwork implements Links {
     if (!open.delete(this)) return;
     for (const id of this.#ids) {
       succeeds("ip", "link", "del", this.#port(id));
-      succeeds("ip", "netns", "del", this.#space(id));
+      succeeds("ip", "netns", "del", this.#namespace(id));
     }
     succeeds("ip", "link", "del", bridgeName(this.#number));
   }
@@ -114,15 +114,27 @@ export class HostNetwork implements Links {
     const bridge = bridgeName(this.#number);
     await run("ip", "addr", "add", `10.77.${this.#number}.254/24`, "dev", bridge);
     await run("ip", "link", "set", bridge, "up");
-    for (const id of this.#ids) await this.#plug(id, bridge);
+    for (const id of this.#ids) await this.#attach(id, bridge);
   }
 
-  async #plug(id: number, bridge: string): Promise<void> {
-    const space = this.#space(id);
+  async #attach(id: number, bridge: string): Promise<void> {
+    const namespace = this.#namespace(id);
     const port = this.#port(id);
-    const inside = ["netns", "exec", space, "ip"];
-    await run("ip", "netns", "add", space);
-    await run("ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", space);
+    const inside = ["netns", "exec", namespace, "ip"];
+    await run("ip", "netns", "add", namespace);
+    await run(
+      "ip",
+      "link",
+      "add",
+      port,
+      "type",
+      "veth",
+      "peer",
+      "name",
+      "eth0",
+      "netns",
+      namespace,
+    );
     await run("ip", "link", "set", port, "master", bridge, "up");
     await run("tc", "qdisc", "add", "dev", port, "clsact");
     await run("ip", ...inside, "addr", "add", `${this.hostOf(id)}/24`, "dev", "eth0");
@@ -130,7 +142,7 @@ export class HostNetwork implements Links {
     await run("ip", ...inside, "link", "set", "eth0", "up");
   }
 
-  #space(id: number): string {
+  #namespace(id: number): string {
     return `kqueuey-${this.#number}-${id}`;
   }
 
@@ -150,7 +162,7 @@ function claimNumber(): number {
     runNow("ip", "link", "set", bridge, "alias", ownerName());
     return number;
   }
-  throw new Error("no free 10.77.*.0/24 network: what other runs left behind is in `ip link`");
+  throw new Error("no free 10.77.*.0/24 network: check `ip link` for bridges left by other runs");
 }
 
 function bridgeName(number: number): string {

@@ -28,7 +28,7 @@ const MIB = 1_048_576;
 const LEFTOVERS = fileURLToPath(new URL("./testing/leave-behind.ts", import.meta.url));
 
 /** Returns whether node `from` gets a reply to a UDP packet sent to an echo server on node `to`. */
-async function answers(network: HostNetwork, from: number, to: number): Promise<boolean> {
+async function getsReply(network: HostNetwork, from: number, to: number): Promise<boolean> {
   const server = runIn(
     network,
     to,
@@ -36,12 +36,12 @@ async function answers(network: HostNetwork, from: number, to: number): Promise<
   );
   onTestFinished(() => void server.kill("SIGKILL"));
   await once(server.stdout, "data");
-  const asker = runIn(
+  const sender = runIn(
     network,
     from,
     `const s = D(); s.on('message', () => process.exit(0)); setTimeout(() => process.exit(1), 400); s.send('x', 7777, '${network.hostOf(to)}');`,
   );
-  const [code] = await once(asker, "exit");
+  const [code] = await once(sender, "exit");
   server.kill("SIGKILL");
   await once(server, "exit");
   return code === 0;
@@ -49,33 +49,37 @@ async function answers(network: HostNetwork, from: number, to: number): Promise<
 
 function runIn(network: HostNetwork, id: number, code: string): ReturnType<typeof spawnPiped> {
   const program = `const D = () => require('node:dgram').createSocket('udp4'); ${code}`;
-  const [command = "", ...words] = [...network.enter(id), process.execPath, "-e", program];
-  return spawnPiped(command, words);
+  const [command = "", ...args] = [...network.enter(id), process.execPath, "-e", program];
+  return spawnPiped(command, args);
 }
 
-function spawnPiped(command: string, words: readonly string[]) {
-  return spawn(command, words, { stdio: ["ignore", "pipe", "inherit"] });
+function spawnPiped(command: string, args: readonly string[]) {
+  return spawn(command, args, { stdio: ["ignore", "pipe", "inherit"] });
 }
 
-describe("hosts of the nodes' own", () => {
-  testNeeding(networkReason(), "a cut goes one way or both, and heals", async () => {
-    const network = await HostNetwork.create([1, 2, 3]);
-    onTestFinished(() => network.close());
-    expect(await answers(network, 1, 2)).toBe(true);
-    // The request arrives but the reply is dropped. A fault in either direction is enough to prevent a reply.
-    await network.setLink({ from: 2, to: 1 }, { cut: true });
-    expect(await answers(network, 1, 2)).toBe(false);
-    expect(await answers(network, 3, 2)).toBe(true);
-    await network.setLink({ from: 2, to: 1 }, { lost: 0 });
-    await network.setLink({ from: 1, to: 2 }, { lost: 0.999 });
-    expect(await answers(network, 1, 2)).toBe(false);
-    await network.heal();
-    expect(await answers(network, 1, 2)).toBe(true);
-  });
+describe("NamespaceNetwork", () => {
+  testNeeding(
+    networkReason(),
+    "a link that is cut or lossy in one direction drops packets until it is healed",
+    async () => {
+      const network = await HostNetwork.create([1, 2, 3]);
+      onTestFinished(() => network.close());
+      expect(await getsReply(network, 1, 2)).toBe(true);
+      // The request arrives but the reply is dropped. A fault in either direction is enough to prevent a reply.
+      await network.setLink({ from: 2, to: 1 }, { cut: true });
+      expect(await getsReply(network, 1, 2)).toBe(false);
+      expect(await getsReply(network, 3, 2)).toBe(true);
+      await network.setLink({ from: 2, to: 1 }, { lost: 0 });
+      await network.setLink({ from: 1, to: 2 }, { lost: 0.999 });
+      expect(await getsReply(network, 1, 2)).toBe(false);
+      await network.heal();
+      expect(await getsReply(network, 1, 2)).toBe(true);
+    },
+  );
 
   testNeeding(
     networkReason() ?? diskReason(),
-    "what a killed run left behind is removed by the next",
+    "the next run removes the network and disks that a killed run left behind",
     async () => {
       const child = spawn(process.execPath, ["--import", "tsx", LEFTOVERS], {
         stdio: ["ignore", "pipe", "inherit"],
@@ -96,7 +100,7 @@ describe("hosts of the nodes' own", () => {
     },
   );
 
-  test("a filter's program is what the kernel's notation says", () => {
+  test("the packet filter is emitted in tc's BPF bytecode notation", () => {
     expect(packetFilter([])).toBe("4,40 0 0 12,21 1 0 2048,6 0 0 0,6 0 0 0");
     expect(packetFilter([{ to: "10.77.0.2", lost: 1 }])).toBe(
       "7,40 0 0 12,21 1 0 2048,6 0 0 0,32 0 0 30,21 0 1 172818434,6 0 0 2,6 0 0 0",
@@ -104,14 +108,14 @@ describe("hosts of the nodes' own", () => {
   });
 });
 
-describe("relays between nodes", () => {
-  test("hold what goes one way while it is cut, and pass it on afterwards", async () => {
+describe("RelayNetwork", () => {
+  test("a relay holds data in the direction that is cut, and delivers it after healing", async () => {
     const [port = 0, other = 0] = await freePorts(2);
-    const heard: string[] = [];
+    const received: string[] = [];
     const accepted: Socket[] = [];
     const server: Server = createServer((socket) => {
       accepted.push(socket);
-      socket.on("data", (chunk: Buffer) => heard.push(chunk.toString()));
+      socket.on("data", (chunk: Buffer) => received.push(chunk.toString()));
     });
     await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
     const network = await RelayNetwork.create(
@@ -119,33 +123,33 @@ describe("relays between nodes", () => {
         { id: 1, port: other },
         { id: 2, port },
       ],
-      "to test it",
+      "chosen by the test",
     );
-    const dialled = Number(network.peerAddress({ from: 1, to: 2 }).split(":")[1]);
-    const client = connect(dialled, "127.0.0.1");
+    const relayPort = Number(network.peerAddress({ from: 1, to: 2 }).split(":")[1]);
+    const client = connect(relayPort, "127.0.0.1");
     onTestFinished(async () => {
       client.destroy();
       await network.close();
       server.close();
     });
     client.write("a");
-    await until(() => heard.join("") === "a", { what: "the first byte" });
+    await until(() => received.join("") === "a", { what: "the first byte" });
     await network.setLink({ from: 1, to: 2 }, { cut: true });
     client.write("b");
     // The reverse direction is open. Once its byte has arrived, any byte that leaked through the cut would have too.
-    const answer = once(client, "data");
+    const reply = once(client, "data");
     accepted[0]?.write("c");
-    expect(String((await answer)[0])).toBe("c");
-    expect(heard.join("")).toBe("a");
+    expect(String((await reply)[0])).toBe("c");
+    expect(received.join("")).toBe("a");
     await network.heal();
-    await until(() => heard.join("") === "ab", { what: "the byte that was held" });
+    await until(() => received.join("") === "ab", { what: "the byte that was held" });
   });
 });
 
-describe("disks of the nodes' own", () => {
+describe("SmallDisks", () => {
   testNeeding(
     powerReason(),
-    "that lose their power lose what was not synced, and only that",
+    "a power failure loses unsynced data and keeps synced data",
     async () => {
       const disks = await SmallDisks.create([1], 32 * MIB);
       onTestFinished(() => disks.close());
@@ -166,7 +170,7 @@ describe("disks of the nodes' own", () => {
 
   testNeeding(
     diskReason(),
-    "that are full refuse a write, and take it when there is room",
+    "a full disk rejects a write and accepts it after space is freed",
     async () => {
       const disks = await SmallDisks.create([1], 32 * MIB);
       onTestFinished(() => disks.close());
@@ -179,7 +183,7 @@ describe("disks of the nodes' own", () => {
   );
 });
 
-test("a shifted wall clock is shifted for its process alone", () => {
+test("the wall-clock shift affects only the preloading process, and not its monotonic clock", () => {
   const preload = new URL("./wall-clock.mjs", import.meta.url).href;
   const file = fileURLToPath(new URL("./testing/one-day.txt", import.meta.url));
   const program = "console.log(Date.now(), new Date().getTime(), performance.now())";
@@ -192,8 +196,8 @@ test("a shifted wall clock is shifted for its process alone", () => {
     "-e",
     program,
   );
-  const [now = 0, made = 0, monotonic = 0] = output.trim().split(" ").map(Number);
+  const [now = 0, constructed = 0, monotonic = 0] = output.trim().split(" ").map(Number);
   expect(now - Date.now()).toBeGreaterThan(86_000_000);
-  expect(made - Date.now()).toBeGreaterThan(86_000_000);
+  expect(constructed - Date.now()).toBeGreaterThan(86_000_000);
   expect(monotonic).toBeLessThan(60_000);
 });

@@ -19,10 +19,10 @@ export function ownerName(): string {
 /** Removes the resources whose owner has exited. */
 export function removeLeftovers(): void {
   for (const number of orphanedNetworks()) {
-    for (const space of spacesOf(number)) {
-      for (const pid of pidsIn(space)) endProcess(pid);
-      succeeds("ip", "link", "del", space.replace("kqueuey-", "kqp"));
-      succeeds("ip", "netns", "del", space);
+    for (const namespace of namespacesOf(number)) {
+      for (const pid of pidsIn(namespace)) killProcess(pid);
+      succeeds("ip", "link", "del", namespace.replace("kqueuey-", "kqp"));
+      succeeds("ip", "netns", "del", namespace);
     }
     succeeds("ip", "link", "del", `kqbridge${number}`);
   }
@@ -75,18 +75,18 @@ function orphanedNetworks(): number[] {
   });
 }
 
-function spacesOf(number: number): string[] {
+function namespacesOf(number: number): string[] {
   return runNow("ip", "netns", "list")
     .split("\n")
     .map((line) => line.split(" ")[0] ?? "")
     .filter((name) => name.startsWith(`kqueuey-${number}-`));
 }
 
-function pidsIn(space: string): number[] {
-  return runNow("ip", "netns", "pids", space).split("\n").filter(Boolean).map(Number);
+function pidsIn(namespace: string): number[] {
+  return runNow("ip", "netns", "pids", namespace).split("\n").filter(Boolean).map(Number);
 }
 
-function endProcess(pid: number): void {
+function killProcess(pid: number): void {
   try {
     process.kill(pid, "SIGKILL");
   } catch {

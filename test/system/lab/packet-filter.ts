@@ -35,12 +35,12 @@ const PASS: Instruction = { code: RETURN, operand: 0 };
 const DROP: Instruction = { code: RETURN, operand: 2 };
 
 /** Returns the program in the bytecode notation of `tc`. Packets other than IPv4, such as ARP, always pass. */
-export function packetFilter(fates: readonly PacketFate[]): string {
+export function packetFilter(rules: readonly PacketFate[]): string {
   const program = [
     { code: LOAD_HALF, operand: TYPE_OFFSET },
     { code: IF_EQUAL, yes: 1, no: 0, operand: IPV4 },
     PASS,
-    ...fates.filter((fate) => fate.lost > 0).flatMap(judge),
+    ...rules.filter((rule) => rule.lost > 0).flatMap(compileRule),
     PASS,
   ];
   const lines = program.map(
@@ -49,8 +49,8 @@ export function packetFilter(fates: readonly PacketFate[]): string {
   return `${program.length},${lines.join(",")}`;
 }
 
-function judge({ to, lost }: PacketFate): Instruction[] {
-  const verdict: readonly Instruction[] =
+function compileRule({ to, lost }: PacketFate): Instruction[] {
+  const action: readonly Instruction[] =
     lost >= 1
       ? [DROP]
       : [
@@ -61,8 +61,8 @@ function judge({ to, lost }: PacketFate): Instruction[] {
         ];
   return [
     { code: LOAD_WORD, operand: DESTINATION_OFFSET },
-    { code: IF_EQUAL, yes: 0, no: verdict.length, operand: numberOf(to) },
-    ...verdict,
+    { code: IF_EQUAL, yes: 0, no: action.length, operand: numberOf(to) },
+    ...action,
   ];
 }
 

@@ -34,7 +34,7 @@ export class RelayNetwork implements Links {
 
   private constructor(reason: string) {
     this.leftOut = [
-      `addresses of their own, lost packets and narrow links (relays between nodes instead): ${reason}`,
+      `separate addresses, packet loss and bandwidth limits (TCP relays are used instead): ${reason}`,
     ];
   }
 
@@ -71,21 +71,21 @@ export class RelayNetwork implements Links {
     if (fault.cut === true) this.#cut.add(key);
     else this.#cut.delete(key);
     for (const flow of this.#flows) {
-      if (keyOf(flow.direction) === key) this.#regulate(flow);
+      if (keyOf(flow.direction) === key) this.#applyBackpressure(flow);
     }
     await Promise.resolve();
   }
 
-  async setSlowness(id: number, slowness: Slowness | undefined): Promise<void> {
-    if (slowness === undefined) this.#delayMs.delete(id);
-    else this.#delayMs.set(id, slowness.delayMs);
+  async setSlowness(id: number, slowdown: Slowness | undefined): Promise<void> {
+    if (slowdown === undefined) this.#delayMs.delete(id);
+    else this.#delayMs.set(id, slowdown.delayMs);
     await Promise.resolve();
   }
 
   async heal(): Promise<void> {
     this.#cut.clear();
     this.#delayMs.clear();
-    for (const flow of this.#flows) this.#regulate(flow);
+    for (const flow of this.#flows) this.#applyBackpressure(flow);
     await Promise.resolve();
   }
 
@@ -105,8 +105,8 @@ export class RelayNetwork implements Links {
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (near) => {
       // Connect to the peer immediately. If it is down, the connection closes.
       const far = connect({ host: LOOPBACK, port: ports.target, allowHalfOpen: true });
-      this.#couple({ direction, from: near, into: far });
-      this.#couple({
+      this.#pipe({ direction, from: near, into: far });
+      this.#pipe({
         direction: { from: direction.to, to: direction.from },
         from: far,
         into: near,
@@ -119,16 +119,16 @@ export class RelayNetwork implements Links {
     });
   }
 
-  #couple(flow: Flow): void {
+  #pipe(flow: Flow): void {
     const { direction, from, into } = flow;
     this.#flows.add(flow);
     from.setNoDelay(true);
     from.on("data", (chunk: Buffer) => {
       const delayMs = this.#delayMs.get(direction.to) ?? 0;
-      if (delayMs > 0) setTimeout(() => this.#pass(flow, chunk), delayMs);
-      else this.#pass(flow, chunk);
+      if (delayMs > 0) setTimeout(() => this.#forward(flow, chunk), delayMs);
+      else this.#forward(flow, chunk);
     });
-    into.on("drain", () => this.#regulate(flow));
+    into.on("drain", () => this.#applyBackpressure(flow));
     from.on("error", () => from.destroy());
     // A close must not cross a cut link, so in that case the other side is closed only after an idle timeout.
     from.on("close", () => {
@@ -137,16 +137,16 @@ export class RelayNetwork implements Links {
       else into.setTimeout(1_000, () => into.destroy());
     });
     from.on("end", () => from.destroy());
-    this.#regulate(flow);
+    this.#applyBackpressure(flow);
   }
 
-  #pass(flow: Flow, chunk: Buffer): void {
+  #forward(flow: Flow, chunk: Buffer): void {
     if (flow.into.destroyed) return;
     flow.into.write(chunk);
-    this.#regulate(flow);
+    this.#applyBackpressure(flow);
   }
 
-  #regulate({ direction, from, into }: Flow): void {
+  #applyBackpressure({ direction, from, into }: Flow): void {
     const held = this.#cut.has(keyOf(direction)) || into.writableLength > HIGH_WATER_BYTES;
     if (held) from.pause();
     else from.resume();

@@ -9,16 +9,16 @@ import { join } from "node:path";
 import { runNow } from "./command.ts";
 
 /** Disables every capability, to check that the remaining tests run on an unprivileged host. */
-const NONE = process.env["SYSTEM_TEST_WITHOUT_RIGHTS"] === "1";
+const ALL_DISABLED = process.env["SYSTEM_TEST_WITHOUT_RIGHTS"] === "1";
 
 /** Probes for network namespaces, veth pairs and packet filters. */
-export const networkReason: () => string | undefined = once("network namespaces", () => {
+export const networkReason: () => string | undefined = probeOnce("network namespaces", () => {
   const name = `kqp${process.pid}`;
-  const space = `kqueuey-try-${process.pid}`;
+  const namespace = `kqueuey-try-${process.pid}`;
   return attempt(
     [
-      ["ip", "netns", "add", space],
-      ["ip", "link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", space],
+      ["ip", "netns", "add", namespace],
+      ["ip", "link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", namespace],
       ["tc", "qdisc", "add", "dev", name, "clsact"],
       ["tc", "filter", "add", "dev", name, "ingress", "bpf", "da", "bytecode", "1,6 0 0 0"],
       [
@@ -36,14 +36,14 @@ export const networkReason: () => string | undefined = once("network namespaces"
         "latency",
         "1ms",
       ],
-      ["nsenter", `--net=/run/netns/${space}`, "--", "true"],
+      ["nsenter", `--net=/run/netns/${namespace}`, "--", "true"],
     ],
-    [["ip", "netns", "del", space]],
+    [["ip", "netns", "del", namespace]],
   );
 });
 
 /** Probes for the kernel's network emulator, which injects delay. */
-export const netemReason: () => string | undefined = once("tc netem", () => {
+export const netemReason: () => string | undefined = probeOnce("tc netem", () => {
   const name = `kqe${process.pid}`;
   return attempt(
     [
@@ -55,7 +55,7 @@ export const netemReason: () => string | undefined = once("tc netem", () => {
 });
 
 /** Probes for loop-mounted file systems that can be frozen. */
-export const diskReason: () => string | undefined = once("mounted disk images", () =>
+export const diskReason: () => string | undefined = probeOnce("mounted disk images", () =>
   withImage((image, mount) =>
     attempt(
       [
@@ -70,7 +70,7 @@ export const diskReason: () => string | undefined = once("mounted disk images", 
 );
 
 /** Probes for the file system shutdown that simulates a power failure by discarding unsynced data. */
-export const powerReason: () => string | undefined = once("power loss of a disk", () =>
+export const powerReason: () => string | undefined = probeOnce("simulated power failure", () =>
   withImage((image, mount) =>
     attempt(
       [
@@ -84,9 +84,9 @@ export const powerReason: () => string | undefined = once("power loss of a disk"
 );
 
 /** Probes for limiting one process's writes per second to one disk. */
-export const throttleReason: () => string | undefined = once("slow disks", () => {
+export const throttleReason: () => string | undefined = probeOnce("slow disks", () => {
   const file = "/sys/fs/cgroup/blkio/blkio.throttle.write_iops_device";
-  return diskReason() ?? (existsSync(file) ? undefined : `there is no ${file}`);
+  return diskReason() ?? (existsSync(file) ? undefined : `${file} does not exist`);
 });
 
 /**
@@ -98,19 +98,19 @@ export const SHUTDOWN_PROGRAM: string = [
   "for (@open) { my $flag = pack('L', 2); ioctl($_, 0x8004587D, $flag) or die $!; }",
 ].join(" ");
 
-function once(what: string, find: () => string | undefined): () => string | undefined {
+function probeOnce(what: string, find: () => string | undefined): () => string | undefined {
   let known: { readonly reason: string | undefined } | undefined;
   return () => {
     known ??= {
-      reason: NONE ? `${what}: SYSTEM_TEST_WITHOUT_RIGHTS is set` : reasonOf(what, find),
+      reason: ALL_DISABLED ? `${what}: SYSTEM_TEST_WITHOUT_RIGHTS is set` : reasonOf(what, find),
     };
     return known.reason;
   };
 }
 
 function reasonOf(what: string, find: () => string | undefined): string | undefined {
-  if (process.platform !== "linux") return `${what}: this is no Linux`;
-  if (process.getuid?.() !== 0) return `${what}: this is not root`;
+  if (process.platform !== "linux") return `${what}: requires Linux`;
+  if (process.getuid?.() !== 0) return `${what}: requires root`;
   const reason = find();
   return reason === undefined ? undefined : `${what}: ${reason}`;
 }

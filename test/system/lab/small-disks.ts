@@ -71,16 +71,16 @@ export class SmallDisks {
   /** Fills all free space with a ballast file. */
   async fill(id: number): Promise<void> {
     const ballast = join(this.mountOf(id), BALLAST);
-    for (let taken = 0; ; ) {
+    for (let allocated = 0; ; ) {
       const { bavail, bsize } = statfsSync(this.mountOf(id));
       let bytes = bavail * bsize;
       if (bytes < FULL_BYTES) return;
       // Some of the free space is needed for file system metadata, so retry with less.
-      while (!succeeds("fallocate", "-o", String(taken), "-l", String(bytes), ballast)) {
+      while (!succeeds("fallocate", "-o", String(allocated), "-l", String(bytes), ballast)) {
         bytes = Math.floor(bytes / 2);
         if (bytes < FULL_BYTES) return;
       }
-      taken += bytes;
+      allocated += bytes;
     }
   }
 

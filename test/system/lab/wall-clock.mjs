@@ -4,12 +4,12 @@
  */
 import { readFileSync } from "node:fs";
 
-const LOOK_EVERY_MS = 50;
+const RELOAD_EVERY_MS = 50;
 const path = process.env.SYSTEM_TEST_CLOCK_FILE;
 const RealDate = Date;
 let offsetMs = 0;
 
-function look() {
+function reloadOffset() {
   try {
     offsetMs = Number(readFileSync(path, "utf8")) || 0;
   } catch {
@@ -18,8 +18,8 @@ function look() {
 }
 
 if (path !== undefined) {
-  look();
-  setInterval(look, LOOK_EVERY_MS).unref();
+  reloadOffset();
+  setInterval(reloadOffset, RELOAD_EVERY_MS).unref();
   globalThis.Date = class ShiftedDate extends RealDate {
     constructor(...args) {
       if (args.length === 0) super(RealDate.now() + offsetMs);

@@ -31,7 +31,7 @@ export interface ArenaOptions {
 const MIB = 1_048_576;
 const BULK_QUEUE = "bulk";
 /** The number of bulk messages between two checks of the condition. A node reports a full disk only once a second. */
-const BULK_PART = 16;
+const BULK_BATCH = 16;
 const BULK_BODY_BYTES = MIB / 4;
 const WALL_CLOCK = fileURLToPath(new URL("../lab/wall-clock.mjs", import.meta.url));
 
@@ -44,7 +44,7 @@ export class Arena {
   /** The faults that this host cannot inject, each with the reason. */
   readonly leftOut: readonly string[];
   /** The processes that are expected to exit, because the test stops them or corrupts their disk. */
-  readonly #excused = new Set<Program>();
+  readonly #expectedExits = new Set<Program>();
   readonly #started = new Map<number, Program[]>();
   #closed = false;
 
@@ -65,7 +65,7 @@ export class Arena {
         ? await SmallDisks.create(ids, options.diskBytes ?? 1_024 * MIB)
         : undefined;
     try {
-      const made: Links[] = [];
+      const created: Links[] = [];
       const cluster = await layOut({
         nodes,
         flags: options.flags ?? [],
@@ -76,14 +76,14 @@ export class Arena {
           SYSTEM_TEST_FOLDER: folder,
         }),
         links: async (peers) => {
-          const links = await breakableLinks(peers);
-          made.push(links);
+          const links = await createFaultableNetwork(peers);
+          created.push(links);
           return links;
         },
         ...(disks === undefined ? {} : { directory: (id) => join(disks.mountOf(id), "data") }),
       });
-      const [links] = made;
-      if (links === undefined) throw new Error("the cluster did not ask for its links");
+      const [links] = created;
+      if (links === undefined) throw new Error("the cluster did not create its network");
       return new Arena(cluster, links, disks);
     } catch (error) {
       disks?.closeNow();
@@ -92,7 +92,7 @@ export class Arena {
   }
 
   get ids(): number[] {
-    return this.cluster.places.map((place) => place.id);
+    return this.cluster.places.map((node) => node.id);
   }
 
   get majority(): number {
@@ -107,7 +107,7 @@ export class Arena {
 
   start(id: number): Program {
     // A fault that is still running after its test timed out must not start another process.
-    if (this.#closed) throw new Error("the arena is closed");
+    if (this.#closed) throw new Error("the testbed is closed");
     const program = this.cluster.start(id, { SYSTEM_TEST_CLOCK_FILE: this.#clockFile(id) });
     this.#started.set(id, [...(this.#started.get(id) ?? []), program]);
     return program;
@@ -115,7 +115,7 @@ export class Arena {
 
   /** Marks the current process of node `id` as expected to exit. */
   excuse(id: number): void {
-    this.#excused.add(this.cluster.program(id));
+    this.#expectedExits.add(this.cluster.program(id));
   }
 
   async kill(ids: readonly number[]): Promise<void> {
@@ -126,7 +126,7 @@ export class Arena {
   /** Cuts the power of the nodes `ids`, which discards unsynced data, and restarts them. */
   async losePower(ids: readonly number[]): Promise<void> {
     const { disks } = this;
-    if (disks === undefined) throw new Error(diskReason() ?? "no disks of their own");
+    if (disks === undefined) throw new Error(diskReason() ?? "disk images are unavailable");
     for (const id of ids) this.excuse(id);
     await disks.cutPower(ids);
     await this.kill(ids);
@@ -158,10 +158,10 @@ export class Arena {
     );
   }
 
-  async resolve(victim: Victim): Promise<number> {
-    if (typeof victim === "number") return victim;
+  async resolve(target: Victim): Promise<number> {
+    if (typeof target === "number") return target;
     const leader = await this.findLeader();
-    return victim === "leader" ? leader : this.cluster.otherThan(leader);
+    return target === "leader" ? leader : this.cluster.otherThan(leader);
   }
 
   /** Waits until every node is running, is a voter and has caught up with the leader. Returns the leader's id. */
@@ -176,17 +176,17 @@ export class Arena {
         const { nodes } = await this.cluster.status(leader);
         last = nodes.map((node) => `${node.id} ${node.role} ${node.appliedIndex}`).join(", ");
         const goal = nodes.find((node) => node.id === leader)?.appliedIndex ?? 0;
-        const well = await Promise.all(this.ids.map((id) => this.#votesAt(id, goal)));
-        return well.every(Boolean) ? { leader } : undefined;
+        const healthy = await Promise.all(this.ids.map((id) => this.#isCaughtUpVoter(id, goal)));
+        return healthy.every(Boolean) ? { leader } : undefined;
       },
-      { what: () => `all nodes to be whole again (${last})`, timeoutMs },
+      { what: () => `all nodes to be healthy (last status: ${last})`, timeoutMs },
     );
     if (outcome.leader === undefined) throw new Error(outcome.ended.join("\n"));
     return outcome.leader;
   }
 
   /** Returns whether a node reports that it is a voter and has applied the entry at `index`. */
-  async #votesAt(id: number, index: number): Promise<boolean> {
+  async #isCaughtUpVoter(id: number, index: number): Promise<boolean> {
     const { nodes } = await this.cluster.status(id);
     const own = nodes.find((node) => node.id === id);
     const isVoter = own?.role === "leader" || own?.role === "follower";
@@ -199,7 +199,7 @@ export class Arena {
    */
   async checkpointAll(): Promise<void> {
     // The checkpoint threshold differs between nodes and is higher on the leader.
-    const isEnough = (): boolean => this.#allHold("manifest") && this.#allHold("pages");
+    const isEnough = (): boolean => this.#allHaveFile("manifest") && this.#allHaveFile("pages");
     await this.withBulk({ what: "a checkpoint on every node", isEnough });
   }
 
@@ -211,7 +211,7 @@ export class Arena {
     const client = createClient({ endpoints: this.cluster.endpoints, timeoutMs: 60_000 });
     try {
       await client.createQueue(BULK_QUEUE);
-      const part = Array.from({ length: BULK_PART }, () => new Uint8Array(BULK_BODY_BYTES));
+      const part = Array.from({ length: BULK_BATCH }, () => new Uint8Array(BULK_BODY_BYTES));
       await until(
         async () => {
           if (await isEnough()) return true;
@@ -227,7 +227,7 @@ export class Arena {
     }
   }
 
-  #allHold(kind: FileKind): boolean {
+  #allHaveFile(kind: FileKind): boolean {
     return this.cluster.places.every(({ directory }) => filesOf(directory, kind).length > 0);
   }
 
@@ -235,8 +235,8 @@ export class Arena {
   unexpectedEnds(): string[] {
     return [...this.#started].flatMap(([id, programs]) =>
       programs
-        .filter((program) => !program.running && !this.#excused.has(program))
-        .map((program) => `node ${id} ended by itself: ${program.output.slice(-2_000)}`),
+        .filter((program) => !program.running && !this.#expectedExits.has(program))
+        .map((program) => `node ${id} exited unexpectedly: ${program.output.slice(-2_000)}`),
     );
   }
 
@@ -259,7 +259,7 @@ export class Arena {
 }
 
 /** Creates a network of namespaces if the host allows it, and of TCP relays otherwise. */
-async function breakableLinks(
+async function createFaultableNetwork(
   peers: readonly { readonly id: number; readonly port: number }[],
 ): Promise<Links> {
   const reason = networkReason();

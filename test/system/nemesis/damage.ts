@@ -16,7 +16,7 @@ import { join, relative } from "node:path";
 import type { DamageKind, FileKind } from "./strike.ts";
 
 /** Matches the paths of each kind of file, relative to the data directory. */
-const NAMES: Readonly<Record<FileKind, RegExp>> = {
+const PATH_PATTERNS: Readonly<Record<FileKind, RegExp>> = {
   identity: /^node\.meta$/,
   log: /^wal\/\d+\.seg$/,
   current: /^groups\/\d+\/current$/,
@@ -32,30 +32,30 @@ export function filesOf(directory: string, kind: FileKind): string[] {
   return readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name))
-    .filter((path) => NAMES[kind].test(relative(directory, path)))
+    .filter((path) => PATH_PATTERNS[kind].test(relative(directory, path)))
     .sort();
 }
 
 /** Corrupts one file of the given kind and describes the change. Returns undefined if there is no such file yet. */
 export function damageFile(
   directory: string,
-  damage: { readonly file: FileKind; readonly how: DamageKind; readonly share: number },
+  corruption: { readonly file: FileKind; readonly how: DamageKind; readonly share: number },
 ): string | undefined {
-  const files = filesOf(directory, damage.file);
+  const files = filesOf(directory, corruption.file);
   // WAL segments are preallocated, so only the first is certain to contain data.
-  const path = damage.file === "log" ? files[0] : files.at(-1);
+  const path = corruption.file === "log" ? files[0] : files.at(-1);
   if (path === undefined) return undefined;
   const name = relative(directory, path);
   const { size } = statSync(path);
-  switch (damage.how) {
+  switch (corruption.how) {
     case "remove":
       rmSync(path);
       return `removed ${name}`;
     case "truncate":
-      truncateSync(path, Math.floor(size * damage.share));
-      return `cut ${name} from ${size} to ${Math.floor(size * damage.share)} bytes`;
+      truncateSync(path, Math.floor(size * corruption.share));
+      return `truncated ${name} from ${size} to ${Math.floor(size * corruption.share)} bytes`;
     case "flip":
-      return `flipped a bit of ${name} at ${flipBit(path, damage.share)}`;
+      return `flipped a bit of ${name} at ${flipBit(path, corruption.share)}`;
   }
 }
 

@@ -15,15 +15,15 @@ export interface Field {
   finish(): Promise<string[]>;
 }
 
-type Loading = Omit<LoadOptions, "endpoints">;
+type LoadSettings = Omit<LoadOptions, "endpoints">;
 
 /** Starts a testbed and a load for the current test. */
-export async function startField(options: ArenaOptions & Loading = {}): Promise<Field> {
+export async function startField(options: ArenaOptions & LoadSettings = {}): Promise<Field> {
   const arena = await Arena.create(options);
   onTestFinished(() => arena.close());
   onTestFailed(() => console.log(arena.cluster.logs()));
   await arena.begin();
-  return await loadField(arena, options);
+  return await startLoad(arena, options);
 }
 
 /**
@@ -41,11 +41,11 @@ export function shareArena(options: ArenaOptions = {}): () => Promise<Field> {
     onTestFailed(() => console.log(cluster.logs()));
     await (isNew ? arena.begin() : arena.whole());
     loads += 1;
-    return await loadField(arena, { suffix: `-${loads}` });
+    return await startLoad(arena, { suffix: `-${loads}` });
   };
 }
 
-async function loadField(arena: Arena, options: Loading): Promise<Field> {
+async function startLoad(arena: Arena, options: LoadSettings): Promise<Field> {
   const journal: string[] = [];
   const load = new Load({ ...options, endpoints: arena.cluster.endpoints });
   onTestFinished(() => load.stop());
@@ -68,6 +68,6 @@ export function testNeeding(
   title: string,
   run: () => Promise<void>,
 ): void {
-  const name = reason === undefined ? title : `${title} (left out: ${reason})`;
+  const name = reason === undefined ? title : `${title} (skipped: ${reason})`;
   test.skipIf(reason !== undefined)(name, run);
 }

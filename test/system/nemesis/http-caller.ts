@@ -12,12 +12,12 @@ const RETRY_MS = 100;
 export class HttpCaller implements Caller {
   readonly name: string;
   readonly #options: CallerOptions;
-  #turn: number;
+  #endpointIndex: number;
 
-  constructor(options: CallerOptions, turn = 0) {
+  constructor(options: CallerOptions, endpointIndex = 0) {
     this.name = options.name;
     this.#options = options;
-    this.#turn = turn;
+    this.#endpointIndex = endpointIndex;
   }
 
   async send(bodies: readonly string[]): Promise<readonly (string | undefined)[]> {
@@ -27,8 +27,8 @@ export class HttpCaller implements Caller {
   }
 
   async receive(count: number, waitMs: number): Promise<readonly Received[]> {
-    const answer = await this.#call("Receive", { maxMessages: count, waitMs });
-    return listAt(answer, "messages").map((message) => ({
+    const response = await this.#call("Receive", { maxMessages: count, waitMs });
+    return listAt(response, "messages").map((message) => ({
       body: textAt(message, "text"),
       messageId: textAt(message, "messageId"),
       receiptHandle: textAt(message, "receiptHandle"),
@@ -40,8 +40,8 @@ export class HttpCaller implements Caller {
 
   async tombstone(messages: readonly Received[]): Promise<readonly Outcome[]> {
     const receiptHandles = messages.map((message) => message.receiptHandle);
-    const answer = await this.#call("Tombstone", { receiptHandles });
-    return listAt(answer, "results").map((result) => outcomeOf(textAt(result, "outcome")));
+    const response = await this.#call("Tombstone", { receiptHandles });
+    return listAt(response, "results").map((result) => outcomeOf(textAt(result, "outcome")));
   }
 
   async release(messages: readonly Received[]): Promise<void> {
@@ -58,20 +58,20 @@ export class HttpCaller implements Caller {
     const body = { queue, requestId: randomUUID(), ...fields };
     const deadlineMs = performance.now() + RETRY_FOR_MS;
     for (;;) {
-      const endpoint = endpoints[this.#turn % endpoints.length] ?? "";
+      const endpoint = endpoints[this.#endpointIndex % endpoints.length] ?? "";
       try {
         return await call(endpoint, `QueueService/${method}`, body, { timeoutMs: ATTEMPT_MS });
       } catch (error) {
-        const lasting = error instanceof CallFailure && !error.retryable;
-        if (lasting || performance.now() > deadlineMs) throw error;
+        const permanent = error instanceof CallFailure && !error.retryable;
+        if (permanent || performance.now() > deadlineMs) throw error;
       }
-      this.#turn += 1;
+      this.#endpointIndex += 1;
       await pause(RETRY_MS);
     }
   }
 }
 
 /** Converts an outcome string of the API to an `Outcome`. */
-export function outcomeOf(word: string): Outcome {
-  return word === "effective" || word === "gone" || word === "stale" ? word : "unknown";
+export function outcomeOf(outcome: string): Outcome {
+  return outcome === "effective" || outcome === "gone" || outcome === "stale" ? outcome : "unknown";
 }

@@ -32,9 +32,9 @@ const BATCH = 10;
 const SQS_BODY_BYTES_MAX = 20_000;
 const POLL_MS = 1_000;
 /** Out of this many deliveries, a worker abandons one and releases another. */
-const FORGET_EVERY = 40;
-const FAILED_REST_MS = 200;
-const OPERATOR_REST_MS = 250;
+const ABANDON_EVERY = 40;
+const FAILURE_PAUSE_MS = 200;
+const ATTRIBUTE_PAUSE_MS = 250;
 /** The default retention of four days. Each attribute change adds a millisecond. */
 const RETENTION_MS = 345_600_000;
 const ATTEMPT = { timeoutMs: 3_000 } as const;
@@ -55,9 +55,9 @@ export class Load {
   readonly #callers: Caller[] = [];
   readonly #senders: Promise<void>[] = [];
   readonly #workers: Promise<void>[] = [];
-  readonly #changed: string[] = [];
+  readonly #corruptBodies: string[] = [];
   readonly #failures = new Map<string, number>();
-  #answered = 0;
+  #iterations = 0;
 
   constructor(options: LoadOptions) {
     this.#options = {
@@ -75,21 +75,24 @@ export class Load {
     for (const queue of QUEUES) {
       const calledAtMs = performance.now();
       const attributes = { visibilityTimeoutMs, retentionMs: RETENTION_MS };
-      await until(() => this.#ask("CreateQueue", { queue: this.#nameOf(queue), attributes }), {
-        what: `queue ${queue} to be created`,
-      });
+      await until(
+        () => this.#callAnyNode("CreateQueue", { queue: this.#nameOf(queue), attributes }),
+        {
+          what: `queue ${queue} to be created`,
+        },
+      );
       this.histories[queue].created({ retentionMs: RETENTION_MS }, calledAtMs);
-      this.#operator(queue);
+      this.#startAttributeLoops(queue);
     }
-    const native = this.#named("native");
-    const sqs = this.#named("sqs");
-    this.#sender("native", new HttpCaller(native("http"), 0));
-    this.#sender("native", new ClientCaller(native("client")));
-    this.#sender("sqs", new SdkCaller(sqs("sdk"), 1));
-    this.#worker("native", new HttpCaller(native("http.worker"), 1));
-    this.#worker("native", new ClientCaller(native("client.worker")));
-    this.#worker("sqs", new SdkCaller(sqs("sdk.worker"), 2));
-    this.#worker("sqs", new SdkCaller(sqs("sdk.worker2"), 0));
+    const native = this.#callerOptions("native");
+    const sqs = this.#callerOptions("sqs");
+    this.#startSender("native", new HttpCaller(native("http"), 0));
+    this.#startSender("native", new ClientCaller(native("client")));
+    this.#startSender("sqs", new SdkCaller(sqs("sdk"), 1));
+    this.#startWorker("native", new HttpCaller(native("http.worker"), 1));
+    this.#startWorker("native", new ClientCaller(native("client.worker")));
+    this.#startWorker("sqs", new SdkCaller(sqs("sdk.worker"), 2));
+    this.#startWorker("sqs", new SdkCaller(sqs("sdk.worker2"), 0));
   }
 
   get acknowledgedCount(): number {
@@ -98,7 +101,7 @@ export class Load {
 
   /** The number of loop iterations that have completed or failed. */
   get answeredCount(): number {
-    return this.#answered;
+    return this.#iterations;
   }
 
   /** Waits until `count` more sends have been acknowledged. */
@@ -117,7 +120,7 @@ export class Load {
     const left = async (): Promise<number> => {
       let sum = 0;
       for (const queue of QUEUES) {
-        const found = await this.#ask("DescribeQueue", { queue: this.#nameOf(queue) });
+        const found = await this.#callAnyNode("DescribeQueue", { queue: this.#nameOf(queue) });
         const counters = countersOf(found);
         sum += counters.available + counters.inFlight + counters.delayed;
       }
@@ -137,7 +140,7 @@ export class Load {
   /** Describes every violation. Call it after `drain`. */
   violations(): string[] {
     return [
-      ...this.#changed,
+      ...this.#corruptBodies,
       ...QUEUES.flatMap((queue) =>
         this.histories[queue].violations().map((what) => `${queue}: ${what}`),
       ),
@@ -158,19 +161,19 @@ export class Load {
     return `${queue}${this.#options.suffix}`;
   }
 
-  #named(kind: QueueName) {
+  #callerOptions(kind: QueueName) {
     const { endpoints, visibilityTimeoutMs } = this.#options;
     const queue = this.#nameOf(kind);
     return (name: string) => ({ name, endpoints, queue, visibilityTimeoutMs });
   }
 
-  #sender(queue: QueueName, caller: Caller): void {
+  #startSender(queue: QueueName, caller: Caller): void {
     const history = this.histories[queue];
     const { bodyBytes } = this.#options;
     const bytes = queue === "sqs" ? Math.min(bodyBytes, SQS_BODY_BYTES_MAX) : bodyBytes;
     let next = 0;
     this.#callers.push(caller);
-    const turn = async (): Promise<void> => {
+    const step = async (): Promise<void> => {
       const keys = Array.from({ length: BATCH }, () => keyOf(caller.name, next++, bytes));
       for (const key of keys) history.attempted(key);
       const ids = await caller.send(keys.map(bodyOf));
@@ -180,34 +183,34 @@ export class Load {
       });
       await pause(this.#options.restMs);
     };
-    this.#senders.push(this.#loop(`${caller.name} send`, this.#sending.signal, turn));
+    this.#senders.push(this.#loop(`${caller.name} send`, this.#sending.signal, step));
   }
 
-  #worker(queue: QueueName, caller: Caller): void {
+  #startWorker(queue: QueueName, caller: Caller): void {
     const history = this.histories[queue];
     let seen = 0;
     this.#callers.push(caller);
-    const turn = async (): Promise<void> => {
+    const step = async (): Promise<void> => {
       const deliveries = await this.#receive(history, caller);
       const kept = deliveries.filter(() => {
         seen += 1;
-        return seen % FORGET_EVERY !== 0;
+        return seen % ABANDON_EVERY !== 0;
       });
-      const given = kept.filter((_, index) => (seen + index) % FORGET_EVERY === 1);
-      await this.#giveBack(history, caller, given);
-      await this.#finish(
+      const released = kept.filter((_, index) => (seen + index) % ABANDON_EVERY === 1);
+      await this.#release(history, caller, released);
+      await this.#acknowledge(
         history,
         caller,
-        kept.filter((one) => !given.includes(one)),
+        kept.filter((one) => !released.includes(one)),
       );
     };
-    this.#workers.push(this.#loop(`${caller.name} work`, this.#working.signal, turn));
+    this.#workers.push(this.#loop(`${caller.name} work`, this.#working.signal, step));
   }
 
   /**
    * Repeatedly sets an attribute to a new unique value and reads it from each node in turn, to check linearizability.
    */
-  #operator(kind: QueueName): void {
+  #startAttributeLoops(kind: QueueName): void {
     const history = this.histories[kind];
     const queue = this.#nameOf(kind);
     const { endpoints } = this.#options;
@@ -217,9 +220,9 @@ export class Load {
       changes += 1;
       const attributes = { retentionMs: RETENTION_MS + changes };
       const changed = history.changing(attributes, performance.now());
-      await this.#ask("SetQueueAttributes", { queue, attributes, requestId: randomUUID() });
+      await this.#callAnyNode("SetQueueAttributes", { queue, attributes, requestId: randomUUID() });
       changed("done");
-      await pause(OPERATOR_REST_MS);
+      await pause(ATTRIBUTE_PAUSE_MS);
     };
     const read = async (): Promise<void> => {
       reads += 1;
@@ -230,20 +233,22 @@ export class Load {
       const retentionMs = numberAt(at(found, "attributes"), "retentionMs");
       const counters = countersOf(found);
       history.read({ attributes: { retentionMs }, counters, calledAtMs, answeredAtMs });
-      await pause(OPERATOR_REST_MS);
+      await pause(ATTRIBUTE_PAUSE_MS);
     };
     this.#senders.push(this.#loop(`${kind} change`, this.#sending.signal, change));
     this.#senders.push(this.#loop(`${kind} read`, this.#sending.signal, read));
   }
 
-  async #receive(history: History, caller: Caller): Promise<Held[]> {
+  async #receive(history: History, caller: Caller): Promise<LeasedMessage[]> {
     const calledAtMs = performance.now();
     const messages = await caller.receive(3 * BATCH, POLL_MS);
     const answeredAtMs = performance.now();
     return messages.flatMap((message) => {
       const key = keyIn(message.body);
       if (key === undefined) {
-        this.#changed.push(`${message.messageId} came with a body that nobody sent`);
+        this.#corruptBodies.push(
+          `${message.messageId} was delivered with a body that was never sent`,
+        );
         return [];
       }
       const { leaseMs: leaseRemainingMs, ...seen } = message;
@@ -253,47 +258,55 @@ export class Load {
     });
   }
 
-  async #giveBack(history: History, caller: Caller, held: readonly Held[]): Promise<void> {
-    if (held.length === 0) return;
-    for (const { delivery } of held) history.ended(delivery, performance.now());
-    await caller.release(held.map(({ message }) => message));
+  async #release(
+    history: History,
+    caller: Caller,
+    leased: readonly LeasedMessage[],
+  ): Promise<void> {
+    if (leased.length === 0) return;
+    for (const { delivery } of leased) history.ended(delivery, performance.now());
+    await caller.release(leased.map(({ message }) => message));
   }
 
-  async #finish(history: History, caller: Caller, held: readonly Held[]): Promise<void> {
-    if (held.length === 0) return;
+  async #acknowledge(
+    history: History,
+    caller: Caller,
+    leased: readonly LeasedMessage[],
+  ): Promise<void> {
+    if (leased.length === 0) return;
     const calledAtMs = performance.now();
     const outcomes = await caller
-      .tombstone(held.map(({ message }) => message))
+      .tombstone(leased.map(({ message }) => message))
       .catch((error: unknown) => {
-        for (const { delivery } of held) history.ended(delivery, calledAtMs);
+        for (const { delivery } of leased) history.ended(delivery, calledAtMs);
         throw error;
       });
     const answeredAtMs = performance.now();
-    held.forEach(({ delivery }, index) => {
+    leased.forEach(({ delivery }, index) => {
       const outcome = outcomes[index] ?? "unknown";
       // The SQS API does not report whether a delete took effect, but it must have if the lease was still valid.
       const inTime = answeredAtMs < delivery.calledAtMs + 0.9 * delivery.leaseRemainingMs;
-      const sure = caller instanceof SdkCaller ? inTime : true;
-      if (outcome === "effective" && sure) history.tombstoned(delivery, calledAtMs);
+      const certain = caller instanceof SdkCaller ? inTime : true;
+      if (outcome === "effective" && certain) history.tombstoned(delivery, calledAtMs);
       else if (outcome !== "stale") history.ended(delivery, calledAtMs);
     });
   }
 
   /** Repeats `step` until `signal` aborts. Errors are counted and the loop continues. */
-  async #loop(what: string, signal: AbortSignal, turn: () => Promise<void>): Promise<void> {
+  async #loop(what: string, signal: AbortSignal, step: () => Promise<void>): Promise<void> {
     while (!signal.aborted) {
       try {
-        await turn();
+        await step();
       } catch (error) {
         const kind = `${what}: ${error instanceof Error ? error.name : "unknown"}`;
         this.#failures.set(kind, (this.#failures.get(kind) ?? 0) + 1);
-        await pause(FAILED_REST_MS);
+        await pause(FAILURE_PAUSE_MS);
       }
-      this.#answered += 1;
+      this.#iterations += 1;
     }
   }
 
-  async #ask(method: string, fields: Readonly<Record<string, unknown>>): Promise<unknown> {
+  async #callAnyNode(method: string, fields: Readonly<Record<string, unknown>>): Promise<unknown> {
     let failure: unknown;
     for (const endpoint of this.#options.endpoints) {
       try {
@@ -306,15 +319,15 @@ export class Load {
   }
 }
 
-function countersOf(answer: unknown): Counters {
+function countersOf(response: unknown): Counters {
   return {
-    available: numberAt(answer, "available"),
-    inFlight: numberAt(answer, "inFlight"),
-    delayed: numberAt(answer, "delayed"),
+    available: numberAt(response, "available"),
+    inFlight: numberAt(response, "inFlight"),
+    delayed: numberAt(response, "delayed"),
   };
 }
 
-interface Held {
+interface LeasedMessage {
   readonly message: Received;
   readonly delivery: Delivery;
 }

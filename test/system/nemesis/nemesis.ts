@@ -13,7 +13,7 @@ import { copyDirectory, damageFile, emptyDirectory } from "./damage.ts";
 import { around, cutsOf } from "./partitions.ts";
 import { describeStrike, type Strike } from "./strike.ts";
 
-type Of<K extends Strike["kind"]> = Extract<Strike, { readonly kind: K }>;
+type FaultOf<K extends Strike["kind"]> = Extract<Strike, { readonly kind: K }>;
 
 /** The kinds of fault that need a separate file system for each node. */
 const DISK_KINDS: ReadonlySet<Strike["kind"]> = new Set([
@@ -34,93 +34,93 @@ export class Nemesis {
   }
 
   /** Injects a fault, removes it after its duration, and waits until the cluster is healthy. */
-  async strike(strike: Strike): Promise<void> {
-    this.#log(`strike: ${describeStrike(strike)}`);
-    const reason = this.#reasonAgainst(strike.kind);
+  async strike(inject: Strike): Promise<void> {
+    this.#log(`fault: ${describeStrike(inject)}`);
+    const reason = this.#unsupportedReason(inject.kind);
     if (reason !== undefined) {
-      this.#log(`left out: ${reason}`);
+      this.#log(`skipped: ${reason}`);
       return;
     }
-    await this.#carryOut(strike);
+    await this.#apply(inject);
     const leader = await this.#arena.whole();
-    this.#log(`whole again, node ${leader} leads`);
+    this.#log(`recovered, node ${leader} is the leader`);
   }
 
-  #reasonAgainst(kind: Strike["kind"]): string | undefined {
+  #unsupportedReason(kind: Strike["kind"]): string | undefined {
     if (!DISK_KINDS.has(kind)) return undefined;
     if (kind === "power-loss") return powerReason();
     return kind === "slow-disk" ? throttleReason() : diskReason();
   }
 
-  async #carryOut(strike: Strike): Promise<void> {
-    switch (strike.kind) {
+  async #apply(inject: Strike): Promise<void> {
+    switch (inject.kind) {
       case "kill":
-        return await this.#kill(strike);
+        return await this.#kill(inject);
       case "restart":
-        return await this.#restart(strike);
+        return await this.#restart(inject);
       case "pause":
-        return await this.#pause(strike);
+        return await this.#pause(inject);
       case "partition":
-        return await this.#partition(strike);
+        return await this.#partition(inject);
       case "flap":
-        return await this.#flap(strike);
+        return await this.#flap(inject);
       case "slow-link":
-        return await this.#slowLink(strike);
+        return await this.#slowLink(inject);
       case "lossy-links":
-        return await this.#loseAPart(strike);
+        return await this.#dropPackets(inject);
       case "full-disk":
-        return await this.#fillDisk(strike);
+        return await this.#fillDisk(inject);
       case "slow-disk":
-        return await this.#slowDisk(strike);
+        return await this.#slowDisk(inject);
       case "stalled-disk":
-        return await this.#stallDisk(strike);
+        return await this.#stallDisk(inject);
       case "power-loss":
-        return await this.#losePower(strike);
+        return await this.#losePower(inject);
       case "damage":
-        return await this.#damage(strike);
+        return await this.#corrupt(inject);
       case "old-copy":
-        return await this.#putBackOldCopy(strike);
+        return await this.#restoreStaleData(inject);
       case "wipe":
-        return await this.#wipe(strike);
+        return await this.#wipe(inject);
       case "wall-clock":
-        return await this.#moveClock(strike);
+        return await this.#shiftClock(inject);
     }
   }
 
-  async #kill({ who, lastsMs }: Of<"kill">): Promise<void> {
+  async #kill({ who, lastsMs }: FaultOf<"kill">): Promise<void> {
     const { ids } = this.#arena;
-    const victims =
+    const targets =
       who === "all" ? ids : who === "two" ? ids.slice(0, 2) : [await this.#arena.resolve(who)];
-    await this.#arena.kill(victims);
+    await this.#arena.kill(targets);
     await pause(lastsMs);
-    for (const id of victims) this.#arena.start(id);
+    for (const id of targets) this.#arena.start(id);
   }
 
-  async #restart({ who }: Of<"restart">): Promise<void> {
+  async #restart({ who }: FaultOf<"restart">): Promise<void> {
     const id = await this.#arena.resolve(who);
     this.#arena.excuse(id);
     const program = this.#arena.cluster.program(id);
     program.signal("SIGTERM");
     const { code } = await program.ended();
-    if (code !== 0) throw new Error(`node ${id} ended with ${code} when it was asked to end`);
+    if (code !== 0) throw new Error(`node ${id} exited with code ${code} after SIGTERM`);
     this.#arena.start(id);
   }
 
-  async #pause({ who, lastsMs }: Of<"pause">): Promise<void> {
+  async #pause({ who, lastsMs }: FaultOf<"pause">): Promise<void> {
     const id = await this.#arena.resolve(who);
     this.#arena.cluster.pause(id);
     await pause(lastsMs);
     this.#arena.cluster.resume(id);
   }
 
-  async #partition({ shape, lastsMs }: Of<"partition">): Promise<void> {
+  async #partition({ shape, lastsMs }: FaultOf<"partition">): Promise<void> {
     const leader = await this.#arena.findLeader();
     await this.#cut(cutsOf(shape, this.#arena.ids, leader));
     await pause(lastsMs);
     await this.#arena.links.heal();
   }
 
-  async #flap({ who, times, everyMs }: Of<"flap">): Promise<void> {
+  async #flap({ who, times, everyMs }: FaultOf<"flap">): Promise<void> {
     const id = await this.#arena.resolve(who);
     for (let time = 0; time < times; time += 1) {
       await this.#cut(around(id, this.#arena.ids));
@@ -130,14 +130,14 @@ export class Nemesis {
     }
   }
 
-  async #slowLink({ who, lastsMs, ...slowness }: Of<"slow-link">): Promise<void> {
+  async #slowLink({ who, lastsMs, ...slowdown }: FaultOf<"slow-link">): Promise<void> {
     const id = await this.#arena.resolve(who);
-    await this.#arena.links.setSlowness(id, slowness);
+    await this.#arena.links.setSlowness(id, slowdown);
     await pause(lastsMs);
     await this.#arena.links.heal();
   }
 
-  async #loseAPart({ lost, lastsMs }: Of<"lossy-links">): Promise<void> {
+  async #dropPackets({ lost, lastsMs }: FaultOf<"lossy-links">): Promise<void> {
     const { ids, links } = this.#arena;
     for (const id of ids) {
       for (const direction of around(id, ids)) await links.setLink(direction, { lost });
@@ -146,28 +146,27 @@ export class Nemesis {
     await links.heal();
   }
 
-  async #fillDisk({ who, lastsMs }: Of<"full-disk">): Promise<void> {
+  async #fillDisk({ who, lastsMs }: FaultOf<"full-disk">): Promise<void> {
     const id = await this.#arena.resolve(who);
     const isFull = async (): Promise<boolean> =>
       (await this.#arena.cluster.conditions(id)).includes("disk.full");
     await this.#disks().fill(id);
     // A node keeps writing to its preallocated WAL for longer than the fault lasts, so use that space up first.
-    await this.#arena.withBulk(
-      { what: `node ${id} to say that its disk is full`, isEnough: isFull },
-      () => pause(lastsMs),
+    await this.#arena.withBulk({ what: `node ${id} to report a full disk`, isEnough: isFull }, () =>
+      pause(lastsMs),
     );
     this.#disks().empty(id);
-    await until(async () => !(await isFull()), { what: `node ${id} to have room again` });
+    await until(async () => !(await isFull()), { what: `node ${id} to report free disk space` });
   }
 
-  async #slowDisk({ who, writesPerSecond, lastsMs }: Of<"slow-disk">): Promise<void> {
+  async #slowDisk({ who, writesPerSecond, lastsMs }: FaultOf<"slow-disk">): Promise<void> {
     const id = await this.#arena.resolve(who);
     this.#disks().throttle(id, this.#arena.cluster.program(id).pid, writesPerSecond);
     await pause(lastsMs);
     this.#disks().unthrottle(id);
   }
 
-  async #stallDisk({ who, lastsMs }: Of<"stalled-disk">): Promise<void> {
+  async #stallDisk({ who, lastsMs }: FaultOf<"stalled-disk">): Promise<void> {
     const id = await this.#arena.resolve(who);
     await this.#disks().freeze(id);
     try {
@@ -177,17 +176,17 @@ export class Nemesis {
     }
   }
 
-  async #losePower({ who }: Of<"power-loss">): Promise<void> {
-    const victims = who === "all" ? this.#arena.ids : [await this.#arena.resolve(who)];
-    await this.#arena.losePower(victims);
+  async #losePower({ who }: FaultOf<"power-loss">): Promise<void> {
+    const targets = who === "all" ? this.#arena.ids : [await this.#arena.resolve(who)];
+    await this.#arena.losePower(targets);
   }
 
-  async #damage(strike: Of<"damage">): Promise<void> {
-    const id = await this.#arena.resolve(strike.who);
+  async #corrupt(inject: FaultOf<"damage">): Promise<void> {
+    const id = await this.#arena.resolve(inject.who);
     await this.#arena.kill([id]);
     const { directory } = this.#arena.cluster.place(id);
-    const done = damageFile(directory, strike);
-    this.#log(done === undefined ? `no file of kind ${strike.file} yet` : `node ${id}: ${done}`);
+    const done = damageFile(directory, inject);
+    this.#log(done === undefined ? `no file of kind ${inject.file} yet` : `node ${id}: ${done}`);
     await this.startDamaged(id);
   }
 
@@ -199,20 +198,20 @@ export class Nemesis {
     const { cluster } = this.#arena;
     const program = this.#arena.start(id);
     this.#arena.excuse(id);
-    const became = await until(
+    const outcome = await until(
       async () => {
         if (!program.running) return "refused";
         return (await cluster.ready(id)) ? "ready" : undefined;
       },
-      { what: `node ${id} to be ready or to refuse`, timeoutMs: 60_000 },
+      { what: `node ${id} to become ready or refuse to start`, timeoutMs: 60_000 },
     );
-    if (became === "ready") return;
-    this.#log(`node ${id} refused: ${program.output.split("\n").at(-1) ?? ""}`);
+    if (outcome === "ready") return;
+    this.#log(`node ${id} refused to start: ${program.output.split("\n").at(-1) ?? ""}`);
     emptyDirectory(cluster.place(id).directory);
     this.#arena.start(id);
   }
 
-  async #putBackOldCopy({ who, lastsMs }: Of<"old-copy">): Promise<void> {
+  async #restoreStaleData({ who, lastsMs }: FaultOf<"old-copy">): Promise<void> {
     const id = await this.#arena.resolve(who);
     const { directory } = this.#arena.cluster.place(id);
     const copy = join(this.#arena.cluster.folder, `copy-${id}`);
@@ -226,14 +225,14 @@ export class Nemesis {
     this.#arena.start(id);
   }
 
-  async #wipe({ who }: Of<"wipe">): Promise<void> {
+  async #wipe({ who }: FaultOf<"wipe">): Promise<void> {
     const id = await this.#arena.resolve(who);
     await this.#arena.kill([id]);
     emptyDirectory(this.#arena.cluster.place(id).directory);
     this.#arena.start(id);
   }
 
-  async #moveClock({ who, offsetMs, lastsMs }: Of<"wall-clock">): Promise<void> {
+  async #shiftClock({ who, offsetMs, lastsMs }: FaultOf<"wall-clock">): Promise<void> {
     const id = await this.#arena.resolve(who);
     this.#arena.setClock(id, offsetMs);
     await pause(lastsMs);
@@ -246,7 +245,7 @@ export class Nemesis {
 
   #disks(): SmallDisks {
     const { disks } = this.#arena;
-    if (disks === undefined) throw new Error("no disks of their own here");
+    if (disks === undefined) throw new Error("disk images are unavailable");
     return disks;
   }
 }

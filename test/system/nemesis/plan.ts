@@ -41,8 +41,8 @@ const DRAWS: readonly Draw[] = [
     who: random.pick(["leader", "follower", "two", "all"] as const),
     lastsMs: random.between(0, 3_000),
   }),
-  (random) => ({ kind: "restart", who: drawVictim(random) }),
-  (random) => ({ kind: "pause", who: drawVictim(random), lastsMs: random.between(100, 6_000) }),
+  (random) => ({ kind: "restart", who: drawTarget(random) }),
+  (random) => ({ kind: "pause", who: drawTarget(random), lastsMs: random.between(100, 6_000) }),
   (random) => ({
     kind: "partition",
     shape: random.pick(PARTITION_SHAPES),
@@ -50,13 +50,13 @@ const DRAWS: readonly Draw[] = [
   }),
   (random) => ({
     kind: "flap",
-    who: drawVictim(random),
+    who: drawTarget(random),
     times: random.between(2, 6),
     everyMs: random.between(100, 1_200),
   }),
   (random) => ({
     kind: "slow-link",
-    who: drawVictim(random),
+    who: drawTarget(random),
     delayMs: random.between(20, 400),
     kilobitsPerSecond: random.between(200, 2_000),
     lastsMs: random.between(1_000, 5_000),
@@ -68,18 +68,18 @@ const DRAWS: readonly Draw[] = [
   }),
   (random) => ({
     kind: "full-disk",
-    who: drawVictim(random),
+    who: drawTarget(random),
     lastsMs: random.between(1_000, 5_000),
   }),
   (random) => ({
     kind: "slow-disk",
-    who: drawVictim(random),
+    who: drawTarget(random),
     writesPerSecond: random.between(10, 100),
     lastsMs: random.between(1_000, 5_000),
   }),
   (random) => ({
     kind: "stalled-disk",
-    who: drawVictim(random),
+    who: drawTarget(random),
     lastsMs: random.between(200, 4_000),
   }),
   (random) => ({
@@ -88,21 +88,21 @@ const DRAWS: readonly Draw[] = [
   }),
   (random) => ({
     kind: "damage",
-    who: drawVictim(random),
+    who: drawTarget(random),
     file: random.pick(FILE_KINDS),
     how: random.pick(["flip", "flip", "truncate", "remove"] as const),
     share: random.between(0, 999) / 1_000,
   }),
-  (random) => ({ kind: "old-copy", who: drawVictim(random), lastsMs: random.between(500, 4_000) }),
-  (random) => ({ kind: "wipe", who: drawVictim(random) }),
+  (random) => ({ kind: "old-copy", who: drawTarget(random), lastsMs: random.between(500, 4_000) }),
+  (random) => ({ kind: "wipe", who: drawTarget(random) }),
   (random) => ({
     kind: "wall-clock",
-    who: drawVictim(random),
+    who: drawTarget(random),
     offsetMs: random.pick([-86_400_000, -5_000, 5_000, 86_400_000, 3_650 * 86_400_000]),
     lastsMs: random.between(1_000, 4_000),
   }),
 ];
 
-function drawVictim(random: Random): Victim {
+function drawTarget(random: Random): Victim {
   return random.pick(["leader", "leader", "follower"] as const);
 }

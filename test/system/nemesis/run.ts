@@ -28,14 +28,14 @@ export interface RunOptions {
 }
 
 /** The number of sends that must be acknowledged between two faults. */
-const BETWEEN = 100;
+const SENDS_BETWEEN_FAULTS = 100;
 
 /** Runs a plan on a new cluster. Errors during the run are reported as violations. */
 export async function runPlan(plan: Plan, options: RunOptions): Promise<RunReport> {
-  const beganMs = performance.now();
+  const startedMs = performance.now();
   const journal: string[] = [];
   const log = (line: string): void => {
-    const seconds = ((performance.now() - beganMs) / 1_000).toFixed(1);
+    const seconds = ((performance.now() - startedMs) / 1_000).toFixed(1);
     journal.push(`${seconds} s  ${line}`);
     options.onLine?.(`${seconds} s  ${line}`);
   };
@@ -43,49 +43,50 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<RunRepor
   const load = new Load({ endpoints: arena.cluster.endpoints, bodyBytes: plan.bodyBytes });
   const violations: string[] = [];
   try {
-    for (const reason of arena.leftOut) log(`left out: ${reason}`);
+    for (const reason of arena.leftOut) log(`skipped: ${reason}`);
     await arena.begin();
     await load.start();
-    await load.acknowledged(BETWEEN);
+    await load.acknowledged(SENDS_BETWEEN_FAULTS);
     const nemesis = new Nemesis(arena, log);
     for (const strike of plan.strikes) {
       if (options.signal?.aborted === true) break;
       await nemesis.strike(strike);
-      await load.acknowledged(BETWEEN);
+      await load.acknowledged(SENDS_BETWEEN_FAULTS);
     }
     await load.drain();
     log(load.summary());
     violations.push(...load.violations());
   } catch (error) {
-    violations.push(wordsOf(error));
+    violations.push(describeError(error));
   }
   violations.push(...arena.unexpectedEnds());
   const summary = load.summary();
   const report = { plan, violations, summary, leftOut: arena.leftOut, journal };
   if (violations.length > 0)
-    keep(report, { folder: options.keepIn, logs: arena.cluster.logs(), load });
+    saveFailure(report, { folder: options.keepIn, logs: arena.cluster.logs(), load });
   await load.stop();
   await arena.close();
   return report;
 }
 
-function wordsOf(error: unknown): string {
+function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  const cause = error.cause === undefined ? "" : ` (${wordsOf(error.cause)})`;
+  const cause = error.cause === undefined ? "" : ` (${describeError(error.cause)})`;
   return `${error.message}${cause}`;
 }
 
-function keep(
+function saveFailure(
   report: RunReport,
-  what: { readonly folder: string; readonly logs: string; readonly load: Load },
+  artifacts: { readonly folder: string; readonly logs: string; readonly load: Load },
 ): void {
-  mkdirSync(what.folder, { recursive: true });
-  const write = (name: string, text: string): void => writeFileSync(join(what.folder, name), text);
+  mkdirSync(artifacts.folder, { recursive: true });
+  const write = (name: string, text: string): void =>
+    writeFileSync(join(artifacts.folder, name), text);
   write("plan.json", JSON.stringify(report.plan, null, 2));
   write("journal.txt", `${report.journal.join("\n")}\n`);
   write("violations.txt", `${report.violations.join("\n")}\n`);
-  write("logs.txt", what.logs);
-  for (const [queue, history] of Object.entries(what.load.histories)) {
+  write("logs.txt", artifacts.logs);
+  for (const [queue, history] of Object.entries(artifacts.load.histories)) {
     const lines = history.events.map((event) => JSON.stringify(event));
     write(`history-${queue}.jsonl`, `${lines.join("\n")}\n`);
   }

@@ -19,12 +19,12 @@ export class SdkCaller implements Caller {
   readonly name: string;
   readonly #options: CallerOptions;
   readonly #clients: readonly SQSClient[];
-  #turn: number;
+  #endpointIndex: number;
 
-  constructor(options: CallerOptions, turn = 0) {
+  constructor(options: CallerOptions, endpointIndex = 0) {
     this.name = options.name;
     this.#options = options;
-    this.#turn = turn;
+    this.#endpointIndex = endpointIndex;
     this.#clients = options.endpoints.map(
       (endpoint) =>
         new SQSClient({
@@ -37,7 +37,7 @@ export class SdkCaller implements Caller {
   }
 
   async send(bodies: readonly string[]): Promise<readonly (string | undefined)[]> {
-    const answer = await this.#onOne((client, QueueUrl, abortSignal) =>
+    const response = await this.#onCurrentNode((client, QueueUrl, abortSignal) =>
       client.send(
         new SendMessageBatchCommand({
           QueueUrl,
@@ -46,12 +46,12 @@ export class SdkCaller implements Caller {
         { abortSignal },
       ),
     );
-    const ids = new Map(answer.Successful?.map((one) => [one.Id, one.MessageId]));
+    const ids = new Map(response.Successful?.map((one) => [one.Id, one.MessageId]));
     return bodies.map((_, index) => ids.get(String(index)));
   }
 
   async receive(count: number, waitMs: number): Promise<readonly Received[]> {
-    const answer = await this.#onOne((client, QueueUrl, abortSignal) =>
+    const response = await this.#onCurrentNode((client, QueueUrl, abortSignal) =>
       client.send(
         new ReceiveMessageCommand({
           QueueUrl,
@@ -62,7 +62,7 @@ export class SdkCaller implements Caller {
         { abortSignal },
       ),
     );
-    return (answer.Messages ?? []).map((message) => {
+    return (response.Messages ?? []).map((message) => {
       const receiveCount = Number(message.Attributes?.ApproximateReceiveCount ?? 0);
       return {
         body: message.Body ?? "",
@@ -80,10 +80,10 @@ export class SdkCaller implements Caller {
       Id: String(index),
       ReceiptHandle,
     }));
-    const answer = await this.#onOne((client, QueueUrl, abortSignal) =>
+    const response = await this.#onCurrentNode((client, QueueUrl, abortSignal) =>
       client.send(new DeleteMessageBatchCommand({ QueueUrl, Entries }), { abortSignal }),
     );
-    const deleted = new Set(answer.Successful?.map((one) => one.Id));
+    const deleted = new Set(response.Successful?.map((one) => one.Id));
     return messages.map((_, index) => (deleted.has(String(index)) ? "effective" : "unknown"));
   }
 
@@ -93,7 +93,7 @@ export class SdkCaller implements Caller {
       ReceiptHandle,
       VisibilityTimeout: 0,
     }));
-    await this.#onOne((client, QueueUrl, abortSignal) =>
+    await this.#onCurrentNode((client, QueueUrl, abortSignal) =>
       client.send(new ChangeMessageVisibilityBatchCommand({ QueueUrl, Entries }), { abortSignal }),
     );
   }
@@ -103,18 +103,18 @@ export class SdkCaller implements Caller {
     await Promise.resolve();
   }
 
-  async #onOne<T>(
+  async #onCurrentNode<T>(
     request: (client: SQSClient, queueUrl: string, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     const { endpoints, queue } = this.#options;
-    const index = this.#turn % endpoints.length;
+    const index = this.#endpointIndex % endpoints.length;
     const client = this.#clients[index];
     if (client === undefined) throw new Error("no endpoints");
     const url = `${endpoints[index]}/000000000000/${queue}`;
     try {
       return await request(client, url, AbortSignal.timeout(ATTEMPT_MS));
     } catch (error) {
-      this.#turn += 1;
+      this.#endpointIndex += 1;
       throw error;
     }
   }

@@ -88,6 +88,6 @@ export type Strike =
 /** Formats a fault as one line for the journal. */
 export function describeStrike(strike: Strike): string {
   const { kind, ...rest } = strike;
-  const words = Object.entries(rest).map(([name, value]) => `${name}=${String(value)}`);
-  return [kind, ...words].join(" ");
+  const fields = Object.entries(rest).map(([name, value]) => `${name}=${String(value)}`);
+  return [kind, ...fields].join(" ");
 }

@@ -22,7 +22,7 @@ function attributes(number: number): SQS.MessageBodyAttributeMap {
 }
 
 describe("aws-sdk v2", () => {
-  test("sends, receives and deletes over the Query protocol while the leader is killed", async () => {
+  test("the JavaScript SDK v2 sends, receives and deletes over the Query protocol while the leader is killed", async () => {
     const cluster = await startSigningCluster();
     const leader = await cluster.leader();
     const sqs = client(cluster.url(cluster.otherThan(leader)));
@@ -62,7 +62,7 @@ describe("aws-sdk v2", () => {
     await sqs.deleteQueue({ QueueUrl }).promise();
   });
 
-  test("meets the errors that programs compare", async () => {
+  test("the JavaScript SDK v2 gets the same error codes and statuses as from SQS", async () => {
     const cluster = await startSigningCluster();
     const sqs = client(cluster.url(1));
     const { QueueUrl = "" } = await sqs.createQueue({ QueueName: "errors" }).promise();
@@ -76,8 +76,8 @@ describe("aws-sdk v2", () => {
       code: "ReceiptHandleIsInvalid",
       statusCode: 404,
     });
-    const stranger = client(cluster.url(1), "another secret");
-    await expect(stranger.listQueues().promise()).rejects.toMatchObject({
+    const wrongSecret = client(cluster.url(1), "another secret");
+    await expect(wrongSecret.listQueues().promise()).rejects.toMatchObject({
       code: "SignatureDoesNotMatch",
       statusCode: 403,
     });

@@ -24,7 +24,7 @@ function client(endpoint: string, credentials = CREDENTIALS, ca?: Buffer): SQSCl
 }
 
 describe("@aws-sdk/client-sqs", () => {
-  test("signs as the cluster verifies; others are refused by name", async () => {
+  test("a correctly signed request succeeds, and a wrong secret, unknown key or missing signature gets its SQS error", async () => {
     const cluster = await startSigningCluster();
     const url = cluster.url(1);
     const sqs = client(url);
@@ -49,7 +49,7 @@ describe("@aws-sdk/client-sqs", () => {
 });
 
 describe("sqs-producer", () => {
-  test("sends a thousand messages by TLS while the leader is killed", async () => {
+  test("sqs-producer sends 1,000 messages over TLS while the leader is killed", async () => {
     const cluster = await startSecureCluster("produced");
     const leader = await cluster.leader();
     const ca = readFileSync(join(await certificates(), "ca.crt"));

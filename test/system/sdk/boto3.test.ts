@@ -15,7 +15,7 @@ test.for([
   "boto3 completes the scenario over $protocol while the leader is killed",
   async ({ protocol, tool }, { skip }) => {
     const python = join(requireTool(tool, skip), "bin", "python");
-    await runErrand([python, "errand.py", protocol], {
+    await runErrand([python, "scenario.py", protocol], {
       cwd: sourceFolder("sdk/python"),
       killLeader: true,
     });

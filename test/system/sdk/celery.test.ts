@@ -8,7 +8,7 @@ import { clientEnv, startProgram, startSigningCluster } from "./errand.ts";
 
 const TASKS = 500;
 
-test("Celery works off 500 tasks while the leader is killed", { timeout: 400_000 }, async ({
+test("Celery completes 500 tasks while the leader is killed", { timeout: 400_000 }, async ({
   skip,
 }) => {
   const python = join(requireTool(TOOLS.celery, skip), "bin", "python");
@@ -36,11 +36,13 @@ test("Celery works off 500 tasks while the leader is killed", { timeout: 400_000
   const done = (): number =>
     new Set([...worker.output.matchAll(/task (\d+)/g)].map((match) => match[1])).size;
   await send(0, TASKS / 2);
-  await until(() => done() >= TASKS / 4, { what: () => `a quarter of the tasks, not ${done()}` });
+  await until(() => done() >= TASKS / 4, {
+    what: () => `a quarter of the tasks to complete (${done()} did)`,
+  });
   await cluster.kill(leader);
   await send(TASKS / 2, TASKS);
   await until(() => done() === TASKS, {
-    what: () => `all tasks, not ${done()}`,
+    what: () => `all tasks to complete (${done()} did)`,
     timeoutMs: 60_000,
   });
 });

@@ -16,11 +16,11 @@ export class ClientProgram {
     const { cwd } = options;
     const env = { ...process.env, ...options.env };
     this.#child = spawn(program, args, { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
-    const take = (chunk: Buffer): void => {
+    const capture = (chunk: Buffer): void => {
       this.#output += chunk.toString();
     };
-    this.#child.stdout?.on("data", take);
-    this.#child.stderr?.on("data", take);
+    this.#child.stdout?.on("data", capture);
+    this.#child.stderr?.on("data", capture);
     this.#child.on("error", (error) => {
       this.#output += String(error);
       this.#exitCode = -1;
@@ -39,10 +39,13 @@ export class ClientProgram {
     await until(
       () => {
         if (this.#output.split("\n").includes(line)) return true;
-        if (this.#exitCode !== undefined) throw new Error(`it ended: ${this.#output}`);
+        if (this.#exitCode !== undefined) throw new Error(`the program exited: ${this.#output}`);
         return false;
       },
-      { what: () => `"${line}" from the program, which said:\n${this.#output}`, timeoutMs: 60_000 },
+      {
+        what: () => `the program to print "${line}"; its output was:\n${this.#output}`,
+        timeoutMs: 60_000,
+      },
     );
   }
 
@@ -51,7 +54,7 @@ export class ClientProgram {
     return await until(
       () => (this.#exitCode === undefined ? undefined : { code: this.#exitCode }),
       {
-        what: () => `the end of the program, which said:\n${this.#output}`,
+        what: () => `the program to exit; its output was:\n${this.#output}`,
         timeoutMs: 90_000,
       },
     ).then(({ code }) => code);

@@ -89,7 +89,7 @@ export async function runErrand(
   command: readonly string[],
   options: { readonly cwd: string; readonly killLeader: boolean },
 ): Promise<void> {
-  const cluster = await startSecureCluster("errand");
+  const cluster = await startSecureCluster("scenario");
   const leader = await cluster.leader();
   const env = {
     ...clientEnv(cluster.url(cluster.otherThan(leader))),

@@ -51,9 +51,9 @@ async function sendAll(
 }
 
 async function receive(sqs: SQSClient, QueueUrl: string): Promise<Message[]> {
-  const asked = { QueueUrl, MaxNumberOfMessages: 10, WaitTimeSeconds: 1, VisibilityTimeout: 60 };
+  const input = { QueueUrl, MaxNumberOfMessages: 10, WaitTimeSeconds: 1, VisibilityTimeout: 60 };
   const command = new ReceiveMessageCommand({
-    ...asked,
+    ...input,
     MessageSystemAttributeNames: ["MessageGroupId", "SequenceNumber"],
   });
   return (await sqs.send(command)).Messages ?? [];
@@ -64,28 +64,28 @@ async function remove(sqs: SQSClient, QueueUrl: string, messages: Message[]): Pr
   await sqs.send(new DeleteMessageBatchCommand({ QueueUrl, Entries }));
 }
 
-describe("a FIFO queue, the leader killed while messages are sent and received", () => {
-  test("keeps the order of each group, and its deduplication ids", async () => {
+describe("FIFO queues across a failover", () => {
+  test("group order and deduplication ids survive a failover", async () => {
     const cluster = await startSigningCluster();
     const leader = await cluster.leader();
     const sqs = client(cluster.url(cluster.otherThan(leader)));
     const QueueUrl = await createFifo(sqs, "orders.fifo");
     const first = await sendAll(sqs, QueueUrl, { from: 0, to: MESSAGES / 2 });
     const received: Message[] = [];
-    const take = async (): Promise<void> => {
+    const receiveAndDelete = async (): Promise<void> => {
       const messages = await receive(sqs, QueueUrl);
       received.push(...messages);
       if (messages.length > 0) await remove(sqs, QueueUrl, messages);
     };
-    await take();
+    await receiveAndDelete();
     const sending = sendAll(sqs, QueueUrl, { from: MESSAGES / 2, to: MESSAGES });
     await cluster.kill(leader);
-    await take();
+    await receiveAndDelete();
     const rest = await sending;
     // A resend within five minutes is deduplicated by the new leader and returns the original ids.
     const again = await sendAll(sqs, QueueUrl, { from: 0, to: 20 });
     expect(again).toEqual(first.slice(0, 20));
-    while (received.length < MESSAGES) await take();
+    while (received.length < MESSAGES) await receiveAndDelete();
     expect(await receive(sqs, QueueUrl)).toEqual([]);
     expect(new Set(received.map(({ MessageId }) => MessageId))).toEqual(
       new Set([...first, ...rest]),
@@ -102,7 +102,7 @@ describe("a FIFO queue, the leader killed while messages are sent and received",
     }
   });
 
-  test("locks a group, and gives an attempt its messages again", async () => {
+  test("a group stays locked across a failover, and a repeated receive attempt id returns the same messages", async () => {
     const cluster = await startSigningCluster();
     const leader = await cluster.leader();
     const sqs = client(cluster.url(cluster.otherThan(leader)));

@@ -24,7 +24,7 @@ test("the Java SDK v2 completes the scenario while the leader is killed", async 
   const command = [
     ...["java", "-Dfile.encoding=UTF-8", `-Djavax.net.ssl.trustStore=${store}`],
     "-Djavax.net.ssl.trustStorePassword=changeit",
-    ...["-cp", `${join(build, "classes")}:${join(build, "dependency", "*")}`, "errand.Errand"],
+    ...["-cp", `${join(build, "classes")}:${join(build, "dependency", "*")}`, "scenario.Scenario"],
   ];
   await runErrand(command, { cwd: sourceFolder("sdk/java"), killLeader: true });
 });

@@ -40,7 +40,7 @@ async function createQueue(
   const { QueueUrl } = await client.send(
     new CreateQueueCommand({ QueueName: name, Attributes: attributes }),
   );
-  if (QueueUrl === undefined) throw new Error("no queue URL");
+  if (QueueUrl === undefined) throw new Error("CreateQueue returned no queue URL");
   return QueueUrl;
 }
 
@@ -60,7 +60,7 @@ async function receive(client: SQSClient, url: string, max = 10): Promise<Messag
 const shared = shareCluster();
 
 describe("the AWS SDK", () => {
-  test("sends to one node, receives from another, deletes on a third", async () => {
+  test("a message sent to one node can be received from a second and deleted on a third", async () => {
     const cluster = await shared();
     const url = await createQueue(sdk(cluster, 1), "orders");
     const sent = await sdk(cluster, 1).send(
@@ -94,7 +94,7 @@ describe("the AWS SDK", () => {
     expect(await counts(sdk(cluster, 1), url)).toEqual([0, 0, 0]);
   });
 
-  test("batches answer entry by entry", async () => {
+  test("batch operations report success or failure for each entry", async () => {
     const cluster = await shared();
     const client = sdk(cluster);
     const url = await createQueue(client, "batches");
@@ -125,7 +125,7 @@ describe("the AWS SDK", () => {
     expect(deleted.Failed?.map((entry) => entry.Id)).toEqual(["b"]);
   });
 
-  test("visibility: hidden, given back, counted", async () => {
+  test("a received message is hidden until its visibility timeout is reset, and its receive count increases", async () => {
     const cluster = await shared();
     const client = sdk(cluster, 2);
     const url = await createQueue(client, "visible", { VisibilityTimeout: "600" });
@@ -146,7 +146,7 @@ describe("the AWS SDK", () => {
     expect(second?.ReceiptHandle).not.toBe(first?.ReceiptHandle);
   });
 
-  test("what is received too often is in the dead-letter queue", async () => {
+  test("a message that exceeds maxReceiveCount moves to the dead-letter queue", async () => {
     const cluster = await shared();
     const client = sdk(cluster);
     const deadUrl = await createQueue(client, "dead");
@@ -174,7 +174,7 @@ describe("the AWS SDK", () => {
     expect(await counts(client, url)).toEqual([0, 0, 0]);
   });
 
-  test("queues: found, listed, changed, purged, deleted", async () => {
+  test("a queue can be looked up, listed, updated, purged and deleted", async () => {
     const cluster = await shared();
     const client = sdk(cluster, 3);
     const url = await createQueue(client, "first");
@@ -199,7 +199,7 @@ describe("the AWS SDK", () => {
     );
   });
 
-  test("errors have the names that programs compare", async () => {
+  test("errors have the same names as in SQS", async () => {
     const cluster = await shared();
     const client = sdk(cluster);
     const url = await createQueue(client, "errors");

@@ -47,13 +47,13 @@ async function post(cluster: Cluster, type: string, body: string): Promise<[numb
   return [response.status, await response.text()];
 }
 
-async function stillWell(cluster: Cluster): Promise<void> {
-  const sent = await ask(cluster.url(1), "SendMessage", { QueueUrl: "q", MessageBody: "well" });
+async function expectHealthy(cluster: Cluster): Promise<void> {
+  const sent = await ask(cluster.url(1), "SendMessage", { QueueUrl: "q", MessageBody: "probe" });
   expect(sent.status).toBe(200);
 }
 
 /** Opens a connection, writes `text` and leaves the connection open. */
-function half(cluster: Cluster, text: string): Promise<Socket> {
+function openAndWrite(cluster: Cluster, text: string): Promise<Socket> {
   const { host, clientPort } = cluster.place(1);
   return new Promise((resolve) => {
     const socket = connect(clientPort, host, () => {
@@ -68,7 +68,7 @@ function half(cluster: Cluster, text: string): Promise<Socket> {
 }
 
 /** Returns everything that the node sends until it closes the connection. */
-function lastWords(socket: Socket): Promise<string> {
+function readUntilClose(socket: Socket): Promise<string> {
   return new Promise((resolve) => {
     let text = "";
     socket.on("data", (chunk) => {
@@ -89,8 +89,8 @@ const BOMBS: readonly (readonly [string, string, string])[] = [
   ["XML entities", "text/xml", `<!DOCTYPE a [<!ENTITY b "${"c".repeat(MIB)}">]><a>&b;&b;</a>`],
 ];
 
-describe("bombs", () => {
-  test("are refused, many at once, in bounded memory", async () => {
+describe("expensive request bodies", () => {
+  test("many concurrent parser bombs are rejected with bounded memory", async () => {
     const cluster = await startNode();
     const before = residentBytes(cluster);
     for (const [what, type, body] of BOMBS) {
@@ -104,14 +104,14 @@ describe("bombs", () => {
           true,
         ]);
       }
-      await stillWell(cluster);
+      await expectHealthy(cluster);
       const after = residentBytes(cluster);
       if (before === undefined || after === undefined) continue;
       expect([what, after - before < GROWTH_BYTES_MAX]).toEqual([what, true]);
     }
   });
 
-  test("a body past the bound is refused in the words of its protocol", async () => {
+  test("an oversized body is rejected with the error of its protocol", async () => {
     const cluster = await startNode();
     const [status, text] = await post(cluster, JSON_TYPE, " ".repeat(8 * MIB + 1));
     expect([status, JSON.parse(text)]).toMatchObject([
@@ -123,61 +123,65 @@ describe("bombs", () => {
       413,
       expect.stringContaining("<Code>RequestEntityTooLarge</Code>"),
     ]);
-    await stillWell(cluster);
+    await expectHealthy(cluster);
   });
 });
 
-describe("heads", () => {
-  test("past every bound are answered 4xx or cut off", async () => {
+describe("oversized headers", () => {
+  test("an oversized header, header count or URL gets a 4xx response or a closed connection", async () => {
     const cluster = await startNode();
     for (const head of [
       `POST / HTTP/1.1\r\nHost: a\r\nX-Long: ${"a".repeat(100_000)}\r\n\r\n`,
       `POST / HTTP/1.1\r\nHost: a\r\n${"X-Many: a\r\n".repeat(20_000)}\r\n`,
       `POST /${"a".repeat(100_000)} HTTP/1.1\r\nHost: a\r\n\r\n`,
     ]) {
-      expect(await lastWords(await half(cluster, head))).toMatch(/^(HTTP\/1\.1 4\d\d |$)/);
-      await stillWell(cluster);
+      expect(await readUntilClose(await openAndWrite(cluster, head))).toMatch(
+        /^(HTTP\/1\.1 4\d\d |$)/,
+      );
+      await expectHealthy(cluster);
     }
   });
 });
 
-describe("half requests", () => {
+describe("incomplete requests", () => {
   const head = `POST / HTTP/1.1\r\nHost: a\r\nContent-Type: ${JSON_TYPE}\r\n`;
 
-  test("hundreds of them keep nobody else waiting, and a hung-up one leaves nothing", async () => {
+  test("hundreds of incomplete requests block no other client, and an aborted one stores nothing", async () => {
     const cluster = await startNode();
     const target = "X-Amz-Target: AmazonSQS.SendMessage\r\n";
-    await ask(cluster.url(1), "CreateQueue", { QueueName: "halves" });
-    const whole = JSON.stringify({ QueueUrl: "halves", MessageBody: "half" });
+    await ask(cluster.url(1), "CreateQueue", { QueueName: "partial" });
+    const body = JSON.stringify({ QueueUrl: "partial", MessageBody: "partial" });
     const sockets = await Promise.all(
       Array.from({ length: 300 }, (_, at) =>
-        half(
+        openAndWrite(
           cluster,
           at % 2 === 0
             ? `POST / HTTP/1.1\r\nHos`
-            : `${head}${target}Content-Length: ${whole.length}\r\n\r\n${whole.slice(0, -1)}`,
+            : `${head}${target}Content-Length: ${body.length}\r\n\r\n${body.slice(0, -1)}`,
         ),
       ),
     );
-    const sent = { QueueUrl: "halves", MessageBody: "whole" };
+    const sent = { QueueUrl: "partial", MessageBody: "complete" };
     expect((await ask(cluster.url(1), "SendMessage", sent)).status).toBe(200);
     for (const socket of sockets) socket.destroy();
     await until(
       async () => {
         const counts = await ask(cluster.url(1), "GetQueueAttributes", {
-          QueueUrl: "halves",
+          QueueUrl: "partial",
           AttributeNames: ["ApproximateNumberOfMessages"],
         });
         const attributes = Object(counts.output["Attributes"]);
         return attributes.ApproximateNumberOfMessages === "1";
       },
-      { what: "the one whole message and none of the halves" },
+      { what: "only the complete message to be in the queue" },
     );
   });
 
-  test("a head that does not come to its end is cut off in time", async () => {
+  test("a connection whose headers never complete is closed after a timeout", async () => {
     const cluster = await startNode();
-    const words = await lastWords(await half(cluster, "POST / HTTP/1.1\r\nHost: a\r\n"));
-    expect(words).toMatch(/^(HTTP\/1\.1 408 |$)/);
+    const response = await readUntilClose(
+      await openAndWrite(cluster, "POST / HTTP/1.1\r\nHost: a\r\n"),
+    );
+    expect(response).toMatch(/^(HTTP\/1\.1 408 |$)/);
   });
 });

@@ -33,7 +33,10 @@ function sdk(endpoint: string): SQSClient {
 }
 
 /** Runs `call` for each index below `count`, with limited concurrency. */
-async function each(count: number, call: (i: number) => Promise<void>): Promise<void> {
+async function forEachConcurrently(
+  count: number,
+  call: (i: number) => Promise<void>,
+): Promise<void> {
   let next = 0;
   const run = async (): Promise<void> => {
     while (next < count) await call(next++);
@@ -49,8 +52,8 @@ async function createQueues(client: SQSClient): Promise<void> {
 }
 
 /** Sends `count` messages and receives them until all have moved to the dead-letter queue. */
-async function bury(client: SQSClient, count: number): Promise<void> {
-  await each(count / BATCH, async (batch) => {
+async function fillDeadLetterQueue(client: SQSClient, count: number): Promise<void> {
+  await forEachConcurrently(count / BATCH, async (batch) => {
     const entries = Array.from({ length: BATCH }, (_, i) => {
       return { Id: `${i}`, MessageBody: `body ${batch * BATCH + i}` };
     });
@@ -58,24 +61,24 @@ async function bury(client: SQSClient, count: number): Promise<void> {
   });
   await until(
     async () => {
-      await each(BATCHES_AT_ONCE, async () => {
+      await forEachConcurrently(BATCHES_AT_ONCE, async () => {
         await client.send(new ReceiveMessageCommand({ QueueUrl: "q", MaxNumberOfMessages: BATCH }));
       });
       return (await available(client, "dead")) === count;
     },
-    { what: "dead letters", timeoutMs: 120_000 },
+    { what: "all messages to be dead-lettered", timeoutMs: 120_000 },
   );
 }
 
 async function available(client: SQSClient, queue: string): Promise<number> {
-  const asked = { QueueUrl: queue, AttributeNames: ["ApproximateNumberOfMessages" as const] };
-  const { Attributes: attributes } = await client.send(new GetQueueAttributesCommand(asked));
+  const input = { QueueUrl: queue, AttributeNames: ["ApproximateNumberOfMessages" as const] };
+  const { Attributes: attributes } = await client.send(new GetQueueAttributesCommand(input));
   return Number(attributes?.ApproximateNumberOfMessages);
 }
 
 async function newestTask(client: SQSClient): Promise<ListMessageMoveTasksResultEntry> {
-  const asked = new ListMessageMoveTasksCommand({ SourceArn: `${ARN}:dead` });
-  const { Results: results } = await client.send(asked);
+  const input = new ListMessageMoveTasksCommand({ SourceArn: `${ARN}:dead` });
+  const { Results: results } = await client.send(input);
   return results?.[0] ?? {};
 }
 
@@ -84,8 +87,8 @@ async function drain(client: SQSClient, queue: string, count: number): Promise<s
   const bodies: string[] = [];
   await until(
     async () => {
-      const asked = { QueueUrl: queue, MaxNumberOfMessages: BATCH, VisibilityTimeout: 600 };
-      const { Messages: messages = [] } = await client.send(new ReceiveMessageCommand(asked));
+      const input = { QueueUrl: queue, MaxNumberOfMessages: BATCH, VisibilityTimeout: 600 };
+      const { Messages: messages = [] } = await client.send(new ReceiveMessageCommand(input));
       if (messages.length === 0) return bodies.length >= count;
       bodies.push(...messages.map(({ Body: body }) => body ?? ""));
       const entries = messages.map(({ ReceiptHandle: handle }, i) => {
@@ -99,14 +102,14 @@ async function drain(client: SQSClient, queue: string, count: number): Promise<s
   return bodies;
 }
 
-describe("a move task", () => {
-  test("moves 2,000 dead letters back exactly once though the leader is killed half-way", async () => {
+describe("message move tasks", () => {
+  test("a move task redrives 2,000 dead letters exactly once although the leader is killed midway", async () => {
     const cluster = await shared();
     const leader = await cluster.leader();
     const client = sdk(cluster.url(cluster.otherThan(leader)));
     const count = 2_000;
     await createQueues(client);
-    await bury(client, count);
+    await fillDeadLetterQueue(client, count);
 
     await client.send(
       new StartMessageMoveTaskCommand({
@@ -114,14 +117,14 @@ describe("a move task", () => {
         MaxNumberOfMessagesPerSecond: 500,
       }),
     );
-    const half = await until(
+    const running = await until(
       async () => {
         const task = await newestTask(client);
         return (task.ApproximateNumberOfMessagesMoved ?? 0) >= 500 && task;
       },
-      { what: "a quarter of the messages" },
+      { what: "a quarter of the messages to be moved" },
     );
-    expect(half).toMatchObject({ Status: "RUNNING", ApproximateNumberOfMessagesToMove: count });
+    expect(running).toMatchObject({ Status: "RUNNING", ApproximateNumberOfMessagesToMove: count });
     await cluster.kill(leader);
 
     const ended = await until(
@@ -129,12 +132,12 @@ describe("a move task", () => {
         const task = await newestTask(client);
         return task.Status !== "RUNNING" && task;
       },
-      { what: "the end of the task", timeoutMs: 60_000 },
+      { what: "the task to finish", timeoutMs: 60_000 },
     );
     expect(ended).toMatchObject({
       Status: "COMPLETED",
       ApproximateNumberOfMessagesMoved: count,
-      StartedTimestamp: half.StartedTimestamp,
+      StartedTimestamp: running.StartedTimestamp,
     });
     expect(ended.TaskHandle).toBeUndefined();
     expect(await available(client, "dead")).toBe(0);
@@ -144,12 +147,12 @@ describe("a move task", () => {
     expect(await available(client, "dead")).toBe(0);
   });
 
-  test("is cancelled at any node, and known after all nodes were killed", async () => {
+  test("a move task survives a restart of all nodes and can be cancelled through any node", async () => {
     const cluster = await shared();
     const client = sdk(cluster.url(1));
     const count = 200;
     await createQueues(client);
-    await bury(client, count);
+    await fillDeadLetterQueue(client, count);
     const { TaskHandle: handle } = await client.send(
       new StartMessageMoveTaskCommand({
         SourceArn: `${ARN}:dead`,
@@ -163,10 +166,10 @@ describe("a move task", () => {
     const other = sdk(cluster.url(2));
     const moved = await until(
       async () => {
-        const answer = await other.send(new CancelMessageMoveTaskCommand({ TaskHandle: handle }));
-        return answer.ApproximateNumberOfMessagesMoved;
+        const response = await other.send(new CancelMessageMoveTaskCommand({ TaskHandle: handle }));
+        return response.ApproximateNumberOfMessagesMoved;
       },
-      { what: "the cancelling" },
+      { what: "the task to be cancelled" },
     );
     const task = await newestTask(client);
     expect(task).toMatchObject({ Status: "CANCELLED", ApproximateNumberOfMessagesMoved: moved });

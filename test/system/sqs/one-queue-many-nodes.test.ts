@@ -14,12 +14,12 @@ function codeOf({ headers }: RawReply): string {
 
 const shared = shareCluster();
 
-describe("a queue that is changed over every node", () => {
-  test("is purged once in 60 seconds, and a call that is tried again elsewhere is the same call", async () => {
+describe("one queue through several nodes", () => {
+  test("the 60-second purge limit holds on all nodes and after a failover, and a retried purge is not counted again", async () => {
     const cluster = await shared();
-    const old = await cluster.leader();
-    const entry = cluster.otherThan(old);
-    await ask(cluster.url(old), "CreateQueue", { QueueName: "q" });
+    const oldLeader = await cluster.leader();
+    const follower = cluster.otherThan(oldLeader);
+    await ask(cluster.url(oldLeader), "CreateQueue", { QueueName: "q" });
     const id = { "amz-sdk-invocation-id": randomUUID() };
     for (const node of NODES) {
       const reply = await ask(cluster.url(node), "PurgeQueue", { QueueUrl: "q" }, id);
@@ -29,18 +29,18 @@ describe("a queue that is changed over every node", () => {
       const reply = await ask(cluster.url(node), "PurgeQueue", { QueueUrl: "q" });
       expect(codeOf(reply)).toBe(TOO_SOON);
     }
-    await cluster.kill(old);
+    await cluster.kill(oldLeader);
     const next = await until(
       async () => {
-        const reply = await ask(cluster.url(entry), "PurgeQueue", { QueueUrl: "q" });
+        const reply = await ask(cluster.url(follower), "PurgeQueue", { QueueUrl: "q" });
         return reply.status === 503 ? undefined : reply;
       },
-      { what: "an answer of the next leader" },
+      { what: "a response from the new leader" },
     );
     expect(codeOf(next)).toBe(TOO_SOON);
   });
 
-  test("has every permission that was given, though all were given at the same time", async () => {
+  test("concurrent AddPermission calls through different nodes all take effect", async () => {
     const cluster = await shared();
     await ask(cluster.url(1), "CreateQueue", { QueueName: "permitted" });
     const labels = Array.from({ length: 20 }, (_, at) => `label-${at}`);

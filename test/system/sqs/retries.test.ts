@@ -6,22 +6,22 @@ import { startCluster } from "../harness/fixture.ts";
 import { ask, type RawReply } from "./raw-request.ts";
 
 /** Retries while the response is 503, as an SDK does. */
-async function persist(call: () => Promise<RawReply>): Promise<RawReply> {
+async function retryWhileUnavailable(call: () => Promise<RawReply>): Promise<RawReply> {
   return await until(
     async () => {
       const reply = await call();
       return reply.status === 503 ? undefined : reply;
     },
-    { what: "an answer of the next leader" },
+    { what: "a response from the new leader" },
   );
 }
 
-describe("a retried call", () => {
-  test("is answered with the first one's result by the next leader", async () => {
+describe("SDK retries", () => {
+  test("after a failover, a retried send or receive returns the result of the first attempt", async () => {
     const cluster = await startCluster();
-    const old = await cluster.leader();
-    const entry = cluster.otherThan(old);
-    await ask(cluster.url(entry), "CreateQueue", { QueueName: "q" });
+    const oldLeader = await cluster.leader();
+    const follower = cluster.otherThan(oldLeader);
+    await ask(cluster.url(follower), "CreateQueue", { QueueName: "q" });
     const send = (node: number, id: string, body: string): Promise<RawReply> => {
       const headers = { "amz-sdk-invocation-id": id };
       return ask(cluster.url(node), "SendMessage", { QueueUrl: "q", MessageBody: body }, headers);
@@ -31,21 +31,21 @@ describe("a retried call", () => {
       return ask(cluster.url(node), "ReceiveMessage", input, { "amz-sdk-invocation-id": id });
     };
     const [sendId, receiveId] = [randomUUID(), randomUUID()];
-    const sent = await send(old, sendId, "a");
-    for (const body of ["b", "c"]) await send(entry, randomUUID(), body);
-    const received = await receive(old, receiveId);
+    const sent = await send(oldLeader, sendId, "a");
+    for (const body of ["b", "c"]) await send(follower, randomUUID(), body);
+    const received = await receive(oldLeader, receiveId);
     expect(received.output["Messages"]).toMatchObject([{ Body: "a" }, { Body: "b" }]);
 
-    await cluster.kill(old);
-    const sentAgain = await persist(() => send(entry, sendId, "a"));
+    await cluster.kill(oldLeader);
+    const sentAgain = await retryWhileUnavailable(() => send(follower, sendId, "a"));
     expect(sentAgain.output).toEqual(sent.output);
-    const receivedAgain = await persist(() => receive(entry, receiveId));
+    const receivedAgain = await retryWhileUnavailable(() => receive(follower, receiveId));
     expect(receivedAgain.output).toEqual(received.output);
 
-    const rest = await persist(() => receive(entry, randomUUID()));
+    const rest = await retryWhileUnavailable(() => receive(follower, randomUUID()));
     expect(rest.output["Messages"]).toMatchObject([{ Body: "c" }]);
     const names = ["ApproximateNumberOfMessages", "ApproximateNumberOfMessagesNotVisible"];
-    const counts = await ask(cluster.url(entry), "GetQueueAttributes", {
+    const counts = await ask(cluster.url(follower), "GetQueueAttributes", {
       QueueUrl: "q",
       AttributeNames: names,
     });

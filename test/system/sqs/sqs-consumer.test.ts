@@ -12,11 +12,11 @@ import { startCluster } from "../harness/fixture.ts";
 
 const MESSAGES = 300;
 
-test("sqs-consumer works through a queue, across the death of the leader", async () => {
+test("sqs-consumer processes a whole queue although the leader is killed", async () => {
   const cluster = await startCluster();
-  const old = await cluster.leader();
+  const oldLeader = await cluster.leader();
   const client = new SQSClient({
-    endpoint: cluster.url(cluster.otherThan(old)),
+    endpoint: cluster.url(cluster.otherThan(oldLeader)),
     region: "us-east-1",
     credentials: { accessKeyId: "test", secretAccessKey: "test" },
     maxAttempts: 10,
@@ -51,9 +51,9 @@ test("sqs-consumer works through a queue, across the death of the leader", async
   consumer.on("processing_error", () => undefined);
   onTestFinished(() => consumer.stop({ abort: true }));
   consumer.start();
-  await until(() => done.size >= MESSAGES / 3, { what: "a third of the jobs" });
-  await cluster.kill(old);
-  await until(() => done.size === MESSAGES, { what: "all the jobs", timeoutMs: 60_000 });
+  await until(() => done.size >= MESSAGES / 3, { what: "a third of the jobs to complete" });
+  await cluster.kill(oldLeader);
+  await until(() => done.size === MESSAGES, { what: "all jobs to complete", timeoutMs: 60_000 });
   await until(
     async () => {
       const { Attributes } = await client.send(

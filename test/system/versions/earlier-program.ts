@@ -36,10 +36,10 @@ export async function buildProgram(commit: string): Promise<string> {
     maxBuffer: 512 * 1_048_576,
   });
   execFileSync("tar", ["-x", "-C", folder], { input: archive });
-  const own = join(folder, "node_modules", "@kqueuey");
-  mkdirSync(own, { recursive: true });
+  const scopeFolder = join(folder, "node_modules", "@kqueuey");
+  mkdirSync(scopeFolder, { recursive: true });
   for (const name of readdirSync(join(folder, "packages"))) {
-    symlinkSync(join(folder, "packages", name), join(own, name));
+    symlinkSync(join(folder, "packages", name), join(scopeFolder, name));
   }
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }\n');
   const outfile = join(folder, "packages", "cli", "dist", "main.js");

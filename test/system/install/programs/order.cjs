@@ -1,4 +1,4 @@
-// CommonJS: the same.
+// Loads the client from CommonJS, then sends and processes one message.
 const { createClient, KQueueyError } = require("@kqueuey/client");
 
 async function main() {
@@ -14,7 +14,7 @@ async function main() {
     .send("lost")
     .catch((error) => error);
   await client.close();
-  // One client serves both ways of loading it.
+  // Checks whether `require` and `import` load the same instance of the client.
   const imported = await import("@kqueuey/client");
   const same = imported.KQueueyError === KQueueyError;
   console.log(text, failure instanceof KQueueyError, failure.constructor.name, failure.code, same);

@@ -1,21 +1,21 @@
-// Of a user's own: Jest and Vitest run it, each with its globals.
+// A user's test file. Both Jest and Vitest run it with their global test functions.
 const { startTestCluster } = require("@kqueuey/client/testing");
 
-test("an order comes again when its worker fails", async () => {
+test("a message is redelivered when its handler throws", async () => {
   const cluster = await startTestCluster();
   const client = cluster.client();
   await client.ensureQueue("orders");
   await client.queue("orders").send("order 1");
-  const tries = [];
+  const attempts = [];
   const worker = client.queue("orders").work(
     (message) => {
-      tries.push(message.receiveCount);
-      if (tries.length === 1) throw new Error("the bank does not answer");
+      attempts.push(message.receiveCount);
+      if (attempts.length === 1) throw new Error("the payment service is unavailable");
     },
     { onError: () => undefined },
   );
-  await cluster.until(() => tries.length === 2);
-  expect(tries).toEqual([1, 2]);
+  await cluster.until(() => attempts.length === 2);
+  expect(attempts).toEqual([1, 2]);
   await worker.stop();
   await cluster.stop();
 });
