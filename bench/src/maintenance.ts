@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient } from "@kqueuey/client";
 import { exitWithUsageError, integerFlag, readFlags } from "../../scripts/flags.ts";
-import { layOut } from "../../test/system/harness/cluster.ts";
+import { createCluster } from "../../test/system/harness/cluster.ts";
 import { until } from "../../test/system/harness/condition.ts";
 import { Program } from "../../test/system/harness/node-process.ts";
 import { freePorts } from "../../test/system/harness/ports.ts";
@@ -59,7 +59,9 @@ const times = integerFlag("times", flags.times, 1);
 const bodyBytes = integerFlag("body", flags.body, 1);
 const dataBytes = parseSize(flags.data);
 exitOnSignals();
-const cluster = await layOut({ flags: ["--wal-segment-bytes", "64MiB", "--limits", "relaxed"] });
+const cluster = await createCluster({
+  flags: ["--wal-segment-bytes", "64MiB", "--limits", "relaxed"],
+});
 /** The joining node's data folder. It is in memory where possible, which stands in for a separate disk. */
 const joinerFolder = mkdtempSync(
   existsSync("/dev/shm") ? "/dev/shm/kqueuey-" : `${cluster.folder}/`,

@@ -1,7 +1,7 @@
 /** Runs a three-node KQueuey cluster for the benchmark, with an event-loop monitor preloaded into each node. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Cluster, layOut } from "../../../test/system/harness/cluster.ts";
+import { type Cluster, createCluster } from "../../../test/system/harness/cluster.ts";
 import type { RunningSystem, System } from "./system.ts";
 
 const PROFILER = new URL("../profiler.mjs", import.meta.url).href;
@@ -26,7 +26,7 @@ export function kqueueyWith(flags: (folder: string) => readonly string[]): Syste
 }
 
 async function start(flags: readonly string[]): Promise<RunningSystem> {
-  const cluster = await layOut({
+  const cluster = await createCluster({
     flags: ["--wal-segment-bytes", "64MiB", ...flags],
     env: (folder) => ({
       NODE_OPTIONS: `--import ${MONITOR} --import ${PROFILER}`,
@@ -48,7 +48,7 @@ function wrapCluster(cluster: Cluster, leader: number): RunningSystem {
   // Stall statistics are captured before a restart. A loading node serves no requests, and the restart time already
   // reports that cost.
   let beforeRestart: Readonly<Record<string, number>> | undefined;
-  const ids = cluster.places.map(({ id }) => id);
+  const ids = cluster.nodes.map(({ id }) => id);
   const ordered = [leader, ...ids.filter((id) => id !== leader)];
   const addresses = ordered.map((id) => cluster.url(id));
   return {
@@ -64,7 +64,7 @@ function wrapCluster(cluster: Cluster, leader: number): RunningSystem {
     },
     restart: async () => {
       beforeRestart = await collectLoopStats(cluster);
-      await Promise.all(cluster.places.map(({ id }) => cluster.kill(id)));
+      await Promise.all(cluster.nodes.map(({ id }) => cluster.kill(id)));
       const startedMs = performance.now();
       cluster.startAll();
       await cluster.leader();
@@ -80,7 +80,7 @@ function wrapCluster(cluster: Cluster, leader: number): RunningSystem {
 
 /** Stops the nodes with SIGTERM, which makes `profiler.mjs` write its files. */
 async function writeProfiles(cluster: Cluster): Promise<void> {
-  const programs = cluster.places.map(({ id }) => cluster.program(id));
+  const programs = cluster.nodes.map(({ id }) => cluster.program(id));
   for (const program of programs) program.signal("SIGTERM");
   await Promise.all(programs.map((program) => program.ended()));
 }
@@ -108,7 +108,7 @@ async function collectLoopStats(cluster: Cluster): Promise<Record<string, number
     loopDelayP99: 0,
     syncsPerCommit: 0,
   };
-  for (const { id, clientUrl } of cluster.places) {
+  for (const { id, clientUrl } of cluster.nodes) {
     // Skip a node that the workload killed.
     if (!cluster.program(id).running) continue;
     const file = join(cluster.folder, `loop-${cluster.program(id).pid}.json`);

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createLogger, loadConfig, type RunningServer, startServer } from "@kqueuey/server";
 import { freePorts } from "../../system/harness/ports.ts";
 import { at, call, listAt, textAt } from "../../system/harness/rpc.ts";
-import { promise } from "./target.ts";
+import { ensure } from "./target.ts";
 
 /** The queue that fuzz inputs address. The sentinel message is in a different queue. */
 export const QUEUE = "orders";
@@ -67,7 +67,7 @@ export class RealNode {
   /** Throws if the node has logged an internal error since the last call. */
   checkFaults(): void {
     const [first] = this.#faults.splice(0);
-    promise(first === undefined, `the node logged an internal error: ${first ?? ""}`);
+    ensure(first === undefined, `the node logged an internal error: ${first ?? ""}`);
   }
 
   /** Calls a method of the native API, and throws unless it succeeds. */
@@ -88,15 +88,15 @@ export class RealNode {
     try {
       const response = await this.rpc("Receive", { queue: SENTINEL_QUEUE, maxMessages: 10 });
       const messages = listAt(response, "messages");
-      promise(
+      ensure(
         messages.length === 1,
         `expected exactly one sentinel message, received ${messages.length}`,
       );
-      promise(textAt(messages[0], "text") === SENTINEL, "the body of the sentinel message changed");
+      ensure(textAt(messages[0], "text") === SENTINEL, "the body of the sentinel message changed");
       const receiptHandles = [textAt(messages[0], "receiptHandle")];
       const acknowledged = await this.rpc("Tombstone", { queue: SENTINEL_QUEUE, receiptHandles });
       const [result] = listAt(acknowledged, "results");
-      promise(
+      ensure(
         at(result, "outcome") === "effective",
         "the sentinel message could not be acknowledged",
       );

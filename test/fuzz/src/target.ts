@@ -38,6 +38,6 @@ export class PropertyViolation extends Error {
 }
 
 /** Throws a `PropertyViolation` with the given message unless `holds` is true. */
-export function promise(holds: boolean, message: string): asserts holds {
+export function ensure(holds: boolean, message: string): asserts holds {
   if (!holds) throw new PropertyViolation(message);
 }

@@ -6,14 +6,14 @@
  * keeps leaving and rejoining.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { Arena } from "../../system/nemesis/arena.ts";
+import type { Testbed } from "../../system/nemesis/arena.ts";
 import { Nemesis } from "../../system/nemesis/nemesis.ts";
-import { drawStrike } from "../../system/nemesis/plan.ts";
+import { drawFault } from "../../system/nemesis/plan.ts";
 import { Random } from "../../system/nemesis/random.ts";
-import type { Strike } from "../../system/nemesis/strike.ts";
+import type { Fault } from "../../system/nemesis/strike.ts";
 
 /** The name of a kind of fault. */
-export type FaultKind = Strike["kind"];
+export type FaultKind = Fault["kind"];
 
 /** A record of one injected fault. Times are seconds since the load started. */
 export interface FaultRecord {
@@ -35,7 +35,7 @@ export class FaultSchedule {
   /** The only node that is stopped or corrupted in the second half. */
   readonly #victim: number;
 
-  constructor(testbed: Arena, seed: number, nowS: () => number) {
+  constructor(testbed: Testbed, seed: number, nowS: () => number) {
     this.#random = new Random(seed);
     this.#nowS = nowS;
     this.#victim = this.#random.pick(testbed.ids);
@@ -54,15 +54,15 @@ export class FaultSchedule {
         () => undefined,
       );
       if (signal.aborted) return;
-      const fault = drawStrike(this.#random);
+      const fault = drawFault(this.#random);
       const atS = this.#nowS();
-      await this.#nemesis.strike(atS > singleVictimFromS ? retarget(this.#victim, fault) : fault);
+      await this.#nemesis.inject(atS > singleVictimFromS ? retarget(this.#victim, fault) : fault);
       this.injected.push({ kind: fault.kind, atS, healedAtS: this.#nowS() });
     }
   }
 }
 
-const DISRUPTIVE_KINDS: ReadonlySet<Strike["kind"]> = new Set([
+const DISRUPTIVE_KINDS: ReadonlySet<Fault["kind"]> = new Set([
   "kill",
   "restart",
   "power-loss",
@@ -72,6 +72,6 @@ const DISRUPTIVE_KINDS: ReadonlySet<Strike["kind"]> = new Set([
 ]);
 
 /** Redirects a fault that stops a process or modifies its files to `victim`. Other faults are returned unchanged. */
-export function retarget(victim: number, fault: Strike): Strike {
+export function retarget(victim: number, fault: Fault): Fault {
   return "who" in fault && DISRUPTIVE_KINDS.has(fault.kind) ? { ...fault, who: victim } : fault;
 }

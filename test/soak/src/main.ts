@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { describeMachine } from "../../../bench/src/machine.ts";
 import { integerFlag, readFlags } from "../../../scripts/flags.ts";
 import type { Cluster } from "../../system/harness/cluster.ts";
-import { Arena } from "../../system/nemesis/arena.ts";
+import { Testbed } from "../../system/nemesis/arena.ts";
 import { FaultSchedule } from "./fault-schedule.ts";
 import { checkGrowth } from "./growth-check.ts";
 import { Load } from "./load.ts";
@@ -67,10 +67,10 @@ process.exitCode = await main();
 async function main(): Promise<number> {
   console.log(`seed ${seed}, ${minutes} minutes, ${options.rate} messages per second`);
   const monitor = fileURLToPath(new URL("./node-monitor.mjs", import.meta.url));
-  const testbed = await Arena.create({ imports: [monitor] });
-  for (const reason of testbed.leftOut) console.log(`skipped: ${reason}`);
+  const testbed = await Testbed.create({ imports: [monitor] });
+  for (const reason of testbed.unsupported) console.log(`skipped: ${reason}`);
   try {
-    await testbed.begin();
+    await testbed.startAll();
     const load = new Load({ ...options, endpoints: testbed.cluster.endpoints });
     const result = await soak(testbed, load);
     return writeResults(result);
@@ -82,7 +82,7 @@ async function main(): Promise<number> {
   }
 }
 
-async function soak(testbed: Arena, load: Load): Promise<Result> {
+async function soak(testbed: Testbed, load: Load): Promise<Result> {
   const startedMs = performance.now();
   const nowS = (): number => (performance.now() - startedMs) / 1_000;
   const halfS = (minutes * 60) / 2;

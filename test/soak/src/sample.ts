@@ -40,7 +40,7 @@ export interface Sample {
 export function sampleNodes(cluster: Cluster): readonly NodeSample[] {
   return cluster.running.flatMap((id) => {
     const { pid } = cluster.program(id);
-    const { directory } = cluster.place(id);
+    const { directory } = cluster.node(id);
     try {
       const monitored = JSON.parse(
         readFileSync(join(cluster.folder, `monitor-${pid}.json`), "utf8"),

@@ -197,7 +197,7 @@ test("cluster status lists all nodes, and a command exits with code 4 when no no
   const nodes = listAt(status, "nodes");
   expect(nodes.map((node) => numberAt(node, "id"))).toEqual([1, 2, 3]);
   for (const node of nodes) {
-    const layout = cluster.place(numberAt(node, "id"));
+    const layout = cluster.node(numberAt(node, "id"));
     expect(node).toMatchObject({
       clientUrl: layout.clientUrl,
       peerAddress: `127.0.0.1:${layout.peerPort}`,

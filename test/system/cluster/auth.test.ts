@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { createClient } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
 import { until } from "../harness/condition.ts";
-import { layCluster, startCluster } from "../harness/fixture.ts";
+import { prepareCluster, startCluster } from "../harness/fixture.ts";
 import { textAt } from "../harness/rpc.ts";
 
 function basic(secret: string): string {
@@ -15,7 +15,7 @@ const [RIGHT, WRONG] = [basic("right"), basic("guessed")];
 
 /** Starts a node that requires an access key, and returns its URL. */
 async function startWithAuth(): Promise<string> {
-  const cluster = await layCluster({ nodes: 1 });
+  const cluster = await prepareCluster({ nodes: 1 });
   const file = join(cluster.folder, "keys.yaml");
   writeFileSync(file, "ORDERS: right\n", { mode: 0o600 });
   cluster.start(1, { KQUEUEY_AUTH: "all", KQUEUEY_ACCESS_KEYS_FILE: file });

@@ -8,10 +8,10 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { type Client, createClient, type Message } from "@kqueuey/client";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { type Cluster, layOut } from "../harness/cluster.ts";
-import { identityOf } from "../harness/commands.ts";
+import { type Cluster, createCluster } from "../harness/cluster.ts";
+import { identityFlags } from "../harness/commands.ts";
 import { until } from "../harness/condition.ts";
-import { layCluster } from "../harness/fixture.ts";
+import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { freePorts } from "../harness/ports.ts";
 import { requireTool } from "../tools/cache.ts";
@@ -93,9 +93,9 @@ async function kqueuey(args: readonly string[], env: Readonly<Record<string, str
 
 /** Restores the repository's newest backup to a new cluster of `nodes` nodes and checks its contents. */
 async function restore(repository: readonly string[], nodes: number, env = {}) {
-  const target: Cluster = await layCluster({ nodes });
-  for (const { id } of target.places) {
-    await kqueuey(["restore", ...repository, ...identityOf(target, id)], env);
+  const target: Cluster = await prepareCluster({ nodes });
+  for (const { id } of target.nodes) {
+    await kqueuey(["restore", ...repository, ...identityFlags(target, id)], env);
   }
   target.startAll();
   await target.leader();
@@ -109,7 +109,7 @@ let inFlightAtBackup: InFlight;
 let endpointFlags: readonly string[] = [];
 
 beforeAll(async () => {
-  source = await layOut({ nodes: 2 });
+  source = await createCluster({ nodes: 2 });
   source.startAll();
   await source.leader();
   await using client = createClient({ endpoints: source.endpoints });

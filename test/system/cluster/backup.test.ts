@@ -2,8 +2,8 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { identityOf, run } from "../harness/commands.ts";
-import { layCluster, startCluster } from "../harness/fixture.ts";
+import { identityFlags, run } from "../harness/commands.ts";
+import { prepareCluster, startCluster } from "../harness/fixture.ts";
 import type { Program } from "../harness/node-process.ts";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
 
@@ -18,9 +18,9 @@ test("a backup contains every acknowledged message and restores to a cluster of 
   await run(["send", "orders", "too late", ...at]);
   expect((await run(["verify", file])).stdout).toContain("is whole");
 
-  const target = await layCluster({ nodes: 1 });
-  await run(["restore", file, ...identityOf(target, 1)]);
-  const again = await run(["restore", file, ...identityOf(target, 1)], "", 2);
+  const target = await prepareCluster({ nodes: 1 });
+  await run(["restore", file, ...identityFlags(target, 1)]);
+  const again = await run(["restore", file, ...identityFlags(target, 1)], "", 2);
   expect(again.output).toContain("is not empty");
   target.start(1);
   await target.leader();
@@ -52,9 +52,9 @@ test("backups in a folder are incremental, and an older one can be restored", as
   expect(second).toBeLessThan(4 * 50_000 + 100_000);
   await run(["verify", repository]);
 
-  const target = await layCluster({ nodes: 1 });
+  const target = await prepareCluster({ nodes: 1 });
   const id = textAt(backups[0], "id");
-  await run(["restore", repository, "--at", id, ...identityOf(target, 1)]);
+  await run(["restore", repository, "--at", id, ...identityFlags(target, 1)]);
   target.start(1);
   await target.leader();
   const targetFlags = ["--endpoint", target.url(1)];
@@ -78,7 +78,7 @@ test("verify detects a truncated or corrupt backup, and corruption in a stopped 
   writeFileSync(file, bytes);
   expect((await run(["verify", file], "", 2)).output).toContain("is damaged");
 
-  const { directory } = source.place(1);
+  const { directory } = source.node(1);
   expect((await run(["verify", directory], "", 2)).output).toContain("is in use by process");
   source.program(1).signal("SIGTERM");
   await source.program(1).ended();

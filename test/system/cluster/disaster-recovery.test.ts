@@ -5,8 +5,8 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { identityOf, run } from "../harness/commands.ts";
-import { layCluster, startCluster } from "../harness/fixture.ts";
+import { identityFlags, run } from "../harness/commands.ts";
+import { prepareCluster, startCluster } from "../harness/fixture.ts";
 
 function digestOf(directory: string): string {
   const hash = createHash("sha256");
@@ -25,10 +25,10 @@ test("all messages of the last surviving node can be recovered into a new cluste
   await run(["queue", "create", "orders", ...sourceFlags]);
   const lines = Array.from({ length: 1_000 }, (_, number) => `order ${number}`);
   await run(["send", "orders", "-", ...sourceFlags], `${lines.join("\n")}\n`);
-  const { directory } = source.place(leader);
+  const { directory } = source.node(leader);
   expect((await run(["recover", directory], "", 2)).output).toContain("is in use by process");
   for (const id of source.running) source.program(id).signal("SIGKILL");
-  await Promise.all(source.places.map(({ id }) => source.program(id).ended()));
+  await Promise.all(source.nodes.map(({ id }) => source.program(id).ended()));
 
   const before = digestOf(directory);
   const summary = await run(["recover", directory]);
@@ -37,8 +37,8 @@ test("all messages of the last surviving node can be recovered into a new cluste
   await run(["recover", directory, "--to", file]);
   expect(digestOf(directory)).toBe(before);
 
-  const target = await layCluster({ nodes: 1 });
-  await run(["restore", file, ...identityOf(target, 1)]);
+  const target = await prepareCluster({ nodes: 1 });
+  await run(["restore", file, ...identityFlags(target, 1)]);
   target.start(1);
   await target.leader();
   const targetFlags = ["--endpoint", target.url(1)];

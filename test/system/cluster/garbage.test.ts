@@ -21,7 +21,7 @@ describe("random bytes", () => {
       const seed = seedOfCommit();
       const next = generator(seed);
       for (let round = 0; round < ROUNDS; round += 1) {
-        const layout = cluster.places[round % cluster.places.length];
+        const layout = cluster.nodes[round % cluster.nodes.length];
         if (layout === undefined) break;
         await sendRawBytes(
           port === "client" ? layout.clientPort : layout.peerPort,

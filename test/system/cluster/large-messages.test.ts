@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { startCluster } from "../harness/fixture.ts";
-import { ask, type RawReply } from "../sqs/raw-request.ts";
+import { callSqs, type RawResponse } from "../sqs/raw-request.ts";
 
 const COUNT = 60;
 const LARGE_BODY = "x".repeat(1_000_000);
@@ -20,11 +20,11 @@ test("many concurrent 1 MB messages through a follower all succeed, with bounded
   const callFollower = (
     action: string,
     input: Readonly<Record<string, unknown>>,
-  ): Promise<RawReply> => ask(cluster.url(follower), action, input);
+  ): Promise<RawResponse> => callSqs(cluster.url(follower), action, input);
   for (const QueueName of ["large", "small"]) await callFollower("CreateQueue", { QueueName });
   const runConcurrently = async (
-    call: () => Promise<RawReply>,
-  ): Promise<{ readonly large: readonly RawReply[]; readonly small: readonly number[] }> => {
+    call: () => Promise<RawResponse>,
+  ): Promise<{ readonly large: readonly RawResponse[]; readonly small: readonly number[] }> => {
     const large = Promise.all(Array.from({ length: COUNT }, call));
     const small: number[] = [];
     for (let i = 0; i < 10; i++) {

@@ -11,7 +11,7 @@ const shared = shareCluster();
 describe("long polling", () => {
   test("a long poll on any node returns as soon as a message arrives", async () => {
     const cluster = await shared();
-    for (const layout of cluster.places) {
+    for (const layout of cluster.nodes) {
       const workload = new Workload({ endpoints: [layout.clientUrl], queue: `soon${layout.id}` });
       await workload.createQueue();
       const startedMs = performance.now();
@@ -24,7 +24,7 @@ describe("long polling", () => {
 
   test("a long poll whose client has disconnected is not given messages", async () => {
     const cluster = await shared();
-    for (const layout of cluster.places) {
+    for (const layout of cluster.nodes) {
       const workload = new Workload({ endpoints: [layout.clientUrl], queue: `q${layout.id}` });
       await workload.createQueue({ visibilityTimeoutMs: 600_000 });
       for (let round = 0; round < 5; round += 1) await pollAndDisconnect(cluster, layout.id);
@@ -40,7 +40,7 @@ describe("long polling", () => {
 
 /** Starts a long poll on a new socket, waits until the node has read it, and resets the connection. */
 async function pollAndDisconnect(cluster: Cluster, id: number): Promise<void> {
-  const { clientPort, clientUrl } = cluster.place(id);
+  const { clientPort, clientUrl } = cluster.node(id);
   const body = JSON.stringify({
     queue: `q${id}`,
     maxMessages: 10,

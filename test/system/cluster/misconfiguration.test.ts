@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { until } from "../harness/condition.ts";
-import { layCluster, shareCluster } from "../harness/fixture.ts";
+import { prepareCluster, shareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { freePorts } from "../harness/ports.ts";
 import { Workload } from "../harness/workload.ts";
@@ -40,7 +40,7 @@ describe("startup checks", () => {
       }),
     );
     expect(output).toMatch(/in use/);
-    expect(output).toContain(cluster.place(1).directory);
+    expect(output).toContain(cluster.node(1).directory);
     await cluster.leader();
   });
 
@@ -49,7 +49,7 @@ describe("startup checks", () => {
     cluster.program(1).signal("SIGTERM");
     await cluster.program(1).ended();
     const output = await failedStartOutput(flagsWith(cluster, 1, { "--cluster-id": "another" }));
-    expect(output).toContain(cluster.place(1).directory);
+    expect(output).toContain(cluster.node(1).directory);
     expect(output).toMatch(/belongs to another cluster than "another"/);
     expect(output).toContain("--cluster-id");
     // The failed start changed nothing, so the node still starts with the right cluster id.
@@ -63,7 +63,7 @@ describe("startup checks", () => {
     await cluster.program(2).ended();
     const output = await failedStartOutput(
       flagsWith(cluster, 2, {
-        "--storage-directory": cluster.place(2).directory,
+        "--storage-directory": cluster.node(2).directory,
         "--node-id": "4",
       }).map((word) => word.replace("2@127", "4@127")),
     );
@@ -79,24 +79,24 @@ describe("startup checks", () => {
       flagsWith(cluster, 1, {
         "--peer-listen": `127.0.0.1:${free}`,
         "--peers": `1@127.0.0.1:${free}`,
-        "--storage-directory": `${cluster.place(1).directory}-other`,
+        "--storage-directory": `${cluster.node(1).directory}-other`,
       }),
     );
-    expect(output).toContain(String(cluster.place(1).clientPort));
+    expect(output).toContain(String(cluster.node(1).clientPort));
     expect(output).toContain("--client-listen");
   });
 });
 
 describe("peer identity checks", () => {
   test("a node with a different cluster id cannot join, and the right node can take its place", async () => {
-    const cluster = await layCluster();
+    const cluster = await prepareCluster();
     cluster.start(1);
     cluster.start(2);
     const foreignNode = new Program([
       "serve",
       ...flagsWith(cluster, 3, {
         "--cluster-id": "other",
-        "--storage-directory": `${cluster.place(3).directory}-other`,
+        "--storage-directory": `${cluster.node(3).directory}-other`,
       }),
     ]);
     try {
@@ -126,10 +126,10 @@ describe("peer identity checks", () => {
       ...flagsWith(cluster, 3, {
         "--client-listen": `127.0.0.1:${clientPort}`,
         "--peer-listen": `127.0.0.1:${peerPort}`,
-        "--storage-directory": `${cluster.place(3).directory}-twin`,
+        "--storage-directory": `${cluster.node(3).directory}-twin`,
       }).map((word) =>
         word.replace(
-          `127.0.0.1:${cluster.place(3).peerPort}=${cluster.url(3)}`,
+          `127.0.0.1:${cluster.node(3).peerPort}=${cluster.url(3)}`,
           `127.0.0.1:${peerPort}=http://127.0.0.1:${clientPort}`,
         ),
       ),

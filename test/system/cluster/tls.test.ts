@@ -5,7 +5,7 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { until } from "../harness/condition.ts";
-import { layCluster } from "../harness/fixture.ts";
+import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 
 async function makeCertificates(out: string, ...nodes: string[]): Promise<void> {
@@ -14,7 +14,7 @@ async function makeCertificates(out: string, ...nodes: string[]): Promise<void> 
 }
 
 test("a cluster switches to TLS in a rolling restart, then rejects peers with the wrong certificate", async () => {
-  const cluster = await layCluster({ nodes: 2 });
+  const cluster = await prepareCluster({ nodes: 2 });
   const [trusted, untrusted] = [join(cluster.folder, "ours"), join(cluster.folder, "others")];
   await makeCertificates(trusted);
   await makeCertificates(untrusted);
@@ -34,7 +34,7 @@ test("a cluster switches to TLS in a rolling restart, then rejects peers with th
     await cluster.leader();
   }
   const ca = readFileSync(join(trusted, "ca.crt"));
-  expect(await statusOf(`https://127.0.0.1:${cluster.place(1).clientPort}/readyz`, ca)).toBe(200);
+  expect(await statusOf(`https://127.0.0.1:${cluster.node(1).clientPort}/readyz`, ca)).toBe(200);
   for (const id of [1, 2]) {
     await restart(id, peers(id));
     await cluster.leader();
@@ -66,10 +66,10 @@ function statusOf(url: string, ca: Buffer): Promise<number | undefined> {
 }
 
 test("a TLS client port serves HTTP/1.1 and HTTP/2, returns https queue URLs and rejects plaintext", async () => {
-  const cluster = await layCluster({ nodes: 1 });
+  const cluster = await prepareCluster({ nodes: 1 });
   const out = join(cluster.folder, "certs");
   await makeCertificates(out, "1");
-  const { clientPort, clientUrl } = cluster.place(1);
+  const { clientPort, clientUrl } = cluster.node(1);
   const flags = cluster
     .flagsOf(1)
     .map((flag) => flag.replace(clientUrl, `https://127.0.0.1:${clientPort}`));

@@ -27,7 +27,7 @@ export async function openBrowser(): Promise<Browser> {
 export interface Visit {
   readonly page: Page;
   /** Page errors and requests to other hosts. Tests expect this list to stay empty. */
-  readonly complaints: string[];
+  readonly errors: string[];
 }
 
 /** Opens `url` in a new browser context and starts collecting the page's errors. */
@@ -52,13 +52,13 @@ export async function visit(
       errors.push(`request to another host: ${target.host}`);
   });
   await page.goto(url);
-  return { page, complaints: errors };
+  return { page, errors };
 }
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 
 /** Returns the serious accessibility violations that axe finds in the light and dark themes, with their elements. */
-export async function barriersOn(page: Page): Promise<readonly string[]> {
+export async function accessibilityViolations(page: Page): Promise<readonly string[]> {
   await page.evaluate(AXE);
   const light = await page.evaluate<AxeResults>("axe.run()");
   // The dark theme differs only in its colours, so only contrast is checked again.
@@ -84,7 +84,7 @@ const TO_WEBP = `async (source) => {
 }`;
 
 /** Takes a screenshot and has the browser convert it to WebP. */
-export async function pictureOf(page: Page): Promise<Buffer> {
+export async function takeScreenshot(page: Page): Promise<Buffer> {
   const png = await page.screenshot({ animations: "disabled" });
   const source = JSON.stringify(`data:image/png;base64,${png.toString("base64")}`);
   const dataUrl = await page.evaluate<string>(`(${TO_WEBP})(${source})`);

@@ -7,12 +7,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { type Cluster, layOut } from "../harness/cluster.ts";
+import { type Cluster, createCluster } from "../harness/cluster.ts";
 import { until } from "../harness/condition.ts";
-import { layCluster } from "../harness/fixture.ts";
+import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
-import { barriersOn, browserPath, NO_BROWSER, openBrowser, visit } from "./browser.ts";
-import { keepPicture, keepPictures } from "./pictures.ts";
+import { accessibilityViolations, browserPath, NO_BROWSER, openBrowser, visit } from "./browser.ts";
+import { saveScreenshot, saveScreenshots } from "./pictures.ts";
 import { Traffic } from "./traffic.ts";
 
 /** Screenshots use 10,000 extra queues, the size that the list is designed for. Ordinary runs use fewer. */
@@ -27,7 +27,10 @@ describe("the console", () => {
 
   beforeAll(async () => {
     if (browserPath === undefined) return;
-    [browser, cluster] = await Promise.all([openBrowser(), layOut({ id: "orders-production" })]);
+    [browser, cluster] = await Promise.all([
+      openBrowser(),
+      createCluster({ id: "orders-production" }),
+    ]);
     cluster.startAll();
     await cluster.leader();
     traffic = new Traffic(cluster.endpoints);
@@ -47,15 +50,15 @@ describe("the console", () => {
   const consoleUrl = (path: string, node = 1): string => `${cluster.url(node)}/console${path}`;
 
   test("every page passes the accessibility checks in the light and dark themes", async () => {
-    const { page, complaints } = await visit(browser, consoleUrl(""));
+    const { page, errors } = await visit(browser, consoleUrl(""));
     await page.getByText("All is well.").waitFor();
-    expect(await barriersOn(page)).toEqual([]);
+    expect(await accessibilityViolations(page)).toEqual([]);
     for (const [path, marker] of PAGES) {
       await page.goto(consoleUrl(path));
       await page.getByText(marker).first().waitFor();
-      expect(await barriersOn(page), path).toEqual([]);
+      expect(await accessibilityViolations(page), path).toEqual([]);
     }
-    expect(complaints).toEqual([]);
+    expect(errors).toEqual([]);
     await page.context().close();
   });
 
@@ -76,7 +79,7 @@ describe("the console", () => {
   });
 
   test("a queue can be created, sent to, inspected, purged and deleted from the console", async () => {
-    const { page, complaints } = await visit(browser, consoleUrl("/queues"));
+    const { page, errors } = await visit(browser, consoleUrl("/queues"));
     await page.getByRole("button", { name: "New queue" }).click();
     await page.getByRole("textbox", { name: "Name" }).fill("letters");
     await page.getByRole("button", { name: "Create queue" }).click();
@@ -102,7 +105,7 @@ describe("the console", () => {
     await page.getByLabel("Type its name to go on").fill("letters");
     await remove.click();
     await page.getByRole("heading", { name: "Queues" }).waitFor();
-    expect(complaints).toEqual([]);
+    expect(errors).toEqual([]);
     await page.context().close();
   });
 
@@ -112,7 +115,7 @@ describe("the console", () => {
     await page.locator("summary", { hasText: "Your first order" }).click();
     await page.getByText("What becomes of it").click();
     await page.getByText("See the message that it waits for").waitFor();
-    if (isRewriting) await keepPicture(page, "message");
+    if (isRewriting) await saveScreenshot(page, "message");
 
     await page.goto(consoleUrl("/queues/invoices/dead-letters"));
     await page.getByText("From invoices: the total is not a number").first().waitFor();
@@ -126,13 +129,13 @@ describe("the console", () => {
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
     const keys = join(folder, "keys.yaml");
     writeFileSync(keys, "ops: right-secret\n", { mode: 0o600 });
-    const secured = await layCluster({
+    const secured = await prepareCluster({
       nodes: 1,
       flags: ["--auth", "all", "--access-keys-file", keys],
     });
     secured.startAll();
     await until(() => secured.ready(1), { what: "the node to be ready" });
-    const { page, complaints } = await visit(browser, `${secured.url(1)}/console/queues`);
+    const { page, errors } = await visit(browser, `${secured.url(1)}/console/queues`);
     await page.getByLabel("Access key id").fill("ops");
     await page.getByLabel("Secret").fill("wrong-secret");
     await page.getByRole("button", { name: "Sign in" }).click();
@@ -143,7 +146,7 @@ describe("the console", () => {
     expect(
       await page.evaluate("JSON.stringify([localStorage, sessionStorage, location])"),
     ).not.toContain("secret");
-    expect(complaints).toEqual([]);
+    expect(errors).toEqual([]);
     await page.context().close();
   });
 
@@ -152,13 +155,13 @@ describe("the console", () => {
   }, async () => {
     const leader = await cluster.leader();
     const follower = cluster.otherThan(leader);
-    const { page, complaints } = await visit(browser, consoleUrl("", follower));
+    const { page, errors } = await visit(browser, consoleUrl("", follower));
     const requested: string[] = [];
     page.on("request", (request) => requested.push(request.url()));
     const other = await visit(browser, consoleUrl("", leader));
     await page.getByText("All is well.").waitFor();
     await other.page.getByText("All is well.").waitFor();
-    if (isRewriting) await keepPictures(browser, (path) => consoleUrl(path, follower));
+    if (isRewriting) await saveScreenshots(browser, (path) => consoleUrl(path, follower));
 
     await cluster.kill(leader);
     await page.getByText(`Node ${leader} does not answer`).waitFor();
@@ -170,7 +173,7 @@ describe("the console", () => {
 
     cluster.start(leader);
     await page.getByText("All is well.").waitFor();
-    expect(complaints).toEqual([]);
+    expect(errors).toEqual([]);
     // The node pushes changes, so the page must not poll.
     expect(requested.filter((url) => /\/(Status|ListQueueFigures)$/.test(url))).toEqual([]);
     await Promise.all([page.context().close(), other.page.context().close()]);
@@ -191,7 +194,7 @@ describe("the console", () => {
       .waitFor();
     if (isRewriting) {
       await page.setViewportSize({ width: 1280, height: 640 });
-      await keepPicture(page, "cluster");
+      await saveScreenshot(page, "cluster");
     }
     const button = (name: string): Locator =>
       nodeOn(page, other).getByRole("button", { name, exact: true });

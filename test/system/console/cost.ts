@@ -4,7 +4,7 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient } from "@kqueuey/client";
-import { layOut } from "../harness/cluster.ts";
+import { createCluster } from "../harness/cluster.ts";
 import { openBrowser, visit } from "./browser.ts";
 
 const QUEUES = 10_000;
@@ -13,7 +13,7 @@ const MEASURE_MS = 20_000;
 const WARM_UP_MS = 8_000;
 const PAGES = ["", "/queues", "/queues/q-00001", "/cluster"];
 
-const [browser, cluster] = await Promise.all([openBrowser(), layOut()]);
+const [browser, cluster] = await Promise.all([openBrowser(), createCluster()]);
 try {
   cluster.startAll();
   const leader = await cluster.leader();

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
-import { pictureOf, visit } from "./browser.ts";
+import { takeScreenshot, visit } from "./browser.ts";
 
 const FOLDER = fileURLToPath(new URL("../../../docs/operate/console/", import.meta.url));
 
@@ -19,7 +19,10 @@ const SCREENSHOTS: readonly (readonly [string, string, BrowserContextOptions])[]
 const CHART_FILL_MS = 75_000;
 
 /** Opens the documented pages and saves a screenshot of each. `at` maps a console path to its URL. */
-export async function keepPictures(browser: Browser, at: (path: string) => string): Promise<void> {
+export async function saveScreenshots(
+  browser: Browser,
+  at: (path: string) => string,
+): Promise<void> {
   const visits = await Promise.all(
     SCREENSHOTS.map(async ([name, path, options]) => {
       const { page } = await visit(browser, at(path), options);
@@ -28,12 +31,12 @@ export async function keepPictures(browser: Browser, at: (path: string) => strin
   );
   await visits[0]?.page.waitForTimeout(CHART_FILL_MS);
   for (const { name, page } of visits) {
-    await keepPicture(page, name);
+    await saveScreenshot(page, name);
     await page.context().close();
   }
 }
 
 /** Saves a screenshot of `page` in the documentation folder. */
-export async function keepPicture(page: Page, name: string): Promise<void> {
-  writeFileSync(`${FOLDER}${name}.webp`, await pictureOf(page));
+export async function saveScreenshot(page: Page, name: string): Promise<void> {
+  writeFileSync(`${FOLDER}${name}.webp`, await takeScreenshot(page));
 }

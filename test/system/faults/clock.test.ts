@@ -1,15 +1,15 @@
 /** Injects wall-clock jumps into the leader of a cluster under load. */
 import { expect, test } from "vitest";
 import { call, listAt, numberAt } from "../harness/rpc.ts";
-import { startField } from "../nemesis/fixture.ts";
+import { startFaultTest } from "../nemesis/fixture.ts";
 
 const DAY_MS = 86_400_000;
 
 test("wall-clock jumps neither change lease deadlines nor lose messages", async () => {
-  const { arena, load, nemesis, finish } = await startField();
+  const { arena, load, nemesis, finish } = await startFaultTest();
   for (const offsetMs of [-DAY_MS, 3_650 * DAY_MS]) {
-    await nemesis.strike({ kind: "wall-clock", who: "leader", offsetMs, lastsMs: 2_000 });
-    await load.acknowledged(50);
+    await nemesis.inject({ kind: "wall-clock", who: "leader", offsetMs, lastsMs: 2_000 });
+    await load.waitForSends(50);
   }
   expect(await finish()).toEqual([]);
 

@@ -2,11 +2,11 @@
 import { describe, expect, test } from "vitest";
 import { until } from "../harness/condition.ts";
 import { call } from "../harness/rpc.ts";
-import { damageFile, emptyDirectory } from "../nemesis/damage.ts";
-import { type Field, shareArena } from "../nemesis/fixture.ts";
-import type { DamageKind, FileKind } from "../nemesis/strike.ts";
+import { corruptFile, removeDirectory } from "../nemesis/damage.ts";
+import { type FaultTest, shareTestbed } from "../nemesis/fixture.ts";
+import type { CorruptionKind, FileKind } from "../nemesis/strike.ts";
 
-const startTest = shareArena();
+const startTest = shareTestbed();
 
 describe("file corruption on one of three nodes", () => {
   // Jepsen found this in NATS JetStream: a flipped bit in one node's files lost entire streams.
@@ -16,7 +16,7 @@ describe("file corruption on one of three nodes", () => {
     const setup = await startTest();
     const { arena, load, nemesis, finish } = setup;
     await arena.checkpointAll();
-    const corruptions: readonly (readonly [FileKind, DamageKind])[] = [
+    const corruptions: readonly (readonly [FileKind, CorruptionKind])[] = [
       ["log", "flip"],
       ["manifest", "flip"],
       ["pages", "truncate"],
@@ -24,8 +24,8 @@ describe("file corruption on one of three nodes", () => {
       ["identity", "flip"],
     ];
     for (const [file, how] of corruptions) {
-      await nemesis.strike({ kind: "damage", who: "follower", file, how, share: 0.4 });
-      await load.acknowledged(20);
+      await nemesis.inject({ kind: "damage", who: "follower", file, how, share: 0.4 });
+      await load.waitForSends(20);
     }
     expect(await finish()).toEqual([]);
   });
@@ -38,16 +38,16 @@ describe("data loss on one node while another is down", () => {
     await arena.checkpointAll();
     const [corrupted = 0, down = 0, healthy = 0] = arena.ids;
     await arena.kill([corrupted, down]);
-    const { directory } = arena.cluster.place(corrupted);
+    const { directory } = arena.cluster.node(corrupted);
     for (const file of ["manifest", "pages"] as const) {
-      expect(damageFile(directory, { file, how: "flip", share: 0.5 })).toBeDefined();
+      expect(corruptFile(directory, { file, how: "flip", share: 0.5 })).toBeDefined();
     }
     arena.start(corrupted);
     await waitForProbation(setup, corrupted);
     await expectNothingAcknowledged(setup, healthy);
     arena.start(down);
-    await arena.whole();
-    await load.acknowledged(20);
+    await arena.waitUntilHealthy();
+    await load.waitForSends(20);
     expect(await finish()).toEqual([]);
   });
 
@@ -56,7 +56,7 @@ describe("data loss on one node while another is down", () => {
     const { arena, load, finish } = setup;
     const [wiped = 0, down = 0, healthy = 0] = arena.ids;
     await arena.kill([wiped]);
-    emptyDirectory(arena.cluster.place(wiped).directory);
+    removeDirectory(arena.cluster.node(wiped).directory);
     await arena.kill([down]);
     arena.start(wiped);
     // The wiped node reaches only one member. That is not enough to readmit it, and it must not bootstrap a new
@@ -64,11 +64,11 @@ describe("data loss on one node while another is down", () => {
     await waitForProbation(setup, wiped);
     await expectNothingAcknowledged(setup, healthy);
     arena.start(down);
-    await load.acknowledged(50);
+    await load.waitForSends(50);
     await arena.kill([down]);
     arena.start(down);
-    await arena.whole();
-    await load.acknowledged(50);
+    await arena.waitUntilHealthy();
+    await load.waitForSends(50);
     expect(await finish()).toEqual([]);
   });
 });
@@ -77,7 +77,10 @@ describe("data loss on one node while another is down", () => {
  * Expects that the healthy node rejects a call that needs a quorum after its bounded wait, and that no send of the
  * running load is acknowledged during that time.
  */
-async function expectNothingAcknowledged({ arena, load }: Field, healthy: number): Promise<void> {
+async function expectNothingAcknowledged(
+  { arena, load }: FaultTest,
+  healthy: number,
+): Promise<void> {
   const acknowledged = load.acknowledgedCount;
   const url = arena.cluster.url(healthy);
   const describing = call(
@@ -91,7 +94,7 @@ async function expectNothingAcknowledged({ arena, load }: Field, healthy: number
 }
 
 /** Waits until the node reports that it is in probation, where it neither votes nor counts towards a quorum. */
-async function waitForProbation({ arena }: Field, id: number): Promise<void> {
+async function waitForProbation({ arena }: FaultTest, id: number): Promise<void> {
   await until(
     async () => {
       const { nodes } = await arena.cluster.status(id);

@@ -2,27 +2,27 @@
 import { afterAll, describe, expect, onTestFailed, test } from "vitest";
 import { until } from "../harness/condition.ts";
 import { CallFailure, call, listAt, numberAt, textAt } from "../harness/rpc.ts";
-import { Arena } from "../nemesis/arena.ts";
-import { around } from "../nemesis/partitions.ts";
+import { Testbed } from "../nemesis/arena.ts";
+import { linksOf } from "../nemesis/partitions.ts";
 
 interface Scenario {
-  readonly arena: Arena;
+  readonly arena: Testbed;
   readonly queue: string;
   readonly old: number;
   readonly others: readonly number[];
 }
 
 /** Both tests share one cluster, and each leaves it healthy. */
-let sharedTestbed: Arena | undefined;
+let sharedTestbed: Testbed | undefined;
 afterAll(() => sharedTestbed?.close());
 
 /** Sends ten messages to a new queue, and returns the cluster with its current leader. */
 async function withTenMessages(queue: string): Promise<Scenario> {
   const isNew = sharedTestbed === undefined;
-  sharedTestbed ??= await Arena.create({ flags: ["--request-timeout-ms", "3000"] });
+  sharedTestbed ??= await Testbed.create({ flags: ["--request-timeout-ms", "3000"] });
   const arena = sharedTestbed;
   onTestFailed(() => console.log(arena.cluster.logs()));
-  await (isNew ? arena.begin() : arena.whole());
+  await (isNew ? arena.startAll() : arena.waitUntilHealthy());
   const old = await arena.findLeader();
   const url = arena.cluster.url(old);
   await call(url, "QueueService/CreateQueue", { queue });
@@ -86,14 +86,14 @@ describe("a deposed leader", () => {
     await finishElsewhere(scenario);
     arena.cluster.resume(old);
     expectNothingStale(await results);
-    await arena.whole();
-    expect(arena.unexpectedEnds()).toEqual([]);
+    await arena.waitUntilHealthy();
+    expect(arena.unexpectedExits()).toEqual([]);
   });
 
   test("a leader that is partitioned from its peers but reachable by clients serves no stale read", async () => {
     const scenario = await withTenMessages("cut-off");
     const { arena, old } = scenario;
-    for (const direction of around(old, arena.ids)) {
+    for (const direction of linksOf(old, arena.ids)) {
       await arena.links.setLink(direction, { cut: true });
     }
     const early = callOldLeader(scenario);
@@ -105,8 +105,8 @@ describe("a deposed leader", () => {
     expectNothingStale(late);
     expectNothingStale(await early);
     await arena.links.heal();
-    await arena.whole();
+    await arena.waitUntilHealthy();
     expectNothingStale(await callOldLeader(scenario));
-    expect(arena.unexpectedEnds()).toEqual([]);
+    expect(arena.unexpectedExits()).toEqual([]);
   });
 });

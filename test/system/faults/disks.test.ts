@@ -3,9 +3,9 @@ import { randomUUID } from "node:crypto";
 import { describe, expect } from "vitest";
 import { until } from "../harness/condition.ts";
 import { CallFailure, call, listAt } from "../harness/rpc.ts";
-import { diskReason, throttleReason } from "../lab/rights.ts";
-import type { Arena } from "../nemesis/arena.ts";
-import { startField, testNeeding } from "../nemesis/fixture.ts";
+import { disksUnavailable, throttlingUnavailable } from "../lab/rights.ts";
+import type { Testbed } from "../nemesis/arena.ts";
+import { startFaultTest, testUnless } from "../nemesis/fixture.ts";
 
 const DISK_BYTES = 160 * 1_048_576;
 const BODY_BYTES = 200_000;
@@ -13,7 +13,7 @@ const BODY_BYTES = 200_000;
 const FAR_BEHIND = 200;
 
 /** Sends one message to the leader. Returns "stored", or the error code if it is rejected. */
-async function sendOne(arena: Arena, queue = "bulk", groupId?: string): Promise<string> {
+async function sendOne(arena: Testbed, queue = "bulk", groupId?: string): Promise<string> {
   const url = arena.cluster.url(await arena.findLeader());
   const message = {
     text: "x".repeat(BODY_BYTES),
@@ -30,11 +30,11 @@ async function sendOne(arena: Arena, queue = "bulk", groupId?: string): Promise<
 }
 
 describe("disk faults", () => {
-  testNeeding(
-    diskReason(),
+  testUnless(
+    disksUnavailable(),
     "with two of three disks full, sends are rejected until space is freed, while acknowledgements continue",
     async () => {
-      const { arena, load, finish } = await startField({ diskBytes: DISK_BYTES });
+      const { arena, load, finish } = await startFaultTest({ diskBytes: DISK_BYTES });
       const leader = await arena.findLeader();
       await call(arena.cluster.url(leader), "QueueService/CreateQueue", { queue: "bulk" });
       await call(arena.cluster.url(leader), "QueueService/CreateQueue", {
@@ -55,7 +55,7 @@ describe("disk faults", () => {
       await until(() => load.histories.native.tombstonedCount > done, {
         what: "a tombstone while the disk is full",
       });
-      for (const id of followers) arena.disks?.empty(id);
+      for (const id of followers) arena.disks?.removeBallast(id);
       await until(async () => (await sendOne(arena)) === "stored", {
         what: "a send to succeed after space was freed",
       });
@@ -64,11 +64,11 @@ describe("disk faults", () => {
     },
   );
 
-  testNeeding(
-    diskReason(),
+  testUnless(
+    disksUnavailable(),
     "a leader with a full disk hands over leadership, and catches up after the queue is purged",
     async () => {
-      const { arena, finish } = await startField({ diskBytes: 4 * DISK_BYTES });
+      const { arena, finish } = await startFaultTest({ diskBytes: 4 * DISK_BYTES });
       const { cluster } = arena;
       const full = await arena.findLeader();
       const applied = async (id: number): Promise<number> =>
@@ -78,27 +78,31 @@ describe("disk faults", () => {
         (await applied(cluster.otherThan(full))) - (await applied(full)) > FAR_BEHIND;
       await arena.withBulk({ what: "the full node to fall behind", isEnough: isFarBehind });
       expect(await arena.findLeader()).not.toBe(full);
-      await arena.whole();
+      await arena.waitUntilHealthy();
       expect(await finish()).toEqual([]);
     },
   );
 
-  testNeeding(diskReason(), "a stalled or slow disk loses no acknowledged message", async () => {
-    const { load, nemesis, finish } = await startField();
-    await nemesis.strike({ kind: "stalled-disk", who: "leader", lastsMs: 2_500 });
-    await load.acknowledged(50);
-    await nemesis.strike({ kind: "stalled-disk", who: "follower", lastsMs: 1_500 });
-    await load.acknowledged(50);
-    if (throttleReason() === undefined) {
-      const slow = {
-        kind: "slow-disk",
-        who: "leader",
-        writesPerSecond: 20,
-        lastsMs: 2_500,
-      } as const;
-      await nemesis.strike(slow);
-      await load.acknowledged(50);
-    }
-    expect(await finish()).toEqual([]);
-  });
+  testUnless(
+    disksUnavailable(),
+    "a stalled or slow disk loses no acknowledged message",
+    async () => {
+      const { load, nemesis, finish } = await startFaultTest();
+      await nemesis.inject({ kind: "stalled-disk", who: "leader", lastsMs: 2_500 });
+      await load.waitForSends(50);
+      await nemesis.inject({ kind: "stalled-disk", who: "follower", lastsMs: 1_500 });
+      await load.waitForSends(50);
+      if (throttlingUnavailable() === undefined) {
+        const slow = {
+          kind: "slow-disk",
+          who: "leader",
+          writesPerSecond: 20,
+          lastsMs: 2_500,
+        } as const;
+        await nemesis.inject(slow);
+        await load.waitForSends(50);
+      }
+      expect(await finish()).toEqual([]);
+    },
+  );
 });

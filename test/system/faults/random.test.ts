@@ -14,13 +14,13 @@ test("a cluster under load keeps its guarantees under random faults seeded by th
   const seed = seedOfCommit();
   const reproduce = `npm run nemesis -- --rounds 1 --seed ${seed} --faults ${FAULTS}`;
   console.log(`to reproduce: ${reproduce}`);
-  const keepIn = join(tmpdir(), `kqueuey-nemesis-${seed}`);
-  const { violations, journal } = await runPlan(planOf(seed, FAULTS), { keepIn });
+  const outputFolder = join(tmpdir(), `kqueuey-nemesis-${seed}`);
+  const { violations, journal } = await runPlan(planOf(seed, FAULTS), { outputFolder });
   const reasons = journal.filter((line) => line.includes("skipped"));
   if (reasons.length > 0) console.log(reasons.join("\n"));
-  expect({ violations, again: reproduce, kept: keepIn }).toEqual({
+  expect({ violations, again: reproduce, kept: outputFolder }).toEqual({
     violations: [],
     again: reproduce,
-    kept: keepIn,
+    kept: outputFolder,
   });
 });

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { until } from "../harness/condition.ts";
-import { layCluster } from "../harness/fixture.ts";
+import { prepareCluster } from "../harness/fixture.ts";
 import { readinessOf } from "../harness/readiness.ts";
 import { call, listAt } from "../harness/rpc.ts";
-import { ask } from "../sqs/raw-request.ts";
+import { callSqs } from "../sqs/raw-request.ts";
 
 const lab = (name: string): string => fileURLToPath(new URL(`../lab/${name}`, import.meta.url));
 const THIRTY_YEARS_MS = 30 * 365 * 86_400_000;
@@ -27,7 +27,7 @@ const OUTPUT = {
 } as const;
 
 test("nodes keep serving with blocked log output, a wrong clock, no MD5 or foreign variables, and report their conditions", async () => {
-  const cluster = await layCluster();
+  const cluster = await prepareCluster();
   const clock = join(cluster.folder, "clock");
   writeFileSync(clock, String(-THIRTY_YEARS_MS));
   cluster.start(1, {}, [...OUTPUT.unread, join(cluster.folder, "pipe")]);
@@ -55,8 +55,8 @@ test("nodes keep serving with blocked log output, a wrong clock, no MD5 or forei
 
   // Use the SQS API, because its responses need an MD5 digest.
   const queue = { QueueUrl: "orders" };
-  expect((await ask(cluster.url(3), "CreateQueue", { QueueName: "orders" })).status).toBe(200);
-  const sent = await ask(cluster.url(3), "SendMessage", { ...queue, MessageBody: "a" });
+  expect((await callSqs(cluster.url(3), "CreateQueue", { QueueName: "orders" })).status).toBe(200);
+  const sent = await callSqs(cluster.url(3), "SendMessage", { ...queue, MessageBody: "a" });
   expect(sent.output["MD5OfMessageBody"]).toBe("0cc175b9c0f1b6a831c399e269772661");
 
   // Log rotation tools send these signals to make a service reopen its log file.
@@ -67,7 +67,7 @@ test("nodes keep serving with blocked log output, a wrong clock, no MD5 or forei
   await until(() => third.output.match(/node\.reload/g)?.length === 2, { what: "two reloads" });
   expect(third.output).not.toContain("Debugger listening");
   for (const id of cluster.running) {
-    const received = await ask(cluster.url(id), "ReceiveMessage", {
+    const received = await callSqs(cluster.url(id), "ReceiveMessage", {
       ...queue,
       VisibilityTimeout: 0,
     });

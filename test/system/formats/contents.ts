@@ -39,7 +39,7 @@ export function notesOf(value: unknown): Notes {
 }
 
 /** Writes the fixture's queues and messages. `checkpoint` must resolve once all data so far is checkpointed. */
-export async function fill(client: Client, checkpoint: () => Promise<void>): Promise<Notes> {
+export async function populate(client: Client, checkpoint: () => Promise<void>): Promise<Notes> {
   await client.createQueue("dead", { attributes: { retentionMs: RETENTION_MS } });
   await client.createQueue("orders", { attributes: ATTRIBUTES, tags: { team: "a" } });
   const orders = client.queue("orders");
@@ -55,7 +55,7 @@ export async function fill(client: Client, checkpoint: () => Promise<void>): Pro
 }
 
 /** Sends a message with a deduplication key, then receives and acknowledges it. */
-export async function useKey(client: Client, key: string): Promise<void> {
+export async function useDeduplicationKey(client: Client, key: string): Promise<void> {
   const bulk = client.queue("bulk");
   await bulk.send({ body: "once", deduplicationId: key });
   await bulk.tombstone(await bulk.receive({ maxMessages: 10 }));
@@ -84,7 +84,7 @@ function order(number: number): { body: string; attributes: Record<string, strin
 }
 
 /** Throws unless everything that `populate` stored is present and unchanged. */
-export async function judge(client: Client, notes: Notes): Promise<void> {
+export async function checkContents(client: Client, notes: Notes): Promise<void> {
   const { queues } = await client.listQueues();
   assert.deepEqual(queues, ["bulk", "dead", "orders", "steps.fifo"]);
   const described = await client.describeQueue("orders");

@@ -3,8 +3,8 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createClient } from "@kqueuey/client";
 import { describe, expect, test } from "vitest";
-import { layCluster } from "../harness/fixture.ts";
-import { judge, notesOf } from "./contents.ts";
+import { prepareCluster } from "../harness/fixture.ts";
+import { checkContents, notesOf } from "./contents.ts";
 import { CLUSTER_ID, DATA_FOLDER } from "./directories.ts";
 import { unpack } from "./packed-folders.ts";
 
@@ -20,7 +20,7 @@ describe("disk format compatibility", () => {
       NODE_OPTIONS: `--import ${WALL_CLOCK}`,
       SYSTEM_TEST_CLOCK_FILE: clockFile(folder),
     });
-    const cluster = await layCluster({ id: CLUSTER_ID, env });
+    const cluster = await prepareCluster({ id: CLUSTER_ID, env });
     const notes = notesOf(unpack(readFileSync(new URL(file, DATA_FOLDER)), cluster.folder));
     // Shift the nodes' clocks so that they appear to have been down for one minute.
     const offsetMs = notes.writtenAtMs + 60_000 - Date.now();
@@ -28,6 +28,6 @@ describe("disk format compatibility", () => {
     cluster.startAll();
     await cluster.leader();
     await using client = createClient({ endpoints: cluster.endpoints });
-    await judge(client, notes);
+    await checkContents(client, notes);
   });
 });

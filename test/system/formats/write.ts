@@ -8,9 +8,9 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient } from "@kqueuey/client";
-import { layOut } from "../harness/cluster.ts";
+import { createCluster } from "../harness/cluster.ts";
 import { until } from "../harness/condition.ts";
-import { fill, useKey } from "./contents.ts";
+import { populate, useDeduplicationKey } from "./contents.ts";
 import { CLUSTER_ID, DATA_FOLDER } from "./directories.ts";
 import { pack } from "./packed-folders.ts";
 
@@ -21,21 +21,21 @@ const BODY_BYTES = 1_000_000;
 const [name] = process.argv.slice(2);
 if (name === undefined) throw new Error("missing argument: the name of the fixture, such as 0.1.0");
 
-const cluster = await layOut({ id: CLUSTER_ID });
+const cluster = await createCluster({ id: CLUSTER_ID });
 cluster.startAll();
 await cluster.leader();
 const client = createClient({ endpoints: cluster.endpoints });
-const notes = await fill(client, async () => {
+const notes = await populate(client, async () => {
   await client.createQueue("bulk");
   const body = "x".repeat(BODY_BYTES);
   const bulk = client.queue("bulk");
   await bulk.sendBatch(Array.from({ length: BULK_BYTES / BODY_BYTES }, () => body));
   await client.purgeQueue("bulk");
-  const folders = cluster.places.map(({ directory }) => directory);
+  const folders = cluster.nodes.map(({ directory }) => directory);
   await until(async () => folders.every(hasCheckpoint), { what: "a checkpoint on every node" });
 });
 const key = "order-17";
-await useKey(client, key);
+await useDeduplicationKey(client, key);
 // In an active cluster, deduplication keys are archived to `keys-*` files next to the checkpoint within a minute or
 // two.
 await until(
@@ -43,7 +43,7 @@ await until(
     // Send rarely, because request ids are random bytes that do not compress in the fixture.
     await pause(3_000);
     await client.queue("bulk").send("other");
-    return cluster.places.every(({ directory }) =>
+    return cluster.nodes.every(({ directory }) =>
       readdirSync(directory).some((file) => file.startsWith("keys-")),
     );
   },
@@ -52,7 +52,7 @@ await until(
 await client.purgeQueue("bulk");
 await client.close();
 for (const id of cluster.running) cluster.program(id).signal("SIGTERM");
-await Promise.all(cluster.places.map(({ id }) => cluster.program(id).ended()));
+await Promise.all(cluster.nodes.map(({ id }) => cluster.program(id).ended()));
 const packed = pack(cluster.folder, { ...notes, key });
 writeFileSync(new URL(`${name}.br`, DATA_FOLDER), packed);
 console.log(`${name}.br: ${packed.length} bytes`);

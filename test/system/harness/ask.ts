@@ -11,7 +11,7 @@ interface RequestOptions {
 }
 
 /** Sends a request and returns the status and body of the response. */
-export async function ask(
+export async function httpRequest(
   url: string,
   { ca, ...init }: RequestOptions,
 ): Promise<{ readonly status: number; readonly text: string }> {

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Links } from "../lab/links.ts";
-import { ask } from "./ask.ts";
+import { httpRequest } from "./ask.ts";
 import { until } from "./condition.ts";
 import { Program } from "./node-process.ts";
 import { freePorts } from "./ports.ts";
@@ -30,7 +30,7 @@ export interface ClusterOptions {
 }
 
 /** The addresses and the data directory of one node. */
-export interface NodePlace {
+export interface NodeLayout {
   readonly id: number;
   readonly host: string;
   readonly clientUrl: string;
@@ -57,7 +57,7 @@ let clusters = 0;
 export class Cluster {
   readonly id: string;
   readonly folder: string;
-  readonly places: readonly NodePlace[];
+  readonly nodes: readonly NodeLayout[];
   readonly links: Links | undefined;
   readonly #flags: readonly string[];
   readonly #env: Readonly<Record<string, string>>;
@@ -68,11 +68,11 @@ export class Cluster {
   readonly #versions = new Map<number, string>();
 
   constructor(
-    layout: Pick<Cluster, "id" | "places" | "folder" | "links">,
+    layout: Pick<Cluster, "id" | "nodes" | "folder" | "links">,
     options: ClusterOptions = {},
   ) {
     this.id = layout.id;
-    this.places = layout.places;
+    this.nodes = layout.nodes;
     this.folder = layout.folder;
     this.links = layout.links;
     this.#env = options.env?.(layout.folder) ?? {};
@@ -84,17 +84,17 @@ export class Cluster {
   }
 
   get endpoints(): string[] {
-    return this.places.map((node) => node.clientUrl);
+    return this.nodes.map((node) => node.clientUrl);
   }
 
-  place(id: number): NodePlace {
-    const node = this.places.find((one) => one.id === id);
+  node(id: number): NodeLayout {
+    const node = this.nodes.find((one) => one.id === id);
     if (node === undefined) throw new Error(`the cluster has no node ${id}`);
     return node;
   }
 
   url(id: number): string {
-    return this.place(id).clientUrl;
+    return this.node(id).clientUrl;
   }
 
   /** Returns the current or most recent process of node `id`. */
@@ -106,8 +106,8 @@ export class Cluster {
 
   /** Returns the `serve` flags of node `id`. */
   flagsOf(id: number): string[] {
-    const node = this.place(id);
-    const peers = this.places.map(
+    const node = this.node(id);
+    const peers = this.nodes.map(
       (one) => `${one.id}@${this.#peerAddress(node, one)}=${one.clientUrl}`,
     );
     return [
@@ -149,7 +149,7 @@ export class Cluster {
   }
 
   startAll(): void {
-    for (const node of this.places) this.start(node.id);
+    for (const node of this.nodes) this.start(node.id);
   }
 
   async kill(id: number): Promise<void> {
@@ -166,7 +166,7 @@ export class Cluster {
 
   /** The ids of the nodes whose process is running. */
   get running(): number[] {
-    return this.places
+    return this.nodes
       .map((node) => node.id)
       .filter((id) => this.#programs.get(id)?.running === true);
   }
@@ -229,14 +229,14 @@ export class Cluster {
   /** Returns whether `/readyz` of node `id` responds with 200. */
   async ready(id: number): Promise<boolean> {
     const signal = AbortSignal.timeout(2_000);
-    const queried = ask(`${this.url(id)}/readyz`, { signal, ca: this.#ca });
+    const queried = httpRequest(`${this.url(id)}/readyz`, { signal, ca: this.#ca });
     return (await queried.catch(() => undefined))?.status === 200;
   }
 
   /** Returns the conditions that node `id` reports in `/readyz`. */
   async conditions(id: number): Promise<readonly unknown[]> {
     const signal = AbortSignal.timeout(2_000);
-    const { text } = await ask(`${this.url(id)}/readyz`, { signal, ca: this.#ca });
+    const { text } = await httpRequest(`${this.url(id)}/readyz`, { signal, ca: this.#ca });
     return listAt(JSON.parse(text), "conditions");
   }
 
@@ -255,7 +255,7 @@ export class Cluster {
   }
 
   /** Returns the address at which node `from` connects to node `to`. */
-  #peerAddress(from: NodePlace, to: NodePlace): string {
+  #peerAddress(from: NodeLayout, to: NodeLayout): string {
     if (this.links === undefined || from.id === to.id) return `${to.host}:${to.peerPort}`;
     return this.links.peerAddress({ from: from.id, to: to.id }, to.peerPort);
   }
@@ -269,7 +269,7 @@ export class Cluster {
 }
 
 /** Allocates the ports and folder of a cluster without starting any node. The caller must call `stop`. */
-export async function layOut(options: ClusterOptions = {}): Promise<Cluster> {
+export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {
   clusters += 1;
   const id = options.id ?? `test-${process.pid}-${clusters}`;
   const count = options.nodes ?? 3;
@@ -280,7 +280,7 @@ export async function layOut(options: ClusterOptions = {}): Promise<Cluster> {
     port: ports[2 * index + 1] ?? 0,
   }));
   const links = await options.links?.(peers);
-  const places = peers.map(({ id: node, port: peerPort }, index): NodePlace => {
+  const nodes = peers.map(({ id: node, port: peerPort }, index): NodeLayout => {
     const clientPort = ports[2 * index] ?? 0;
     const host = links?.hostOf(node) ?? "127.0.0.1";
     return {
@@ -292,7 +292,7 @@ export async function layOut(options: ClusterOptions = {}): Promise<Cluster> {
       directory: options.directory?.(node) ?? join(folder, `node-${node}`),
     };
   });
-  return new Cluster({ id, places, folder, links }, options);
+  return new Cluster({ id, nodes, folder, links }, options);
 }
 
 function lastLines(text: string): string {

@@ -11,7 +11,7 @@ export async function run(args: readonly string[], input = "", code = 0): Promis
 }
 
 /** Returns the flags that identify node `id` and its cluster, as `kqueuey restore` needs them. */
-export function identityOf(cluster: Cluster, id: number): readonly string[] {
+export function identityFlags(cluster: Cluster, id: number): readonly string[] {
   const named = ["--cluster-id", "--node-id", "--peers", "--storage-directory"];
   const flags = cluster.flagsOf(id);
   return named.flatMap((name) => [name, flags[flags.indexOf(name) + 1] ?? ""]);

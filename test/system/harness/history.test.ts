@@ -9,7 +9,7 @@ const first: Delivery = {
   receiveCount: 1,
   fencingToken: 10,
   calledAtMs: 1_000,
-  answeredAtMs: 1_010,
+  respondedAtMs: 1_010,
   leaseRemainingMs: 5_000,
 };
 const second: Delivery = {
@@ -18,7 +18,7 @@ const second: Delivery = {
   receiveCount: 2,
   fencingToken: 11,
   calledAtMs: 6_000,
-  answeredAtMs: 6_020,
+  respondedAtMs: 6_020,
 };
 
 describe("History", () => {
@@ -78,7 +78,7 @@ describe("History", () => {
 
   test("a redelivery before the lease expired is a violation", () => {
     history.delivered(first);
-    history.delivered({ ...second, calledAtMs: 5_000, answeredAtMs: 5_100 });
+    history.delivered({ ...second, calledAtMs: 5_000, respondedAtMs: 5_100 });
     expect(history.violations()).toEqual([
       expect.stringMatching(/no redelivery before .*: k1: token 11 came 890 ms before token 10/),
     ]);
@@ -87,7 +87,7 @@ describe("History", () => {
   test("a redelivery before the lease's deadline is valid after the holder released it", () => {
     history.delivered(first);
     history.ended(first, 2_000);
-    history.delivered({ ...second, calledAtMs: 2_000, answeredAtMs: 2_100 });
+    history.delivered({ ...second, calledAtMs: 2_000, respondedAtMs: 2_100 });
     expect(history.violations()).toEqual([]);
   });
 

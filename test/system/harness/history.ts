@@ -22,7 +22,7 @@ export interface Delivery {
   readonly fencingToken: number;
   /** When the receive was called, and when its response arrived. */
   readonly calledAtMs: number;
-  readonly answeredAtMs: number;
+  readonly respondedAtMs: number;
   /** The remaining lease time according to the response. */
   readonly leaseRemainingMs: number;
 }
@@ -32,7 +32,7 @@ export interface Reading {
   readonly attributes: AttributeValues;
   readonly counters: Counters;
   readonly calledAtMs: number;
-  readonly answeredAtMs: number;
+  readonly respondedAtMs: number;
 }
 
 /** The operations observed on one queue. */
@@ -98,7 +98,7 @@ export class History {
     this.#recordCompleted(
       this.#settleOperation("tombstone", delivery),
       { kind: "settled", results: ["ok"] },
-      { calledAtMs, answeredAtMs: respondedAtMs },
+      { calledAtMs, respondedAtMs },
     );
   }
 
@@ -107,7 +107,7 @@ export class History {
     this.#recordCompleted(
       { kind: "create", queue: this.#queue, attributes },
       { kind: "done", changed: true },
-      { calledAtMs, answeredAtMs: performance.now() },
+      { calledAtMs, respondedAtMs: performance.now() },
     );
   }
 
@@ -173,9 +173,9 @@ export class History {
   #recordCompleted(
     operation: Operation,
     response: ClientResponse,
-    at: { readonly calledAtMs: number; readonly answeredAtMs: number },
+    at: { readonly calledAtMs: number; readonly respondedAtMs: number },
   ): void {
     const call = this.#record.invoke(operation, { client: 0, atMs: at.calledAtMs });
-    this.#record.complete(call, response, { atMs: at.answeredAtMs });
+    this.#record.complete(call, response, { atMs: at.respondedAtMs });
   }
 }

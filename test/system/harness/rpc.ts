@@ -1,6 +1,6 @@
 /** Calls the native API with plain JSON over HTTP, so that a test does not depend on the client library. */
 
-import { ask } from "./ask.ts";
+import { httpRequest } from "./ask.ts";
 
 /** The settings of one call. */
 export interface CallOptions {
@@ -48,7 +48,7 @@ export async function call(
   let status: number;
   let text: string;
   try {
-    ({ status, text } = await ask(`${url}/kqueuey.v1.${method}`, {
+    ({ status, text } = await httpRequest(`${url}/kqueuey.v1.${method}`, {
       method: "POST",
       headers: { "content-type": "application/json" },
       body: typeof body === "string" ? body : JSON.stringify(body),

@@ -123,7 +123,7 @@ export class Workload {
   ): Promise<Delivery[]> {
     const calledAtMs = performance.now();
     const response = await this.call("Receive", { maxMessages, ...options });
-    const answeredAtMs = performance.now();
+    const respondedAtMs = performance.now();
     return listAt(response, "messages").map((message) => {
       const delivery: Delivery = {
         key: keyOf(textAt(message, "text")),
@@ -133,7 +133,7 @@ export class Workload {
         fencingToken: numberAt(message, "fencingToken"),
         leaseRemainingMs: numberAt(message, "leaseRemainingMs"),
         calledAtMs,
-        answeredAtMs,
+        respondedAtMs,
       };
       this.history.delivered(delivery);
       return delivery;

@@ -3,7 +3,7 @@ import { cpSync, existsSync, readdirSync, readFileSync, symlinkSync, writeFileSy
 import { join } from "node:path";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, type TestContext, test } from "vitest";
-import { type Cluster, layOut } from "../harness/cluster.ts";
+import { type Cluster, createCluster } from "../harness/cluster.ts";
 import { requireTool, type Tool } from "../tools/cache.ts";
 import { LATEST_NODE, TOOLS } from "../tools/catalogue.ts";
 import { installProject, NODE_MODULES, type Project, ROOT } from "./installed.ts";
@@ -16,7 +16,7 @@ let cluster: Cluster;
 let project: Project;
 
 beforeAll(async () => {
-  cluster = await layOut({ nodes: 1 });
+  cluster = await createCluster({ nodes: 1 });
   cluster.startAll();
   const [endpoint = ""] = cluster.endpoints;
   project = await installProject({ KQUEUEY_TEST_ENDPOINT: endpoint, KQUEUEY_ENDPOINT: endpoint });

@@ -14,7 +14,7 @@ export function run(command: string, ...args: readonly string[]): Promise<string
 }
 
 /** Runs a command synchronously, for use in exit handlers. */
-export function runNow(command: string, ...args: readonly string[]): string {
+export function runSync(command: string, ...args: readonly string[]): string {
   return execFileSync(command, args, {
     encoding: "utf8",
     timeout: TIMEOUT_MS,
@@ -25,7 +25,7 @@ export function runNow(command: string, ...args: readonly string[]): string {
 /** Runs a command synchronously and returns whether it succeeded. The caller must undo its effects. */
 export function succeeds(command: string, ...args: readonly string[]): boolean {
   try {
-    runNow(command, ...args);
+    runSync(command, ...args);
     return true;
   } catch {
     return false;

@@ -3,22 +3,22 @@
  * is also on the bridge and reaches every node, whichever links between nodes are cut. Faults are applied on the bridge
  * side, so to a node they look like real network faults.
  */
-import { run, runNow, succeeds } from "./command.ts";
+import { run, runSync, succeeds } from "./command.ts";
 import { ownerName, removeLeftovers } from "./leftovers.ts";
-import type { Direction, LinkFault, Links, Slowness } from "./links.ts";
+import type { Direction, LinkFault, Links, Slowdown } from "./links.ts";
 import { packetFilter } from "./packet-filter.ts";
-import { netemReason } from "./rights.ts";
+import { netemUnavailable } from "./rights.ts";
 
 const NETWORKS_MAX = 250;
-const open = new Set<HostNetwork>();
+const open = new Set<NamespaceNetwork>();
 process.on("exit", () => {
-  for (const network of open) network.closeNow();
+  for (const network of open) network.closeSync();
 });
 
 /** A network of Linux namespaces with fault injection through `tc`. It requires root. */
-export class HostNetwork implements Links {
+export class NamespaceNetwork implements Links {
   readonly kind = "namespaces";
-  readonly leftOut: readonly string[];
+  readonly unsupported: readonly string[];
   readonly #number: number;
   readonly #ids: readonly number[];
   readonly #faults = new Map<number, Map<number, LinkFault>>();
@@ -26,16 +26,16 @@ export class HostNetwork implements Links {
   private constructor(number: number, ids: readonly number[]) {
     this.#number = number;
     this.#ids = ids;
-    const reason = netemReason();
-    this.leftOut =
+    const reason = netemUnavailable();
+    this.unsupported =
       reason === undefined ? [] : [`fixed delays (a bandwidth limit is used instead): ${reason}`];
     open.add(this);
   }
 
   /** Removes the leftovers of earlier runs, then creates a namespace for each node in `ids`. */
-  static async create(ids: readonly number[]): Promise<HostNetwork> {
+  static async create(ids: readonly number[]): Promise<NamespaceNetwork> {
     removeLeftovers();
-    const network = new HostNetwork(claimNumber(), ids);
+    const network = new NamespaceNetwork(claimNumber(), ids);
     try {
       await network.#build();
       return network;
@@ -61,15 +61,15 @@ export class HostNetwork implements Links {
     const faults = this.#faults.get(from) ?? new Map<number, LinkFault>();
     faults.set(to, fault);
     this.#faults.set(from, faults);
-    const rules = [...faults].map(([id, { cut, lost }]) => ({
+    const rules = [...faults].map(([id, { cut, lossRate }]) => ({
       to: this.hostOf(id),
-      lost: cut === true ? 1 : (lost ?? 0),
+      lost: cut === true ? 1 : (lossRate ?? 0),
     }));
     const where = ["dev", this.#port(from), "ingress", "prio", "1", "handle", "1"];
     await run("tc", "filter", "replace", ...where, "bpf", "da", "bytecode", packetFilter(rules));
   }
 
-  async setSlowness(id: number, slowness: Slowness | undefined): Promise<void> {
+  async setSlowdown(id: number, slowness: Slowdown | undefined): Promise<void> {
     const root = ["dev", this.#port(id), "root"];
     if (slowness === undefined) {
       // The command fails if there is no qdisc to remove, which is harmless.
@@ -79,7 +79,7 @@ export class HostNetwork implements Links {
     const rate = `${slowness.kilobitsPerSecond}kbit`;
     const delay = `${slowness.delayMs}ms`;
     const discipline =
-      netemReason() === undefined
+      netemUnavailable() === undefined
         ? ["netem", "delay", delay, "rate", rate]
         : ["tbf", "rate", rate, "burst", "8kb", "latency", delay];
     await run("tc", "qdisc", "replace", ...root, ...discipline);
@@ -89,11 +89,11 @@ export class HostNetwork implements Links {
     for (const [from, faults] of this.#faults) {
       for (const to of faults.keys()) await this.setLink({ from, to }, {});
     }
-    for (const id of this.#ids) await this.setSlowness(id, undefined);
+    for (const id of this.#ids) await this.setSlowdown(id, undefined);
   }
 
   async close(): Promise<void> {
-    this.closeNow();
+    this.closeSync();
     await Promise.resolve();
   }
 
@@ -101,7 +101,7 @@ export class HostNetwork implements Links {
    * Removes the network synchronously. Each veth pair is deleted first, because deleting a namespace removes it only
    * later.
    */
-  closeNow(): void {
+  closeSync(): void {
     if (!open.delete(this)) return;
     for (const id of this.#ids) {
       succeeds("ip", "link", "del", this.#port(id));
@@ -159,7 +159,7 @@ function claimNumber(): number {
   for (let number = 0; number < NETWORKS_MAX; number += 1) {
     const bridge = bridgeName(number);
     if (!succeeds("ip", "link", "add", bridge, "type", "bridge")) continue;
-    runNow("ip", "link", "set", bridge, "alias", ownerName());
+    runSync("ip", "link", "set", bridge, "alias", ownerName());
     return number;
   }
   throw new Error("no free 10.77.*.0/24 network: check `ip link` for bridges left by other runs");

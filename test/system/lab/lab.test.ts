@@ -16,19 +16,19 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { until } from "../harness/condition.ts";
 import { freePorts } from "../harness/ports.ts";
-import { testNeeding } from "../nemesis/fixture.ts";
-import { runNow, succeeds } from "./command.ts";
-import { HostNetwork } from "./host-network.ts";
+import { testUnless } from "../nemesis/fixture.ts";
+import { runSync, succeeds } from "./command.ts";
+import { NamespaceNetwork } from "./host-network.ts";
 import { packetFilter } from "./packet-filter.ts";
 import { RelayNetwork } from "./relay-network.ts";
-import { diskReason, networkReason, powerReason } from "./rights.ts";
+import { disksUnavailable, namespacesUnavailable, powerLossUnavailable } from "./rights.ts";
 import { SmallDisks } from "./small-disks.ts";
 
 const MIB = 1_048_576;
 const LEFTOVERS = fileURLToPath(new URL("./testing/leave-behind.ts", import.meta.url));
 
 /** Returns whether node `from` gets a reply to a UDP packet sent to an echo server on node `to`. */
-async function getsReply(network: HostNetwork, from: number, to: number): Promise<boolean> {
+async function getsReply(network: NamespaceNetwork, from: number, to: number): Promise<boolean> {
   const server = runIn(
     network,
     to,
@@ -47,7 +47,7 @@ async function getsReply(network: HostNetwork, from: number, to: number): Promis
   return code === 0;
 }
 
-function runIn(network: HostNetwork, id: number, code: string): ReturnType<typeof spawnPiped> {
+function runIn(network: NamespaceNetwork, id: number, code: string): ReturnType<typeof spawnPiped> {
   const program = `const D = () => require('node:dgram').createSocket('udp4'); ${code}`;
   const [command = "", ...args] = [...network.enter(id), process.execPath, "-e", program];
   return spawnPiped(command, args);
@@ -58,27 +58,27 @@ function spawnPiped(command: string, args: readonly string[]) {
 }
 
 describe("NamespaceNetwork", () => {
-  testNeeding(
-    networkReason(),
+  testUnless(
+    namespacesUnavailable(),
     "a link that is cut or lossy in one direction drops packets until it is healed",
     async () => {
-      const network = await HostNetwork.create([1, 2, 3]);
+      const network = await NamespaceNetwork.create([1, 2, 3]);
       onTestFinished(() => network.close());
       expect(await getsReply(network, 1, 2)).toBe(true);
       // The request arrives but the reply is dropped. A fault in either direction is enough to prevent a reply.
       await network.setLink({ from: 2, to: 1 }, { cut: true });
       expect(await getsReply(network, 1, 2)).toBe(false);
       expect(await getsReply(network, 3, 2)).toBe(true);
-      await network.setLink({ from: 2, to: 1 }, { lost: 0 });
-      await network.setLink({ from: 1, to: 2 }, { lost: 0.999 });
+      await network.setLink({ from: 2, to: 1 }, { lossRate: 0 });
+      await network.setLink({ from: 1, to: 2 }, { lossRate: 0.999 });
       expect(await getsReply(network, 1, 2)).toBe(false);
       await network.heal();
       expect(await getsReply(network, 1, 2)).toBe(true);
     },
   );
 
-  testNeeding(
-    networkReason() ?? diskReason(),
+  testUnless(
+    namespacesUnavailable() ?? disksUnavailable(),
     "the next run removes the network and disks that a killed run left behind",
     async () => {
       const child = spawn(process.execPath, ["--import", "tsx", LEFTOVERS], {
@@ -89,10 +89,10 @@ describe("NamespaceNetwork", () => {
       child.kill("SIGKILL");
       await once(child, "exit");
       expect(succeeds("ip", "link", "show", bridge)).toBe(true);
-      const next = await HostNetwork.create([1]);
+      const next = await NamespaceNetwork.create([1]);
       onTestFinished(() => next.close());
       const alias = succeeds("ip", "link", "show", bridge)
-        ? runNow("ip", "link", "show", bridge)
+        ? runSync("ip", "link", "show", bridge)
         : "";
       expect(alias).not.toContain(`alias ${child.pid}-`);
       expect(existsSync(folder)).toBe(false);
@@ -102,7 +102,7 @@ describe("NamespaceNetwork", () => {
 
   test("the packet filter is emitted in tc's BPF bytecode notation", () => {
     expect(packetFilter([])).toBe("4,40 0 0 12,21 1 0 2048,6 0 0 0,6 0 0 0");
-    expect(packetFilter([{ to: "10.77.0.2", lost: 1 }])).toBe(
+    expect(packetFilter([{ to: "10.77.0.2", lossRate: 1 }])).toBe(
       "7,40 0 0 12,21 1 0 2048,6 0 0 0,32 0 0 30,21 0 1 172818434,6 0 0 2,6 0 0 0",
     );
   });
@@ -147,8 +147,8 @@ describe("RelayNetwork", () => {
 });
 
 describe("SmallDisks", () => {
-  testNeeding(
-    powerReason(),
+  testUnless(
+    powerLossUnavailable(),
     "a power failure loses unsynced data and keeps synced data",
     async () => {
       const disks = await SmallDisks.create([1], 32 * MIB);
@@ -168,8 +168,8 @@ describe("SmallDisks", () => {
     },
   );
 
-  testNeeding(
-    diskReason(),
+  testUnless(
+    disksUnavailable(),
     "a full disk rejects a write and accepts it after space is freed",
     async () => {
       const disks = await SmallDisks.create([1], 32 * MIB);
@@ -177,7 +177,7 @@ describe("SmallDisks", () => {
       const path = join(disks.mountOf(1), "file");
       await disks.fill(1);
       expect(() => writeFileSync(path, Buffer.alloc(MIB))).toThrow(/ENOSPC/);
-      disks.empty(1);
+      disks.removeBallast(1);
       writeFileSync(path, Buffer.alloc(MIB));
     },
   );
@@ -187,7 +187,7 @@ test("the wall-clock shift affects only the preloading process, and not its mono
   const preload = new URL("./wall-clock.mjs", import.meta.url).href;
   const file = fileURLToPath(new URL("./testing/one-day.txt", import.meta.url));
   const program = "console.log(Date.now(), new Date().getTime(), performance.now())";
-  const output = runNow(
+  const output = runSync(
     "env",
     `SYSTEM_TEST_CLOCK_FILE=${file}`,
     process.execPath,

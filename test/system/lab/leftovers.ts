@@ -5,7 +5,7 @@
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { runNow, succeeds } from "./command.ts";
+import { runSync, succeeds } from "./command.ts";
 
 /** The prefix of disk folder names. The owner's name follows it. */
 export const DISKS_PREFIX = "kqueuey-disks-";
@@ -64,7 +64,7 @@ export function removeEmptyFolder(path: string): void {
 
 function orphanedNetworks(): number[] {
   const links: unknown = JSON.parse(
-    runNow("ip", "-json", "link", "show", "type", "bridge") || "[]",
+    runSync("ip", "-json", "link", "show", "type", "bridge") || "[]",
   );
   if (!Array.isArray(links)) return [];
   return links.flatMap((link: unknown) => {
@@ -76,14 +76,14 @@ function orphanedNetworks(): number[] {
 }
 
 function namespacesOf(number: number): string[] {
-  return runNow("ip", "netns", "list")
+  return runSync("ip", "netns", "list")
     .split("\n")
     .map((line) => line.split(" ")[0] ?? "")
     .filter((name) => name.startsWith(`kqueuey-${number}-`));
 }
 
 function pidsIn(namespace: string): number[] {
-  return runNow("ip", "netns", "pids", namespace).split("\n").filter(Boolean).map(Number);
+  return runSync("ip", "netns", "pids", namespace).split("\n").filter(Boolean).map(Number);
 }
 
 function killProcess(pid: number): void {

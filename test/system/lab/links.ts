@@ -5,7 +5,7 @@ export interface LinkFault {
   /** Whether all packets are dropped silently. */
   readonly cut?: boolean;
   /** The fraction of packets that are dropped, from 0 to 1. */
-  readonly lost?: number;
+  readonly lossRate?: number;
 }
 
 /** One direction of a link: the traffic that `from` sends to `to`. */
@@ -15,7 +15,7 @@ export interface Direction {
 }
 
 /** The delay and bandwidth limit applied to all traffic towards a node. */
-export interface Slowness {
+export interface Slowdown {
   readonly delayMs: number;
   readonly kilobitsPerSecond: number;
 }
@@ -24,7 +24,7 @@ export interface Slowness {
 export interface Links {
   readonly kind: "namespaces" | "relays";
   /** The faults that this network cannot inject, each with the reason. */
-  readonly leftOut: readonly string[];
+  readonly unsupported: readonly string[];
   /** Returns the address on which node `id` listens. */
   hostOf(id: number): string;
   /** Returns the command prefix that runs a program on the host of node `id`. */
@@ -33,7 +33,7 @@ export interface Links {
   peerAddress(direction: Direction, port: number): string;
   setLink(direction: Direction, fault: LinkFault): Promise<void>;
   /** Slows down the traffic towards node `id`. Undefined removes the slowdown. */
-  setSlowness(id: number, slowness: Slowness | undefined): Promise<void>;
+  setSlowdown(id: number, slowness: Slowdown | undefined): Promise<void>;
   /** Removes all faults. */
   heal(): Promise<void>;
   /** Releases all resources. Call it after every node has stopped. */

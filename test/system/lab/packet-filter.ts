@@ -4,11 +4,11 @@
  */
 
 /** A drop rule for packets to one address. Packets to other addresses pass. */
-export interface PacketFate {
+export interface DropRule {
   /** An IPv4 address in dotted notation, such as 10.77.0.2. */
   readonly to: string;
   /** The fraction of packets to drop: 1 cuts the link and 0 drops nothing. */
-  readonly lost: number;
+  readonly lossRate: number;
 }
 
 interface Instruction {
@@ -35,12 +35,12 @@ const PASS: Instruction = { code: RETURN, operand: 0 };
 const DROP: Instruction = { code: RETURN, operand: 2 };
 
 /** Returns the program in the bytecode notation of `tc`. Packets other than IPv4, such as ARP, always pass. */
-export function packetFilter(rules: readonly PacketFate[]): string {
+export function packetFilter(rules: readonly DropRule[]): string {
   const program = [
     { code: LOAD_HALF, operand: TYPE_OFFSET },
     { code: IF_EQUAL, yes: 1, no: 0, operand: IPV4 },
     PASS,
-    ...rules.filter((rule) => rule.lost > 0).flatMap(compileRule),
+    ...rules.filter((rule) => rule.lossRate > 0).flatMap(compileRule),
     PASS,
   ];
   const lines = program.map(
@@ -49,13 +49,13 @@ export function packetFilter(rules: readonly PacketFate[]): string {
   return `${program.length},${lines.join(",")}`;
 }
 
-function compileRule({ to, lost }: PacketFate): Instruction[] {
+function compileRule({ to, lossRate }: DropRule): Instruction[] {
   const action: readonly Instruction[] =
-    lost >= 1
+    lossRate >= 1
       ? [DROP]
       : [
           { code: LOAD_WORD, operand: RANDOM_OFFSET },
-          { code: IF_AT_LEAST, yes: 1, no: 0, operand: Math.round(lost * 0xffff_ffff) },
+          { code: IF_AT_LEAST, yes: 1, no: 0, operand: Math.round(lossRate * 0xffff_ffff) },
           DROP,
           PASS,
         ];

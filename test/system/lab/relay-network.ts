@@ -5,7 +5,7 @@
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { freePorts } from "../harness/ports.ts";
-import type { Direction, LinkFault, Links, Slowness } from "./links.ts";
+import type { Direction, LinkFault, Links, Slowdown } from "./links.ts";
 
 const LOOPBACK = "127.0.0.1";
 /** Above this buffer size a relay stops reading, so the data stays in the sender's kernel, as on a real network. */
@@ -26,14 +26,14 @@ interface PeerPort {
 /** A loopback network with fault injection through TCP relays. It needs no privileges. */
 export class RelayNetwork implements Links {
   readonly kind = "relays";
-  readonly leftOut: readonly string[];
+  readonly unsupported: readonly string[];
   readonly #relays = new Map<string, { readonly port: number; readonly server: Server }>();
   readonly #cut = new Set<string>();
   readonly #delayMs = new Map<number, number>();
   readonly #flows = new Set<Flow>();
 
   private constructor(reason: string) {
-    this.leftOut = [
+    this.unsupported = [
       `separate addresses, packet loss and bandwidth limits (TCP relays are used instead): ${reason}`,
     ];
   }
@@ -76,7 +76,7 @@ export class RelayNetwork implements Links {
     await Promise.resolve();
   }
 
-  async setSlowness(id: number, slowdown: Slowness | undefined): Promise<void> {
+  async setSlowdown(id: number, slowdown: Slowdown | undefined): Promise<void> {
     if (slowdown === undefined) this.#delayMs.delete(id);
     else this.#delayMs.set(id, slowdown.delayMs);
     await Promise.resolve();

@@ -6,44 +6,47 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { runNow } from "./command.ts";
+import { runSync } from "./command.ts";
 
 /** Disables every capability, to check that the remaining tests run on an unprivileged host. */
 const ALL_DISABLED = process.env["SYSTEM_TEST_WITHOUT_RIGHTS"] === "1";
 
 /** Probes for network namespaces, veth pairs and packet filters. */
-export const networkReason: () => string | undefined = probeOnce("network namespaces", () => {
-  const name = `kqp${process.pid}`;
-  const namespace = `kqueuey-try-${process.pid}`;
-  return attempt(
-    [
-      ["ip", "netns", "add", namespace],
-      ["ip", "link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", namespace],
-      ["tc", "qdisc", "add", "dev", name, "clsact"],
-      ["tc", "filter", "add", "dev", name, "ingress", "bpf", "da", "bytecode", "1,6 0 0 0"],
+export const namespacesUnavailable: () => string | undefined = probeOnce(
+  "network namespaces",
+  () => {
+    const name = `kqp${process.pid}`;
+    const namespace = `kqueuey-try-${process.pid}`;
+    return attempt(
       [
-        "tc",
-        "qdisc",
-        "add",
-        "dev",
-        name,
-        "root",
-        "tbf",
-        "rate",
-        "1mbit",
-        "burst",
-        "8kb",
-        "latency",
-        "1ms",
+        ["ip", "netns", "add", namespace],
+        ["ip", "link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", namespace],
+        ["tc", "qdisc", "add", "dev", name, "clsact"],
+        ["tc", "filter", "add", "dev", name, "ingress", "bpf", "da", "bytecode", "1,6 0 0 0"],
+        [
+          "tc",
+          "qdisc",
+          "add",
+          "dev",
+          name,
+          "root",
+          "tbf",
+          "rate",
+          "1mbit",
+          "burst",
+          "8kb",
+          "latency",
+          "1ms",
+        ],
+        ["nsenter", `--net=/run/netns/${namespace}`, "--", "true"],
       ],
-      ["nsenter", `--net=/run/netns/${namespace}`, "--", "true"],
-    ],
-    [["ip", "netns", "del", namespace]],
-  );
-});
+      [["ip", "netns", "del", namespace]],
+    );
+  },
+);
 
 /** Probes for the kernel's network emulator, which injects delay. */
-export const netemReason: () => string | undefined = probeOnce("tc netem", () => {
+export const netemUnavailable: () => string | undefined = probeOnce("tc netem", () => {
   const name = `kqe${process.pid}`;
   return attempt(
     [
@@ -55,7 +58,7 @@ export const netemReason: () => string | undefined = probeOnce("tc netem", () =>
 });
 
 /** Probes for loop-mounted file systems that can be frozen. */
-export const diskReason: () => string | undefined = probeOnce("mounted disk images", () =>
+export const disksUnavailable: () => string | undefined = probeOnce("mounted disk images", () =>
   withImage((image, mount) =>
     attempt(
       [
@@ -70,23 +73,25 @@ export const diskReason: () => string | undefined = probeOnce("mounted disk imag
 );
 
 /** Probes for the file system shutdown that simulates a power failure by discarding unsynced data. */
-export const powerReason: () => string | undefined = probeOnce("simulated power failure", () =>
-  withImage((image, mount) =>
-    attempt(
-      [
-        ["mkfs.ext4", "-q", "-F", image],
-        ["mount", "-o", "loop", image, mount],
-        ["perl", "-e", SHUTDOWN_PROGRAM, mount],
-      ],
-      [["umount", mount]],
+export const powerLossUnavailable: () => string | undefined = probeOnce(
+  "simulated power failure",
+  () =>
+    withImage((image, mount) =>
+      attempt(
+        [
+          ["mkfs.ext4", "-q", "-F", image],
+          ["mount", "-o", "loop", image, mount],
+          ["perl", "-e", SHUTDOWN_PROGRAM, mount],
+        ],
+        [["umount", mount]],
+      ),
     ),
-  ),
 );
 
 /** Probes for limiting one process's writes per second to one disk. */
-export const throttleReason: () => string | undefined = probeOnce("slow disks", () => {
+export const throttlingUnavailable: () => string | undefined = probeOnce("slow disks", () => {
   const file = "/sys/fs/cgroup/blkio/blkio.throttle.write_iops_device";
-  return diskReason() ?? (existsSync(file) ? undefined : `${file} does not exist`);
+  return disksUnavailable() ?? (existsSync(file) ? undefined : `${file} does not exist`);
 });
 
 /**
@@ -120,14 +125,14 @@ type Command = readonly [string, ...string[]];
 /** Runs `steps` until one fails, and then always runs `undo`. Returns the reason for the failure, if any. */
 function attempt(steps: readonly Command[], undo: readonly Command[]): string | undefined {
   try {
-    for (const [command, ...args] of steps) runNow(command, ...args);
+    for (const [command, ...args] of steps) runSync(command, ...args);
     return undefined;
   } catch (error) {
     return error instanceof Error ? error.message.split("\n").slice(0, 2).join(" ") : String(error);
   } finally {
     for (const [command, ...args] of undo) {
       try {
-        runNow(command, ...args);
+        runSync(command, ...args);
       } catch {
         // The step that this command undoes may not have run.
       }
@@ -141,9 +146,9 @@ function withImage(
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-try-"));
   try {
     const image = join(folder, "image");
-    runNow("truncate", "--size", "16M", image);
+    runSync("truncate", "--size", "16M", image);
     const mount = join(folder, "mount");
-    runNow("mkdir", mount);
+    runSync("mkdir", mount);
     return probe(image, mount);
   } finally {
     rmSync(folder, { recursive: true, force: true });

@@ -5,7 +5,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { run, runNow, succeeds } from "./command.ts";
+import { run, runSync, succeeds } from "./command.ts";
 import {
   DISKS_PREFIX,
   ownerName,
@@ -22,7 +22,7 @@ const FULL_BYTES = 64 * 1024;
 
 const open = new Set<SmallDisks>();
 process.on("exit", () => {
-  for (const disks of open) disks.closeNow();
+  for (const disks of open) disks.closeSync();
 });
 
 /** One loop-mounted ext4 image per node, with fault injection. It requires root. */
@@ -49,7 +49,7 @@ export class SmallDisks {
       }
       return disks;
     } catch (error) {
-      disks.closeNow();
+      disks.closeSync();
       throw error;
     }
   }
@@ -84,7 +84,7 @@ export class SmallDisks {
     }
   }
 
-  empty(id: number): void {
+  removeBallast(id: number): void {
     rmSync(join(this.mountOf(id), BALLAST), { force: true });
   }
 
@@ -135,11 +135,11 @@ export class SmallDisks {
   }
 
   async close(): Promise<void> {
-    this.closeNow();
+    this.closeSync();
     await Promise.resolve();
   }
 
-  closeNow(): void {
+  closeSync(): void {
     if (!open.delete(this)) return;
     for (const id of this.#throttled.keys()) this.unthrottle(id);
     removeDisks(this.folder);
@@ -151,6 +151,6 @@ export class SmallDisks {
 
   /** Returns the major and minor number of the image's loop device. */
   #device(id: number): string {
-    return runNow("findmnt", "--noheadings", "--output", "MAJ:MIN", this.mountOf(id)).trim();
+    return runSync("findmnt", "--noheadings", "--output", "MAJ:MIN", this.mountOf(id)).trim();
   }
 }

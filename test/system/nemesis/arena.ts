@@ -6,19 +6,24 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createClient } from "@kqueuey/client";
-import { type Cluster, layOut, type Status } from "../harness/cluster.ts";
+import { type Cluster, createCluster, type Status } from "../harness/cluster.ts";
 import { until } from "../harness/condition.ts";
 import type { Program } from "../harness/node-process.ts";
-import { HostNetwork } from "../lab/host-network.ts";
+import { NamespaceNetwork } from "../lab/host-network.ts";
 import type { Links } from "../lab/links.ts";
 import { RelayNetwork } from "../lab/relay-network.ts";
-import { diskReason, networkReason, powerReason, throttleReason } from "../lab/rights.ts";
+import {
+  disksUnavailable,
+  namespacesUnavailable,
+  powerLossUnavailable,
+  throttlingUnavailable,
+} from "../lab/rights.ts";
 import { SmallDisks } from "../lab/small-disks.ts";
 import { filesOf } from "./damage.ts";
-import type { FileKind, Victim } from "./strike.ts";
+import type { FaultTarget, FileKind } from "./strike.ts";
 
 /** The settings of a testbed. */
-export interface ArenaOptions {
+export interface TestbedOptions {
   /** The number of nodes. The default is 3. */
   readonly nodes?: number;
   readonly flags?: readonly string[];
@@ -36,13 +41,13 @@ const BULK_BODY_BYTES = MIB / 4;
 const WALL_CLOCK = fileURLToPath(new URL("../lab/wall-clock.mjs", import.meta.url));
 
 /** The cluster, network and disks on which the nemesis injects faults. */
-export class Arena {
+export class Testbed {
   readonly cluster: Cluster;
   readonly links: Links;
   /** Undefined if this host cannot mount disk images. */
   readonly disks: SmallDisks | undefined;
   /** The faults that this host cannot inject, each with the reason. */
-  readonly leftOut: readonly string[];
+  readonly unsupported: readonly string[];
   /** The processes that are expected to exit, because the test stops them or corrupts their disk. */
   readonly #expectedExits = new Set<Program>();
   readonly #started = new Map<number, Program[]>();
@@ -52,21 +57,21 @@ export class Arena {
     this.cluster = cluster;
     this.links = links;
     this.disks = disks;
-    const reasons = [diskReason(), powerReason(), throttleReason()];
-    this.leftOut = [...links.leftOut, ...reasons.filter((reason) => reason !== undefined)];
+    const reasons = [disksUnavailable(), powerLossUnavailable(), throttlingUnavailable()];
+    this.unsupported = [...links.unsupported, ...reasons.filter((reason) => reason !== undefined)];
   }
 
   /** Creates the network, disks and cluster without starting any node. */
-  static async create(options: ArenaOptions = {}): Promise<Arena> {
+  static async create(options: TestbedOptions = {}): Promise<Testbed> {
     const nodes = options.nodes ?? 3;
     const ids = Array.from({ length: nodes }, (_, index) => index + 1);
     const disks =
-      diskReason() === undefined
+      disksUnavailable() === undefined
         ? await SmallDisks.create(ids, options.diskBytes ?? 1_024 * MIB)
         : undefined;
     try {
       const created: Links[] = [];
-      const cluster = await layOut({
+      const cluster = await createCluster({
         nodes,
         flags: options.flags ?? [],
         env: (folder) => ({
@@ -84,15 +89,15 @@ export class Arena {
       });
       const [links] = created;
       if (links === undefined) throw new Error("the cluster did not create its network");
-      return new Arena(cluster, links, disks);
+      return new Testbed(cluster, links, disks);
     } catch (error) {
-      disks?.closeNow();
+      disks?.closeSync();
       throw error;
     }
   }
 
   get ids(): number[] {
-    return this.cluster.places.map((node) => node.id);
+    return this.cluster.nodes.map((node) => node.id);
   }
 
   get majority(): number {
@@ -100,9 +105,9 @@ export class Arena {
   }
 
   /** Starts all nodes and waits until the cluster is healthy. */
-  async begin(): Promise<void> {
+  async startAll(): Promise<void> {
     for (const id of this.ids) this.start(id);
-    await this.whole();
+    await this.waitUntilHealthy();
   }
 
   start(id: number): Program {
@@ -114,20 +119,20 @@ export class Arena {
   }
 
   /** Marks the current process of node `id` as expected to exit. */
-  excuse(id: number): void {
+  expectExit(id: number): void {
     this.#expectedExits.add(this.cluster.program(id));
   }
 
   async kill(ids: readonly number[]): Promise<void> {
-    for (const id of ids) this.excuse(id);
+    for (const id of ids) this.expectExit(id);
     await Promise.all(ids.map((id) => this.cluster.kill(id)));
   }
 
   /** Cuts the power of the nodes `ids`, which discards unsynced data, and restarts them. */
   async losePower(ids: readonly number[]): Promise<void> {
     const { disks } = this;
-    if (disks === undefined) throw new Error(diskReason() ?? "disk images are unavailable");
-    for (const id of ids) this.excuse(id);
+    if (disks === undefined) throw new Error(disksUnavailable() ?? "disk images are unavailable");
+    for (const id of ids) this.expectExit(id);
     await disks.cutPower(ids);
     await this.kill(ids);
     await disks.restorePower(ids);
@@ -158,19 +163,19 @@ export class Arena {
     );
   }
 
-  async resolve(target: Victim): Promise<number> {
+  async resolve(target: FaultTarget): Promise<number> {
     if (typeof target === "number") return target;
     const leader = await this.findLeader();
     return target === "leader" ? leader : this.cluster.otherThan(leader);
   }
 
   /** Waits until every node is running, is a voter and has caught up with the leader. Returns the leader's id. */
-  async whole(timeoutMs = 60_000): Promise<number> {
+  async waitUntilHealthy(timeoutMs = 60_000): Promise<number> {
     let last = "nothing";
     const outcome = await until(
       async () => {
         // A process that exited unexpectedly will not return, and a timeout would hide the cause.
-        const ended = this.unexpectedEnds();
+        const ended = this.unexpectedExits();
         if (ended.length > 0) return { ended };
         const leader = await this.cluster.leader({ ids: this.ids, timeoutMs: 1_000 });
         const { nodes } = await this.cluster.status(leader);
@@ -228,11 +233,11 @@ export class Arena {
   }
 
   #allHaveFile(kind: FileKind): boolean {
-    return this.cluster.places.every(({ directory }) => filesOf(directory, kind).length > 0);
+    return this.cluster.nodes.every(({ directory }) => filesOf(directory, kind).length > 0);
   }
 
   /** Describes each process that exited although the test did not stop it. */
-  unexpectedEnds(): string[] {
+  unexpectedExits(): string[] {
     return [...this.#started].flatMap(([id, programs]) =>
       programs
         .filter((program) => !program.running && !this.#expectedExits.has(program))
@@ -249,7 +254,7 @@ export class Arena {
     try {
       await this.cluster.stop();
     } finally {
-      disks?.closeNow();
+      disks?.closeSync();
     }
   }
 
@@ -262,7 +267,7 @@ export class Arena {
 async function createFaultableNetwork(
   peers: readonly { readonly id: number; readonly port: number }[],
 ): Promise<Links> {
-  const reason = networkReason();
+  const reason = namespacesUnavailable();
   if (reason !== undefined) return await RelayNetwork.create(peers, reason);
-  return await HostNetwork.create(peers.map((peer) => peer.id));
+  return await NamespaceNetwork.create(peers.map((peer) => peer.id));
 }

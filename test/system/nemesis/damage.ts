@@ -13,7 +13,7 @@ import {
   writeSync,
 } from "node:fs";
 import { join, relative } from "node:path";
-import type { DamageKind, FileKind } from "./strike.ts";
+import type { CorruptionKind, FileKind } from "./strike.ts";
 
 /** Matches the paths of each kind of file, relative to the data directory. */
 const PATH_PATTERNS: Readonly<Record<FileKind, RegExp>> = {
@@ -37,9 +37,9 @@ export function filesOf(directory: string, kind: FileKind): string[] {
 }
 
 /** Corrupts one file of the given kind and describes the change. Returns undefined if there is no such file yet. */
-export function damageFile(
+export function corruptFile(
   directory: string,
-  corruption: { readonly file: FileKind; readonly how: DamageKind; readonly share: number },
+  corruption: { readonly file: FileKind; readonly how: CorruptionKind; readonly share: number },
 ): string | undefined {
   const files = filesOf(directory, corruption.file);
   // WAL segments are preallocated, so only the first is certain to contain data.
@@ -83,6 +83,6 @@ export function copyDirectory(from: string, to: string): void {
 }
 
 /** Deletes a data directory. */
-export function emptyDirectory(directory: string): void {
+export function removeDirectory(directory: string): void {
   rmSync(directory, { recursive: true, force: true });
 }

@@ -2,13 +2,13 @@
  * Vitest fixtures for fault tests. They clean up afterwards and print the journal and node output when a test fails.
  */
 import { afterAll, onTestFailed, onTestFinished, test } from "vitest";
-import { Arena, type ArenaOptions } from "./arena.ts";
+import { Testbed, type TestbedOptions } from "./arena.ts";
 import { Load, type LoadOptions } from "./load.ts";
 import { Nemesis } from "./nemesis.ts";
 
 /** A cluster under load, and the nemesis that injects faults into it. */
-export interface Field {
-  readonly arena: Arena;
+export interface FaultTest {
+  readonly arena: Testbed;
   readonly load: Load;
   readonly nemesis: Nemesis;
   /** Drains the load, and returns all violations and unexpected process exits. */
@@ -18,11 +18,13 @@ export interface Field {
 type LoadSettings = Omit<LoadOptions, "endpoints">;
 
 /** Starts a testbed and a load for the current test. */
-export async function startField(options: ArenaOptions & LoadSettings = {}): Promise<Field> {
-  const arena = await Arena.create(options);
+export async function startFaultTest(
+  options: TestbedOptions & LoadSettings = {},
+): Promise<FaultTest> {
+  const arena = await Testbed.create(options);
   onTestFinished(() => arena.close());
   onTestFailed(() => console.log(arena.cluster.logs()));
-  await arena.begin();
+  await arena.startAll();
   return await startLoad(arena, options);
 }
 
@@ -30,22 +32,22 @@ export async function startField(options: ArenaOptions & LoadSettings = {}): Pro
  * Shares one testbed among the tests of a file, because starting one takes longer than many faults. Call it at the top
  * level. Each test gets its own load and must leave the cluster healthy.
  */
-export function shareArena(options: ArenaOptions = {}): () => Promise<Field> {
-  let arena: Arena | undefined;
+export function shareTestbed(options: TestbedOptions = {}): () => Promise<FaultTest> {
+  let arena: Testbed | undefined;
   let loads = 0;
   afterAll(() => arena?.close());
   return async () => {
     const isNew = arena === undefined;
-    arena ??= await Arena.create(options);
+    arena ??= await Testbed.create(options);
     const { cluster } = arena;
     onTestFailed(() => console.log(cluster.logs()));
-    await (isNew ? arena.begin() : arena.whole());
+    await (isNew ? arena.startAll() : arena.waitUntilHealthy());
     loads += 1;
     return await startLoad(arena, { suffix: `-${loads}` });
   };
 }
 
-async function startLoad(arena: Arena, options: LoadSettings): Promise<Field> {
+async function startLoad(arena: Testbed, options: LoadSettings): Promise<FaultTest> {
   const journal: string[] = [];
   const load = new Load({ ...options, endpoints: arena.cluster.endpoints });
   onTestFinished(() => load.stop());
@@ -54,16 +56,16 @@ async function startLoad(arena: Arena, options: LoadSettings): Promise<Field> {
     console.log(load.summary());
   });
   await load.start();
-  await load.acknowledged(100);
+  await load.waitForSends(100);
   const finish = async (): Promise<string[]> => {
     await load.drain();
-    return [...load.violations(), ...arena.unexpectedEnds()];
+    return [...load.violations(), ...arena.unexpectedExits()];
   };
   return { arena, load, nemesis: new Nemesis(arena, (line) => journal.push(line)), finish };
 }
 
 /** Defines a test that is skipped if `reason` is set. The reason is added to its title. */
-export function testNeeding(
+export function testUnless(
   reason: string | undefined,
   title: string,
   run: () => Promise<void>,

@@ -22,7 +22,7 @@ export interface LoadOptions {
   /** The default is 3 s. */
   readonly visibilityTimeoutMs?: number;
   /** A sender's pause between calls, because throughput is not the goal. The default is 50. */
-  readonly restMs?: number;
+  readonly sendPauseMs?: number;
   /** A suffix for the queue names, for a cluster that already has the queues of another load. */
   readonly suffix?: string;
 }
@@ -63,7 +63,7 @@ export class Load {
     this.#options = {
       bodyBytes: 200,
       visibilityTimeoutMs: 3_000,
-      restMs: 50,
+      sendPauseMs: 50,
       suffix: "",
       ...options,
     };
@@ -100,12 +100,12 @@ export class Load {
   }
 
   /** The number of loop iterations that have completed or failed. */
-  get answeredCount(): number {
+  get iterationCount(): number {
     return this.#iterations;
   }
 
   /** Waits until `count` more sends have been acknowledged. */
-  async acknowledged(count: number, timeoutMs = 60_000): Promise<void> {
+  async waitForSends(count: number, timeoutMs = 60_000): Promise<void> {
     const goal = this.acknowledgedCount + count;
     await until(() => this.acknowledgedCount >= goal, {
       what: () => `${count} more acknowledged sends; ${this.summary()}`,
@@ -181,7 +181,7 @@ export class Load {
         const id = ids[index];
         if (id !== undefined) history.acknowledged(key, id);
       });
-      await pause(this.#options.restMs);
+      await pause(this.#options.sendPauseMs);
     };
     this.#senders.push(this.#loop(`${caller.name} send`, this.#sending.signal, step));
   }
@@ -229,10 +229,10 @@ export class Load {
       const calledAtMs = performance.now();
       const endpoint = endpoints[reads % endpoints.length] ?? "";
       const found = await call(endpoint, "QueueService/DescribeQueue", { queue }, ATTEMPT);
-      const answeredAtMs = performance.now();
+      const respondedAtMs = performance.now();
       const retentionMs = numberAt(at(found, "attributes"), "retentionMs");
       const counters = countersOf(found);
-      history.read({ attributes: { retentionMs }, counters, calledAtMs, answeredAtMs });
+      history.read({ attributes: { retentionMs }, counters, calledAtMs, respondedAtMs });
       await pause(ATTRIBUTE_PAUSE_MS);
     };
     this.#senders.push(this.#loop(`${kind} change`, this.#sending.signal, change));
@@ -242,7 +242,7 @@ export class Load {
   async #receive(history: History, caller: Caller): Promise<LeasedMessage[]> {
     const calledAtMs = performance.now();
     const messages = await caller.receive(3 * BATCH, POLL_MS);
-    const answeredAtMs = performance.now();
+    const respondedAtMs = performance.now();
     return messages.flatMap((message) => {
       const key = keyIn(message.body);
       if (key === undefined) {
@@ -252,7 +252,7 @@ export class Load {
         return [];
       }
       const { leaseMs: leaseRemainingMs, ...seen } = message;
-      const delivery: Delivery = { ...seen, key, leaseRemainingMs, calledAtMs, answeredAtMs };
+      const delivery: Delivery = { ...seen, key, leaseRemainingMs, calledAtMs, respondedAtMs };
       history.delivered(delivery);
       return [{ message, delivery }];
     });

@@ -50,13 +50,13 @@ const endMs = performance.now() + minutes * MINUTE_MS;
 while (done < rounds && performance.now() < endMs) {
   const plan = planOf(first + done, faults);
   console.log(`seed ${plan.seed}: ${plan.nodes} nodes, bodies of ${plan.bodyBytes} bytes`);
-  const keepIn = join(mkdtempSync(join(tmpdir(), "kqueuey-nemesis-")), `seed-${plan.seed}`);
-  const report = await runPlan(plan, { keepIn, onLine: (line) => console.log(`  ${line}`) });
+  const outputFolder = join(mkdtempSync(join(tmpdir(), "kqueuey-nemesis-")), `seed-${plan.seed}`);
+  const report = await runPlan(plan, { outputFolder, onLine: (line) => console.log(`  ${line}`) });
   done += 1;
   if (report.violations.length === 0) continue;
   failed += 1;
   for (const violation of report.violations.slice(0, 20)) console.log(`VIOLATION ${violation}`);
-  console.log(`logs and history: ${keepIn}`);
+  console.log(`logs and history: ${outputFolder}`);
   console.log(`to reproduce: npm run nemesis -- --rounds 1 --seed ${plan.seed} --faults ${faults}`);
 }
 console.log(`${done} rounds from seed ${first}, ${failed} failed`);

@@ -6,17 +6,17 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { until } from "../harness/condition.ts";
 import type { Direction } from "../lab/links.ts";
-import { diskReason, powerReason, throttleReason } from "../lab/rights.ts";
+import { disksUnavailable, powerLossUnavailable, throttlingUnavailable } from "../lab/rights.ts";
 import type { SmallDisks } from "../lab/small-disks.ts";
-import type { Arena } from "./arena.ts";
-import { copyDirectory, damageFile, emptyDirectory } from "./damage.ts";
-import { around, cutsOf } from "./partitions.ts";
-import { describeStrike, type Strike } from "./strike.ts";
+import type { Testbed } from "./arena.ts";
+import { copyDirectory, corruptFile, removeDirectory } from "./damage.ts";
+import { cutsOf, linksOf } from "./partitions.ts";
+import { describeFault, type Fault } from "./strike.ts";
 
-type FaultOf<K extends Strike["kind"]> = Extract<Strike, { readonly kind: K }>;
+type FaultOf<K extends Fault["kind"]> = Extract<Fault, { readonly kind: K }>;
 
 /** The kinds of fault that need a separate file system for each node. */
-const DISK_KINDS: ReadonlySet<Strike["kind"]> = new Set([
+const DISK_KINDS: ReadonlySet<Fault["kind"]> = new Set([
   "full-disk",
   "slow-disk",
   "stalled-disk",
@@ -25,34 +25,34 @@ const DISK_KINDS: ReadonlySet<Strike["kind"]> = new Set([
 
 /** Injects faults into a testbed and logs each step. */
 export class Nemesis {
-  readonly #arena: Arena;
+  readonly #arena: Testbed;
   readonly #log: (line: string) => void;
 
-  constructor(arena: Arena, log: (line: string) => void) {
+  constructor(arena: Testbed, log: (line: string) => void) {
     this.#arena = arena;
     this.#log = log;
   }
 
   /** Injects a fault, removes it after its duration, and waits until the cluster is healthy. */
-  async strike(inject: Strike): Promise<void> {
-    this.#log(`fault: ${describeStrike(inject)}`);
+  async inject(inject: Fault): Promise<void> {
+    this.#log(`fault: ${describeFault(inject)}`);
     const reason = this.#unsupportedReason(inject.kind);
     if (reason !== undefined) {
       this.#log(`skipped: ${reason}`);
       return;
     }
     await this.#apply(inject);
-    const leader = await this.#arena.whole();
+    const leader = await this.#arena.waitUntilHealthy();
     this.#log(`recovered, node ${leader} is the leader`);
   }
 
-  #unsupportedReason(kind: Strike["kind"]): string | undefined {
+  #unsupportedReason(kind: Fault["kind"]): string | undefined {
     if (!DISK_KINDS.has(kind)) return undefined;
-    if (kind === "power-loss") return powerReason();
-    return kind === "slow-disk" ? throttleReason() : diskReason();
+    if (kind === "power-loss") return powerLossUnavailable();
+    return kind === "slow-disk" ? throttlingUnavailable() : disksUnavailable();
   }
 
-  async #apply(inject: Strike): Promise<void> {
+  async #apply(inject: Fault): Promise<void> {
     switch (inject.kind) {
       case "kill":
         return await this.#kill(inject);
@@ -98,7 +98,7 @@ export class Nemesis {
 
   async #restart({ who }: FaultOf<"restart">): Promise<void> {
     const id = await this.#arena.resolve(who);
-    this.#arena.excuse(id);
+    this.#arena.expectExit(id);
     const program = this.#arena.cluster.program(id);
     program.signal("SIGTERM");
     const { code } = await program.ended();
@@ -123,7 +123,7 @@ export class Nemesis {
   async #flap({ who, times, everyMs }: FaultOf<"flap">): Promise<void> {
     const id = await this.#arena.resolve(who);
     for (let time = 0; time < times; time += 1) {
-      await this.#cut(around(id, this.#arena.ids));
+      await this.#cut(linksOf(id, this.#arena.ids));
       await pause(everyMs);
       await this.#arena.links.heal();
       await pause(everyMs);
@@ -132,15 +132,15 @@ export class Nemesis {
 
   async #slowLink({ who, lastsMs, ...slowdown }: FaultOf<"slow-link">): Promise<void> {
     const id = await this.#arena.resolve(who);
-    await this.#arena.links.setSlowness(id, slowdown);
+    await this.#arena.links.setSlowdown(id, slowdown);
     await pause(lastsMs);
     await this.#arena.links.heal();
   }
 
-  async #dropPackets({ lost, lastsMs }: FaultOf<"lossy-links">): Promise<void> {
+  async #dropPackets({ lost: lossRate, lastsMs }: FaultOf<"lossy-links">): Promise<void> {
     const { ids, links } = this.#arena;
     for (const id of ids) {
-      for (const direction of around(id, ids)) await links.setLink(direction, { lost });
+      for (const direction of linksOf(id, ids)) await links.setLink(direction, { lossRate });
     }
     await pause(lastsMs);
     await links.heal();
@@ -155,7 +155,7 @@ export class Nemesis {
     await this.#arena.withBulk({ what: `node ${id} to report a full disk`, isEnough: isFull }, () =>
       pause(lastsMs),
     );
-    this.#disks().empty(id);
+    this.#disks().removeBallast(id);
     await until(async () => !(await isFull()), { what: `node ${id} to report free disk space` });
   }
 
@@ -184,20 +184,20 @@ export class Nemesis {
   async #corrupt(inject: FaultOf<"damage">): Promise<void> {
     const id = await this.#arena.resolve(inject.who);
     await this.#arena.kill([id]);
-    const { directory } = this.#arena.cluster.place(id);
-    const done = damageFile(directory, inject);
+    const { directory } = this.#arena.cluster.node(id);
+    const done = corruptFile(directory, inject);
     this.#log(done === undefined ? `no file of kind ${inject.file} yet` : `node ${id}: ${done}`);
-    await this.startDamaged(id);
+    await this.startCorrupted(id);
   }
 
   /**
    * Starts a node whose data directory was corrupted. The node may refuse to start, for example if its identity file is
    * unreadable. The directory is then removed, as the error message tells an operator to do.
    */
-  async startDamaged(id: number): Promise<void> {
+  async startCorrupted(id: number): Promise<void> {
     const { cluster } = this.#arena;
     const program = this.#arena.start(id);
-    this.#arena.excuse(id);
+    this.#arena.expectExit(id);
     const outcome = await until(
       async () => {
         if (!program.running) return "refused";
@@ -207,18 +207,18 @@ export class Nemesis {
     );
     if (outcome === "ready") return;
     this.#log(`node ${id} refused to start: ${program.output.split("\n").at(-1) ?? ""}`);
-    emptyDirectory(cluster.place(id).directory);
+    removeDirectory(cluster.node(id).directory);
     this.#arena.start(id);
   }
 
   async #restoreStaleData({ who, lastsMs }: FaultOf<"old-copy">): Promise<void> {
     const id = await this.#arena.resolve(who);
-    const { directory } = this.#arena.cluster.place(id);
+    const { directory } = this.#arena.cluster.node(id);
     const copy = join(this.#arena.cluster.folder, `copy-${id}`);
     await this.#arena.kill([id]);
     copyDirectory(directory, copy);
     this.#arena.start(id);
-    await this.#arena.whole();
+    await this.#arena.waitUntilHealthy();
     await pause(lastsMs);
     await this.#arena.kill([id]);
     copyDirectory(copy, directory);
@@ -228,7 +228,7 @@ export class Nemesis {
   async #wipe({ who }: FaultOf<"wipe">): Promise<void> {
     const id = await this.#arena.resolve(who);
     await this.#arena.kill([id]);
-    emptyDirectory(this.#arena.cluster.place(id).directory);
+    removeDirectory(this.#arena.cluster.node(id).directory);
     this.#arena.start(id);
   }
 

@@ -35,7 +35,7 @@ export function cutsOf(
 }
 
 /** Returns all directions to and from one node. */
-export function around(id: number, ids: readonly number[]): readonly Direction[] {
+export function linksOf(id: number, ids: readonly number[]): readonly Direction[] {
   return between([id], without(ids, [id]));
 }
 

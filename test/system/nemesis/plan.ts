@@ -1,6 +1,6 @@
 /** Generates the plan of a nemesis run. The plan depends only on the seed and the number of faults. */
 import { Random } from "./random.ts";
-import { FILE_KINDS, PARTITION_SHAPES, type Strike, type Victim } from "./strike.ts";
+import { type Fault, type FaultTarget, FILE_KINDS, PARTITION_SHAPES } from "./strike.ts";
 
 /** The cluster size, body size and faults of one run. */
 export interface Plan {
@@ -9,7 +9,7 @@ export interface Plan {
   readonly nodes: number;
   /** The approximate size of a message body. */
   readonly bodyBytes: number;
-  readonly strikes: readonly Strike[];
+  readonly strikes: readonly Fault[];
 }
 
 /** Two thirds of the clusters have three nodes, the most common size in practice. */
@@ -24,14 +24,14 @@ export function planOf(seed: number, strikes: number): Plan {
     seed,
     nodes: random.pick(SIZES),
     bodyBytes: random.pick(BODY_BYTES),
-    strikes: Array.from({ length: strikes }, () => drawStrike(random)),
+    strikes: Array.from({ length: strikes }, () => drawFault(random)),
   };
 }
 
-type Draw = (random: Random) => Strike;
+type Draw = (random: Random) => Fault;
 
 /** Draws a random fault. All kinds are equally likely. */
-export function drawStrike(random: Random): Strike {
+export function drawFault(random: Random): Fault {
   return random.pick(DRAWS)(random);
 }
 
@@ -103,6 +103,6 @@ const DRAWS: readonly Draw[] = [
   }),
 ];
 
-function drawTarget(random: Random): Victim {
+function drawTarget(random: Random): FaultTarget {
   return random.pick(["leader", "leader", "follower"] as const);
 }

@@ -1,7 +1,7 @@
 /** Runs one nemesis plan: starts a cluster and a load, injects the plan's faults and checks the histories. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Arena } from "./arena.ts";
+import { Testbed } from "./arena.ts";
 import { Load } from "./load.ts";
 import { Nemesis } from "./nemesis.ts";
 import type { Plan } from "./plan.ts";
@@ -14,14 +14,14 @@ export interface RunReport {
   /** A one-line summary of the load. */
   readonly summary: string;
   /** The faults that this host cannot inject. */
-  readonly leftOut: readonly string[];
+  readonly unsupported: readonly string[];
   readonly journal: readonly string[];
 }
 
 /** The settings of one run. */
 export interface RunOptions {
   /** The folder to which a failed run saves its plan, journal, logs and histories. */
-  readonly keepIn: string;
+  readonly outputFolder: string;
   readonly onLine?: (line: string) => void;
   /** Stops the run before its next fault. */
   readonly signal?: AbortSignal;
@@ -39,19 +39,19 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<RunRepor
     journal.push(`${seconds} s  ${line}`);
     options.onLine?.(`${seconds} s  ${line}`);
   };
-  const arena = await Arena.create({ nodes: plan.nodes });
+  const arena = await Testbed.create({ nodes: plan.nodes });
   const load = new Load({ endpoints: arena.cluster.endpoints, bodyBytes: plan.bodyBytes });
   const violations: string[] = [];
   try {
-    for (const reason of arena.leftOut) log(`skipped: ${reason}`);
-    await arena.begin();
+    for (const reason of arena.unsupported) log(`skipped: ${reason}`);
+    await arena.startAll();
     await load.start();
-    await load.acknowledged(SENDS_BETWEEN_FAULTS);
+    await load.waitForSends(SENDS_BETWEEN_FAULTS);
     const nemesis = new Nemesis(arena, log);
     for (const strike of plan.strikes) {
       if (options.signal?.aborted === true) break;
-      await nemesis.strike(strike);
-      await load.acknowledged(SENDS_BETWEEN_FAULTS);
+      await nemesis.inject(strike);
+      await load.waitForSends(SENDS_BETWEEN_FAULTS);
     }
     await load.drain();
     log(load.summary());
@@ -59,11 +59,11 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<RunRepor
   } catch (error) {
     violations.push(describeError(error));
   }
-  violations.push(...arena.unexpectedEnds());
+  violations.push(...arena.unexpectedExits());
   const summary = load.summary();
-  const report = { plan, violations, summary, leftOut: arena.leftOut, journal };
+  const report = { plan, violations, summary, leftOut: arena.unsupported, journal };
   if (violations.length > 0)
-    saveFailure(report, { folder: options.keepIn, logs: arena.cluster.logs(), load });
+    saveFailure(report, { folder: options.outputFolder, logs: arena.cluster.logs(), load });
   await load.stop();
   await arena.close();
   return report;

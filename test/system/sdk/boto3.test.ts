@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "vitest";
 import { requireTool } from "../tools/cache.ts";
 import { sourceFolder, TOOLS } from "../tools/catalogue.ts";
-import { runErrand } from "./errand.ts";
+import { runScenario } from "./errand.ts";
 
 test.for([
   { protocol: "json", tool: TOOLS.boto3 },
@@ -15,7 +15,7 @@ test.for([
   "boto3 completes the scenario over $protocol while the leader is killed",
   async ({ protocol, tool }, { skip }) => {
     const python = join(requireTool(tool, skip), "bin", "python");
-    await runErrand([python, "scenario.py", protocol], {
+    await runScenario([python, "scenario.py", protocol], {
       cwd: sourceFolder("sdk/python"),
       killLeader: true,
     });

@@ -35,7 +35,7 @@ export class ClientProgram {
   }
 
   /** Waits until the program has printed `line`. */
-  async said(line: string): Promise<void> {
+  async waitForLine(line: string): Promise<void> {
     await until(
       () => {
         if (this.#output.split("\n").includes(line)) return true;

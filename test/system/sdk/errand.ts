@@ -85,7 +85,7 @@ export function startProgram(
 }
 
 /** Runs a scenario client against a new cluster and expects it to exit with code 0. */
-export async function runErrand(
+export async function runScenario(
   command: readonly string[],
   options: { readonly cwd: string; readonly killLeader: boolean },
 ): Promise<void> {
@@ -96,7 +96,7 @@ export async function runErrand(
     AWS_CA_BUNDLE: join(await certificates(), "ca.crt"),
   };
   const program = startProgram(command, { cwd: options.cwd, env });
-  await program.said("half");
+  await program.waitForLine("half");
   if (options.killLeader) await cluster.kill(leader);
   expect({ code: await program.ended(), output: program.output }).toMatchObject({ code: 0 });
 }

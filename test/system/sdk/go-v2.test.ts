@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { test } from "vitest";
 import { requireTool } from "../tools/cache.ts";
 import { sourceFolder, TOOLS } from "../tools/catalogue.ts";
-import { runErrand } from "./errand.ts";
+import { runScenario } from "./errand.ts";
 
 test("the Go SDK v2 completes the scenario while the leader is killed", async ({ skip }) => {
   const program = join(requireTool(TOOLS.goClient, skip), "client");
-  await runErrand([program], { cwd: sourceFolder("sdk/go"), killLeader: true });
+  await runScenario([program], { cwd: sourceFolder("sdk/go"), killLeader: true });
 });

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { requireTool } from "../tools/cache.ts";
 import { sourceFolder, TOOLS } from "../tools/catalogue.ts";
 import { run } from "../tools/run.ts";
-import { certificates, runErrand } from "./errand.ts";
+import { certificates, runScenario } from "./errand.ts";
 
 const IMPORT = ["-importcert", "-noprompt", "-alias", "ca", "-storepass", "changeit"];
 
@@ -26,5 +26,5 @@ test("the Java SDK v2 completes the scenario while the leader is killed", async 
     "-Djavax.net.ssl.trustStorePassword=changeit",
     ...["-cp", `${join(build, "classes")}:${join(build, "dependency", "*")}`, "scenario.Scenario"],
   ];
-  await runErrand(command, { cwd: sourceFolder("sdk/java"), killLeader: true });
+  await runScenario(command, { cwd: sourceFolder("sdk/java"), killLeader: true });
 });

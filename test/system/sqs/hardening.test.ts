@@ -8,7 +8,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { until } from "../harness/condition.ts";
 import { shareCluster } from "../harness/fixture.ts";
-import { ask } from "./raw-request.ts";
+import { callSqs } from "./raw-request.ts";
 
 const MIB = 1_048_576;
 /** The maximum growth of the node's resident memory during these requests. */
@@ -21,7 +21,7 @@ const shared = shareCluster({ nodes: 1 });
 
 async function startNode(): Promise<Cluster> {
   const cluster = await shared();
-  await ask(cluster.url(1), "CreateQueue", { QueueName: "q" });
+  await callSqs(cluster.url(1), "CreateQueue", { QueueName: "q" });
   return cluster;
 }
 
@@ -48,13 +48,16 @@ async function post(cluster: Cluster, type: string, body: string): Promise<[numb
 }
 
 async function expectHealthy(cluster: Cluster): Promise<void> {
-  const sent = await ask(cluster.url(1), "SendMessage", { QueueUrl: "q", MessageBody: "probe" });
+  const sent = await callSqs(cluster.url(1), "SendMessage", {
+    QueueUrl: "q",
+    MessageBody: "probe",
+  });
   expect(sent.status).toBe(200);
 }
 
 /** Opens a connection, writes `text` and leaves the connection open. */
 function openAndWrite(cluster: Cluster, text: string): Promise<Socket> {
-  const { host, clientPort } = cluster.place(1);
+  const { host, clientPort } = cluster.node(1);
   return new Promise((resolve) => {
     const socket = connect(clientPort, host, () => {
       socket.write(text);
@@ -149,7 +152,7 @@ describe("incomplete requests", () => {
   test("hundreds of incomplete requests block no other client, and an aborted one stores nothing", async () => {
     const cluster = await startNode();
     const target = "X-Amz-Target: AmazonSQS.SendMessage\r\n";
-    await ask(cluster.url(1), "CreateQueue", { QueueName: "partial" });
+    await callSqs(cluster.url(1), "CreateQueue", { QueueName: "partial" });
     const body = JSON.stringify({ QueueUrl: "partial", MessageBody: "partial" });
     const sockets = await Promise.all(
       Array.from({ length: 300 }, (_, at) =>
@@ -162,11 +165,11 @@ describe("incomplete requests", () => {
       ),
     );
     const sent = { QueueUrl: "partial", MessageBody: "complete" };
-    expect((await ask(cluster.url(1), "SendMessage", sent)).status).toBe(200);
+    expect((await callSqs(cluster.url(1), "SendMessage", sent)).status).toBe(200);
     for (const socket of sockets) socket.destroy();
     await until(
       async () => {
-        const counts = await ask(cluster.url(1), "GetQueueAttributes", {
+        const counts = await callSqs(cluster.url(1), "GetQueueAttributes", {
           QueueUrl: "partial",
           AttributeNames: ["ApproximateNumberOfMessages"],
         });

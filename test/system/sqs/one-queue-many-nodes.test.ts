@@ -3,12 +3,12 @@ import { randomUUID } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { until } from "../harness/condition.ts";
 import { shareCluster } from "../harness/fixture.ts";
-import { ask, type RawReply } from "./raw-request.ts";
+import { callSqs, type RawResponse } from "./raw-request.ts";
 
 const NODES = [1, 2, 3];
 const TOO_SOON = "AWS.SimpleQueueService.PurgeQueueInProgress";
 
-function codeOf({ headers }: RawReply): string {
+function codeOf({ headers }: RawResponse): string {
   return (headers.get("x-amzn-query-error") ?? "").split(";")[0] ?? "";
 }
 
@@ -19,20 +19,20 @@ describe("one queue through several nodes", () => {
     const cluster = await shared();
     const oldLeader = await cluster.leader();
     const follower = cluster.otherThan(oldLeader);
-    await ask(cluster.url(oldLeader), "CreateQueue", { QueueName: "q" });
+    await callSqs(cluster.url(oldLeader), "CreateQueue", { QueueName: "q" });
     const id = { "amz-sdk-invocation-id": randomUUID() };
     for (const node of NODES) {
-      const reply = await ask(cluster.url(node), "PurgeQueue", { QueueUrl: "q" }, id);
+      const reply = await callSqs(cluster.url(node), "PurgeQueue", { QueueUrl: "q" }, id);
       expect(reply.status).toBe(200);
     }
     for (const node of NODES) {
-      const reply = await ask(cluster.url(node), "PurgeQueue", { QueueUrl: "q" });
+      const reply = await callSqs(cluster.url(node), "PurgeQueue", { QueueUrl: "q" });
       expect(codeOf(reply)).toBe(TOO_SOON);
     }
     await cluster.kill(oldLeader);
     const next = await until(
       async () => {
-        const reply = await ask(cluster.url(follower), "PurgeQueue", { QueueUrl: "q" });
+        const reply = await callSqs(cluster.url(follower), "PurgeQueue", { QueueUrl: "q" });
         return reply.status === 503 ? undefined : reply;
       },
       { what: "a response from the new leader" },
@@ -42,11 +42,11 @@ describe("one queue through several nodes", () => {
 
   test("concurrent AddPermission calls through different nodes all take effect", async () => {
     const cluster = await shared();
-    await ask(cluster.url(1), "CreateQueue", { QueueName: "permitted" });
+    await callSqs(cluster.url(1), "CreateQueue", { QueueName: "permitted" });
     const labels = Array.from({ length: 20 }, (_, at) => `label-${at}`);
     const replies = await Promise.all(
       labels.map((label, at) =>
-        ask(cluster.url(NODES[at % 3] ?? 1), "AddPermission", {
+        callSqs(cluster.url(NODES[at % 3] ?? 1), "AddPermission", {
           QueueUrl: "permitted",
           Label: label,
           AWSAccountIds: ["111111111111"],
@@ -56,7 +56,7 @@ describe("one queue through several nodes", () => {
     );
     expect(replies.map(({ status }) => status)).toEqual(labels.map(() => 200));
     const input = { QueueUrl: "permitted", AttributeNames: ["Policy"] };
-    const { output } = await ask(cluster.url(2), "GetQueueAttributes", input);
+    const { output } = await callSqs(cluster.url(2), "GetQueueAttributes", input);
     const text = String(Object(output["Attributes"]).Policy);
     for (const label of labels) expect(text).toContain(`"Sid":"${label}"`);
   });

@@ -1,19 +1,19 @@
 /** Sends SQS requests without an SDK, for cases that an SDK would prevent or hide. */
 
 /** A response with its parsed body. */
-export interface RawReply {
+export interface RawResponse {
   readonly status: number;
   readonly headers: Headers;
   readonly output: Readonly<Record<string, unknown>>;
 }
 
 /** Makes one call in the JSON protocol to `nodeUrl`. Rejects if there is no response within 30 s. */
-export async function ask(
+export async function callSqs(
   nodeUrl: string,
   action: string,
   input: Readonly<Record<string, unknown>>,
   headers: Readonly<Record<string, string>> = {},
-): Promise<RawReply> {
+): Promise<RawResponse> {
   const response = await fetch(`${nodeUrl}/`, {
     method: "POST",
     headers: {

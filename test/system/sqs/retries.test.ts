@@ -3,10 +3,10 @@ import { randomUUID } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { until } from "../harness/condition.ts";
 import { startCluster } from "../harness/fixture.ts";
-import { ask, type RawReply } from "./raw-request.ts";
+import { callSqs, type RawResponse } from "./raw-request.ts";
 
 /** Retries while the response is 503, as an SDK does. */
-async function retryWhileUnavailable(call: () => Promise<RawReply>): Promise<RawReply> {
+async function retryWhileUnavailable(call: () => Promise<RawResponse>): Promise<RawResponse> {
   return await until(
     async () => {
       const reply = await call();
@@ -21,14 +21,19 @@ describe("SDK retries", () => {
     const cluster = await startCluster();
     const oldLeader = await cluster.leader();
     const follower = cluster.otherThan(oldLeader);
-    await ask(cluster.url(follower), "CreateQueue", { QueueName: "q" });
-    const send = (node: number, id: string, body: string): Promise<RawReply> => {
+    await callSqs(cluster.url(follower), "CreateQueue", { QueueName: "q" });
+    const send = (node: number, id: string, body: string): Promise<RawResponse> => {
       const headers = { "amz-sdk-invocation-id": id };
-      return ask(cluster.url(node), "SendMessage", { QueueUrl: "q", MessageBody: body }, headers);
+      return callSqs(
+        cluster.url(node),
+        "SendMessage",
+        { QueueUrl: "q", MessageBody: body },
+        headers,
+      );
     };
-    const receive = (node: number, id: string): Promise<RawReply> => {
+    const receive = (node: number, id: string): Promise<RawResponse> => {
       const input = { QueueUrl: "q", MaxNumberOfMessages: 2, VisibilityTimeout: 600 };
-      return ask(cluster.url(node), "ReceiveMessage", input, { "amz-sdk-invocation-id": id });
+      return callSqs(cluster.url(node), "ReceiveMessage", input, { "amz-sdk-invocation-id": id });
     };
     const [sendId, receiveId] = [randomUUID(), randomUUID()];
     const sent = await send(oldLeader, sendId, "a");
@@ -45,7 +50,7 @@ describe("SDK retries", () => {
     const rest = await retryWhileUnavailable(() => receive(follower, randomUUID()));
     expect(rest.output["Messages"]).toMatchObject([{ Body: "c" }]);
     const names = ["ApproximateNumberOfMessages", "ApproximateNumberOfMessagesNotVisible"];
-    const counts = await ask(cluster.url(follower), "GetQueueAttributes", {
+    const counts = await callSqs(cluster.url(follower), "GetQueueAttributes", {
       QueueUrl: "q",
       AttributeNames: names,
     });

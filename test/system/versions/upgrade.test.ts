@@ -5,7 +5,7 @@
 import { expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { until } from "../harness/condition.ts";
-import { layCluster } from "../harness/fixture.ts";
+import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { numberAt } from "../harness/rpc.ts";
 import { Workload } from "../harness/workload.ts";
@@ -17,7 +17,7 @@ const RELEASES = ["ec621ad"];
 /** One node after another, the leader last, each as soon as the one before it is ready. */
 async function rollTo(cluster: Cluster, program: string | undefined): Promise<void> {
   const leader = await cluster.leader();
-  const ids = cluster.places.map(({ id }) => id).filter((id) => id !== leader);
+  const ids = cluster.nodes.map(({ id }) => id).filter((id) => id !== leader);
   for (const id of [...ids, leader]) {
     cluster.program(id).signal("SIGTERM");
     await cluster.program(id).ended();
@@ -38,8 +38,8 @@ test.for(RELEASES)("from %s to today's, back, and forth again", async (release, 
   const commit = findCommit(release);
   if (commit === undefined) return skip(`the history here does not reach back to ${release}`);
   const earlier = await buildProgram(commit);
-  const nodes = await layCluster();
-  for (const { id } of nodes.places) nodes.install(id, earlier);
+  const nodes = await prepareCluster();
+  for (const { id } of nodes.nodes) nodes.install(id, earlier);
   nodes.startAll();
   await nodes.leader();
   const workload = new Workload({ endpoints: nodes.endpoints, queue: "work" });

@@ -5,7 +5,7 @@ import { bodyRecordLength, decodeBodyRecord, encodeBodyRecord } from "@kqueuey/q
 import { nodeCrc32 } from "../../../../packages/server/src/host/crc32.ts";
 import { numberBytes } from "../mutate.ts";
 import { BODY_RECORDS, bodyRecordBytes } from "../samples.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 const PREFIX_BYTES = 8;
 
@@ -23,10 +23,10 @@ export const bodyRecords: Target = {
       run(input) {
         const read = decodeBodyRecord(input, nodeCrc32);
         if (read !== undefined && !known.has(Buffer.from(input).toString("hex"))) {
-          promise(hasValidChecksum(input), "a corrupt body record was accepted as valid");
+          ensure(hasValidChecksum(input), "a corrupt body record was accepted as valid");
         }
         const length = bodyRecordLength(input, 0);
-        promise(
+        ensure(
           length === undefined || length >= PREFIX_BYTES,
           "a record is shorter than its prefix",
         );
@@ -43,7 +43,7 @@ function runForged(bytes: Uint8Array): void {
   const writer = new ByteWriter(bytes.length);
   encodeBodyRecord(writer, read, nodeCrc32);
   const again = decodeBodyRecord(writer.view(), nodeCrc32);
-  promise(isDeepStrictEqual(read, again), "a body record changed in an encoding round trip");
+  ensure(isDeepStrictEqual(read, again), "a body record changed in an encoding round trip");
 }
 
 function hasValidChecksum(bytes: Uint8Array): boolean {

@@ -10,7 +10,7 @@ import {
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
 import { concatBytes } from "../samples.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 /** The `checkpoint-units` fuzz target. */
 export const checkpointUnits: Target = {
@@ -34,11 +34,11 @@ function run(input: Uint8Array): void {
   }
   if (machine.finishLoad() !== undefined) return;
   const violation = machine.checkInvariants();
-  promise(violation === undefined, `the units loaded into an inconsistent state: ${violation}`);
+  ensure(violation === undefined, `the units loaded into an inconsistent state: ${violation}`);
   const next = logIndex(machine.appliedIndex + 1);
   machine.apply(next, encodeEntry([{ op: "receive", queue: 1, limit: 10 }], 2_000), undefined);
   const after = machine.checkInvariants();
-  promise(
+  ensure(
     after === undefined,
     `the loaded state became inconsistent after the next entry: ${after}`,
   );

@@ -21,7 +21,7 @@ import {
   TombstoneRequestSchema,
 } from "@kqueuey/contract";
 import { rpcSamples } from "../rpc-samples.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 interface Codec {
   readonly what: string;
@@ -61,12 +61,12 @@ function check({ what, schema, decode }: Codec, input: Uint8Array): void {
   if (schema === undefined || ours.error !== undefined) return;
   // The generated codec must accept whatever ours accepts, and its re-encoding must decode to the same value.
   const theirs = attempt(() => toBinary(schema, fromBinary(schema, input)));
-  promise(
+  ensure(
     theirs.error === undefined,
     `the generated codec rejects a ${what} request that ours accepts: ${theirs.error?.message}`,
   );
   const again = attempt(() => decode(theirs.value ?? input));
-  promise(
+  ensure(
     isDeepStrictEqual(again.value, ours.value),
     `the two codecs decode a ${what} request differently`,
   );

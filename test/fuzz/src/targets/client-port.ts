@@ -4,7 +4,7 @@ import { encodeUtf8 } from "@kqueuey/base";
 import { STREAM_PATH } from "@kqueuey/contract";
 import { RealNode } from "../real-node.ts";
 import { concatBytes } from "../samples.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 const IDLE_TIMEOUT_MS = 25;
 
@@ -20,7 +20,7 @@ export const clientPort: Target = {
       samples: SAMPLES,
       run: async (input) => {
         const response = await sendRawBytes(node.clientPort, input);
-        promise(
+        ensure(
           !/^HTTP\/1.1 500/m.test(response),
           `the node responded with status 500: ${response.slice(0, 300)}`,
         );

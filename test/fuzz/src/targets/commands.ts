@@ -17,7 +17,7 @@ import { checkpoint, restore, type UnitStore } from "../../../../packages/queue/
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
 import { concatBytes } from "../samples.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 const ENTRIES_MAX = 60;
 const GROUP = groupId(0);
@@ -73,19 +73,19 @@ function apply(input: Uint8Array): Machines {
     };
     machines.leader.apply(logIndex(index), data, sink);
     machines.follower.apply(logIndex(index), data, undefined);
-    promise(outcomes === 1, "a valid command did not produce exactly one outcome");
+    ensure(outcomes === 1, "a valid command did not produce exactly one outcome");
   }
   const { leader, follower } = machines;
   const violation = leader.checkInvariants();
-  promise(violation === undefined, `an invariant is violated: ${violation}`);
-  promise(leader.chainHash === follower.chainHash, "the leader and the follower diverged");
+  ensure(violation === undefined, `an invariant is violated: ${violation}`);
+  ensure(leader.chainHash === follower.chainHash, "the leader and the follower diverged");
   return machines;
 }
 
 function entryOf(command: Uint8Array, operations: number, timeMs: number): Uint8Array {
   const builder = new EntryBuilder();
   const ordinal = builder.append(command, operations);
-  promise(ordinal === 0, "an empty entry did not accept a valid command");
+  ensure(ordinal === 0, "an empty entry did not accept a valid command");
   return builder.finish({
     clusterTimeMs: clusterTime(timeMs),
     wallTimeMs: wallTime(1_700_000_000_000 + timeMs),
@@ -96,13 +96,13 @@ function compareRestored(machine: QueueMachine): void {
   const units: UnitStore = new Map();
   checkpoint(machine, units, { mode: "full" });
   const restored = restore(units);
-  promise(typeof restored !== "string", `the checkpoint failed to load: ${String(restored)}`);
-  promise(
+  ensure(typeof restored !== "string", `the checkpoint failed to load: ${String(restored)}`);
+  ensure(
     restored.stateHash() === machine.stateHash(),
     "the restored state differs from the checkpointed state",
   );
   const violation = restored.checkInvariants();
-  promise(violation === undefined, `an invariant is violated after the restore: ${violation}`);
+  ensure(violation === undefined, `an invariant is violated after the restore: ${violation}`);
 }
 
 const one = { size: 20 } as const;

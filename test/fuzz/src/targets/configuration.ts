@@ -10,7 +10,7 @@ import {
   loadConfig,
   printConfig,
 } from "@kqueuey/server";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 const decoder = new TextDecoder();
 
@@ -33,16 +33,16 @@ function run(input: Uint8Array): void {
   const loaded = load(sources);
   if (loaded === undefined) return;
   const fromFlags = load({ flags: flagsOf(configToFlags(loaded.config)), env: {}, readFile });
-  promise(fromFlags !== undefined, "the flags generated from a valid configuration were rejected");
+  ensure(fromFlags !== undefined, "the flags generated from a valid configuration were rejected");
   // The first round trip may normalise values (such as a URL's default port), but the second must change nothing.
   const again = load({ flags: flagsOf(configToFlags(fromFlags.config)), env: {}, readFile });
-  promise(
+  ensure(
     isDeepStrictEqual(again?.config, fromFlags.config),
     "the configuration changed in a round trip through flags",
   );
   const printed = printConfig(fromFlags);
   const file = load({ flags: { config: "file" }, env: {}, readFile: () => printed });
-  promise(
+  ensure(
     isDeepStrictEqual(file?.config, fromFlags.config),
     "the configuration changed in a round trip through YAML",
   );

@@ -11,7 +11,7 @@ import {
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
 import { concatBytes } from "../samples.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 const FRAME_BYTES_MAX = 4_096;
 
@@ -28,7 +28,7 @@ function run(input: Uint8Array): void {
   const hello = decodeHello(input);
   if (hello !== undefined) {
     const bytes = encodeHello(hello);
-    promise(
+    ensure(
       equalBytes(bytes, input.subarray(0, HELLO_BYTES)),
       "a hello changed in an encoding round trip",
     );
@@ -36,7 +36,7 @@ function run(input: Uint8Array): void {
   const reply = decodeHelloReply(input);
   if (reply !== undefined) {
     const bytes = encodeHelloReply(reply);
-    promise(
+    ensure(
       equalBytes(bytes, input.subarray(0, bytes.length)),
       "a hello reply changed in an encoding round trip",
     );
@@ -46,17 +46,17 @@ function run(input: Uint8Array): void {
   const stream = decisions.rest();
   const whole = splitIntoFrames(stream, stream.length);
   const chunked = splitIntoFrames(stream, step);
-  promise(whole.valid === chunked.valid, "the validity of a stream depends on how it is chunked");
-  promise(
+  ensure(whole.valid === chunked.valid, "the validity of a stream depends on how it is chunked");
+  ensure(
     equalBytes(concatBytes(whole.frames), concatBytes(chunked.frames)),
     "the frames depend on how the stream is chunked",
   );
   for (const frame of whole.frames) {
-    promise(
+    ensure(
       frame.length > 0 && frame.length <= FRAME_BYTES_MAX,
       "an empty or oversized frame was accepted",
     );
-    promise(
+    ensure(
       frame.buffer.byteLength === frame.length,
       "a frame retains a buffer that is larger than the frame",
     );

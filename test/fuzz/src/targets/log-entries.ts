@@ -8,7 +8,7 @@ import { encodeEntry } from "../../../../packages/queue/test/driver.ts";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
 import { concatBytes } from "../samples.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 const ENTRIES_MAX = 30;
 /** The newest known entry version. The target skips newer entries, because they deliberately stop the state machine. */
@@ -38,8 +38,8 @@ function run(input: Uint8Array): void {
     follower.apply(index, data, undefined);
   }
   const violation = leader.checkInvariants();
-  promise(violation === undefined, `an invariant is violated: ${violation}`);
-  promise(leader.chainHash === follower.chainHash, "the leader and the follower diverged");
+  ensure(violation === undefined, `an invariant is violated: ${violation}`);
+  ensure(leader.chainHash === follower.chainHash, "the leader and the follower diverged");
 }
 
 function isKnown(version: number): boolean {

@@ -42,7 +42,7 @@ import {
   encodeSnapshotMessage,
 } from "../../../../packages/replica/src/wire/snapshot-message.ts";
 import { concatBytes, engineReplies, engineRequests, raftMessages } from "../samples.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 interface Codec {
   readonly what: string;
@@ -101,7 +101,7 @@ function run(input: Uint8Array): void {
     const bytes = again(input);
     if (bytes === undefined) continue;
     const [first, second] = [decode(input), decode(bytes)];
-    promise(isDeepStrictEqual(first, second), `a ${what} changed in an encoding round trip`);
+    ensure(isDeepStrictEqual(first, second), `a ${what} changed in an encoding round trip`);
   }
 }
 
@@ -115,8 +115,8 @@ function samples(): readonly Uint8Array[] {
   const id = new Uint8Array(16).fill(3);
   const transfers = [
     encodeSnapshotMessage({ kind: "offer", term: term(2), manifest: Uint8Array.of(1, 2) }),
-    encodeSnapshotMessage({ kind: "want", id, piece: 4 }),
-    encodeSnapshotMessage({ kind: "piece", id, piece: 4, bytes: Uint8Array.of(5, 6, 7) }),
+    encodeSnapshotMessage({ kind: "want", id, chunkIndex: 4 }),
+    encodeSnapshotMessage({ kind: "chunk", id, chunkIndex: 4, bytes: Uint8Array.of(5, 6, 7) }),
     encodeSnapshotMessage({ kind: "done", id, installed: true }),
     encodeSnapshotMessage({ kind: "gone", id }),
   ];
@@ -142,7 +142,7 @@ function frames(
   const packets = messages.map((message, i) => ({
     group: groupId(i),
     clusterTime: i % 2 === 0 ? undefined : clusterTime(i * 1_000),
-    reckoned: i % 2 === 0 && i > 0 ? clusterTime(i * 1_000) : undefined,
+    estimatedTime: i % 2 === 0 && i > 0 ? clusterTime(i * 1_000) : undefined,
     message,
   }));
   const applied = { term: term(7), applied: index };
@@ -150,7 +150,7 @@ function frames(
     ...packets.map((packet) => raftFrame([outgoing(packet)])),
     raftFrame(packets.map(outgoing)),
     ...requests.map((request) =>
-      controlFrame({ kind: "request", serial: 1, group, terms: 5, request }),
+      controlFrame({ kind: "request", serial: 1, group, precondition: 5, request }),
     ),
     ...replies.map((reply) => controlFrame({ kind: "reply", serial: 2, reply })),
     controlFrame({ kind: "cancel", serial: 3 }),

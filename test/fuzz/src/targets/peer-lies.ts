@@ -14,7 +14,7 @@ import { Decisions } from "../decisions.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 import { numberBytes } from "../mutate.ts";
 import { concatBytes } from "../samples.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 const FRAMES_MAX = 12;
 const MESSAGES = 5;
@@ -41,20 +41,17 @@ function run(input: Uint8Array): void {
     if (!isTrusted(bytes)) cluster.injectFrame(from, to, bytes);
     cluster.run(20 + (route % 8) * 40);
   }
-  promise(cluster.fatalError === undefined, `a node stopped: ${cluster.fatalError}`);
+  ensure(cluster.fatalError === undefined, `a node stopped: ${cluster.fatalError}`);
   const hasLeader = (): boolean => cluster.leader !== 0;
-  promise(
-    cluster.runUntil(hasLeader, RESPONSE_TIMEOUT_MS),
-    "the cluster no longer elects a leader",
-  );
+  ensure(cluster.runUntil(hasLeader, RESPONSE_TIMEOUT_MS), "the cluster no longer elects a leader");
   const reply = cluster.request(1, { kind: "describe", queueId: queueId(1) }, RESPONSE_TIMEOUT_MS);
-  promise(
+  ensure(
     reply?.kind === "described",
     `describing the queue failed: ${reply?.kind ?? "no response"}`,
   );
   const waiting = (reply.view?.available ?? 0) + (reply.view?.inFlight ?? 0);
-  promise(waiting >= MESSAGES, `only ${waiting} of ${MESSAGES} messages remain`);
-  promise(cluster.fatalError === undefined, `a node stopped: ${cluster.fatalError}`);
+  ensure(waiting >= MESSAGES, `only ${waiting} of ${MESSAGES} messages remain`);
+  ensure(cluster.fatalError === undefined, `a node stopped: ${cluster.fatalError}`);
 }
 
 /**

@@ -9,7 +9,7 @@ import {
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
 import { concatBytes, raftMessages } from "../samples.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 /** The maximum number of steps per input. A step is a time byte, an action byte, a length and a message. */
 const MESSAGES_MAX = 60;
@@ -49,9 +49,9 @@ function run(input: Uint8Array): void {
     node.process();
     while (node.pending.length > 0) node.finishWrite();
     const status = node.raft?.status();
-    promise(status !== undefined, "the node stopped");
-    promise(status.commit >= commit, "the commit index decreased");
-    promise(status.term >= lastTerm, "the term decreased");
+    ensure(status !== undefined, "the node stopped");
+    ensure(status.commit >= commit, "the commit index decreased");
+    ensure(status.term >= lastTerm, "the term decreased");
     commit = status.commit;
     lastTerm = status.term;
   }

@@ -3,7 +3,7 @@ import { clusterTime, decodeUtf8, duration, encodeUtf8, groupId } from "@kqueuey
 import { parseReceiptHandle } from "@kqueuey/contract";
 import { type GrantedOutcome, queueId, type Receipt } from "@kqueuey/queue";
 import { Receipts } from "../../../../packages/server/src/broker/receipts.ts";
-import { promise, type Session, type Target } from "../target.ts";
+import { ensure, type Session, type Target } from "../target.ts";
 
 const QUEUE = queueId(5);
 const COUNT = 20;
@@ -32,14 +32,14 @@ export const receipts: Target = {
         parseReceiptHandle(text);
         const read = ours.read(text, QUEUE);
         const accepted = !(read instanceof Error);
-        promise(accepted || !issued.has(text), "a valid receipt handle was rejected");
+        ensure(accepted || !issued.has(text), "a valid receipt handle was rejected");
         if (accepted)
-          promise(
+          ensure(
             isGranted(read),
             "a receipt handle was accepted for a grant that was never issued",
           );
         const elsewhere = ours.read(text, queueId(6));
-        promise(elsewhere instanceof Error, "a receipt handle was accepted for a different queue");
+        ensure(elsewhere instanceof Error, "a receipt handle was accepted for a different queue");
       },
     };
   },

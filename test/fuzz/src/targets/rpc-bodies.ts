@@ -7,7 +7,7 @@ import { mutateJson } from "../mutate-json.ts";
 import { QUEUE, RealNode } from "../real-node.ts";
 import { type RpcSample, rpcSamples } from "../rpc-samples.ts";
 import { concatBytes } from "../samples.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 const TYPES = [
   ...["application/json", "application/proto", "application/grpc-web+proto", "application/grpc"],
@@ -55,11 +55,11 @@ async function sendAndCheck(
     headers: encoding === "" ? { "content-type": type } : contentOf(type, encoding),
     body: decisions.rest(),
   });
-  promise(
+  ensure(
     response.status !== 500,
     `the node responded with status 500: ${response.text.slice(0, 200)}`,
   );
-  promise(
+  ensure(
     !response.text.includes('"INTERNAL"'),
     `the node responded with an internal error: ${response.text.slice(0, 200)}`,
   );

@@ -4,7 +4,7 @@ import type { CheckpointMeta, SnapshotInstaller, SnapshotSender } from "@kqueuey
 import { StoreHarness } from "../../../../packages/sim/test/harness/store-harness.ts";
 import { Decisions } from "../decisions.ts";
 import { Mutator, replaced } from "../mutate.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 const MUTATED_CHUNKS_MAX = 4;
 
@@ -64,17 +64,17 @@ function receive(sent: Sent, input: Uint8Array): void {
   const begun = receiver.call<SnapshotInstaller>((done) =>
     receiver.store.beginInstall(manifest, done),
   );
-  promise(begun.ok || !same, "an intact manifest was rejected");
-  promise(!begun.ok || same, "a modified manifest was accepted");
+  ensure(begun.ok || !same, "an intact manifest was rejected");
+  ensure(!begun.ok || same, "a modified manifest was accepted");
   if (!begun.ok) return;
   const installer = begun.value;
   offerMutatedChunks({ sent, receiver, installer }, decisions);
   sent.chunks.forEach((piece, number) => {
-    promise(accept(receiver, installer, { number, piece }), "an intact chunk was rejected");
+    ensure(accept(receiver, installer, { number, piece }), "an intact chunk was rejected");
   });
-  promise(installer.missingCount === 0, "accepted chunks are reported as missing");
+  ensure(installer.missingCount === 0, "accepted chunks are reported as missing");
   const installed = receiver.call<CheckpointMeta>((done) => installer.install(done));
-  promise(installed.ok, "an intact snapshot was not installed");
+  ensure(installed.ok, "an intact snapshot was not installed");
   receiver.adoptModel(sent.sender, installed.value.index);
   receiver.restore();
   receiver.checkBodies();
@@ -100,7 +100,7 @@ function offerMutatedChunks(
     const same = Buffer.compare(piece, original) === 0;
     const accepted = accept(receiver, installer, { number, piece });
     if (accepted) received.add(number);
-    promise(
+    ensure(
       accepted === same,
       accepted ? "a modified chunk was accepted" : "an intact chunk was rejected",
     );

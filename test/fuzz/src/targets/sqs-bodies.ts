@@ -5,7 +5,7 @@ import { request } from "../http.ts";
 import { mutateJson } from "../mutate-json.ts";
 import { QUEUE, RealNode } from "../real-node.ts";
 import { concatBytes } from "../samples.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 const JSON_TYPE = "application/x-amz-json-1.0";
 const FORM_TYPE = "application/x-www-form-urlencoded";
@@ -54,11 +54,11 @@ async function sendAndCheck(
     headers: { "content-type": type, "x-amz-target": `AmazonSQS.${sample?.action}` },
     body: decisions.rest(),
   });
-  promise(
+  ensure(
     response.status !== 500,
     `the node responded with status 500: ${response.text.slice(0, 200)}`,
   );
-  promise(
+  ensure(
     !response.text.includes("InternalFailure"),
     `the node responded with InternalFailure: ${response.text.slice(0, 200)}`,
   );

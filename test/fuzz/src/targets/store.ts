@@ -8,7 +8,7 @@ import type { DiskImage } from "../../../../packages/sim/src/disk/disk.ts";
 import { StoreHarness } from "../../../../packages/sim/test/harness/store-harness.ts";
 import { corruptNext } from "../corruption.ts";
 import { Decisions } from "../decisions.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 const CORRUPTIONS_MAX = 3;
 const SCENARIOS = 2;
@@ -94,12 +94,12 @@ function runCorrupted(scenario: Scenario, decisions: Decisions): void {
   }
   const opened = harness.open();
   if (!opened.ok) {
-    promise(count > 0, `an intact store refused to open: ${JSON.stringify(opened.rejection)}`);
+    ensure(count > 0, `an intact store refused to open: ${JSON.stringify(opened.rejection)}`);
     return;
   }
   if (harness.store.recovered.corruption !== undefined) {
-    promise(count > 0, "an intact store was reported as corrupt");
-    promise(harness.store.recovered.last.index === 0, "a corrupt store exposes its log");
+    ensure(count > 0, "an intact store was reported as corrupt");
+    ensure(harness.store.recovered.last.index === 0, "a corrupt store exposes its log");
     return;
   }
   // Large or multiple corruptions may roll the store back to an older valid state, which Raft has to detect.
@@ -108,7 +108,7 @@ function runCorrupted(scenario: Scenario, decisions: Decisions): void {
 
 /** Reads all data and compares it with the model. A read may fail only if the store reports corruption. */
 function compare(harness: StoreHarness): void {
-  promise(harness.store.recovered.last.index === harness.last, "durable entries were lost");
+  ensure(harness.store.recovered.last.index === harness.last, "durable entries were lost");
   try {
     harness.restore();
     harness.checkBodies();

@@ -9,7 +9,7 @@ import { numberBytes } from "../mutate.ts";
 import { QUEUE, RealNode } from "../real-node.ts";
 import { type RpcSample, rpcSamples } from "../rpc-samples.ts";
 import { concatBytes } from "../samples.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 const FRAMES_MAX = 40;
 /** How long to wait for the node to close the connection before terminating it. */
@@ -56,7 +56,7 @@ async function sendFrames(node: RealNode, decisions: Decisions): Promise<void> {
   const timer = setTimeout(() => socket.terminate(), CLOSE_TIMEOUT_MS);
   const code = await closed;
   clearTimeout(timer);
-  promise(ALLOWED_CLOSE_CODES.has(code), `the stream was closed with the unexpected code ${code}`);
+  ensure(ALLOWED_CLOSE_CODES.has(code), `the stream was closed with the unexpected code ${code}`);
 }
 
 function samplesOf(methods: readonly RpcSample[]): readonly Uint8Array[] {

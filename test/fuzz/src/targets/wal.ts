@@ -9,7 +9,7 @@ import { decodeHeader, HEADER_BYTES } from "../../../../packages/storage/src/wal
 import { corruptNext } from "../corruption.ts";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
-import { promise, type Target } from "../target.ts";
+import { ensure, type Target } from "../target.ts";
 
 const SCENARIOS = 6;
 const APPENDS = 24;
@@ -70,14 +70,14 @@ function runCorrupted(harness: WalHarness, decisions: Decisions): void {
   harness.crash("process");
   const result = harness.open();
   if (result.kind !== "open") {
-    promise(
+    ensure(
       result.kind !== "failed",
       `the WAL neither opened nor reported corruption: ${result.kind}`,
     );
     return;
   }
   const violation = harness.check(result.recovered.groups);
-  promise(violation === undefined, `the WAL returned data that was never written: ${violation}`);
+  ensure(violation === undefined, `the WAL returned data that was never written: ${violation}`);
   checkFurtherWrites(harness);
 }
 
@@ -87,7 +87,7 @@ function checkFurtherWrites(harness: WalHarness): void {
   harness.settle();
   harness.crash("power");
   const violation = harness.reopen();
-  promise(violation === undefined, `the reopened WAL lost data: ${violation}`);
+  ensure(violation === undefined, `the reopened WAL lost data: ${violation}`);
 }
 
 /** Modifies a write group and recomputes its checksums. Opening the WAL must terminate, with any result. */

@@ -41,7 +41,7 @@ export class PlainProcess implements TestRunner {
     } catch {
       return { failed: true };
     }
-    const response = await this.#process.ask({ path }, LIMIT_MS);
+    const response = await this.#process.send({ path }, LIMIT_MS);
     await rm(path);
     return response;
   }

@@ -22,7 +22,7 @@ export class VitestProcess implements TestRunner {
       await this.stop();
       this.#file = request.file;
     }
-    return this.#process.ask({ ...request }, LIMIT_MS);
+    return this.#process.send({ ...request }, LIMIT_MS);
   }
 
   async stop(): Promise<void> {

@@ -22,7 +22,7 @@ export class WorkerProcess {
   }
 
   /** Sends a request. Returns undefined if there is no response within `limitMs`. */
-  async ask(request: Serializable, limitMs: number): Promise<TestResponse | undefined> {
+  async send(request: Serializable, limitMs: number): Promise<TestResponse | undefined> {
     this.#child ??= this.#start();
     const child = await this.#child;
     const response = await new Promise<TestResponse | undefined>((resolve) => {
