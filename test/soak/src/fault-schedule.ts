@@ -6,11 +6,11 @@
  * keeps leaving and rejoining.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { Testbed } from "../../system/nemesis/arena.ts";
+import type { Fault } from "../../system/nemesis/fault.ts";
 import { Nemesis } from "../../system/nemesis/nemesis.ts";
 import { drawFault } from "../../system/nemesis/plan.ts";
 import { Random } from "../../system/nemesis/random.ts";
-import type { Fault } from "../../system/nemesis/strike.ts";
+import type { Testbed } from "../../system/nemesis/testbed.ts";
 
 /** The name of a kind of fault. */
 export type FaultKind = Fault["kind"];

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { describeMachine } from "../../../bench/src/machine.ts";
 import { integerFlag, readFlags } from "../../../scripts/flags.ts";
 import type { Cluster } from "../../system/harness/cluster.ts";
-import { Testbed } from "../../system/nemesis/arena.ts";
+import { Testbed } from "../../system/nemesis/testbed.ts";
 import { FaultSchedule } from "./fault-schedule.ts";
 import { checkGrowth } from "./growth-check.ts";
 import { Load } from "./load.ts";

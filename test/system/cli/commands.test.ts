@@ -3,10 +3,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
-import { until } from "../harness/condition.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { at, listAt, numberAt, textAt } from "../harness/rpc.ts";
+import { until } from "../harness/until.ts";
 
 interface CommandResult {
   readonly code: number | null;

@@ -4,10 +4,10 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { Program } from "../harness/node-process.ts";
 import { freePortBase } from "../harness/ports.ts";
 import { call, listAt, numberAt, textAt } from "../harness/rpc.ts";
+import { until } from "../harness/until.ts";
 
 let folder = "";
 let port = 0;

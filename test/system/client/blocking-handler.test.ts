@@ -1,8 +1,8 @@
 /** Tests that the client's renewal thread keeps leases alive while a CPU-bound handler blocks the event loop. */
 import { createClient } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { startCluster } from "../harness/fixture.ts";
+import { until } from "../harness/until.ts";
 
 /** Blocks this thread, as a CPU-bound handler does. */
 function compute(ms: number): void {

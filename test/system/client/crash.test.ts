@@ -3,8 +3,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createClient } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { shareCluster } from "../harness/fixture.ts";
+import { until } from "../harness/until.ts";
 
 const shared = shareCluster({ nodes: 1 });
 

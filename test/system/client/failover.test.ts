@@ -2,8 +2,8 @@
 import { type Client, createClient, KQueueyError } from "@kqueuey/client";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
-import { until } from "../harness/condition.ts";
 import { shareCluster } from "../harness/fixture.ts";
+import { until } from "../harness/until.ts";
 
 function connect(cluster: Cluster, endpoints = cluster.endpoints): Client {
   const client = createClient({ endpoints, timeoutMs: 60_000 });

@@ -3,9 +3,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createClient } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { prepareCluster, startCluster } from "../harness/fixture.ts";
 import { textAt } from "../harness/rpc.ts";
+import { until } from "../harness/until.ts";
 
 function basic(secret: string): string {
   return `Basic ${Buffer.from(`ORDERS:${secret}`).toString("base64")}`;

@@ -10,10 +10,10 @@ import { type Client, createClient, type Message } from "@kqueuey/client";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { type Cluster, createCluster } from "../harness/cluster.ts";
 import { identityFlags } from "../harness/commands.ts";
-import { until } from "../harness/condition.ts";
 import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { freePorts } from "../harness/ports.ts";
+import { until } from "../harness/until.ts";
 import { requireTool } from "../tools/cache.ts";
 import { TOOLS } from "../tools/catalogue.ts";
 

@@ -1,8 +1,8 @@
 /** Kills nodes with SIGKILL under load, and checks the history for lost or resurrected messages. */
 import { describe, expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
-import { until } from "../harness/condition.ts";
 import { shareCluster } from "../harness/fixture.ts";
+import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
 
 /** The number of sends that must be acknowledged before and after each fault. */

@@ -1,7 +1,7 @@
 /** Tests that leases keep their deadlines and their receipt handles across a failover. */
 import { describe, expect, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { shareCluster } from "../harness/fixture.ts";
+import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
 
 const LEASE_MS = 6_000;

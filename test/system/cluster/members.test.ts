@@ -2,11 +2,11 @@
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
-import { until } from "../harness/condition.ts";
 import { startCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { freePorts } from "../harness/ports.ts";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
+import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
 
 async function kqueuey(cluster: Cluster, ...words: readonly string[]): Promise<unknown> {

@@ -1,10 +1,10 @@
 /** Tests that a misconfigured node refuses to start or to join, and explains why. */
 import { describe, expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
-import { until } from "../harness/condition.ts";
 import { prepareCluster, shareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { freePorts } from "../harness/ports.ts";
+import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
 
 const shared = shareCluster();

@@ -1,8 +1,8 @@
 /** Pauses nodes with SIGSTOP and resumes them, and checks that the cluster stays available and consistent. */
 import { expect, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { call } from "../harness/rpc.ts";
+import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
 
 const shared = shareCluster();

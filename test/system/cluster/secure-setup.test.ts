@@ -10,9 +10,9 @@ import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { Program } from "../harness/node-process.ts";
 import { freePorts } from "../harness/ports.ts";
+import { until } from "../harness/until.ts";
 
 const PAGE = new URL("../../../docs/operate/security.md", import.meta.url);
 const CLI = fileURLToPath(new URL("../../../packages/cli/bin/kqueuey.js", import.meta.url));

@@ -1,9 +1,9 @@
 /** Tests graceful shutdown on SIGTERM. */
 import { expect, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { startCluster } from "../harness/fixture.ts";
 import { readinessOf } from "../harness/readiness.ts";
 import { listAt } from "../harness/rpc.ts";
+import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
 
 test("on SIGTERM the leader transfers leadership before an election timeout, and no message is lost", async () => {

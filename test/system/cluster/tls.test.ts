@@ -4,9 +4,9 @@ import { connect } from "node:http2";
 import { request } from "node:https";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
+import { until } from "../harness/until.ts";
 
 async function makeCertificates(out: string, ...nodes: string[]): Promise<void> {
   const program = new Program(["certs", "--out", out, ...nodes]);

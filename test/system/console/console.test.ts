@@ -8,11 +8,11 @@ import { join } from "node:path";
 import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { type Cluster, createCluster } from "../harness/cluster.ts";
-import { until } from "../harness/condition.ts";
 import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
+import { until } from "../harness/until.ts";
 import { accessibilityViolations, browserPath, NO_BROWSER, openBrowser, visit } from "./browser.ts";
-import { saveScreenshot, saveScreenshots } from "./pictures.ts";
+import { saveScreenshot, saveScreenshots } from "./screenshots.ts";
 import { Traffic } from "./traffic.ts";
 
 /** Screenshots use 10,000 extra queues, the size that the list is designed for. Ordinary runs use fewer. */

@@ -1,11 +1,11 @@
 /** Injects full, stalled and slow disks into a cluster under load. Each node has its own file system. */
 import { randomUUID } from "node:crypto";
 import { describe, expect } from "vitest";
-import { until } from "../harness/condition.ts";
 import { CallFailure, call, listAt } from "../harness/rpc.ts";
-import { disksUnavailable, throttlingUnavailable } from "../lab/rights.ts";
-import type { Testbed } from "../nemesis/arena.ts";
+import { until } from "../harness/until.ts";
+import { disksUnavailable, throttlingUnavailable } from "../lab/capabilities.ts";
 import { startFaultTest, testUnless } from "../nemesis/fixture.ts";
+import type { Testbed } from "../nemesis/testbed.ts";
 
 const DISK_BYTES = 160 * 1_048_576;
 const BODY_BYTES = 200_000;

@@ -1,7 +1,7 @@
 /** Injects partitions and flapping, slow and lossy links into a cluster under load. */
 import { describe, expect, test } from "vitest";
+import { PARTITION_SHAPES } from "../nemesis/fault.ts";
 import { shareTestbed, startFaultTest } from "../nemesis/fixture.ts";
-import { PARTITION_SHAPES } from "../nemesis/strike.ts";
 
 const startThreeNodeTest = shareTestbed();
 

@@ -1,6 +1,6 @@
 /** Simulates power failures, which discard all data that was not fsynced, in a cluster under load. */
 import { describe, expect } from "vitest";
-import { powerLossUnavailable } from "../lab/rights.ts";
+import { powerLossUnavailable } from "../lab/capabilities.ts";
 import { shareTestbed, testUnless } from "../nemesis/fixture.ts";
 
 const startTest = shareTestbed();

@@ -9,7 +9,7 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient } from "@kqueuey/client";
 import { createCluster } from "../harness/cluster.ts";
-import { until } from "../harness/condition.ts";
+import { until } from "../harness/until.ts";
 import { populate, useDeduplicationKey } from "./contents.ts";
 import { CLUSTER_ID, DATA_FOLDER } from "./directories.ts";
 import { pack } from "./packed-folders.ts";

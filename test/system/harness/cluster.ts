@@ -3,11 +3,11 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Links } from "../lab/links.ts";
-import { httpRequest } from "./ask.ts";
-import { until } from "./condition.ts";
+import { httpRequest } from "./http-request.ts";
 import { Program } from "./node-process.ts";
 import { freePorts } from "./ports.ts";
 import { call, listAt, numberAt, textAt } from "./rpc.ts";
+import { until } from "./until.ts";
 
 /** The settings of a test cluster. */
 export interface ClusterOptions {

@@ -1,7 +1,7 @@
 /** Runs the `kqueuey` program as a child process, captures its output and sends it signals. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { until } from "./condition.ts";
+import { until } from "./until.ts";
 
 const PACKAGE = new URL("../../../packages/cli/", import.meta.url);
 

@@ -1,6 +1,6 @@
 /** Calls the native API with plain JSON over HTTP, so that a test does not depend on the client library. */
 
-import { httpRequest } from "./ask.ts";
+import { httpRequest } from "./http-request.ts";
 
 /** The settings of one call. */
 export interface CallOptions {

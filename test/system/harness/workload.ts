@@ -4,9 +4,9 @@
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import { until } from "./condition.ts";
 import { type Delivery, History } from "./history.ts";
 import { CallFailure, call, listAt, numberAt, textAt } from "./rpc.ts";
+import { until } from "./until.ts";
 
 /** A sender's pause between calls. A few hundred messages per second find the same bugs as thousands would. */
 const SEND_PAUSE_MS = 50;

@@ -14,14 +14,14 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { freePorts } from "../harness/ports.ts";
+import { until } from "../harness/until.ts";
 import { testUnless } from "../nemesis/fixture.ts";
+import { disksUnavailable, namespacesUnavailable, powerLossUnavailable } from "./capabilities.ts";
 import { runSync, succeeds } from "./command.ts";
-import { NamespaceNetwork } from "./host-network.ts";
+import { NamespaceNetwork } from "./namespace-network.ts";
 import { packetFilter } from "./packet-filter.ts";
 import { RelayNetwork } from "./relay-network.ts";
-import { disksUnavailable, namespacesUnavailable, powerLossUnavailable } from "./rights.ts";
 import { SmallDisks } from "./small-disks.ts";
 
 const MIB = 1_048_576;

@@ -5,6 +5,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
+import { SHUTDOWN_PROGRAM } from "./capabilities.ts";
 import { run, runSync, succeeds } from "./command.ts";
 import {
   DISKS_PREFIX,
@@ -13,7 +14,6 @@ import {
   removeEmptyFolder,
   removeLeftovers,
 } from "./leftovers.ts";
-import { SHUTDOWN_PROGRAM } from "./rights.ts";
 
 const BALLAST = "ballast";
 const CONTROL_GROUPS = "/sys/fs/cgroup/blkio";

@@ -2,9 +2,9 @@
  * Vitest fixtures for fault tests. They clean up afterwards and print the journal and node output when a test fails.
  */
 import { afterAll, onTestFailed, onTestFinished, test } from "vitest";
-import { Testbed, type TestbedOptions } from "./arena.ts";
 import { Load, type LoadOptions } from "./load.ts";
 import { Nemesis } from "./nemesis.ts";
+import { Testbed, type TestbedOptions } from "./testbed.ts";
 
 /** A cluster under load, and the nemesis that injects faults into it. */
 export interface FaultTest {

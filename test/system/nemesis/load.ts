@@ -5,9 +5,9 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Counters } from "@kqueuey/sim";
-import { until } from "../harness/condition.ts";
 import { type Delivery, History } from "../harness/history.ts";
 import { at, call, numberAt } from "../harness/rpc.ts";
+import { until } from "../harness/until.ts";
 import { bodyOf, keyIn, keyOf } from "./bodies.ts";
 import type { Caller, Received } from "./caller.ts";
 import { ClientCaller } from "./client-caller.ts";

@@ -4,14 +4,18 @@
  */
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { until } from "../harness/condition.ts";
+import { until } from "../harness/until.ts";
+import {
+  disksUnavailable,
+  powerLossUnavailable,
+  throttlingUnavailable,
+} from "../lab/capabilities.ts";
 import type { Direction } from "../lab/links.ts";
-import { disksUnavailable, powerLossUnavailable, throttlingUnavailable } from "../lab/rights.ts";
 import type { SmallDisks } from "../lab/small-disks.ts";
-import type { Testbed } from "./arena.ts";
-import { copyDirectory, corruptFile, removeDirectory } from "./damage.ts";
+import { copyDirectory, corruptFile, removeDirectory } from "./corruption.ts";
+import { describeFault, type Fault } from "./fault.ts";
 import { cutsOf, linksOf } from "./partitions.ts";
-import { describeFault, type Fault } from "./strike.ts";
+import type { Testbed } from "./testbed.ts";
 
 type FaultOf<K extends Fault["kind"]> = Extract<Fault, { readonly kind: K }>;
 

@@ -1,6 +1,6 @@
 /** Computes which link directions to cut for each partition shape. */
 import type { Direction } from "../lab/links.ts";
-import type { PartitionShape } from "./strike.ts";
+import type { PartitionShape } from "./fault.ts";
 
 /** Returns the directions to cut. `leader` is the current leader among `ids`. */
 export function cutsOf(

@@ -1,6 +1,7 @@
 /** Generates the plan of a nemesis run. The plan depends only on the seed and the number of faults. */
+
+import { type Fault, type FaultTarget, FILE_KINDS, PARTITION_SHAPES } from "./fault.ts";
 import { Random } from "./random.ts";
-import { type Fault, type FaultTarget, FILE_KINDS, PARTITION_SHAPES } from "./strike.ts";
 
 /** The cluster size, body size and faults of one run. */
 export interface Plan {

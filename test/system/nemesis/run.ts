@@ -1,10 +1,10 @@
 /** Runs one nemesis plan: starts a cluster and a load, injects the plan's faults and checks the histories. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Testbed } from "./arena.ts";
 import { Load } from "./load.ts";
 import { Nemesis } from "./nemesis.ts";
 import type { Plan } from "./plan.ts";
+import { Testbed } from "./testbed.ts";
 
 /** The result of one run. */
 export interface RunReport {

@@ -3,7 +3,7 @@
  */
 import SQS from "aws-sdk/clients/sqs.js";
 import { describe, expect, test } from "vitest";
-import { CREDENTIALS, startSigningCluster } from "./errand.ts";
+import { CREDENTIALS, startSigningCluster } from "./scenario.ts";
 
 const COUNT = 60;
 

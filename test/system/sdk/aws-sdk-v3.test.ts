@@ -12,7 +12,7 @@ import {
 } from "@aws-sdk/client-sqs";
 import { Producer } from "sqs-producer";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { CREDENTIALS, certificates, startSecureCluster, startSigningCluster } from "./errand.ts";
+import { CREDENTIALS, certificates, startSecureCluster, startSigningCluster } from "./scenario.ts";
 
 function client(endpoint: string, credentials = CREDENTIALS, ca?: Buffer): SQSClient {
   const sqs = new SQSClient({

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "vitest";
 import { requireTool } from "../tools/cache.ts";
 import { sourceFolder, TOOLS } from "../tools/catalogue.ts";
-import { runScenario } from "./errand.ts";
+import { runScenario } from "./scenario.ts";
 
 test.for([
   { protocol: "json", tool: TOOLS.boto3 },

@@ -1,10 +1,10 @@
 /** Tests Celery's SQS transport, which long-polls with its own HTTP client and signs those requests itself. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { until } from "../harness/condition.ts";
+import { until } from "../harness/until.ts";
 import { requireTool } from "../tools/cache.ts";
 import { sourceFolder, TOOLS } from "../tools/catalogue.ts";
-import { clientEnv, startProgram, startSigningCluster } from "./errand.ts";
+import { clientEnv, startProgram, startSigningCluster } from "./scenario.ts";
 
 const TASKS = 500;
 

@@ -1,6 +1,6 @@
 /** Runs a client written in another language as a child process. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { until } from "../harness/condition.ts";
+import { until } from "../harness/until.ts";
 
 /** A client process whose output and exit code are captured. */
 export class ClientProgram {

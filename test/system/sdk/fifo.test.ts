@@ -9,7 +9,7 @@ import {
   SQSClient,
 } from "@aws-sdk/client-sqs";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { CREDENTIALS, startSigningCluster } from "./errand.ts";
+import { CREDENTIALS, startSigningCluster } from "./scenario.ts";
 
 const GROUPS = 7;
 const MESSAGES = 200;

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { test } from "vitest";
 import { requireTool } from "../tools/cache.ts";
 import { sourceFolder, TOOLS } from "../tools/catalogue.ts";
-import { runScenario } from "./errand.ts";
+import { runScenario } from "./scenario.ts";
 
 test("the Go SDK v2 completes the scenario while the leader is killed", async ({ skip }) => {
   const program = join(requireTool(TOOLS.goClient, skip), "client");

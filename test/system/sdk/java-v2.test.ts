@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { requireTool } from "../tools/cache.ts";
 import { sourceFolder, TOOLS } from "../tools/catalogue.ts";
 import { run } from "../tools/run.ts";
-import { certificates, runScenario } from "./errand.ts";
+import { certificates, runScenario } from "./scenario.ts";
 
 const IMPORT = ["-importcert", "-noprompt", "-alias", "ca", "-storepass", "changeit"];
 

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { browserPath, NO_BROWSER, openBrowser, visit } from "../console/browser.ts";
-import { until } from "../harness/condition.ts";
 import { freePorts } from "../harness/ports.ts";
+import { until } from "../harness/until.ts";
 
 const DOCS = fileURLToPath(new URL("../../../docs", import.meta.url));
 

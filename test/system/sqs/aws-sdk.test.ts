@@ -19,8 +19,8 @@ import {
 } from "@aws-sdk/client-sqs";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
-import { until } from "../harness/condition.ts";
 import { shareCluster } from "../harness/fixture.ts";
+import { until } from "../harness/until.ts";
 
 function sdk(cluster: Cluster, node = 1): SQSClient {
   const client = new SQSClient({

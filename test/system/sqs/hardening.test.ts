@@ -6,8 +6,8 @@ import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
-import { until } from "../harness/condition.ts";
 import { shareCluster } from "../harness/fixture.ts";
+import { until } from "../harness/until.ts";
 import { callSqs } from "./raw-request.ts";
 
 const MIB = 1_048_576;

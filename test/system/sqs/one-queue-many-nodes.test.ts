@@ -1,8 +1,8 @@
 /** Tests that queue-level operations are decided once for the cluster, whichever node receives them. */
 import { randomUUID } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { shareCluster } from "../harness/fixture.ts";
+import { until } from "../harness/until.ts";
 import { callSqs, type RawResponse } from "./raw-request.ts";
 
 const NODES = [1, 2, 3];

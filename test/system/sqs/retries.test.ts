@@ -1,8 +1,8 @@
 /** Tests that an SDK's retry is deduplicated by its invocation id, even after the original leader has died. */
 import { randomUUID } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { startCluster } from "../harness/fixture.ts";
+import { until } from "../harness/until.ts";
 import { callSqs, type RawResponse } from "./raw-request.ts";
 
 /** Retries while the response is 503, as an SDK does. */

@@ -7,8 +7,8 @@ import {
 } from "@aws-sdk/client-sqs";
 import { Consumer } from "sqs-consumer";
 import { expect, onTestFinished, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { startCluster } from "../harness/fixture.ts";
+import { until } from "../harness/until.ts";
 
 const MESSAGES = 300;
 

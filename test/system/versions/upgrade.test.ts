@@ -4,10 +4,10 @@
  */
 import { expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
-import { until } from "../harness/condition.ts";
 import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { numberAt } from "../harness/rpc.ts";
+import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
 import { buildProgram, findCommit } from "./earlier-program.ts";
 

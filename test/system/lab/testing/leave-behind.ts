@@ -1,7 +1,7 @@
 /**
  * Creates a network and a disk, prints their names and waits to be killed. lab.test.ts checks that they are cleaned up.
  */
-import { NamespaceNetwork } from "../host-network.ts";
+import { NamespaceNetwork } from "../namespace-network.ts";
 import { SmallDisks } from "../small-disks.ts";
 
 const network = await NamespaceNetwork.create([1, 2]);

@@ -13,7 +13,7 @@ import {
   writeSync,
 } from "node:fs";
 import { join, relative } from "node:path";
-import type { CorruptionKind, FileKind } from "./strike.ts";
+import type { CorruptionKind, FileKind } from "./fault.ts";
 
 /** Matches the paths of each kind of file, relative to the data directory. */
 const PATH_PATTERNS: Readonly<Record<FileKind, RegExp>> = {

@@ -1,9 +1,9 @@
 /** Tests that a leader that has been deposed without knowing it serves no stale reads and grants no message twice. */
 import { afterAll, describe, expect, onTestFailed, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { CallFailure, call, listAt, numberAt, textAt } from "../harness/rpc.ts";
-import { Testbed } from "../nemesis/arena.ts";
+import { until } from "../harness/until.ts";
 import { linksOf } from "../nemesis/partitions.ts";
+import { Testbed } from "../nemesis/testbed.ts";
 
 interface Scenario {
   readonly arena: Testbed;

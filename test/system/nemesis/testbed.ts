@@ -7,20 +7,20 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createClient } from "@kqueuey/client";
 import { type Cluster, createCluster, type Status } from "../harness/cluster.ts";
-import { until } from "../harness/condition.ts";
 import type { Program } from "../harness/node-process.ts";
-import { NamespaceNetwork } from "../lab/host-network.ts";
-import type { Links } from "../lab/links.ts";
-import { RelayNetwork } from "../lab/relay-network.ts";
+import { until } from "../harness/until.ts";
 import {
   disksUnavailable,
   namespacesUnavailable,
   powerLossUnavailable,
   throttlingUnavailable,
-} from "../lab/rights.ts";
+} from "../lab/capabilities.ts";
+import type { Links } from "../lab/links.ts";
+import { NamespaceNetwork } from "../lab/namespace-network.ts";
+import { RelayNetwork } from "../lab/relay-network.ts";
 import { SmallDisks } from "../lab/small-disks.ts";
-import { filesOf } from "./damage.ts";
-import type { FaultTarget, FileKind } from "./strike.ts";
+import { filesOf } from "./corruption.ts";
+import type { FaultTarget, FileKind } from "./fault.ts";
 
 /** The settings of a testbed. */
 export interface TestbedOptions {

@@ -3,10 +3,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { prepareCluster } from "../harness/fixture.ts";
 import { readinessOf } from "../harness/readiness.ts";
 import { call, listAt } from "../harness/rpc.ts";
+import { until } from "../harness/until.ts";
 import { callSqs } from "../sqs/raw-request.ts";
 
 const lab = (name: string): string => fileURLToPath(new URL(`../lab/${name}`, import.meta.url));

@@ -1,10 +1,10 @@
 /** Corrupts or wipes the data directory of a stopped node while the cluster is under load. */
 import { describe, expect, test } from "vitest";
-import { until } from "../harness/condition.ts";
 import { call } from "../harness/rpc.ts";
-import { corruptFile, removeDirectory } from "../nemesis/damage.ts";
+import { until } from "../harness/until.ts";
+import { corruptFile, removeDirectory } from "../nemesis/corruption.ts";
+import type { CorruptionKind, FileKind } from "../nemesis/fault.ts";
 import { type FaultTest, shareTestbed } from "../nemesis/fixture.ts";
-import type { CorruptionKind, FileKind } from "../nemesis/strike.ts";
 
 const startTest = shareTestbed();
 

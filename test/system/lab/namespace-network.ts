@@ -3,11 +3,12 @@
  * is also on the bridge and reaches every node, whichever links between nodes are cut. Faults are applied on the bridge
  * side, so to a node they look like real network faults.
  */
+
+import { netemUnavailable } from "./capabilities.ts";
 import { run, runSync, succeeds } from "./command.ts";
 import { ownerName, removeLeftovers } from "./leftovers.ts";
 import type { Direction, LinkFault, Links, Slowdown } from "./links.ts";
 import { packetFilter } from "./packet-filter.ts";
-import { netemUnavailable } from "./rights.ts";
 
 const NETWORKS_MAX = 250;
 const open = new Set<NamespaceNetwork>();
