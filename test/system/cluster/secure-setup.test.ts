@@ -13,6 +13,7 @@ import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { Program } from "../harness/node-process.ts";
 import { freePorts } from "../harness/ports.ts";
 import { until } from "../harness/until.ts";
+import { succeeds } from "../tools/run.ts";
 
 const PAGE = new URL("../../../docs/operate/security.md", import.meta.url);
 const CLI = fileURLToPath(new URL("../../../packages/cli/bin/kqueuey.js", import.meta.url));
@@ -25,7 +26,11 @@ interface Sandbox {
   readonly ports: readonly number[];
 }
 
-test("the documented secure cluster serves a client with a key through a follower over TLS, and rejects one without", async () => {
+test("the documented secure cluster serves a client with a key through a follower over TLS, and rejects one without", async ({
+  skip,
+}) => {
+  if (!(await succeeds("curl", "--version"))) return skip("curl is not installed");
+  if (!(await succeeds("openssl", "version"))) return skip("openssl is not installed");
   const sandbox = await createSandbox();
   await runShell(sandbox, codeBlock(1, "sh"));
   for (const id of NODE_IDS) startNode(sandbox, id);
