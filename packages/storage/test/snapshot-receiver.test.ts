@@ -394,6 +394,7 @@ describe("SnapshotReceiver", () => {
   });
 
   test("a stopped receiver completes no request and installs nothing", () => {
+    let stopsBeforeMarker = 0;
     for (let steps = 0, isFinished = false; !isFinished; steps++) {
       const { receiver, installer } = receiveAll(snapshot, chunks);
       const { disk, snapshotReceiver } = receiver;
@@ -401,7 +402,8 @@ describe("SnapshotReceiver", () => {
       installer.install(({ ok }) => results.push(ok));
       for (let step = 0; step < steps; step++) disk.step();
       isFinished = results.length > 0;
-      const wasNaming = disk.pending === 0 || receiver.log.wal.compacted(GROUP) !== undefined;
+      // Once the marker is in the WAL, the write of `current` may already be in flight.
+      const hadMarker = receiver.log.wal.compacted(GROUP).index > 0;
       snapshotReceiver.stop();
       disk.run();
       snapshotReceiver.tick();
@@ -409,8 +411,11 @@ describe("SnapshotReceiver", () => {
       expect([results, receiver.installed.length], `after ${steps} requests`).toEqual(
         isFinished ? [[true], 1] : [[], 0],
       );
-      if (!wasNaming) expect(receiver.names(), `after ${steps}`).toEqual(["gen-00000002"]);
+      if (hadMarker) continue;
+      stopsBeforeMarker += 1;
+      expect(receiver.names(), `after ${steps} requests`).toEqual(["gen-00000002"]);
     }
+    expect(stopsBeforeMarker).toBeGreaterThan(1);
     const beginning = new Receiver();
     const results: unknown[] = [];
     beginning.snapshotReceiver.begin(snapshot.manifest, (begun) => results.push(begun));
