@@ -186,8 +186,8 @@ describe("EntryRepairer.salvage", () => {
       false,
       false,
     ],
-  ] as const)("%s", (_, ...row) => {
-    const [peersHaveData, injectCorruption, index, requests, isPresent, isValid] = row;
+  ] as const)("%s", (...row) => {
+    const [, peersHaveData, injectCorruption, index, requests, isPresent, isValid] = row;
     const result = salvage(peersHaveData, injectCorruption, index);
     expect(result).toEqual({ isPresent, isValid, requests, isRepaired: isValid });
   });
