@@ -56,7 +56,7 @@ describe("the views of QueueMachine", () => {
       FIFO,
       MOVED,
     ]);
-    expect(machine.stats()[0]).toMatchObject({ id: PLAIN, taken: 28, gone: 0 });
+    expect(machine.stats()[0]).toMatchObject({ id: PLAIN, taken: 28, removed: 0 });
   });
 
   it("outbox lists the messages in transit to another Raft group in order", () => {

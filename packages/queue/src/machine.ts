@@ -553,7 +553,7 @@ function execute(core: Core, call: Call): void {
   }
   dispatch(core, call);
   if (call.record.length > 0) {
-    const { index, isNarrow } = call;
-    core.requests.record(id, call.record.view(), { index, now: core.now, isNarrow });
+    const { index, hasNarrowWindow } = call;
+    core.requests.record(id, call.record.view(), { index, now: core.now, hasNarrowWindow });
   }
 }

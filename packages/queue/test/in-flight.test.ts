@@ -28,7 +28,7 @@ describe("the in-flight limit of a receive", () => {
     const [rest] = driver.run([receive]);
     expect(rest).toMatchObject({ kind: "granted", count: 3 });
     const [rejected] = driver.run([receive]);
-    expect(rejected).toEqual({ kind: "refused", reason: "in-flight-limit" });
+    expect(rejected).toEqual({ kind: "rejected", reason: "in-flight-limit" });
     expect(counters(driver)).toEqual({ available: 27, inFlight: 13, delayed: 0 });
   });
 
@@ -42,7 +42,7 @@ describe("the in-flight limit of a receive", () => {
   it("a receive succeeds again after leases expire", () => {
     const driver = filled(40);
     driver.run([{ ...receive, visibilityMs: 500 }, receive]);
-    expect(driver.run([receive])[0]).toMatchObject({ kind: "refused" });
+    expect(driver.run([receive])[0]).toMatchObject({ kind: "rejected" });
     driver.run([], driver.timeMs + 500);
     expect(driver.run([receive])[0]).toMatchObject({ kind: "granted", count: 10 });
   });
@@ -51,7 +51,7 @@ describe("the in-flight limit of a receive", () => {
     const driver = filled(40);
     driver.run([{ ...receive, visibilityMs: 500 }, receive]);
     const retried: TestCommand = { ...receive, id: "a" };
-    expect(driver.run([retried])[0]).toMatchObject({ kind: "refused" });
+    expect(driver.run([retried])[0]).toMatchObject({ kind: "rejected" });
     driver.run([], driver.timeMs + 500);
     expect(driver.run([retried])[0]).toMatchObject({ kind: "granted", count: 10 });
   });

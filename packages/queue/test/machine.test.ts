@@ -206,7 +206,7 @@ describe("applying an entry", () => {
         receiveUpTo(2),
       ]);
       const outcomes = driver.run([command]);
-      expect(outcomes).not.toContainEqual(expect.objectContaining({ kind: "refused" }));
+      expect(outcomes).not.toContainEqual(expect.objectContaining({ kind: "rejected" }));
       return driver.machine.chainHash;
     });
     expect(new Set(hashes).size).toBe(2);

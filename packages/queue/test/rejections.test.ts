@@ -109,7 +109,7 @@ describe("misdirected commands", () => {
         ...{ count: 0, firstReceived: 0, ageMs: 0, size: 1 },
       },
     ];
-    const missing = { kind: "refused", reason: "queue-not-found" };
+    const missing = { kind: "rejected", reason: "queue-not-found" };
     expect(new Driver().run(commands)).toEqual(commands.map(() => missing));
   });
 

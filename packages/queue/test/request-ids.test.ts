@@ -20,7 +20,11 @@ describe("request ids", () => {
       new DataView(id.buffer).setUint32(1, Math.imul(i, 0x9e3779b1) >>> 0);
       ledger.advance(1_000 + i);
       expect(ledger.find(id)).toBeUndefined();
-      ledger.record(id, new Uint8Array(30_000), { isNarrow: true, index: i, now: 1_000 + i });
+      ledger.record(id, new Uint8Array(30_000), {
+        hasNarrowWindow: true,
+        index: i,
+        now: 1_000 + i,
+      });
     }
     expect(ledger.windowMs).toBeLessThan(2_000);
     expect(ledger.bytes).toBeLessThan(2 * 17 * 1024 * 1024);

@@ -111,10 +111,10 @@ function queryQueues(
       return machine
         .stats()
         .map(({ id, name: named, available, inFlight, delayed, ...rest }) => {
-          const { deadLetterQueue, taken, granted, gone } = rest;
+          const { deadLetterQueue, taken, granted, removed } = rest;
           const now = `available=${available} in-flight=${inFlight} delayed=${delayed}`;
           const dead = deadLetterQueue === 0 ? "" : ` dead=${nameOf(deadLetterQueue)}`;
-          return `${id} ${named}: ${now} taken=${taken} granted=${granted} gone=${gone}${dead}`;
+          return `${id} ${named}: ${now} taken=${taken} granted=${granted} gone=${removed}${dead}`;
         })
         .join("\n");
     case "loads": {

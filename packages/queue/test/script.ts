@@ -384,7 +384,7 @@ const RESULTS = ["ok", "gone", "stale", "not in flight", "too long"];
 function show(outcome: PlainOutcome): string {
   const replayed = outcome["replayed"] === true ? " (replayed)" : "";
   switch (outcome["kind"]) {
-    case "refused":
+    case "rejected":
       return `rejected: ${outcome["reason"]}`;
     case "sent": {
       const sequences = outcome["sequences"] as number[] | undefined;

@@ -201,9 +201,9 @@ export class RaftLog {
     this.#baseIndex = upTo;
     this.#baseTerm = term;
     // Keep the run that contains `upTo`, because it may extend beyond it.
-    const gone = this.#runAt(upTo);
-    this.#runFrom.splice(0, gone);
-    this.#runTerm.splice(0, gone);
+    const removed = this.#runAt(upTo);
+    this.#runFrom.splice(0, removed);
+    this.#runTerm.splice(0, removed);
     while (this.tailFirst <= upTo) this.#dropFirst();
     this.#compactTail();
   }

@@ -454,7 +454,7 @@ test("a wiped node restarts with the initial members configured after the cluste
   cluster.start(node);
   cluster.pass(20);
   const four = { id: nodeId(4), address: "4" };
-  const features = { kind: "features", names: FEATURES, members: [four], about: "" } as const;
+  const features = { kind: "features", names: FEATURES, members: [four], nodeInfo: "" } as const;
   node.engine.onFrame(four.id, "main", new Uint8Array(Buffer.concat(controlFrame(features))));
   // The node is still catching up, so its log does not contain the fourth member yet.
   cluster.pass(200);

@@ -399,7 +399,10 @@ describe("a single node", () => {
 
   test.each<[string, Partial<NodeConfig>]>([
     ["other-cluster", { clusterId: new Uint8Array(16).fill(8) }],
-    ["other-members", { founders: PAIR, addresses: PAIR.map((id) => ({ id, address: `${id}` })) }],
+    [
+      "other-members",
+      { initialMembers: PAIR, addresses: PAIR.map((id) => ({ id, address: `${id}` })) },
+    ],
   ])("a node rejects a directory with the error %s and then does nothing", (kind, config) => {
     const { cluster, node } = alone();
     for (let at = 0; at < 8; at++) cluster.call(node, sendOf(QUEUE, 20_000));

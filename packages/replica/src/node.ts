@@ -439,7 +439,7 @@ export class NodeEngine {
   }
 
   #createAddressBook(): AddressBook {
-    const { id, founders, addresses = withoutAddresses(founders) } = this.#config;
+    const { id, initialMembers, addresses = withoutAddresses(initialMembers) } = this.#config;
     const group = groupId(0);
     return new AddressBook(id, addresses, {
       membership: () => this.#replicas.get(group)?.raft.membership,

@@ -150,14 +150,14 @@ describe("a leader", () => {
     [
       "a Raft message",
       (it, nowMs) => {
-        const nothing = { clusterTime: undefined, reckoned: undefined };
+        const nothing = { clusterTime: undefined, estimatedTime: undefined };
         it.replica.onMessage(heartbeat(two, term(0)), nothing, nowMs);
       },
     ],
     [
       "a snapshot chunk request",
       (it, nowMs) => {
-        const want = { kind: "want", id: new Uint8Array(16), piece: 0 } as const;
+        const want = { kind: "want", id: new Uint8Array(16), chunkIndex: 0 } as const;
         it.replica.onSnapshotMessage(two, want, nowMs);
       },
     ],
@@ -249,13 +249,13 @@ describe("a change of leadership", () => {
   test("a re-elected leader measures queue rates from zero again", () => {
     const it = leading(3);
     const page = { sort: "name", descending: false, offset: 0, limit: 1 } as const;
-    const question = { kind: "figures", search: "", names: [], ...page } as const;
-    const idle = { answer: { total: { sent: 0 } } };
+    const query = { kind: "stats", search: "", names: [], ...page } as const;
+    const idle = { result: { total: { sent: 0 } } };
     replyTo(it, sendOf(QUEUE));
-    expect(replyTo(it, { kind: "look", question })).not.toMatchObject(idle);
+    expect(replyTo(it, { kind: "inspect", query })).not.toMatchObject(idle);
     depose(it);
     it.lead();
-    expect(replyTo(it, { kind: "look", question })).toMatchObject(idle);
+    expect(replyTo(it, { kind: "inspect", query })).toMatchObject(idle);
   });
 
   test("a re-elected leader does not undo a grant from its previous leadership", () => {
@@ -326,7 +326,7 @@ describe("command batching", () => {
 });
 
 describe("a new leader", () => {
-  const HOUR = { reckoned: clusterTime(3_600_000) };
+  const HOUR = { estimatedTime: clusterTime(3_600_000) };
 
   /**
    * Creates a leader elected by node 2, which estimates that an hour has passed. Also returns an early request's
@@ -378,7 +378,10 @@ describe("a new leader", () => {
     it.submit(sendOf(QUEUE));
     expect(it.sent.length).toBeGreaterThan(0);
     for (const { times } of it.sent) {
-      expect(times).toEqual({ clusterTime: it.replica.clusterNow(it.now), reckoned: undefined });
+      expect(times).toEqual({
+        clusterTime: it.replica.clusterNow(it.now),
+        estimatedTime: undefined,
+      });
     }
   });
 });
@@ -407,7 +410,7 @@ describe("a follower", () => {
     const identity = { incarnation: incarnation(1), boot: 5, bootLastIndex: logIndex(0) };
     const last = { lastIndex: logIndex(0), lastTerm: term(0) };
     it.deliver({ kind: "pre-vote-request", from: two, to: one, term: term(5), identity, ...last });
-    expect(it.sent.map(({ message, times }) => [message.to, times.reckoned])).toEqual([
+    expect(it.sent.map(({ message, times }) => [message.to, times.estimatedTime])).toEqual([
       [two, undefined],
       [three, 900_000],
       [two, undefined],

@@ -262,7 +262,7 @@ export class Replica {
   /** Processes a Raft message from a peer, with the cluster time or catch-up estimate that accompanied it. */
   onMessage(
     message: RaftMessage,
-    { clusterTime: leaderTime, reckoned }: Pick<RaftPacket, "clusterTime" | "reckoned">,
+    { clusterTime: leaderTime, estimatedTime }: Pick<RaftPacket, "clusterTime" | "estimatedTime">,
     nowMs: MonotonicMs,
   ): void {
     this.#nowMs = nowMs;
@@ -271,7 +271,7 @@ export class Replica {
     if (admitted === undefined) this.#raft.heardFrom(nowMs, message.from);
     else this.#raft.step(nowMs, admitted);
     if (FOLLOWER_RESPONSES.has(message.kind) && message.term === this.#role.term) {
-      this.#clock.recordEstimate(message.from, reckoned, nowMs);
+      this.#clock.recordEstimate(message.from, estimatedTime, nowMs);
     }
     if (leaderTime !== undefined && message.term >= this.#role.term) {
       this.#clock.observeLeaderTime(leaderTime, message.term, nowMs);

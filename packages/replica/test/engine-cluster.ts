@@ -157,7 +157,7 @@ export class EngineCluster {
     const config: NodeConfig = {
       id: node.id,
       clusterId: CLUSTER,
-      founders: ids,
+      initialMembers: ids,
       groups: [GROUP],
       bootstrap: false,
       raft: {},
@@ -203,7 +203,7 @@ export class EngineCluster {
       roleChanged: (_group, { role, term }) => node.log.push(`role ${role} ${term}`),
       checkpointing: (_group, running) => node.log.push(`checkpointing ${running}`),
       applied: (_group, { index }) => node.log.push(`applied ${index}`),
-      served: ({ callId, answer }) => node.log.push(`served ${callId} ${answer}`),
+      served: ({ callId, result }) => node.log.push(`served ${callId} ${result}`),
     });
   }
 }

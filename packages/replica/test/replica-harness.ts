@@ -31,7 +31,7 @@ import { CLUSTER, GROUP, storagePortsOf } from "./engine-cluster.ts";
 /** The initial wall-clock time, in November 2023. */
 const WALL_START_MS = 1_700_000_000_000;
 
-type Times = Pick<RaftPacket, "clusterTime" | "reckoned">;
+type Times = Pick<RaftPacket, "clusterTime" | "estimatedTime">;
 
 interface Settings {
   readonly disk?: MemoryDisk;
@@ -97,7 +97,7 @@ export class ReplicaHarness {
         random: ports.random,
         boot: this.storage.boot,
         probation: false,
-        founders: initialMembership(ids),
+        initialMembers: initialMembership(ids),
         isMembershipPersisted: true,
         anchors: ports,
         nowMs: () => this.now,
@@ -159,8 +159,8 @@ export class ReplicaHarness {
 
   /** Delivers a Raft message from a peer. */
   deliver(message: RaftMessage, times: Partial<Times> = {}): void {
-    const { clusterTime, reckoned } = times;
-    this.replica.onMessage(message, { clusterTime, reckoned }, this.now);
+    const { clusterTime, estimatedTime } = times;
+    this.replica.onMessage(message, { clusterTime, estimatedTime }, this.now);
     this.run();
   }
 
@@ -254,8 +254,8 @@ export class ReplicaHarness {
       released: () => undefined,
       others: () => this.others,
       understands: () => true,
-      sendRaft: (message, clusterTime, reckoned) =>
-        this.sent.push({ message, times: { clusterTime, reckoned } }),
+      sendRaft: (message, clusterTime, estimatedTime) =>
+        this.sent.push({ message, times: { clusterTime, estimatedTime } }),
       sendSnapshot: (to, message) => this.snapshots.push({ to, message }),
       sendHash: (index) => this.log.push(`hash of ${index}`),
       sendDedup: (to, { kind }) => this.log.push(`dedup ${kind} to ${to}`),

@@ -257,7 +257,7 @@ class ServerNode implements RunningServer {
         walSyncMode: () => this.#syncMode,
         clientUrl: () => this.clientUrl,
         conditions: () => this.#conditionNames(),
-        about: () => reporter.text(),
+        nodeInfo: () => reporter.text(),
       }),
       {
         disk: this.#disk,

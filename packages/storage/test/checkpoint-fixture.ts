@@ -136,7 +136,7 @@ export class CheckpointFixture {
       kind: 1,
       crc: index,
     });
-    this.map.born(index, count);
+    this.map.addBodies(index, count);
     this.index = Math.max(this.index, index);
   }
 
@@ -154,7 +154,7 @@ export class CheckpointFixture {
       placements.crc(0),
     ];
     this.map.setLocation(index, { segment, position, length, kind: 1, crc });
-    this.map.born(index, 2);
+    this.map.addBodies(index, 2);
     this.data.set(index, data);
     this.index = index;
     return index;
@@ -303,12 +303,12 @@ function entriesOf(map: EntryMap): (readonly number[])[] {
   return map
     .chunkNumbers()
     .flatMap((number) =>
-      [...map.bodyEntries(number)].map(({ index, location, born }) => [
+      [...map.bodyEntries(number)].map(({ index, location, total }) => [
         index,
         location.segment,
         location.position,
         location.length,
-        born,
+        total,
       ]),
     );
 }

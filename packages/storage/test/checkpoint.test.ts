@@ -22,7 +22,7 @@ function changed(): CheckpointFixture {
   fixture.units.remove(2);
   fixture.units.set(1, 5_000, 9);
   fixture.addEntry(3_002, 2);
-  fixture.map.died(5, 1);
+  fixture.map.releaseBodies(5, 1);
   return fixture;
 }
 
@@ -124,7 +124,7 @@ describe("Checkpointer", () => {
     for (let index = 1; index <= 5_000; index++) fixture.addEntry(index);
     fixture.checkpoint();
     fixture.map.advanceLog(5_000);
-    for (let index = 1; index <= 4_999; index++) fixture.map.died(index, 1);
+    for (let index = 1; index <= 4_999; index++) fixture.map.releaseBodies(index, 1);
     fixture.mayReleaseDead = false;
     const begun = fixture.begin();
     fixture.work();
@@ -282,7 +282,7 @@ describe("maintenance runs, which write only the entry map", () => {
     fixture.checkpointer.beginMaintenance(() => undefined);
     fixture.work();
     expect(fixture.contents().entries.map(([index]) => index)).toEqual([5, 3_000]);
-    expect(fixture.map.counts(5), "the entry is still readable").toEqual({ born: 1, live: 0 });
+    expect(fixture.map.counts(5), "the entry is still readable").toEqual({ total: 1, live: 0 });
     fixture.checkpoint();
     expect(fixture.contents()).toEqual(fixture.expected());
     expect(fixture.map.locate(5)).toBeUndefined();

@@ -184,8 +184,8 @@ describe("MapPlan", () => {
     }
     const entries = loaded.chunkNumbers().flatMap((number) => [...loaded.bodyEntries(number)]);
     expect(entries).toHaveLength(302);
-    for (const [row, { index, location, born }] of entries.entries()) {
-      expect([index, born]).toEqual([plan.index(row), plan.born(row)]);
+    for (const [row, { index, location, total }] of entries.entries()) {
+      expect([index, total]).toEqual([plan.index(row), plan.total(row)]);
       expect(location).toEqual({
         segment: bodySegmentRef(row < 2 ? 1 : 2),
         position: plan.start(row),

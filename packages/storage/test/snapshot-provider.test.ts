@@ -172,7 +172,7 @@ describe("SnapshotProvider", () => {
     sender.created().release();
     const first = sender.created();
     if (!isHeld) first.release();
-    for (let index = 1; index <= dead; index++) state.map.died(index, 1);
+    for (let index = 1; index <= dead; index++) state.map.releaseBodies(index, 1);
     state.write(80);
     assert(state.checkpoint().ok, "a checkpoint");
     expect(sender.created().meta.index > first.meta.index).toBe(isReplaced);
@@ -185,7 +185,7 @@ describe("SnapshotProvider", () => {
     sender.created();
     provider.keepLog();
     expect(wants()).toBe(false);
-    for (let index = 1; index <= 14; index++) state.map.died(index, 1);
+    for (let index = 1; index <= 14; index++) state.map.releaseBodies(index, 1);
     expect(wants()).toBe(true);
     assert(state.checkpoint().ok, "a checkpoint");
     expect(wants()).toBe(false);

@@ -111,7 +111,7 @@ export class MemoryCluster {
       {
         id: nodeId(id),
         clusterId: new Uint8Array(16).fill(7),
-        founders: IDS.map(nodeId),
+        initialMembers: IDS.map(nodeId),
         groups: [GROUP],
         bootstrap: false,
         raft: {},

@@ -149,7 +149,7 @@ function outcomeReplies(): readonly EngineReply[] {
   const id = queueId(1);
   const placed = { group: groupId(0), placement: 1, state: "active" } as const;
   const outcomes = [
-    { kind: "refused", reason: "wrong-state" },
+    { kind: "rejected", reason: "wrong-state" },
     { kind: "sent", queueId: id, firstSequence: sequence(9), count: 3, replayed: true },
     {
       kind: "sent",

@@ -357,7 +357,7 @@ describe("entries", () => {
   it("the entry flags indicate a match vector and the wide deduplication window", () => {
     const member = { node: nodeId(1), incarnation: incarnation(1), boot: 1, match: logIndex(1) };
     const flags = [undefined, [member]].flatMap((matchVector) =>
-      [{ isNarrow: true }, { isNarrow: false }, {}].map(
+      [{ hasNarrowWindow: true }, { hasNarrowWindow: false }, {}].map(
         (how) => new EntryBuilder().finish({ ...stamp, matchVector, ...how })[1],
       ),
     );

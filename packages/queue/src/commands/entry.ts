@@ -55,7 +55,7 @@ export interface EntryStamp {
   readonly wallTimeMs: WallTimeMs;
   readonly matchVector?: MatchVector | undefined;
   /** True if a member runs a version older than `FLAG_WIDE_WINDOW`, so that the flag must not be set. */
-  readonly isNarrow?: boolean;
+  readonly hasNarrowWindow?: boolean;
 }
 
 /** Collects encoded commands into the leader's next log entry. */
@@ -115,7 +115,7 @@ export class EntryBuilder {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     view.setUint8(0, this.#version);
     this.#version = 1;
-    const wide = stamp.isNarrow === true ? 0 : FLAG_WIDE_WINDOW;
+    const wide = stamp.hasNarrowWindow === true ? 0 : FLAG_WIDE_WINDOW;
     view.setUint8(1, vector.length > 0 ? wide | FLAG_MATCH_VECTOR : wide);
     setU48(view, 2, stamp.clusterTimeMs);
     setU48(view, 8, stamp.wallTimeMs);

@@ -52,7 +52,7 @@ export const SETTLED = {
 
 /** The outcome of a rejected command. */
 export interface RejectedOutcome {
-  readonly kind: "refused";
+  readonly kind: "rejected";
   readonly reason: RejectionReason;
 }
 

@@ -162,10 +162,10 @@ test("a retry of any command gets the outcome of its first execution", () => {
   driver.run([]);
   expect(named.map(({ archived }) => archived(driver.machine))).toEqual(known);
   const other = withRequestId({ op: "purge", queue: 1 }, 0);
-  expect(other.archived(driver.machine)).toEqual({ kind: "refused", reason: "request-id-reused" });
+  expect(other.archived(driver.machine)).toEqual({ kind: "rejected", reason: "request-id-reused" });
   const elsewhere = withRequestId({ op: "send", queue: 3, messages: [{ size: 1 }] }, 0);
   expect(elsewhere.archived(driver.machine)).toEqual({
-    kind: "refused",
+    kind: "rejected",
     reason: "request-id-reused",
   });
 });
@@ -198,7 +198,7 @@ describe("a retried receive", () => {
     // Another consumer now leases the released message.
     expect(after({ op: "receive", queue: 1, limit: 1 })).toEqual([true, 6, [1], [6]]);
     driver.run([{ op: "delete", queue: 1 }]);
-    expect(driver.run([receive])).toEqual([{ kind: "refused", reason: "queue-not-found" }]);
+    expect(driver.run([receive])).toEqual([{ kind: "rejected", reason: "queue-not-found" }]);
   });
 
   test("a retried receive returns nothing after all its messages are deleted and their page is freed", () => {

@@ -31,7 +31,7 @@ export function replayOutcome(
   record: Uint8Array,
 ): Exclude<Outcome, GrantedOutcome> {
   const reader = new ByteReader(record);
-  if (!matchesCall(reader, call)) return { kind: "refused", reason: "request-id-reused" };
+  if (!matchesCall(reader, call)) return { kind: "rejected", reason: "request-id-reused" };
   return outcomeOf(call.kind, call.queueId as QueueId, reader);
 }
 
@@ -106,7 +106,7 @@ function replayReceive(core: Core, call: Call, reader: ByteReader): void {
   const queue = core.queues.get(call.queueId);
   if (queue === undefined) {
     // Only a replica with a waiting caller gets here, so it must not call `reject`, which would change the chain hash.
-    call.outcome = { kind: "refused", reason: "queue-not-found" };
+    call.outcome = { kind: "rejected", reason: "queue-not-found" };
     return;
   }
   const grantFirst = reader.u48();

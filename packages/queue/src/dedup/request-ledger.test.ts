@@ -7,7 +7,7 @@ import { SESSIONS_MAX } from "../limits.ts";
 import { type CheckpointUnit, UNIT_KIND, UnitTracker } from "../snapshot/units.ts";
 import { RequestLedger } from "./request-ledger.ts";
 
-const AT = { index: 1, now: 0, isNarrow: true };
+const AT = { index: 1, now: 0, hasNarrowWindow: true };
 
 function setUp(): RequestLedger {
   let next = 1;
@@ -141,7 +141,7 @@ describe("hashed request ids", () => {
     // Each record has 64 KiB.
     const outcome = new Uint8Array(65_518);
     for (let n = 0; n < 256; n++) ledger.record(hashId(n), outcome, AT);
-    ledger.record(hashId(256), outcome, { ...AT, isNarrow: false, now: 4_000 });
+    ledger.record(hashId(256), outcome, { ...AT, hasNarrowWindow: false, now: 4_000 });
     expect(ledger.windowMs).toBe(60_000);
     ledger.record(hashId(257), Uint8Array.of(1), { ...AT, now: 5_000 });
     expect(ledger.windowMs).toBe(5_000);

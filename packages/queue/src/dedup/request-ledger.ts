@@ -214,7 +214,7 @@ export class RequestLedger {
   record(
     id: Uint8Array,
     outcome: Uint8Array,
-    at: { readonly index: number; readonly now: number; readonly isNarrow: boolean },
+    at: { readonly index: number; readonly now: number; readonly hasNarrowWindow: boolean },
   ): void {
     if (id[0] === REQUEST_HASH) this.#recordHash(id.subarray(1), outcome, at);
     else this.#recordSession(id, outcome, at.index);
@@ -223,9 +223,9 @@ export class RequestLedger {
   #recordHash(
     hash: Uint8Array,
     outcome: Uint8Array,
-    { now, isNarrow }: { readonly now: number; readonly isNarrow: boolean },
+    { now, hasNarrowWindow }: { readonly now: number; readonly hasNarrowWindow: boolean },
   ): void {
-    const bytesMax = isNarrow ? IDEMPOTENCY_BYTES_NARROW : IDEMPOTENCY_BYTES_MAX;
+    const bytesMax = hasNarrowWindow ? IDEMPOTENCY_BYTES_NARROW : IDEMPOTENCY_BYTES_MAX;
     if (this.#current.bytes >= bytesMax) this.#rotate(now);
     const generation = this.#current;
     const length = RECORD_HEADER_BYTES + outcome.length;

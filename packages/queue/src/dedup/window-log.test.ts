@@ -92,14 +92,14 @@ describe("WindowLog", () => {
     log.expire(59 + FIFO_WINDOW_MS - 1);
     expect(log.units()).toHaveLength(3);
     log.expire(59 + FIFO_WINDOW_MS);
-    expect([log.units(), first?.mark]).toEqual([[second, third], MARK.gone]);
+    expect([log.units(), first?.mark]).toEqual([[second, third], MARK.removed]);
     expect(log.find(keyOf(0), 0)).toBeUndefined();
     log.expire(0, 61_440 + 1_024);
     expect(log.units()).toHaveLength(2);
     log.expire(0, 61_440 + 1_023);
     expect([log.units(), log.bytes]).toEqual([[third], 1_024]);
     log.close();
-    expect([log.units(), third?.mark]).toEqual([[], MARK.gone]);
+    expect([log.units(), third?.mark]).toEqual([[], MARK.removed]);
   });
 
   test("the log holds at most 65,535 chunks and evicts the oldest for a new one", () => {

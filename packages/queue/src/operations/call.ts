@@ -35,7 +35,7 @@ export class Call {
   /** Whether a caller is waiting for the outcome. */
   needsOutcome = false;
   /** Whether the entry lacks `FLAG_WIDE_WINDOW`, so that the request ledger uses its smaller size limit. */
-  isNarrow = false;
+  hasNarrowWindow = false;
   kind: CommandKind = "send";
   queueId: QueueId | 0 = 0;
   /** The request id including its tag, or undefined if the command has none. */
@@ -55,7 +55,7 @@ export class Call {
     this.data = data;
     this.#view = new DataView(data.buffer, data.byteOffset, data.byteLength);
     this.needsOutcome = needsOutcome;
-    this.isNarrow = ((data[1] ?? 0) & FLAG_WIDE_WINDOW) === 0;
+    this.hasNarrowWindow = ((data[1] ?? 0) & FLAG_WIDE_WINDOW) === 0;
   }
 
   /** Starts on the validated command at `start`. */
@@ -157,7 +157,7 @@ const REASON_CODES: Readonly<Record<RejectionReason, number>> = {
 export function reject(core: Core, call: Call, reason: RejectionReason): void {
   core.chain.mix(STEP.reject);
   core.chain.mix(REASON_CODES[reason]);
-  if (call.needsOutcome) call.outcome = { kind: "refused", reason };
+  if (call.needsOutcome) call.outcome = { kind: "rejected", reason };
 }
 
 /** Completes a command whose outcome is `done`. */

@@ -24,7 +24,7 @@ test("a FIFO queue rejects sends while its deduplication records exceed 128 MiB"
     return driver.run([{ op: "sendFifo", queue: 1, messages }]);
   });
   bytes.mockRestore();
-  expect(outcomes).toMatchObject([{ kind: "sent" }, { kind: "refused", reason: "limit-reached" }]);
+  expect(outcomes).toMatchObject([{ kind: "sent" }, { kind: "rejected", reason: "limit-reached" }]);
 });
 
 test("a FIFO queue keeps only the newest 16 MiB of receive attempt records", () => {

@@ -23,7 +23,7 @@ export interface QueueStats extends QueueLoad {
   /** The number of leases that were granted. */
   readonly granted: number;
   /** The number of messages that were deleted or moved away. */
-  readonly gone: number;
+  readonly removed: number;
 }
 
 /** Returns the statistics of all queues, excluding those that store cluster settings. */
@@ -33,7 +33,7 @@ export function viewStats({ queues }: Core): QueueStats[] {
     const { id, name, available, inFlight, delayed, nextSequence, nextToken, stored } = queue;
     if (name.startsWith(SETTING_PREFIX)) continue;
     const taken = nextSequence - 1;
-    const counts = { taken, granted: nextToken - 1, gone: taken - stored };
+    const counts = { taken, granted: nextToken - 1, removed: taken - stored };
     const deadLetterQueue = queue.attributes.deadLetter?.queueId ?? 0;
     stats.push({ id, name, available, inFlight, delayed, deadLetterQueue, ...counts });
   }

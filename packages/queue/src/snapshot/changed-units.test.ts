@@ -34,7 +34,7 @@ function trackCheckpoints(machine: QueueMachine): (what: string) => void {
 function expectWritten(driver: Driver, commands: readonly TestCommand[]): void {
   const expectRestorable = trackCheckpoints(driver.machine);
   for (const command of commands) {
-    expect(driver.run([command])).not.toMatchObject([{ kind: "refused" }]);
+    expect(driver.run([command])).not.toMatchObject([{ kind: "rejected" }]);
     expectRestorable(command.op);
   }
 }

@@ -182,7 +182,7 @@ describe("UnitTracker", () => {
       expect(part.mark).toBe(MARK.leaving);
       if (succeeds) tracker.next(100);
       tracker.end(succeeds);
-      expect(part.mark).toBe(MARK.gone);
+      expect(part.mark).toBe(MARK.removed);
     },
   );
 });

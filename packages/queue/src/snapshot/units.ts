@@ -6,12 +6,12 @@
  *
  *     clean --touch--> changed --begin--> pending --next--> clean
  *                                         pending --touch--> (copied) changed
- *                                         pending --remove--> leaving --next--> gone
+ *                                         pending --remove--> leaving --next--> removed
  */
 import { assert, ByteWriter, must } from "@kqueuey/base";
 
 /** The checkpoint states of a unit. See the diagram above. */
-export const MARK = { clean: 0, changed: 1, pending: 2, leaving: 3, gone: 4 } as const;
+export const MARK = { clean: 0, changed: 1, pending: 2, leaving: 3, removed: 4 } as const;
 /** One of the values of `MARK`. */
 export type Mark = (typeof MARK)[keyof typeof MARK];
 
@@ -116,7 +116,7 @@ export class UnitTracker {
   remove(unit: Unit): void {
     if (unit.mark === MARK.changed) this.#dropChanged(unit);
     if (unit.saved || unit.mark === MARK.pending) this.#removed.push(unit.key);
-    unit.mark = unit.mark === MARK.pending ? MARK.leaving : MARK.gone;
+    unit.mark = unit.mark === MARK.pending ? MARK.leaving : MARK.removed;
   }
 
   /** Starts a checkpoint of `all`, or of the changed units if it is undefined. The header is encoded immediately. */
@@ -165,7 +165,7 @@ export class UnitTracker {
     const complete = running.next === running.pending.length && running.copied.length === 0;
     assert(!ok || complete, "an incomplete checkpoint cannot end successfully");
     for (const unit of running.pending) {
-      if (unit.mark === MARK.leaving) unit.mark = MARK.gone;
+      if (unit.mark === MARK.leaving) unit.mark = MARK.removed;
       else if (unit.mark === MARK.pending) this.add(unit);
     }
     if (ok) return;
@@ -188,7 +188,7 @@ export class UnitTracker {
   #take(unit: Unit): void {
     must(this.#running, "no checkpoint is running").taken.push(unit);
     unit.saved = true;
-    unit.mark = unit.mark === MARK.leaving ? MARK.gone : MARK.clean;
+    unit.mark = unit.mark === MARK.leaving ? MARK.removed : MARK.clean;
   }
 
   #dropChanged(unit: Unit): void {

@@ -24,7 +24,7 @@ import {
 } from "./queue-model.ts";
 import { RequestsModel, type RetryRecord } from "./request-model.ts";
 
-const rejected = (reason: string): PlainOutcome => ({ kind: "refused", reason });
+const rejected = (reason: string): PlainOutcome => ({ kind: "rejected", reason });
 
 export class Model {
   now = 0;
@@ -229,7 +229,7 @@ export class Model {
     if (known === "expired") return rejected("session-expired");
     if (known !== undefined) return this.#replay(command, known);
     const outcome = this.#dispatch(command);
-    if (outcome["kind"] !== "refused" && command.op !== "accept") {
+    if (outcome["kind"] !== "rejected" && command.op !== "accept") {
       this.#requests.keep(command.id, this.#record ?? { command, outcome });
     }
     return outcome;

@@ -10,7 +10,7 @@ export function startMove(
 ): PlainOutcome {
   const same = queue.tasks.find(({ task }) => task === command.task);
   if (same !== undefined) return moveOutcome(same);
-  if (queue.tasks.some(isRunning)) return { kind: "refused", reason: "task-running" };
+  if (queue.tasks.some(isRunning)) return { kind: "rejected", reason: "task-running" };
   const task: ModelTask = {
     task: command.task,
     destination: command.destination,
@@ -29,7 +29,7 @@ export function startMove(
 
 export function cancelMove(tasks: readonly ModelTask[], id: number): PlainOutcome {
   const task = tasks.find((each) => each.task === id && isRunning(each));
-  if (task === undefined) return { kind: "refused", reason: "task-not-found" };
+  if (task === undefined) return { kind: "rejected", reason: "task-not-found" };
   task.status = "cancelled";
   return moveOutcome(task);
 }

@@ -28,7 +28,7 @@ export type EngineRequest =
   | { readonly kind: "describe"; readonly queueId: QueueId }
   | { readonly kind: "moveTasks"; readonly queueId: QueueId }
   /** An inspection query. It is sent only to a leader that has the `looks` feature. */
-  | { readonly kind: "look"; readonly question: InspectQuery }
+  | { readonly kind: "inspect"; readonly query: InspectQuery }
   | { readonly kind: "find"; readonly name: string }
   | {
       readonly kind: "list";
@@ -46,15 +46,15 @@ export type TracedRequest = EngineRequest & {
 export interface ServedCall {
   readonly callId: string;
   readonly from: NodeId;
-  readonly asked: EngineRequest["kind"];
-  readonly tookMs: number;
+  readonly requestKind: EngineRequest["kind"];
+  readonly durationMs: number;
   /** The error code of a failure, or the kind of the reply. */
-  readonly answer: string;
+  readonly result: string;
 }
 
 interface Conditional {
   /** See attribute-precondition.ts. On a mismatch, the leader does nothing and replies with `described`. */
-  readonly terms?: number | undefined;
+  readonly precondition?: number | undefined;
 }
 
 /** The reason why a request failed. Clients see `code`. */
@@ -94,7 +94,7 @@ export type EngineReply =
   | { readonly kind: "tasks"; readonly tasks: readonly MoveTaskView[] | undefined }
   | { readonly kind: "found"; readonly entry: CatalogueEntry | undefined }
   | { readonly kind: "listed"; readonly names: readonly string[] }
-  | { readonly kind: "looked"; readonly answer: InspectResult }
+  | { readonly kind: "inspected"; readonly result: InspectResult }
   | Failure
   | NotLeader;
 

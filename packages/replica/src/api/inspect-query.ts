@@ -26,7 +26,7 @@ export type InspectQuery =
       readonly id: Uint8Array;
     }
   | {
-      readonly kind: "figures";
+      readonly kind: "stats";
       /** A case-insensitive substring of the queue name. */
       readonly search: string;
       /** The exact names of the queues to include. An empty list includes all queues. */
@@ -61,7 +61,7 @@ export interface InspectedMessage {
 }
 
 /** The statistics of one queue. */
-export type QueueStatsRow = Omit<QueueStats, "taken" | "granted" | "gone"> & {
+export type QueueStatsRow = Omit<QueueStats, "taken" | "granted" | "removed"> & {
   /** When the oldest remaining message was sent, in seconds of cluster time. Undefined if the queue is empty. */
   readonly oldestSecond: number | undefined;
   /** The rates, in thousandths of a message per second. */
@@ -89,10 +89,10 @@ export type InspectResult =
       /** The number of receives waiting on the queue. */
       readonly waiting: number;
       /** The time since this leader got the queue's last receive, or undefined if it got none. */
-      readonly askedAgoMs: number | undefined;
+      readonly lastReceiveAgoMs: number | undefined;
     }
   | {
-      readonly kind: "figures";
+      readonly kind: "stats";
       readonly queues: readonly QueueStatsRow[];
       readonly found: number;
       /** The totals of all queues, regardless of the filter. */

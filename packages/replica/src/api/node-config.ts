@@ -12,7 +12,7 @@ export interface NodeConfig {
   /** The 16-byte cluster id. */
   readonly clusterId: Uint8Array;
   /** The initial members, including this node. After a membership change, the data directory takes precedence. */
-  readonly founders: readonly NodeId[];
+  readonly initialMembers: readonly NodeId[];
   /** The initial members' addresses. If given, they are stored, and opening with different members fails. */
   readonly addresses?: readonly MemberAddress[];
   /** True if the cluster already exists without this node, which joins it if its data directory is empty. */
@@ -37,7 +37,7 @@ export interface NodeConfig {
   /** Returns the names of this node's current conditions, for its peers to display. They must not contain commas. */
   conditions?(): readonly string[];
   /** Returns opaque node information for operators. It must be short, because it is sent twice a second. */
-  about?(): string;
+  nodeInfo?(): string;
 }
 
 /** The callbacks through which the engine notifies its host. */

@@ -6,11 +6,11 @@ import type { StoragePorts } from "@kqueuey/storage";
 export type Channel = "main" | "bulk";
 
 /**
- * The priority of a frame. `prompt` frames (Raft messages and all small frames) are sent in order and are never
- * rejected for lack of buffer space. `patient` frames (large requests and responses) are sent after them, in order
+ * The priority of a frame. `urgent` frames (Raft messages and all small frames) are sent in order and are never
+ * rejected for lack of buffer space. `deferrable` frames (large requests and responses) are sent after them, in order
  * among themselves, and may be rejected.
  */
-export type Urgency = "prompt" | "patient";
+export type Urgency = "urgent" | "deferrable";
 
 /**
  * Sends frames to peers, in order per peer, channel and urgency. Frames are lost when a connection breaks, and both
@@ -19,7 +19,8 @@ export type Urgency = "prompt" | "patient";
 export interface Net {
   /**
    * Queues one frame, given as consecutive chunks without a length prefix. The caller must not modify the bytes
-   * afterwards. Returns false, and queues nothing, if there is no connection or no buffer space for a `patient` frame.
+   * afterwards. Returns false, and queues nothing, if there is no connection or no buffer space for a `deferrable`
+   * frame.
    */
   send(to: NodeId, channel: Channel, frame: readonly Uint8Array[], urgency?: Urgency): boolean;
 }

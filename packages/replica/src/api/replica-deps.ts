@@ -32,7 +32,7 @@ export interface ReplicaDeps extends DedupSyncDeps {
   sendRaft(
     message: RaftMessage,
     clusterTime: ClusterTimeMs | undefined,
-    reckoned: ClusterTimeMs | undefined,
+    estimatedTime: ClusterTimeMs | undefined,
   ): void;
   sendSnapshot(to: NodeId, message: SnapshotMessage): void;
   sendHash(index: LogIndex, hash: string): void;

@@ -39,8 +39,8 @@ describe("Applier", () => {
       appliedTerm: term(1),
       store: {
         readEntries: () => events.push("read"),
-        bodiesBorn: (entry: number, count: number) => events.push(`${count} born in ${entry}`),
-        bodiesDied: (entry: number, count: number) => events.push(`${count} died in ${entry}`),
+        bodiesAdded: (entry: number, count: number) => events.push(`${count} born in ${entry}`),
+        bodiesReleased: (entry: number, count: number) => events.push(`${count} died in ${entry}`),
       },
       raft: {
         applied: (index: number) => events.push(`applied ${index}`),

@@ -29,7 +29,7 @@ interface EntryObservers {
 }
 
 interface ApplierState extends Pick<RecoveredReplica, "machine" | "appliedTerm"> {
-  readonly store: Pick<GroupStore, "readEntries" | "bodiesBorn" | "bodiesDied">;
+  readonly store: Pick<GroupStore, "readEntries" | "bodiesAdded" | "bodiesReleased">;
   readonly raft: Pick<Raft, "applied" | "recordMatchVector">;
 }
 
@@ -127,9 +127,9 @@ export class Applier {
       last = entry.index;
     }
     if (last === undefined) return undefined;
-    this.#machine.drainAddedBodies((entry, count) => this.#store.bodiesBorn(entry, count));
+    this.#machine.drainAddedBodies((entry, count) => this.#store.bodiesAdded(entry, count));
     for (const { pending, outcome } of this.#outcomes.splice(0)) pending.settled(outcome);
-    this.#machine.drainReleasedBodies((entry, count) => this.#store.bodiesDied(entry, count));
+    this.#machine.drainReleasedBodies((entry, count) => this.#store.bodiesReleased(entry, count));
     this.#raft.applied(last);
     return last;
   }

@@ -186,8 +186,8 @@ describe("a new leader", () => {
     const clock = own === undefined ? new ClusterClock() : started(own - began);
     clock.startLeading(term(2), at(began));
     estimates.forEach((ms, index) => {
-      const reckoned = ms === undefined ? undefined : clusterTime(ms);
-      clock.recordEstimate(nodeId(index + 2), reckoned, at(began));
+      const estimatedTime = ms === undefined ? undefined : clusterTime(ms);
+      clock.recordEstimate(nodeId(index + 2), estimatedTime, at(began));
     });
     return clock;
   }

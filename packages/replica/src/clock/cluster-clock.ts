@@ -99,16 +99,16 @@ export class ClusterClock {
    * the leader has not yet synchronized.
    */
   catchUpEstimate(nowMs: MonotonicMs): ClusterTimeMs | undefined {
-    const reckoned = Math.floor(this.#catchUpOffset + nowMs);
+    const estimatedTime = Math.floor(this.#catchUpOffset + nowMs);
     const isLater =
-      reckoned >= this.now(nowMs) + ESTIMATE_LEAD_MS_MIN && reckoned < CLUSTER_TIME_END;
-    return isLater ? clusterTime(reckoned) : undefined;
+      estimatedTime >= this.now(nowMs) + ESTIMATE_LEAD_MS_MIN && estimatedTime < CLUSTER_TIME_END;
+    return isLater ? clusterTime(estimatedTime) : undefined;
   }
 
   /** Records a follower's response and its catch-up estimate, if any. It matters only until the leader synchronizes. */
-  recordEstimate(from: NodeId, reckoned: ClusterTimeMs | undefined, nowMs: MonotonicMs): void {
+  recordEstimate(from: NodeId, estimatedTime: ClusterTimeMs | undefined, nowMs: MonotonicMs): void {
     this.#responded.add(from);
-    if (reckoned !== undefined) this.#peerOffsets.set(from, reckoned - nowMs);
+    if (estimatedTime !== undefined) this.#peerOffsets.set(from, estimatedTime - nowMs);
   }
 
   /**

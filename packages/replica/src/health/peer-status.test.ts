@@ -9,7 +9,7 @@ const STATUS = { role: "follower", term: term(3), applied: logIndex(9), clientUr
 
 test("a peer's reported status is valid for two seconds", () => {
   const peers = new PeerStatusTracker();
-  const nothing = { term: 0, applied: 0, clientUrl: "", conditions: undefined, about: "" };
+  const nothing = { term: 0, applied: 0, clientUrl: "", conditions: undefined, nodeInfo: "" };
   expect(peers.report(two, monotonic(0))).toEqual({
     id: two,
     role: "unknown",
@@ -18,10 +18,10 @@ test("a peer's reported status is valid for two seconds", () => {
   });
   peers.onStatus(two, STATUS, monotonic(1_000));
   peers.onConditions(two, ["disk.full"]);
-  peers.onAbout(two, "a disk");
+  peers.onNodeInfo(two, "a disk");
   peers.onHeartbeatSent(two, monotonic(1_000));
   peers.trips.responded(two, monotonic(1_005));
-  const reported = { id: two, ...STATUS, about: "a disk", roundTripMs: 5 };
+  const reported = { id: two, ...STATUS, nodeInfo: "a disk", roundTripMs: 5 };
   const healthy = { ...reported, healthy: true, conditions: ["disk.full"] };
   expect(peers.report(two, monotonic(3_000))).toEqual(healthy);
   const silent = { ...reported, healthy: false, conditions: undefined, role: "unknown" };
@@ -32,11 +32,11 @@ test("a peer's conditions, information and round-trip time are dropped when its 
   const peers = new PeerStatusTracker();
   peers.onStatus(two, STATUS, monotonic(0));
   peers.onConditions(two, ["disk.full"]);
-  peers.onAbout(two, "a disk");
+  peers.onNodeInfo(two, "a disk");
   peers.onHeartbeatSent(two, monotonic(0));
   peers.trips.responded(two, monotonic(5));
   peers.onDown(two);
-  const left = { conditions: undefined, about: "", roundTripMs: undefined };
+  const left = { conditions: undefined, nodeInfo: "", roundTripMs: undefined };
   expect(peers.report(two, monotonic(0))).toEqual({ id: two, ...STATUS, healthy: true, ...left });
 });
 

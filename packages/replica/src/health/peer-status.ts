@@ -25,7 +25,7 @@ export interface NodeReport {
   /** The round-trip time to the node. Only the leader measures it. */
   readonly roundTripMs?: number | undefined;
   /** Opaque information for operators from the node's host, or an empty string. */
-  readonly about: string;
+  readonly nodeInfo: string;
 }
 
 interface ReportedStatus {
@@ -42,7 +42,7 @@ export class PeerStatusTracker {
   readonly #statuses = new Map<NodeId, ReportedStatus>();
   readonly #conditions = new Map<NodeId, readonly string[]>();
   readonly #full = new Set<NodeId>();
-  readonly #about = new Map<NodeId, string>();
+  readonly #nodeInfo = new Map<NodeId, string>();
   /** The peers that have sent a status on the current connection. */
   readonly #reported = new Set<NodeId>();
   /** The peers whose replica is open on the current connection. Before that, they do not respond to heartbeats. */
@@ -70,8 +70,8 @@ export class PeerStatusTracker {
   }
 
   /** Records a peer's opaque node information. */
-  onAbout(from: NodeId, text: string): void {
-    this.#about.set(from, text);
+  onNodeInfo(from: NodeId, text: string): void {
+    this.#nodeInfo.set(from, text);
   }
 
   /** Starts timing a heartbeat if the peer is able to respond. */
@@ -86,7 +86,7 @@ export class PeerStatusTracker {
     this.#conditions.delete(peer);
     this.#full.delete(peer);
     this.trips.forget(peer);
-    this.#about.delete(peer);
+    this.#nodeInfo.delete(peer);
   }
 
   /**
@@ -122,15 +122,15 @@ export class PeerStatusTracker {
     const status = this.#statuses.get(id);
     if (status === undefined) {
       const nothing = { term: term(0), applied: logIndex(0), clientUrl: "" };
-      const unreported = { conditions: undefined, about: "" };
+      const unreported = { conditions: undefined, nodeInfo: "" };
       return { id, role: "unknown", ...nothing, healthy: false, ...unreported };
     }
     const healthy = nowMs - status.atMs <= HEALTHY_WITHIN_MS;
     const { role, term: at, applied, clientUrl } = status;
     const conditions = healthy ? this.#conditions.get(id) : undefined;
     const roundTripMs = this.trips.minMs(id);
-    const about = this.#about.get(id) ?? "";
-    const known = { term: at, applied, clientUrl, healthy, conditions, roundTripMs, about };
+    const nodeInfo = this.#nodeInfo.get(id) ?? "";
+    const known = { term: at, applied, clientUrl, healthy, conditions, roundTripMs, nodeInfo };
     return { id, role: healthy ? role : "unknown", ...known };
   }
 }

@@ -52,7 +52,7 @@ function why(
     clientUrl: "",
     healthy: true,
     conditions: undefined,
-    about: "",
+    nodeInfo: "",
     ...others[of],
   });
   const deps = { boot: 7, isAlone, logsBoots: () => naming, report };

@@ -46,8 +46,8 @@ test("a lost response affects later measurements only temporarily", () => {
 });
 
 /** Simulates a heartbeat whose response arrives at `atMs`, after `tookMs`. */
-function trip(trips: RoundTripTimes, atMs: number, tookMs: number): void {
-  trips.sent(PEER, monotonic(atMs - tookMs));
+function trip(trips: RoundTripTimes, atMs: number, durationMs: number): void {
+  trips.sent(PEER, monotonic(atMs - durationMs));
   trips.responded(PEER, monotonic(atMs));
 }
 

@@ -38,9 +38,9 @@ function bench(
 }
 
 test("a node sends features and status to every peer, and conditions only to peers that support them", () => {
-  const { self, sent } = bench({ conditions: () => ["disk.full"], about: () => "a disk" });
+  const { self, sent } = bench({ conditions: () => ["disk.full"], nodeInfo: () => "a disk" });
   self.sendTo([two, three]);
-  const features = { kind: "features", names: FEATURES, members: MEMBERS, about: "a disk" };
+  const features = { kind: "features", names: FEATURES, members: MEMBERS, nodeInfo: "a disk" };
   const at = { term: term(0), applied: logIndex(0), clientUrl: "url" };
   const status = { kind: "status", role: "unknown", ...at };
   expect(sent).toEqual([
@@ -56,7 +56,7 @@ test("a node sends features and status to every peer, and conditions only to pee
     ...at,
     healthy: true,
     conditions: ["disk.full"],
-    about: "a disk",
+    nodeInfo: "a disk",
   });
 });
 
@@ -64,7 +64,7 @@ test("a node whose host reports no conditions sends only features and status", (
   const { self, sent } = bench({ features: ["old"] });
   self.sendTo([two]);
   expect(sent.map(([, frame]) => frame)).toMatchObject([
-    { kind: "features", names: ["old"], about: "" },
+    { kind: "features", names: ["old"], nodeInfo: "" },
     { kind: "status" },
   ]);
 });

@@ -20,7 +20,7 @@ export interface StatusReporterDeps {
   members(): readonly MemberAddress[];
 }
 
-type ReportConfig = Pick<NodeConfig, "id" | "clientUrl" | "conditions" | "features" | "about">;
+type ReportConfig = Pick<NodeConfig, "id" | "clientUrl" | "conditions" | "features" | "nodeInfo">;
 
 /** Sends this node's features, status and conditions to its peers. */
 export class StatusReporter {
@@ -45,7 +45,7 @@ export class StatusReporter {
       clientUrl: this.#config.clientUrl(),
       healthy: !this.#deps.isDead(),
       conditions: this.#conditions(),
-      about: this.#config.about?.() ?? "",
+      nodeInfo: this.#config.nodeInfo?.() ?? "",
     };
   }
 
@@ -66,13 +66,13 @@ export class StatusReporter {
   sendTo(peers: readonly NodeId[]): void {
     if (this.hasUrgentChange) this.#reportedFull = this.#deps.isStorageFull();
     const { net, features: known } = this.#deps;
-    const { role, term: at, applied, clientUrl, conditions: names, about } = this.build();
+    const { role, term: at, applied, clientUrl, conditions: names, nodeInfo } = this.build();
     const frame = controlFrame({ kind: "status", role, term: at, applied, clientUrl });
     const features = controlFrame({
       kind: "features",
       names: this.#config.features ?? FEATURES,
       members: this.#deps.members(),
-      about,
+      nodeInfo,
     });
     for (const peer of peers) {
       net.send(peer, "main", features);

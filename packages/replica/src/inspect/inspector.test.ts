@@ -58,7 +58,7 @@ class Leader {
     this.inspector.execute(request, (reply) => replies.push(reply));
     expect(replies).toHaveLength(1);
     const reply = must(replies[0], "a reply");
-    return reply.kind === "looked" ? reply.answer : reply;
+    return reply.kind === "inspected" ? reply.result : reply;
   }
 
   peek(bodyBytes: number, queue = QUEUE): InspectResult | EngineReply {
@@ -74,8 +74,8 @@ class Leader {
   /** The send rate, in thousandths of a message per second. */
   get sent(): number {
     const about = { search: "", names: [], sort: "name", descending: false } as const;
-    const query = this.query({ kind: "figures", ...about, offset: 0, limit: 1 });
-    return query.kind === "figures" ? query.total.sent : -1;
+    const query = this.query({ kind: "stats", ...about, offset: 0, limit: 1 });
+    return query.kind === "stats" ? query.total.sent : -1;
   }
 
   /** Sends `count` more messages. */
@@ -125,7 +125,7 @@ describe("Inspector", () => {
   });
 
   test("explain returns the message without its body, the waiting receives and the time since the last one", () => {
-    expect(leader.explain(1)).toMatchObject({ askedAgoMs: undefined });
+    expect(leader.explain(1)).toMatchObject({ lastReceiveAgoMs: undefined });
     leader.inspector.tick(monotonic(1_000));
     expect(leader.explain(2)).toEqual({
       kind: "explained",
@@ -137,10 +137,10 @@ describe("Inspector", () => {
       },
       blocker: undefined,
       waiting: 3,
-      askedAgoMs: 600,
+      lastReceiveAgoMs: 600,
     });
     leader.lastReceiveMs = undefined;
-    expect(leader.explain(3)).toMatchObject({ message: undefined, askedAgoMs: undefined });
+    expect(leader.explain(3)).toMatchObject({ message: undefined, lastReceiveAgoMs: undefined });
   });
 
   test("the send rate covers the last five to ten seconds", () => {
@@ -159,7 +159,7 @@ describe("Inspector", () => {
 
   test("queue statistics include the waiting receives and the time of the oldest message", () => {
     const about = { search: "", names: [], sort: "name", descending: false } as const;
-    const stats = leader.query({ kind: "figures", ...about, offset: 0, limit: 1 });
+    const stats = leader.query({ kind: "stats", ...about, offset: 0, limit: 1 });
     const queues = [{ name: "orders", available: 2, waiting: 3, oldestSecond: 1 }];
     expect(stats).toMatchObject({ queues, total: { waiting: 3, oldestSecond: 1 } });
   });

@@ -36,7 +36,7 @@ export class Inspector {
 
   /** Executes a query and replies once, after reading any bodies that it needs. */
   execute(query: InspectQuery, reply: Reply): void {
-    const respond = (result: InspectResult): void => reply({ kind: "looked", answer: result });
+    const respond = (result: InspectResult): void => reply({ kind: "inspected", result });
     switch (query.kind) {
       case "peek":
         this.#peek(query, respond, reply);
@@ -44,7 +44,7 @@ export class Inspector {
       case "explain":
         this.#explain(query, respond, reply);
         return;
-      case "figures":
+      case "stats":
         respond(this.#queueStats(query));
         return;
     }
@@ -80,7 +80,7 @@ export class Inspector {
     }
     const { message: view, blocker, ...why } = explained;
     const receivedMs = receives.lastReceiveMs(queueId);
-    const askedAgoMs =
+    const lastReceiveAgoMs =
       receivedMs === undefined || this.#nowMs === undefined ? undefined : this.#nowMs - receivedMs;
     this.#readMessages(view === undefined ? [] : [view], { bodyBytes: 0, reply }, ([message]) =>
       respond({
@@ -89,12 +89,12 @@ export class Inspector {
         message,
         blocker: blocker && withoutBodyRef(blocker),
         waiting: receives.waitingFor(queueId),
-        askedAgoMs,
+        lastReceiveAgoMs,
       }),
     );
   }
 
-  #queueStats(query: Extract<InspectQuery, { kind: "figures" }>): InspectResult {
+  #queueStats(query: Extract<InspectQuery, { kind: "stats" }>): InspectResult {
     const machine = this.#deps.machine();
     const { receives } = this.#deps;
     const sources: QueueStatsSources = {

@@ -5,8 +5,8 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { QueueRates, type Rates } from "./queue-rates.ts";
 
 /** Builds a queue with these cumulative counts of sent, granted and deleted messages. */
-function queue(id: number, taken: number, granted = 0, gone = 0): QueueStats {
-  const counts = { available: 0, inFlight: 0, delayed: 0, taken, granted, gone };
+function queue(id: number, taken: number, granted = 0, removed = 0): QueueStats {
+  const counts = { available: 0, inFlight: 0, delayed: 0, taken, granted, removed };
   return { id: queueId(id), name: `q${id}`, deadLetterQueue: 0, ...counts };
 }
 

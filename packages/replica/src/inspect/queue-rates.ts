@@ -8,7 +8,7 @@ import type { QueueId, QueueStats } from "@kqueuey/queue";
 
 const SAMPLE_INTERVAL_MS = 5_000;
 
-type Counters = Pick<QueueStats, "taken" | "granted" | "gone">;
+type Counters = Pick<QueueStats, "taken" | "granted" | "removed">;
 
 interface Sample {
   readonly atMs: MonotonicMs;
@@ -24,7 +24,7 @@ export interface Rates {
 
 /** The rates of an idle queue. */
 export const ZERO_RATES: Rates = { sent: 0, received: 0, deleted: 0 };
-const ZERO_COUNTERS: Counters = { taken: 0, granted: 0, gone: 0 };
+const ZERO_COUNTERS: Counters = { taken: 0, granted: 0, removed: 0 };
 
 /** The last two samples of all queues' counters. */
 export class QueueRates {
@@ -48,14 +48,14 @@ export class QueueRates {
     const sample = this.#before ?? this.#last;
     const elapsedMs = nowMs - (sample?.atMs ?? nowMs);
     if (sample === undefined || elapsedMs <= 0) return ZERO_RATES;
-    let [taken, granted, gone] = [0, 0, 0];
+    let [taken, granted, removed] = [0, 0, 0];
     for (const queue of queues) {
       const before = sample.counters.get(queue.id) ?? ZERO_COUNTERS;
       taken += Math.max(0, queue.taken - before.taken);
       granted += Math.max(0, queue.granted - before.granted);
-      gone += Math.max(0, queue.gone - before.gone);
+      removed += Math.max(0, queue.removed - before.removed);
     }
     const rate = (count: number): number => Math.round((count * 1_000_000) / elapsedMs);
-    return { sent: rate(taken), received: rate(granted), deleted: rate(gone) };
+    return { sent: rate(taken), received: rate(granted), deleted: rate(removed) };
   }
 }

@@ -4,11 +4,11 @@ import { describe, expect, test } from "vitest";
 import type { InspectQuery, InspectResult, QueueStatsSortKey } from "../api/inspect-query.ts";
 import { listQueueStats, type QueueStatsSources } from "./queue-stats.ts";
 
-type Query = Extract<InspectQuery, { kind: "figures" }>;
-type Result = Extract<InspectResult, { kind: "figures" }>;
+type Query = Extract<InspectQuery, { kind: "stats" }>;
+type Result = Extract<InspectResult, { kind: "stats" }>;
 
 const ALL: Query = {
-  kind: "figures",
+  kind: "stats",
   search: "",
   names: [],
   sort: "name",
@@ -25,7 +25,7 @@ class Queues implements QueueStatsSources {
 
   constructor(...names: readonly string[]) {
     this.all = names.map((name, at) => {
-      const [id, counts] = [at + 1, { taken: 0, granted: 0, gone: 0 }];
+      const [id, counts] = [at + 1, { taken: 0, granted: 0, removed: 0 }];
       const deadLetterQueue = at === 0 ? queueId(9) : 0;
       const messages = { available: 10 * id, inFlight: 100 * id, delayed: 1_000 * id };
       return { id: queueId(id), name, deadLetterQueue, ...messages, ...counts };
@@ -46,7 +46,7 @@ class Queues implements QueueStatsSources {
 
   list(query: Partial<Query>): Result {
     const result = listQueueStats(this, { ...ALL, ...query });
-    if (result.kind !== "figures") throw new Error(`unexpected result kind ${result.kind}`);
+    if (result.kind !== "stats") throw new Error(`unexpected result kind ${result.kind}`);
     return result;
   }
 

@@ -24,7 +24,7 @@ export interface QueueStatsSources {
 /** Returns one page of queue statistics and the totals of all queues. */
 export function listQueueStats(
   sources: QueueStatsSources,
-  query: Extract<InspectQuery, { kind: "figures" }>,
+  query: Extract<InspectQuery, { kind: "stats" }>,
 ): InspectResult {
   const { all } = sources;
   const { search, sort, descending, offset, limit } = query;
@@ -41,7 +41,7 @@ export function listQueueStats(
     (a, b) => (descending ? compare(b, a) : compare(a, b)) || byName(a, b),
   );
   return {
-    kind: "figures",
+    kind: "stats",
     queues: first.slice(offset, end).map((queue) => statsOf(queue, sources)),
     found: found.length,
     total: totalOf(sources),
@@ -113,7 +113,7 @@ function memoized(compute: (queue: QueueStats) => number): (queue: QueueStats) =
   };
 }
 
-function totalOf(sources: QueueStatsSources): Extract<InspectResult, { kind: "figures" }>["total"] {
+function totalOf(sources: QueueStatsSources): Extract<InspectResult, { kind: "stats" }>["total"] {
   let [available, inFlight, delayed, waiting] = [0, 0, 0, 0];
   let oldest = Number.POSITIVE_INFINITY;
   for (const queue of sources.all) {

@@ -123,7 +123,7 @@ class Bench {
   immediateReply(request: EngineRequest): string | undefined {
     const [reply] = this.submit(request).replies;
     if (reply?.kind === "failed") return reply.code;
-    if (reply?.kind === "outcome" && reply.outcome.kind === "refused") return reply.outcome.reason;
+    if (reply?.kind === "outcome" && reply.outcome.kind === "rejected") return reply.outcome.reason;
     return reply?.kind;
   }
 
@@ -286,10 +286,10 @@ describe("a read", () => {
     ],
     [
       {
-        kind: "look",
-        question: { kind: "explain", queueId: queueId(9), id: new Uint8Array(16) },
+        kind: "inspect",
+        query: { kind: "explain", queueId: queueId(9), id: new Uint8Array(16) },
       },
-      { kind: "looked", answer: { kind: "no-queue" } },
+      { kind: "inspected", result: { kind: "no-queue" } },
     ],
   ];
 
@@ -302,14 +302,14 @@ describe("a read", () => {
 
   test("the send rate is zero at the first request and is measured from there", () => {
     const about = { search: "", names: [], sort: "name", descending: false } as const;
-    const question = { kind: "figures", ...about, offset: 0, limit: 1 } as const;
+    const query = { kind: "stats", ...about, offset: 0, limit: 1 } as const;
     const sentAt = (nowMs: number): unknown => {
-      const { replies } = bench.submit({ kind: "look", question }, nowMs);
+      const { replies } = bench.submit({ kind: "inspect", query }, nowMs);
       for (const read of bench.reads.values()) read.serve();
       bench.reads.clear();
       return replies;
     };
-    const rate = (sent: number): object => [{ answer: { total: { sent } } }];
+    const rate = (sent: number): object => [{ result: { total: { sent } } }];
     expect(sentAt(0)).toMatchObject(rate(0));
     bench.log.write(SEND);
     expect(sentAt(1_000)).toMatchObject(rate(1_000));
@@ -332,10 +332,10 @@ test("a request validated against stale attributes is not executed and gets the 
   const sends = sendPrecondition(DEFAULT_ATTRIBUTES);
   const receives = receivePrecondition(DEFAULT_ATTRIBUTES);
   const submitted: readonly EngineRequest[] = [
-    { kind: "command", command: SEND, terms: sends },
-    { kind: "receive", command: RECEIVE, waitMs: 0, terms: receives },
-    { kind: "command", command: SEND, terms: sends + 1 },
-    { kind: "receive", command: RECEIVE, waitMs: 0, terms: receives + 1 },
+    { kind: "command", command: SEND, precondition: sends },
+    { kind: "receive", command: RECEIVE, waitMs: 0, precondition: receives },
+    { kind: "command", command: SEND, precondition: sends + 1 },
+    { kind: "receive", command: RECEIVE, waitMs: 0, precondition: receives + 1 },
   ];
   const replies = submitted.map((request) => bench.submit(request).replies);
   expect([bench.proposed.length, bench.receives.length, bench.reads.size]).toEqual([1, 1, 2]);

@@ -45,7 +45,7 @@ const REQUEST_BYTES = 200;
 const LEVEL_OF_FAIL = 2;
 
 /** A read-only request. */
-type Read = Exclude<EngineRequest, { kind: "command" | "receive" | "look" }>;
+type Read = Exclude<EngineRequest, { kind: "command" | "receive" | "inspect" }>;
 
 /** Validates, throttles and dispatches the requests that reach a leader. */
 export class RequestAdmission {
@@ -84,9 +84,9 @@ export class RequestAdmission {
       case "list":
         this.#submitRead(ticket, () => ticket.reply(this.#read(request)));
         return;
-      case "look":
+      case "inspect":
         this.#submitRead(ticket, () =>
-          this.#inspector.execute(request.question, (reply) => ticket.reply(reply)),
+          this.#inspector.execute(request.query, (reply) => ticket.reply(reply)),
         );
         return;
     }
@@ -137,7 +137,7 @@ export class RequestAdmission {
     const isRejected = valid.kind === "undelivered" && !this.#mayUndo(queueId, command);
     if (isRejected || !this.#isSupportedByAll(valid.kind)) {
       // The caller tolerates this: it falls back to an older command, or the leases last until their deadlines.
-      ticket.reply({ kind: "outcome", outcome: { kind: "refused", reason: "wrong-state" } });
+      ticket.reply({ kind: "outcome", outcome: { kind: "rejected", reason: "wrong-state" } });
       return;
     }
     const earlierOutcome = this.#deps

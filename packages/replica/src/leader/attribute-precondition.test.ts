@@ -16,13 +16,22 @@ const SEND = new Uint8Array([1, 9]);
 describe("attribute preconditions", () => {
   test.each([undefined, 0, 2_097_153, 2 ** 31 - 1])(
     "the precondition %s survives a round trip in a request frame",
-    (terms) => {
-      const frame = { kind: "request", serial: 7, group: GROUP, terms, request: SEND } as const;
+    (precondition) => {
+      const frame = {
+        kind: "request",
+        serial: 7,
+        group: GROUP,
+        precondition,
+        request: SEND,
+      } as const;
       const bytes = new Uint8Array(Buffer.concat(controlFrame(frame)));
       const read = decodeFrame(bytes);
       expect(read).toMatchObject(frame);
       if (read?.kind !== "request") return;
-      expect(decodeRequest(read.request, read.terms)).toMatchObject({ kind: "command", terms });
+      expect(decodeRequest(read.request, read.precondition)).toMatchObject({
+        kind: "command",
+        precondition,
+      });
     },
   );
 
@@ -39,7 +48,7 @@ describe("attribute preconditions", () => {
     const machine = new QueueMachine({ group: GROUP });
     const call = { kind: "command", command: SEND } as const;
     expect(violatesPrecondition(machine, queueId(1), call)).toBe(false);
-    expect(violatesPrecondition(machine, queueId(1), { ...call, terms: 5 })).toBe(false);
+    expect(violatesPrecondition(machine, queueId(1), { ...call, precondition: 5 })).toBe(false);
   });
 
   test("a request from an older node has no precondition", () => {
@@ -50,6 +59,6 @@ describe("attribute preconditions", () => {
     // Older nodes wrote the remaining wait time in this field.
     writer.u32(30_000);
     writer.raw(SEND);
-    expect(decodeFrame(writer.take())).toMatchObject({ kind: "request", terms: undefined });
+    expect(decodeFrame(writer.take())).toMatchObject({ kind: "request", precondition: undefined });
   });
 });

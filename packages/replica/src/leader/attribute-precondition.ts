@@ -26,13 +26,13 @@ export function violatesPrecondition(
   call: {
     readonly kind: "command" | "receive";
     readonly command: Uint8Array;
-    readonly terms?: number | undefined;
+    readonly precondition?: number | undefined;
   },
 ): boolean {
-  if (call.terms === undefined) return false;
+  if (call.precondition === undefined) return false;
   const attributes = machine.attributes(queue);
   if (attributes === undefined) return false;
-  const terms =
+  const precondition =
     call.kind === "receive" ? receivePrecondition(attributes) : sendPrecondition(attributes);
-  return terms !== call.terms && !machine.isKnownRequest(call.command);
+  return precondition !== call.precondition && !machine.isKnownRequest(call.command);
 }

@@ -126,16 +126,16 @@ export class LeaderTasks {
   /** Completes a creation or deletion: first in the queue's group and, once that is applied, in the catalogue. */
   #resume(entry: CatalogueEntry): void {
     const { creation, name, placement, queueId } = entry;
-    const about = { requestId: NO_REQUEST_ID, queueId };
+    const target = { requestId: NO_REQUEST_ID, queueId };
     const first = new ByteWriter();
     const second = new ByteWriter();
     // The catalogue holds the creation parameters only while the name is reserved.
     if (creation === undefined) {
-      encodeDeleteQueue(first, about);
-      encodeForgetQueue(second, about);
+      encodeDeleteQueue(first, target);
+      encodeForgetQueue(second, target);
     } else {
-      encodeCreateQueue(first, { ...about, name, placement, ...creation });
-      encodeConfirmQueue(second, about);
+      encodeCreateQueue(first, { ...target, name, placement, ...creation });
+      encodeConfirmQueue(second, target);
     }
     this.#deps.propose(first.take(), 1, {
       settled: () => this.#deps.propose(second.take(), 1, undefined),

@@ -169,7 +169,7 @@ export class Leadership {
       clusterTimeMs: clock.now(nowMs),
       wallTimeMs: this.#deps.wallMs(),
       matchVector: vector,
-      isNarrow: dedupWindow.isNarrow(nowMs),
+      hasNarrowWindow: dedupWindow.isNarrow(nowMs),
     });
     const result = raft.propose([closed.data]);
     if (!result.ok) {

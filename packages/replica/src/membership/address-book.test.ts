@@ -7,7 +7,7 @@ import { AddressBook } from "./address-book.ts";
 
 const [one, two, three, four] = [1, 2, 3, 4].map(nodeId) as [NodeId, NodeId, NodeId, NodeId];
 const at = (id: NodeId, address: string): MemberAddress => ({ id, address });
-const FOUNDERS = [at(one, "a:1"), at(two, "b:1"), at(three, "c:1")];
+const INITIAL_MEMBERS = [at(one, "a:1"), at(two, "b:1"), at(three, "c:1")];
 
 function membershipOf(index: number, ids: readonly NodeId[]): MembershipAt {
   const members = ids.map((id) => ({ id, incarnation: incarnation(1), role: "voter" as const }));
@@ -15,7 +15,7 @@ function membershipOf(index: number, ids: readonly NodeId[]): MembershipAt {
   return { index: logIndex(index), membership };
 }
 
-function bookOf(founders: readonly MemberAddress[] = FOUNDERS): {
+function bookOf(initialMembers: readonly MemberAddress[] = INITIAL_MEMBERS): {
   readonly book: AddressBook;
   readonly log: { now: MembershipAt | undefined };
   readonly reached: Set<NodeId>;
@@ -28,7 +28,7 @@ function bookOf(founders: readonly MemberAddress[] = FOUNDERS): {
   const reached = new Set<NodeId>();
   const removed = new Set<string>();
   const persisted: (readonly [string, number])[] = [];
-  const book = new AddressBook(one, founders, {
+  const book = new AddressBook(one, initialMembers, {
     membership: () => log.now,
     isSet: (name) => removed.has(name),
     isReachable: (peer) => reached.has(peer),
@@ -58,8 +58,8 @@ test("an added member is known immediately, and a removed one is dropped only wh
 });
 
 test("members are ordered by id regardless of the input order", () => {
-  const { book } = bookOf(FOUNDERS.toReversed());
-  expect([book.members, book.others]).toEqual([FOUNDERS, [two, three]]);
+  const { book } = bookOf(INITIAL_MEMBERS.toReversed());
+  expect([book.members, book.others]).toEqual([INITIAL_MEMBERS, [two, three]]);
 });
 
 test("a node's own report of its address wins, and other reports count only while it is unreachable", () => {
@@ -92,8 +92,8 @@ test("unknown and removed nodes are rejected, and a node with a later incarnatio
 test("a change of members or addresses is reported once and persisted", () => {
   const { book, persisted, changes } = bookOf();
   book.restore(undefined);
-  book.restore({ members: FOUNDERS });
-  book.recordAddresses(two, FOUNDERS);
+  book.restore({ members: INITIAL_MEMBERS });
+  book.recordAddresses(two, INITIAL_MEMBERS);
   expect([persisted, changes.count]).toEqual([[], 0]);
   book.restore({ members: [at(four, "d:1"), at(one, "a:1")] });
   expect([persisted, changes.count]).toEqual([[["1@a:1 4@d:1", 0]], 1]);
@@ -111,7 +111,7 @@ test("outgoing members keep their addresses, and no member is dropped before the
     membership: { ...joint.membership, outgoing: membershipOf(9, [four]).membership.members },
   };
   book.addLogMembers();
-  expect(book.members).toEqual([...FOUNDERS, at(four, "d:1")]);
+  expect(book.members).toEqual([...INITIAL_MEMBERS, at(four, "d:1")]);
   // The replica is opening.
   log.now = undefined;
   book.addLogMembers();

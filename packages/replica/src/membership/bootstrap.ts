@@ -54,9 +54,9 @@ export class Bootstrap {
 }
 
 /** Returns the initial membership of a new cluster. */
-export function initialMembership(founders: readonly NodeId[]): Membership {
+export function initialMembership(initialMembers: readonly NodeId[]): Membership {
   const one = incarnation(1);
-  const members = [...founders]
+  const members = [...initialMembers]
     .sort((a, b) => a - b)
     .map((id) => ({ id, incarnation: one, role: "voter" as const }));
   return { members, outgoing: [], lastIncarnation: one };

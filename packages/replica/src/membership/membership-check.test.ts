@@ -53,7 +53,7 @@ function found(data: {
         }
       },
     },
-    { founders: initialMembership(ids(1, 2, 3)), group },
+    { initialMembers: initialMembership(ids(1, 2, 3)), group },
     (others) => results.push(others),
   );
   expect(results).toHaveLength(1);

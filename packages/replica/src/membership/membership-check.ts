@@ -12,15 +12,18 @@ import type { GroupMeta } from "../wire/group-meta.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
 
-/** Passes the node ids found in the data to `done` if they conflict with `founders`, and undefined otherwise. */
+/** Passes the node ids found in the data to `done` if they conflict with `initialMembers`, and undefined otherwise. */
 export function findMembershipMismatch(
   store: Pick<GroupStore, "readEntries"> & {
     readonly recovered: Pick<GroupStore["recovered"], "hardState" | "base" | "last">;
   },
-  { founders, group }: { readonly founders: Membership; readonly group: GroupMeta | undefined },
+  {
+    initialMembers,
+    group,
+  }: { readonly initialMembers: Membership; readonly group: GroupMeta | undefined },
   done: (found: readonly NodeId[] | undefined) => void,
 ): void {
-  const expected = new Set(founders.members.map(({ id }) => id));
+  const expected = new Set(initialMembers.members.map(({ id }) => id));
   const members = group?.membership.membership.members.map(({ id }) => id);
   if (members !== undefined) {
     const isSame = members.length === expected.size && members.every((id) => expected.has(id));
@@ -57,8 +60,8 @@ export function findMembershipMismatch(
 /** Builds the startup error for a data directory that belongs to other members. */
 export function membershipMismatch(
   found: readonly NodeId[],
-  founders: readonly NodeId[],
+  initialMembers: readonly NodeId[],
 ): OpenRejection {
   const named = (ids: readonly NodeId[]) => ids.map((id) => ({ id, address: "" }));
-  return { kind: "other-members", found: named(found), expected: named(founders) };
+  return { kind: "other-members", found: named(found), expected: named(initialMembers) };
 }

@@ -68,7 +68,7 @@ class StoppedNode {
         if (kind === "commands") machine.apply(index, data, undefined);
         else machine.skip(index);
       }
-      machine.drainAddedBodies((entry, count) => store.bodiesBorn(entry, count));
+      machine.drainAddedBodies((entry, count) => store.bodiesAdded(entry, count));
       const membership = { index: none, membership: initialMembership([nodeId(1)]) };
       const meta = { index: machine.appliedIndex, term: one };
       const bytes = encodeGroupMeta({ membership, recorded: [] });

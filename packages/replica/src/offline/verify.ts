@@ -142,8 +142,8 @@ export class DirectoryVerifier {
         if (kind === "commands") machine.apply(index, data, undefined);
         else machine.skip(index);
       }
-      machine.drainAddedBodies((entry, count) => store.bodiesBorn(entry, count));
-      machine.drainReleasedBodies((entry, count) => store.bodiesDied(entry, count));
+      machine.drainAddedBodies((entry, count) => store.bodiesAdded(entry, count));
+      machine.drainReleasedBodies((entry, count) => store.bodiesReleased(entry, count));
       this.#apply(store, machine);
     });
   }

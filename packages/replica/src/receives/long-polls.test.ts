@@ -132,7 +132,7 @@ class Counted {
   }
 
   apply(command: Uint8Array | undefined): Outcome {
-    let outcome: Outcome = { kind: "refused", reason: "malformed" };
+    let outcome: Outcome = { kind: "rejected", reason: "malformed" };
     const data = entryOf(command === undefined ? [] : [command], 1_000 + this.#nowMs);
     this.#index += 1;
     this.#machine.apply(logIndex(this.#index), data, {
@@ -248,7 +248,7 @@ describe("ten thousand long polls", () => {
     bench.delete(QUIET);
     bench.pass(1);
     bench.pass(WAIT_MS);
-    const gone = { kind: "outcome", outcome: { kind: "refused", reason: "queue-not-found" } };
+    const gone = { kind: "outcome", outcome: { kind: "rejected", reason: "queue-not-found" } };
     expect(bench.replies).toEqual(Array.from({ length: POLLS }, () => gone));
     expect(bench.proposals).toBe(0);
   });

@@ -467,7 +467,7 @@ function textOf(bytes: Uint8Array): string {
 }
 
 function notFound(): EngineReply {
-  return { kind: "outcome", outcome: { kind: "refused", reason: "queue-not-found" } };
+  return { kind: "outcome", outcome: { kind: "rejected", reason: "queue-not-found" } };
 }
 
 /** Builds an empty response. */

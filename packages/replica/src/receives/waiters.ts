@@ -30,7 +30,7 @@ interface QueueWaiters {
   reserved: number;
   incoming: number;
   /** The number of waiters at or after `head` that were cancelled or timed out. */
-  gone: number;
+  cancelled: number;
 }
 
 /** The number of stale items that the deadline heap may hold, on top of one per waiter, before it is rebuilt. */
@@ -73,13 +73,13 @@ export class Waiters {
   /** Returns true if any receive is waiting on the queue. */
   isAwaited(queue: QueueId): boolean {
     const waiters = this.#queues.get(queue);
-    return waiters !== undefined && waiters.line.length - waiters.head > waiters.gone;
+    return waiters !== undefined && waiters.line.length - waiters.head > waiters.cancelled;
   }
 
   /** Returns the number of receives that are waiting on the queue. */
   waitingFor(queue: QueueId): number {
     const waiters = this.#queues.get(queue);
-    return waiters === undefined ? 0 : waiters.line.length - waiters.head - waiters.gone;
+    return waiters === undefined ? 0 : waiters.line.length - waiters.head - waiters.cancelled;
   }
 
   /** Records a proposed send of `count` messages. */
@@ -183,7 +183,7 @@ export class Waiters {
     this.#waiting -= all.length;
     waiters.line.length = 0;
     waiters.head = 0;
-    waiters.gone = 0;
+    waiters.cancelled = 0;
     this.#dropIfIdle(queue, waiters);
     return all;
   }
@@ -191,7 +191,7 @@ export class Waiters {
   #of(queue: QueueId): QueueWaiters {
     let waiters = this.#queues.get(queue);
     if (waiters === undefined) {
-      waiters = { line: [], head: 0, reserved: 0, incoming: 0, gone: 0 };
+      waiters = { line: [], head: 0, reserved: 0, incoming: 0, cancelled: 0 };
       this.#queues.set(queue, waiters);
     }
     return waiters;
@@ -221,7 +221,7 @@ export class Waiters {
         this.#waiting -= 1;
         return next;
       }
-      waiters.gone -= 1;
+      waiters.cancelled -= 1;
     }
     return undefined;
   }
@@ -231,11 +231,11 @@ export class Waiters {
     waiter.state = "over";
     this.#waiting -= 1;
     const waiters = this.#of(waiter.queue);
-    waiters.gone += 1;
-    if (waiters.gone * 2 <= waiters.line.length - waiters.head) return;
+    waiters.cancelled += 1;
+    if (waiters.cancelled * 2 <= waiters.line.length - waiters.head) return;
     waiters.line = waiters.line.slice(waiters.head).filter((other) => other.state === "waiting");
     waiters.head = 0;
-    waiters.gone = 0;
+    waiters.cancelled = 0;
     this.#dropIfIdle(waiter.queue, waiters);
   }
 

@@ -30,7 +30,7 @@ describe("FrameDispatcher", () => {
 
   test.each<[Frame, unknown[]]>([
     [
-      { kind: "request", serial: 4, group: GROUP, terms: undefined, request: GARBAGE },
+      { kind: "request", serial: 4, group: GROUP, precondition: undefined, request: GARBAGE },
       ["request", PEER, 4],
     ],
     [{ kind: "reply", serial: 5, reply: LATER }, ["reply", PEER, 5, LATER]],
@@ -63,13 +63,13 @@ describe("FrameDispatcher", () => {
 
   test("a Raft frame is dispatched per group, and messages with a different sender are dropped", () => {
     const identity = { incarnation: incarnation(1), boot: 1, bootLastIndex: logIndex(0) };
-    const about = { from: PEER, to: nodeId(1), term: term(1), round: 1 } as const;
-    const response: RaftMessage = { kind: "heartbeat-response", ...about, identity };
-    const heartbeat: RaftMessage = { kind: "heartbeat", ...about, commit: logIndex(0) };
+    const nodeInfo = { from: PEER, to: nodeId(1), term: term(1), round: 1 } as const;
+    const response: RaftMessage = { kind: "heartbeat-response", ...nodeInfo, identity };
+    const heartbeat: RaftMessage = { kind: "heartbeat", ...nodeInfo, commit: logIndex(0) };
     const packet = (group: number, message: RaftMessage | Uint8Array) => ({
       group: groupId(group),
       clusterTime: undefined,
-      reckoned: undefined,
+      estimatedTime: undefined,
       message: message instanceof Uint8Array ? message : Buffer.concat(encodeRaftMessage(message)),
     });
     const packets = [
@@ -95,10 +95,10 @@ describe("FrameDispatcher", () => {
   });
 
   test("a peer that first reports the repair feature triggers an immediate repair retry", () => {
-    const features = { kind: "features", members: [], about: "x" } as const;
+    const features = { kind: "features", members: [], nodeInfo: "x" } as const;
     const baseCalls = [
       ["members", PEER],
-      ["about", PEER, "x"],
+      ["nodeInfo", PEER, "x"],
     ];
     expect(dispatch({ ...features, names: [] })).toEqual(baseCalls);
     expect(dispatch({ ...features, names: [PEER_REPAIR] })).toEqual([
@@ -129,7 +129,7 @@ function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
     peers: {
       onStatus: (from, { role }, nowMs) => record("status", from, role, nowMs),
       onConditions: (from, names) => record("conditions", from, names),
-      onAbout: (from, text) => record("about", from, text),
+      onNodeInfo: (from, text) => record("nodeInfo", from, text),
       trips: { responded: (from, nowMs) => record("answered", from, nowMs) },
     },
     addressBook: { recordAddresses: (from) => record("members", from) },

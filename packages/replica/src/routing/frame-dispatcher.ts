@@ -21,7 +21,7 @@ type GroupHandlers = Pick<Replica, "onMessage" | "onSnapshotMessage" | "onHash">
 export interface FrameDispatcherDeps {
   readonly router: Pick<Router, "onRequest" | "onReply" | "onCancel">;
   readonly features: Pick<PeerFeatures, "record" | "understands">;
-  readonly peers: Pick<PeerStatusTracker, "onStatus" | "onConditions" | "onAbout"> & {
+  readonly peers: Pick<PeerStatusTracker, "onStatus" | "onConditions" | "onNodeInfo"> & {
     readonly trips: Pick<PeerStatusTracker["trips"], "responded">;
   };
   readonly addressBook: Pick<AddressBook, "recordAddresses">;
@@ -119,7 +119,7 @@ export class FrameDispatcher {
     const before = features.understands(from, PEER_REPAIR);
     features.record(from, frame.names);
     addressBook.recordAddresses(from, frame.members);
-    peers.onAbout(from, frame.about);
+    peers.onNodeInfo(from, frame.nodeInfo);
     if (!before && features.understands(from, PEER_REPAIR)) repair().peerAvailable(from);
   }
 }

@@ -25,8 +25,8 @@ export function createGroupSenders(
 ): Pick<ReplicaDeps, "others" | "sendRaft" | "sendSnapshot" | "sendHash" | "sendDedup"> {
   return {
     others,
-    sendRaft: (message, clusterTime, reckoned) => {
-      const packet = { group, clusterTime, reckoned, message: encodeRaftMessage(message) };
+    sendRaft: (message, clusterTime, estimatedTime) => {
+      const packet = { group, clusterTime, estimatedTime, message: encodeRaftMessage(message) };
       const isSent = net.send(message.to, "main", raftFrame([packet]));
       // Responses are matched to heartbeats by count, so counting an unsent one would skew all later samples.
       if (isSent && message.kind === "heartbeat") heartbeatSent(message.to);

@@ -20,8 +20,8 @@ const GROUP = groupId(0);
 const [me, two, three] = [nodeId(4), nodeId(2), nodeId(3)];
 const FIND = { kind: "find", name: "orders" } as const satisfies EngineRequest;
 const INSPECT = {
-  kind: "look",
-  question: { kind: "explain", queueId: queueId(1), id: new Uint8Array(16) },
+  kind: "inspect",
+  query: { kind: "explain", queueId: queueId(1), id: new Uint8Array(16) },
 } as const satisfies EngineRequest;
 const RECEIVE = {
   kind: "receive",
@@ -227,7 +227,7 @@ describe("a call", () => {
         bench.call({ kind: "command", command, caller: { callId: "c1" } });
       }
     }
-    expect(bench.sent.map(({ urgency }) => urgency)).toEqual(["prompt", "prompt", "patient"]);
+    expect(bench.sent.map(({ urgency }) => urgency)).toEqual(["urgent", "urgent", "deferrable"]);
     expect(bench.sent.map(({ frame }) => frame?.kind === "request" && frame.callId)).toEqual([
       "c1",
       undefined,
@@ -303,7 +303,7 @@ describe("a long poll", () => {
 
 describe("a forwarded request", () => {
   const forward = (serial: number, request: EngineRequest = FIND, callId?: string): void => {
-    const about = { serial, group: GROUP, terms: undefined, callId };
+    const about = { serial, group: GROUP, precondition: undefined, callId };
     bench.router.onRequest(two, { ...about, request: encodeRequest(request) });
   };
   /** Returns the responses sent to peers since the last call. */
@@ -327,11 +327,11 @@ describe("a forwarded request", () => {
     bench.executed[0]?.ticket.reply(NOT_FOUND);
     bench.executed[1]?.ticket.reply(failure("THROTTLED", "later"));
     expect(responses()).toEqual(["7 to 2: found", "8 to 2: THROTTLED"]);
-    const call = { callId: "c1", from: two, asked: "find", tookMs: 30 };
-    expect(bench.served).toEqual([{ ...call, answer: "found" }]);
+    const call = { callId: "c1", from: two, requestKind: "find", durationMs: 30 };
+    expect(bench.served).toEqual([{ ...call, result: "found" }]);
     forward(9, FIND, "c1");
     bench.executed[2]?.ticket.reply(failure("THROTTLED", "later"));
-    expect(bench.served[1]).toEqual({ ...call, tookMs: 0, answer: "THROTTLED" });
+    expect(bench.served[1]).toEqual({ ...call, durationMs: 0, result: "THROTTLED" });
   });
 
   test("a duplicate of a rejected request is rejected again without being executed", () => {
@@ -350,7 +350,7 @@ describe("a forwarded request", () => {
     bench.router.onRequest(two, {
       serial: 1,
       group: GROUP,
-      terms: undefined,
+      precondition: undefined,
       request: new Uint8Array(0),
     });
     bench.isOpen = false;

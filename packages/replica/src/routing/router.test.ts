@@ -76,7 +76,7 @@ class Bench {
   /** The number of grants whose bodies were released. */
   released = 0;
   /** The frames that the connection to the peer accepts. */
-  accepts: "everything" | "prompt frames" | "nothing" = "everything";
+  accepts: "everything" | "urgent frames" | "nothing" = "everything";
 
   constructor(id: NodeId, seed: number) {
     const isLeader = id === LEADER;
@@ -98,7 +98,7 @@ class Bench {
         understands: () => true,
         send: (_to, parts, urgency) => {
           if (this.accepts === "nothing") return false;
-          if (this.accepts === "prompt frames" && urgency === "patient") return false;
+          if (this.accepts === "urgent frames" && urgency === "deferrable") return false;
           const frame = decodeFrame(joined(parts));
           if (frame !== undefined) this.sent.push(frame);
           return true;
@@ -194,7 +194,7 @@ describe("forwarded requests", () => {
     const replies: EngineReply[] = [];
     follower.router.call(GROUP, RECEIVE, (reply) => replies.push(reply));
     forward(follower.sent[0], leader);
-    leader.accepts = "prompt frames";
+    leader.accepts = "urgent frames";
     leader.tickets[0]?.reply(grantOf(100_000));
     leader.router.run(monotonic(10));
     expect([leader.sent.length, leader.released]).toEqual([0, 0]);
@@ -212,7 +212,7 @@ describe("forwarded requests", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
     const handle = follower.router.call(GROUP, RECEIVE, () => undefined);
     forward(follower.sent[0], leader);
-    leader.accepts = "prompt frames";
+    leader.accepts = "urgent frames";
     const granted = grantOf(100_000);
     leader.tickets[0]?.reply(granted);
     happen(leader, handle);
@@ -225,7 +225,7 @@ describe("forwarded requests", () => {
   test("a large response is replaced by THROTTLED when the backlog is full", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
     const replies: EngineReply[] = [];
-    leader.accepts = "prompt frames";
+    leader.accepts = "urgent frames";
     for (let i = 0; i < 9; i++) {
       follower.router.call(GROUP, RECEIVE, (reply) => replies.push(reply));
       forward(follower.sent[i], leader);
@@ -302,7 +302,7 @@ describe("forwarded requests", () => {
     follower.router.peerDown(LEADER);
     follower.router.call(GROUP, RECEIVE, () => undefined);
     forward(follower.sent[0], leader);
-    leader.accepts = "prompt frames";
+    leader.accepts = "urgent frames";
     leader.tickets[0]?.reply(grantOf(100_000));
     leader.router.peerDown(FOLLOWER);
     leader.router.peerUp(FOLLOWER);

@@ -23,7 +23,7 @@ const RETRY_DELAY_MS = { from: 5, to: 25 };
 const FEATURES_WITHIN_MS = 1_000;
 
 /** A larger frame has low priority and may be rejected, so that it cannot block other frames. */
-const PROMPT_BYTES_MAX = 64 * 1_024;
+const URGENT_BYTES_MAX = 64 * 1_024;
 
 /** How many rejections are remembered. A duplicate of a rejected request must not be executed. */
 const REJECTIONS_MAX = 1_000;
@@ -178,7 +178,7 @@ export class Router {
   /** Sends buffered responses, retries the calls that are due, and fails those that timed out. */
   run(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    this.#backlog.run(({ peer, frame }) => this.#deps.send(peer, frame, "patient"));
+    this.#backlog.run(({ peer, frame }) => this.#deps.send(peer, frame, "deferrable"));
     for (const call of this.#waiting) {
       if (call.state.kind === "waiting" && call.state.untilMs <= nowMs) this.#attempt(call);
     }
@@ -204,7 +204,7 @@ export class Router {
       return;
     }
     const sinceMs = this.#nowMs;
-    const request = decodeRequest(frame.request, frame.terms);
+    const request = decodeRequest(frame.request, frame.precondition);
     const replica = this.#deps.replica(frame.group);
     if (request === undefined) {
       this.#reply(requester, failure("MALFORMED_REQUEST", "the forwarded request is malformed"));
@@ -222,9 +222,9 @@ export class Router {
           };
           const { callId } = frame;
           if (callId !== undefined && request !== undefined) {
-            const answer = reply.kind === "failed" ? reply.code : reply.kind;
-            const tookMs = this.#nowMs - sinceMs;
-            this.#deps.served?.({ callId, from, asked: request.kind, tookMs, answer });
+            const result = reply.kind === "failed" ? reply.code : reply.kind;
+            const durationMs = this.#nowMs - sinceMs;
+            this.#deps.served?.({ callId, from, requestKind: request.kind, durationMs, result });
           }
           if (isWanted) {
             this.#forwarded.delete(key);
@@ -275,7 +275,7 @@ export class Router {
       if (requester.peer !== peer) continue;
       const frame = controlFrame({ kind: "reply", serial: requester.serial, reply: RETRY_REPLY });
       // The connection may have closed again. The remaining requests wait for the next one.
-      if (!this.#deps.send(peer, frame, "prompt")) return;
+      if (!this.#deps.send(peer, frame, "urgent")) return;
       this.#unsentReplies.delete(key);
     }
   }
@@ -342,7 +342,7 @@ export class Router {
     const leader = replica?.role.leader ?? 0;
     if (leader !== 0 && leader !== this.#deps.id) {
       const isSupported =
-        request.kind !== "look" || this.#deps.understands(leader, INSPECT_QUERIES);
+        request.kind !== "inspect" || this.#deps.understands(leader, INSPECT_QUERIES);
       if (isSupported !== true) {
         if (isSupported === false) this.#waitForInspectSupport(call, leader);
         else this.#retryLater(call);
@@ -352,7 +352,7 @@ export class Router {
         kind: "request",
         serial: call.serial,
         group: call.group,
-        terms: "terms" in request ? request.terms : undefined,
+        precondition: "precondition" in request ? request.precondition : undefined,
         callId:
           this.#deps.understands(leader, CALL_IDS) === true ? request.caller?.callId : undefined,
         request: encodeRequest(request),
@@ -418,16 +418,16 @@ export class Router {
     const { peer, serial } = to;
     const frame = controlFrame({ kind: "reply", serial, reply: encodeReply(reply) });
     // The outcome of a command must never be rejected for its size.
-    const urgency = reply.kind === "outcome" ? "prompt" : urgencyOf(frame);
+    const urgency = reply.kind === "outcome" ? "urgent" : urgencyOf(frame);
     const sent = (): void => {
       if (reply.kind === "granted") this.#deps.released(reply.records);
     };
     const key = `${peer}/${serial}`;
     if (this.#deps.send(peer, frame, urgency)) sent();
-    else if (urgency === "prompt" || !this.#backlog.add(key, { peer, serial, frame, sent, lost })) {
+    else if (urgency === "urgent" || !this.#backlog.add(key, { peer, serial, frame, sent, lost })) {
       lost();
       const rejection = controlFrame({ kind: "reply", serial, reply: encodeReply(BUSY) });
-      if (!this.#deps.send(peer, rejection, "prompt")) this.#unsentReplies.set(key, to);
+      if (!this.#deps.send(peer, rejection, "urgent")) this.#unsentReplies.set(key, to);
     }
   }
 
@@ -460,7 +460,7 @@ export class Router {
       this.#deps.replica(call.group)?.cancel(call.state.ticket);
     } else if (call.state.kind === "forwarded") {
       const frame = controlFrame({ kind: "cancel", serial: call.serial });
-      this.#deps.send(call.state.node, frame, "prompt");
+      this.#deps.send(call.state.node, frame, "urgent");
     }
   }
 
@@ -481,7 +481,7 @@ const BUSY: EngineReply = failure(
 function urgencyOf(frame: readonly Uint8Array[]): Urgency {
   let length = 0;
   for (const chunk of frame) length += chunk.length;
-  return length > PROMPT_BYTES_MAX ? "patient" : "prompt";
+  return length > URGENT_BYTES_MAX ? "deferrable" : "urgent";
 }
 
 /** Returns true if a reply is the result of an executed request rather than a failure or a redirect. */

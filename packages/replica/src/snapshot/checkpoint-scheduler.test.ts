@@ -39,7 +39,7 @@ class Bench {
     { checkpointEveryBytes: 100 },
     {
       store: {
-        bodiesDied: (entry, count) => this.log.push(`${count} of ${entry} died`),
+        bodiesReleased: (entry, count) => this.log.push(`${count} of ${entry} died`),
         checkpoint: (_source, meta, done) => {
           this.meta = meta;
           if (!this.isRunning) this.checkpoints.push(done);

@@ -37,7 +37,7 @@ export interface MaintenanceContext {
 export interface CheckpointSchedulerDeps {
   readonly store: Pick<
     GroupStore,
-    | "bodiesDied"
+    | "bodiesReleased"
     | "checkpoint"
     | "createSnapshot"
     | "firstIndex"
@@ -87,7 +87,7 @@ export class CheckpointScheduler {
   run(nowMs: MonotonicMs, context: MaintenanceContext): void {
     this.#nextRunMs = nowMs + RUN_INTERVAL_MS;
     context.machine.sweep(SWEEP_PAGES);
-    context.machine.drainReleasedBodies((entry, count) => this.#store.bodiesDied(entry, count));
+    context.machine.drainReleasedBodies((entry, count) => this.#store.bodiesReleased(entry, count));
     this.#compactLog(context, nowMs);
     this.#dedupStore.persist(context.machine);
     const stats = this.#store.stats();

@@ -103,7 +103,7 @@ function oneChunkFollower(): {
 }
 
 const NOW = { ms: monotonic(0), term: term(2), applied: 70 };
-const CHUNK: SnapshotMessage = { kind: "piece", id: ID, piece: 0, bytes: new Uint8Array(1) };
+const CHUNK: SnapshotMessage = { kind: "chunk", id: ID, chunkIndex: 0, bytes: new Uint8Array(1) };
 
 function offerOf(byte: number): SnapshotMessage {
   return { kind: "offer", term: term(2), manifest: Uint8Array.of(byte) };
@@ -183,7 +183,9 @@ class Bench {
       },
       send: (to, message) => {
         const more =
-          "piece" in message ? message.piece : "installed" in message && message.installed;
+          "chunkIndex" in message
+            ? message.chunkIndex
+            : "installed" in message && message.installed;
         this.log.push(`${message.kind} ${more} to ${to}`);
       },
       later: (task) => task(),
@@ -204,10 +206,10 @@ class Bench {
       get missingCount() {
         return missing.size;
       },
-      nextMissing: (from) => [...missing].find((piece) => piece >= from),
-      accept: (piece, _bytes, done) =>
+      nextMissing: (from) => [...missing].find((chunkIndex) => chunkIndex >= from),
+      accept: (chunkIndex, _bytes, done) =>
         this.accepts.push((result) => {
-          if (result.ok && result.value.accepted) missing.delete(piece);
+          if (result.ok && result.value.accepted) missing.delete(chunkIndex);
           done(result);
         }),
       install: (done) => this.installs.push(done),
@@ -225,8 +227,8 @@ class Bench {
     );
   }
 
-  piece(name: number, piece: number, ms = 0): void {
-    const message = { kind: "piece", id: ID.with(0, name), piece, bytes: ID } as const;
+  chunkIndex(name: number, chunkIndex: number, ms = 0): void {
+    const message = { kind: "chunk", id: ID.with(0, name), chunkIndex, bytes: ID } as const;
     this.receiving.onMessage(LEADER, message, { ...NOW, ms: monotonic(ms) });
   }
 
@@ -241,7 +243,7 @@ class Bench {
 }
 
 function wants(chunks: readonly number[], to = 1): string[] {
-  return chunks.map((piece) => `want ${piece} to ${to}`);
+  return chunks.map((chunkIndex) => `want ${chunkIndex} to ${to}`);
 }
 
 describe("snapshot chunks", () => {
@@ -254,9 +256,9 @@ describe("snapshot chunks", () => {
   });
 
   test("chunks are requested four at a time and installed when all have arrived", () => {
-    for (const piece of [0, 1, 2, 3, 4, 5]) {
+    for (const chunkIndex of [0, 1, 2, 3, 4, 5]) {
       expect(bench.installs).toHaveLength(0);
-      bench.piece(1, piece);
+      bench.chunkIndex(1, chunkIndex);
       bench.accepted();
     }
     expect(bench.take()).toEqual(wants([4, 5]));
@@ -266,8 +268,8 @@ describe("snapshot chunks", () => {
   });
 
   test("a snapshot that is being loaded is confirmed rather than fetched again", () => {
-    for (const piece of [0, 1, 2, 3, 4, 5]) {
-      bench.piece(1, piece);
+    for (const chunkIndex of [0, 1, 2, 3, 4, 5]) {
+      bench.chunkIndex(1, chunkIndex);
       bench.accepted();
     }
     bench.take();
@@ -287,7 +289,7 @@ describe("snapshot chunks", () => {
   test("an overdue or invalid chunk is requested again", () => {
     bench.receiving.tick(monotonic(2_000));
     expect(bench.take()).toEqual([]);
-    bench.piece(1, 3, 1_000);
+    bench.chunkIndex(1, 3, 1_000);
     bench.accepted(false);
     expect(bench.take()).toEqual(wants([3]));
     bench.receiving.tick(monotonic(2_001));
@@ -297,8 +299,8 @@ describe("snapshot chunks", () => {
   });
 
   test("unrequested chunks and messages about other snapshots are ignored", () => {
-    bench.piece(1, 5);
-    bench.piece(2, 0);
+    bench.chunkIndex(1, 5);
+    bench.chunkIndex(2, 0);
     bench.receiving.onMessage(LEADER, { kind: "gone", id: ID.with(0, 2) }, NOW);
     expect([bench.accepts.length, bench.receiving.busy]).toEqual([0, true]);
     bench.receiving.onMessage(LEADER, { kind: "gone", id: ID.with(0, 1) }, NOW);
@@ -308,7 +310,7 @@ describe("snapshot chunks", () => {
   test("an offer from a new leader replaces the transfer, and one from an earlier term is ignored", () => {
     bench.offer(2, { from: nodeId(3), term: 1 });
     expect(bench.opens).toHaveLength(0);
-    bench.piece(1, 0);
+    bench.chunkIndex(1, 0);
     bench.offer(1, { from: nodeId(3) });
     bench.offer(2, { from: nodeId(3) });
     expect(bench.opens).toHaveLength(1);
@@ -320,7 +322,7 @@ describe("snapshot chunks", () => {
   });
 
   test("a transfer is abandoned on a disk error", () => {
-    bench.piece(1, 0);
+    bench.chunkIndex(1, 0);
     bench.accepts.pop()?.({ ok: false, failure: FAILED });
     expect([bench.take(), bench.receiving.busy]).toEqual([[FAILED.message], false]);
     bench.offer(1);
@@ -336,8 +338,8 @@ describe("snapshot chunks", () => {
     bench.opens.pop()?.(true);
     bench.take();
     bench.mayBegin = false;
-    for (const piece of [0, 1, 2, 3, 4, 5]) {
-      bench.piece(1, piece);
+    for (const chunkIndex of [0, 1, 2, 3, 4, 5]) {
+      bench.chunkIndex(1, chunkIndex);
       bench.accepted();
     }
     expect(bench.take()).toEqual([...wants([4, 5]), "discarded", "done false to 1"]);
@@ -345,8 +347,8 @@ describe("snapshot chunks", () => {
   });
 
   test("a failed installation is aborted and reported", () => {
-    for (const piece of [0, 1, 2, 3, 4, 5]) {
-      bench.piece(1, piece);
+    for (const chunkIndex of [0, 1, 2, 3, 4, 5]) {
+      bench.chunkIndex(1, chunkIndex);
       bench.accepted();
     }
     bench.take();

@@ -71,7 +71,7 @@ export class IncomingSnapshot {
       case "offer":
         if (message.term >= now.term) this.#onOffer(from, message.manifest, now);
         return;
-      case "piece":
+      case "chunk":
         this.#onChunk(message, now.ms);
         return;
       case "gone":
@@ -96,8 +96,8 @@ export class IncomingSnapshot {
     this.#nowMs = nowMs;
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.installing) return;
-    for (const [piece, requestedMs] of transfer.requested) {
-      if (nowMs - requestedMs > CHUNK_TIMEOUT_MS) this.#requestChunk(transfer, piece, nowMs);
+    for (const [chunkIndex, requestedMs] of transfer.requested) {
+      if (nowMs - requestedMs > CHUNK_TIMEOUT_MS) this.#requestChunk(transfer, chunkIndex, nowMs);
     }
     this.#requestMore(transfer, nowMs);
   }
@@ -149,24 +149,24 @@ export class IncomingSnapshot {
   }
 
   #onChunk(
-    message: { readonly id: Uint8Array; readonly piece: number; readonly bytes: Uint8Array },
+    message: { readonly id: Uint8Array; readonly chunkIndex: number; readonly bytes: Uint8Array },
     nowMs: MonotonicMs,
   ): void {
     const transfer = this.#transfer;
     if (transfer === undefined || !this.#isCurrent(message.id)) return;
-    const { piece } = message;
-    if (!transfer.requested.has(piece) || transfer.writing.has(piece)) return;
-    transfer.writing.add(piece);
-    transfer.installer.accept(piece, message.bytes, (result) => {
+    const { chunkIndex } = message;
+    if (!transfer.requested.has(chunkIndex) || transfer.writing.has(chunkIndex)) return;
+    transfer.writing.add(chunkIndex);
+    transfer.installer.accept(chunkIndex, message.bytes, (result) => {
       this.#deps.later(() => {
         if (this.#transfer !== transfer) return;
-        transfer.writing.delete(piece);
+        transfer.writing.delete(chunkIndex);
         if (!result.ok) {
           this.#failed(transfer, result.failure);
           return;
         }
-        if (result.value.accepted) transfer.requested.delete(piece);
-        else this.#requestChunk(transfer, piece, nowMs);
+        if (result.value.accepted) transfer.requested.delete(chunkIndex);
+        else this.#requestChunk(transfer, chunkIndex, nowMs);
         this.#requestMore(transfer, nowMs);
       });
     });
@@ -175,18 +175,18 @@ export class IncomingSnapshot {
   #requestMore(transfer: Transfer, nowMs: MonotonicMs): void {
     if (transfer.installing) return;
     while (transfer.requested.size < WINDOW_CHUNKS) {
-      const piece = transfer.installer.nextMissing(transfer.nextChunk);
-      if (piece === undefined) break;
-      transfer.nextChunk = piece + 1;
-      this.#requestChunk(transfer, piece, nowMs);
+      const chunkIndex = transfer.installer.nextMissing(transfer.nextChunk);
+      if (chunkIndex === undefined) break;
+      transfer.nextChunk = chunkIndex + 1;
+      this.#requestChunk(transfer, chunkIndex, nowMs);
     }
     if (transfer.requested.size === 0 && transfer.installer.missingCount === 0)
       this.#install(transfer);
   }
 
-  #requestChunk(transfer: Transfer, piece: number, nowMs: MonotonicMs): void {
-    transfer.requested.set(piece, nowMs);
-    this.#deps.send(transfer.from, { kind: "want", id: transfer.installer.id, piece });
+  #requestChunk(transfer: Transfer, chunkIndex: number, nowMs: MonotonicMs): void {
+    transfer.requested.set(chunkIndex, nowMs);
+    this.#deps.send(transfer.from, { kind: "want", id: transfer.installer.id, chunkIndex });
   }
 
   #install(transfer: Transfer): void {

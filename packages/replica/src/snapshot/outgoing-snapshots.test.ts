@@ -21,7 +21,7 @@ function offering(bytes = 3) {
     manifest: new Uint8Array(1),
     chunkCount: 3,
     bytes,
-    readChunk: (piece) => read.push(piece),
+    readChunk: (chunkIndex) => read.push(chunkIndex),
     release: () => undefined,
   };
   const read: number[] = [];
@@ -55,8 +55,8 @@ describe("an offered snapshot", () => {
 
   test("chunks are sent at no more than 32 MiB/s", () => {
     const { sending, read } = offering(3 * 1_048_576);
-    for (const piece of [0, 1, 2]) {
-      sending.onMessage(FOLLOWER, { kind: "want", id: ID, piece }, monotonic(0));
+    for (const chunkIndex of [0, 1, 2]) {
+      sending.onMessage(FOLLOWER, { kind: "want", id: ID, chunkIndex }, monotonic(0));
     }
     expect(read).toEqual([0]);
     sending.tick(monotonic(31));
@@ -69,8 +69,8 @@ describe("an offered snapshot", () => {
 
   test("a chunk that is requested again while queued is sent once", () => {
     const { sending, read } = offering(3 * 1_048_576);
-    for (const piece of [0, 1, 1, 2, 1]) {
-      sending.onMessage(FOLLOWER, { kind: "want", id: ID, piece }, monotonic(0));
+    for (const chunkIndex of [0, 1, 1, 2, 1]) {
+      sending.onMessage(FOLLOWER, { kind: "want", id: ID, chunkIndex }, monotonic(0));
     }
     for (let ms = 0; ms <= 1_000; ms += 32) sending.tick(monotonic(ms));
     expect(read).toEqual([0, 1, 2]);
@@ -79,8 +79,8 @@ describe("an offered snapshot", () => {
   test("a request for an unknown snapshot gets a 'gone' response", () => {
     const { sending, sent, read } = offering();
     const id = new Uint8Array(16).fill(4);
-    sending.onMessage(FOLLOWER, { kind: "want", id, piece: 0 }, monotonic(0));
-    sending.onMessage(nodeId(3), { kind: "want", id: ID, piece: 0 }, monotonic(0));
+    sending.onMessage(FOLLOWER, { kind: "want", id, chunkIndex: 0 }, monotonic(0));
+    sending.onMessage(nodeId(3), { kind: "want", id: ID, chunkIndex: 0 }, monotonic(0));
     expect(sent.slice(1)).toEqual([
       { kind: "gone", id },
       { kind: "gone", id: ID },
@@ -90,7 +90,7 @@ describe("an offered snapshot", () => {
 
   test("an offer is not repeated to a follower that requests chunks", () => {
     const { sending, sent } = offering();
-    sending.onMessage(FOLLOWER, { kind: "want", id: ID, piece: 0 }, monotonic(900));
+    sending.onMessage(FOLLOWER, { kind: "want", id: ID, chunkIndex: 0 }, monotonic(900));
     sending.tick(monotonic(1_800));
     expect(sent).toHaveLength(1);
   });
@@ -112,9 +112,9 @@ class Bench {
       manifest: new Uint8Array(1),
       chunkCount: 3,
       bytes: 3,
-      readChunk: (piece, done) =>
+      readChunk: (chunkIndex, done) =>
         this.chunks.push((ok) =>
-          done(ok ? { ok, value: Uint8Array.of(piece) } : { ok, failure: FAILED }),
+          done(ok ? { ok, value: Uint8Array.of(chunkIndex) } : { ok, failure: FAILED }),
         ),
       release: () => this.log.push("released"),
     };
@@ -124,8 +124,8 @@ class Bench {
           this.made.push((ok) => done(ok ? { ok, value: sender } : { ok, failure: FAILED })),
       },
       send: (to, message) => {
-        const piece = "piece" in message ? ` ${message.piece}` : "";
-        this.log.push(`${message.kind}${piece} to ${to}`);
+        const chunkIndex = "chunkIndex" in message ? ` ${message.chunkIndex}` : "";
+        this.log.push(`${message.kind}${chunkIndex} to ${to}`);
       },
       ended: (to, ok, index) => this.log.push(`${to} ${ok ? "has" : "lacks"} ${index}`),
       later: (task) => task(),
@@ -137,8 +137,8 @@ class Bench {
     this.sending.start(to, term(2), monotonic(0));
   }
 
-  want(piece: number, from = FOLLOWER): void {
-    this.sending.onMessage(from, { kind: "want", id: ID, piece }, monotonic(5));
+  want(chunkIndex: number, from = FOLLOWER): void {
+    this.sending.onMessage(from, { kind: "want", id: ID, chunkIndex }, monotonic(5));
   }
 
   done(id: Uint8Array, installed = true): void {
@@ -203,7 +203,7 @@ describe("the life cycle of a transfer", () => {
     bench.start();
     bench.start(nodeId(3));
     for (const made of bench.made) made(true);
-    for (const piece of [0, 1]) bench.want(piece);
+    for (const chunkIndex of [0, 1]) bench.want(chunkIndex);
     bench.want(1, nodeId(3));
     bench.done(ID);
     bench.take();

@@ -42,7 +42,7 @@ export class OutgoingSnapshots {
   readonly #requested: {
     readonly to: NodeId;
     readonly sender: SnapshotSender;
-    readonly piece: number;
+    readonly chunkIndex: number;
   }[] = [];
   /** When the rate limit allows the next chunk to be sent. */
   #nextSendMs = 0;
@@ -89,13 +89,13 @@ export class OutgoingSnapshots {
         return;
       }
       transfer.lastRequestMs = nowMs;
-      const { piece } = message;
-      if (piece >= sender.chunkCount) return;
+      const { chunkIndex } = message;
+      if (chunkIndex >= sender.chunkCount) return;
       // A follower repeats a request that is slow, so do not queue the same chunk twice.
       const isQueued = this.#requested.some(
-        (each) => each.to === from && each.sender === sender && each.piece === piece,
+        (each) => each.to === from && each.sender === sender && each.chunkIndex === chunkIndex,
       );
-      if (!isQueued) this.#requested.push({ to: from, sender, piece });
+      if (!isQueued) this.#requested.push({ to: from, sender, chunkIndex });
       this.#sendChunks(nowMs);
     } else if (message.kind === "done") {
       if (transfer?.sender !== undefined && equalBytes(transfer.sender.id, message.id)) {
@@ -130,20 +130,20 @@ export class OutgoingSnapshots {
     while (this.#nextSendMs <= nowMs) {
       const next = this.#requested.shift();
       if (next === undefined) return;
-      const { to, sender, piece } = next;
+      const { to, sender, chunkIndex } = next;
       if (this.#transfers.get(to)?.sender !== sender) continue;
       const bytes = sender.bytes / sender.chunkCount;
       this.#nextSendMs = nowMs + (bytes * 1_000) / BYTES_PER_SECOND;
-      this.#read(to, sender, piece);
+      this.#read(to, sender, chunkIndex);
     }
   }
 
-  #read(to: NodeId, sender: SnapshotSender, piece: number): void {
-    sender.readChunk(piece, (result) => {
+  #read(to: NodeId, sender: SnapshotSender, chunkIndex: number): void {
+    sender.readChunk(chunkIndex, (result) => {
       this.#deps.later(() => {
         if (this.#transfers.get(to)?.sender !== sender) return;
         if (result.ok) {
-          this.#deps.send(to, { kind: "piece", id: sender.id, piece, bytes: result.value });
+          this.#deps.send(to, { kind: "chunk", id: sender.id, chunkIndex, bytes: result.value });
         } else {
           this.#deps.failed(result.failure);
           this.#end(to, false);

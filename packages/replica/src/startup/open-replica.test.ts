@@ -74,7 +74,7 @@ function open(
     random: ports.random,
     boot: 9,
     probation: false,
-    founders: bootstrapMembership([one, two]),
+    initialMembers: bootstrapMembership([one, two]),
     isMembershipPersisted: true,
     anchors: ports,
     nowMs: () => monotonic(0),
@@ -101,7 +101,7 @@ test("an initial member starts empty with incarnation 1, or with incarnation 0 i
   expect(status).toMatchObject({ ...nothing, incarnation: 1, probation: false });
   const inProbation = opened(new MemoryDisk(), { probation: true });
   expect(inProbation.status).toMatchObject({ ...nothing, incarnation: 0, probation: true });
-  const nonMember = opened(new MemoryDisk(), { founders: bootstrapMembership([two, three]) });
+  const nonMember = opened(new MemoryDisk(), { initialMembers: bootstrapMembership([two, three]) });
   expect(nonMember.status.incarnation).toBe(0);
 });
 
@@ -121,7 +121,10 @@ test("opening fails if the checkpoint's membership is unreadable or lists other 
   expect(open(written(members.slice(0, 9)))).toMatchObject({
     failure: { code: "io", message: expect.stringContaining("membership cannot be read") },
   });
-  const others = { isMembershipPersisted: false, founders: bootstrapMembership([one, three]) };
+  const others = {
+    isMembershipPersisted: false,
+    initialMembers: bootstrapMembership([one, three]),
+  };
   expect(open(written(members), others)).toEqual({ ok: false, others: [one, two] });
   expect(open(written(members), { ...others, isMembershipPersisted: true })?.ok).toBe(true);
   expect(open(written(members), { isMembershipPersisted: false })?.ok).toBe(true);

@@ -43,7 +43,7 @@ export interface OpenReplicaOptions {
   /** True if the node must not vote based on the data on this disk. */
   readonly probation: boolean;
   /** The initial membership, which is used if there is no checkpoint. */
-  readonly founders: Membership;
+  readonly initialMembers: Membership;
   /** True if the directory has a members file, which makes the membership check unnecessary. */
   readonly isMembershipPersisted: boolean;
   /** The I/O for the clock anchor, the discarded messages and the deduplication files. */
@@ -139,7 +139,7 @@ export function openReplica(
       });
     if (options.isMembershipPersisted) finish();
     else {
-      findMembershipMismatch(store, { founders: options.founders, group }, (others) => {
+      findMembershipMismatch(store, { initialMembers: options.initialMembers, group }, (others) => {
         if (others === undefined) finish();
         else done({ ok: false, others });
       });
@@ -171,7 +171,7 @@ function createRaft(
   },
 ): Raft {
   const { recovered } = options.store;
-  const initial: MembershipAt = { index: logIndex(0), membership: options.founders };
+  const initial: MembershipAt = { index: logIndex(0), membership: options.initialMembers };
   const membership = group?.membership ?? initial;
   return new Raft(
     options.raft,

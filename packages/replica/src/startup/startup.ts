@@ -189,7 +189,7 @@ export class Startup {
       });
       this.#load(storage, true);
     } else {
-      this.#events.log("info", "cluster.founded", { nodes: this.#config.founders.length });
+      this.#events.log("info", "cluster.founded", { nodes: this.#config.initialMembers.length });
       this.#load(storage, false);
     }
   }
@@ -197,7 +197,7 @@ export class Startup {
   #load(storage: NodeStorage, probation: boolean): void {
     this.#phase = { kind: "loading", storage };
     const { addresses, groups } = this.#config;
-    const founders = storage.members?.founders ?? this.#config.founders;
+    const initialMembers = storage.members?.initialMembers ?? this.#config.initialMembers;
     const { later, loaded, loadFailed, reject, nowMs } = this.#deps;
     let remaining = groups.length;
     for (const group of groups) {
@@ -218,7 +218,7 @@ export class Startup {
           random: this.#ports.random,
           boot: storage.boot,
           probation: probation || isCorrupt,
-          founders: initialMembership(founders),
+          initialMembers: initialMembership(initialMembers),
           isMembershipPersisted: addresses === undefined || storage.isMembershipPersisted,
           anchors: this.#ports,
           nowMs,
@@ -230,7 +230,7 @@ export class Startup {
               remaining -= 1;
               if (remaining === 0) this.#running(storage);
             } else if ("failure" in result) loadFailed(result.failure);
-            else reject(membershipMismatch(result.others, founders));
+            else reject(membershipMismatch(result.others, initialMembers));
           }),
       );
     }

@@ -47,12 +47,12 @@ test("message kinds from newer versions are distinguished from malformed message
 test("a features frame decodes with trailing bytes or without its optional fields", () => {
   const names = ["repair", "x".repeat(100)];
   const members = [{ id: two, address: "10.0.0.2:9325" }];
-  const frame = { kind: "features", names, members, about: "a disk" } as const;
+  const frame = { kind: "features", names, members, nodeInfo: "a disk" } as const;
   const bytes = Buffer.concat(controlFrame(frame));
   expect(decodeFrame(new Uint8Array(bytes))).toEqual(frame);
   expect(decodeFrame(new Uint8Array([...bytes, 1, 2, 3]))).toEqual(frame);
   // The shorter frame of older versions, followed by nothing or by malformed bytes.
-  const bare = { ...frame, members: [], about: "" };
+  const bare = { ...frame, members: [], nodeInfo: "" };
   const plain = Buffer.concat(controlFrame(bare)).subarray(0, -3);
   for (const rest of [[], [9], [1, 0, 0, 0, 0, 0, 0], [255, 255]]) {
     expect(decodeFrame(new Uint8Array([...plain, ...rest]))).toEqual(bare);

@@ -41,7 +41,7 @@ export interface RaftPacket {
   /** The leader's cluster time when the frame was built. Undefined if the sender is not the leader. */
   readonly clusterTime: ClusterTimeMs | undefined;
   /** A follower's catch-up estimate of cluster time, for a new leader. Older versions ignore it. */
-  readonly reckoned: ClusterTimeMs | undefined;
+  readonly estimatedTime: ClusterTimeMs | undefined;
   /** An encoded RaftMessage. */
   readonly message: Uint8Array;
 }
@@ -62,7 +62,7 @@ export type Frame =
       readonly serial: number;
       readonly group: GroupId;
       /** The attribute precondition, from 0 to 2^31 - 1. See attribute-precondition.ts. */
-      readonly terms: number | undefined;
+      readonly precondition: number | undefined;
       /** Identifies the call in log output. */
       readonly callId?: string | undefined;
       readonly request: Uint8Array;
@@ -94,7 +94,7 @@ export type Frame =
       readonly names: readonly string[];
       readonly members: readonly MemberAddress[];
       /** Opaque node information for operators. Empty if the sender is an older version. */
-      readonly about: string;
+      readonly nodeInfo: string;
     }
   | { readonly kind: "conditions"; readonly names: readonly string[] };
 
@@ -140,7 +140,7 @@ export function raftFrame(packets: readonly OutgoingPacket[]): Uint8Array[] {
   for (const packet of packets) {
     head.u16(packet.group);
     head.u8(timeFlagOf(packet));
-    head.u48(packet.clusterTime ?? packet.reckoned ?? 0);
+    head.u48(packet.clusterTime ?? packet.estimatedTime ?? 0);
     let length = 0;
     for (const chunk of packet.message) length += chunk.length;
     head.u32(length);
@@ -149,9 +149,9 @@ export function raftFrame(packets: readonly OutgoingPacket[]): Uint8Array[] {
   return chunks;
 }
 
-function timeFlagOf({ clusterTime: leaderTime, reckoned }: OutgoingPacket): number {
+function timeFlagOf({ clusterTime: leaderTime, estimatedTime }: OutgoingPacket): number {
   if (leaderTime !== undefined) return FROM_LEADER;
-  return reckoned === undefined ? 0 : ESTIMATED;
+  return estimatedTime === undefined ? 0 : ESTIMATED;
 }
 
 /** Encodes any frame except `raft` as chunks. */
@@ -166,7 +166,7 @@ export function controlFrame(frame: Exclude<Frame, { kind: "raft" }>): Uint8Arra
       }
       head.u53(frame.serial);
       head.u16(frame.group);
-      head.u32(frame.terms === undefined ? 0 : HAS_PRECONDITION + frame.terms);
+      head.u32(frame.precondition === undefined ? 0 : HAS_PRECONDITION + frame.precondition);
       return [head.take(), frame.request];
     case "reply":
       head.u8(REPLY);
@@ -209,7 +209,7 @@ export function controlFrame(frame: Exclude<Frame, { kind: "raft" }>): Uint8Arra
         head.u16(id);
         head.text(address);
       }
-      head.text(frame.about);
+      head.text(frame.nodeInfo);
       return [head.take()];
     case "conditions":
       head.u8(CONDITIONS);
@@ -289,9 +289,9 @@ function decodeRequestOf(reader: ByteReader, callId?: string): Frame | undefined
   const word = reader.u32();
   const request = reader.raw(reader.remaining);
   if (!reader.ok) return undefined;
-  const terms = word >= HAS_PRECONDITION ? word - HAS_PRECONDITION : undefined;
+  const precondition = word >= HAS_PRECONDITION ? word - HAS_PRECONDITION : undefined;
   const trace = callId === undefined ? {} : { callId };
-  return { kind: "request", serial, group: groupId(group), terms, ...trace, request };
+  return { kind: "request", serial, group: groupId(group), precondition, ...trace, request };
 }
 
 /** Decodes a frame that only wraps a message between a group's replicas. */
@@ -308,7 +308,7 @@ function decodeFeatures(reader: ByteReader): Frame | undefined {
   const names: string[] = [];
   for (let i = 0; i < count && reader.ok; i++) names.push(reader.text());
   if (!reader.ok) return undefined;
-  return { kind: "features", names, members: decodeMembers(reader), about: reader.text() };
+  return { kind: "features", names, members: decodeMembers(reader), nodeInfo: reader.text() };
 }
 
 /** Decodes the member list. Returns an empty list if it is absent or malformed. */
@@ -334,7 +334,7 @@ function decodeRaft(reader: ByteReader): Frame | undefined {
     packets.push({
       group: groupId(group),
       clusterTime: (flags & FROM_LEADER) === 0 ? undefined : clusterTime(time),
-      reckoned: flags === ESTIMATED ? clusterTime(time) : undefined,
+      estimatedTime: flags === ESTIMATED ? clusterTime(time) : undefined,
       message,
     });
   }

@@ -37,7 +37,7 @@ export function encodeInspectQuery(writer: ByteWriter, query: InspectQuery): voi
       writer.u48(query.queueId);
       writer.raw(query.id);
       return;
-    case "figures":
+    case "stats":
       writer.u8(STATS);
       writer.text(query.search);
       writer.u16(query.names.length);
@@ -80,7 +80,7 @@ function readQuery(reader: ByteReader): InspectQuery | undefined {
       const offset = reader.u32();
       const limit = reader.u16();
       if (sort === undefined || names === undefined) return undefined;
-      return { kind: "figures", search, names, sort, descending, offset, limit };
+      return { kind: "stats", search, names, sort, descending, offset, limit };
     }
     default:
       return undefined;
@@ -108,14 +108,16 @@ export function encodeInspectResult(writer: ByteWriter, result: InspectResult): 
       writer.u48(why.ahead);
       writer.u8(flagsOf([why.isAheadInGroups, why.isNoisy, why.isFull]));
       writer.u32(result.waiting);
-      writer.u48(result.askedAgoMs === undefined ? 0 : Math.floor(result.askedAgoMs) + 1);
+      writer.u48(
+        result.lastReceiveAgoMs === undefined ? 0 : Math.floor(result.lastReceiveAgoMs) + 1,
+      );
       writer.u8(message === undefined ? 0 : 1);
       if (message !== undefined) writeMessage(writer, message);
       writer.u8(blocker === undefined ? 0 : 1);
       if (blocker !== undefined) writeView(writer, blocker);
       return;
     }
-    case "figures":
+    case "stats":
       writer.u8(STATS);
       writer.u32(result.found);
       writer.u32(result.queueCount);
@@ -155,7 +157,7 @@ export function decodeInspectResult(reader: ByteReader): InspectResult | undefin
         const deadLetterQueue = readId(each) ?? 0;
         return id && { id, name, deadLetterQueue, ...readStats(each) };
       });
-      return queues && { kind: "figures", queues, found, total, queueCount };
+      return queues && { kind: "stats", queues, found, total, queueCount };
     }
     default:
       return undefined;
@@ -178,8 +180,8 @@ function readExplained(reader: ByteReader): InspectResult | undefined {
     isNoisy: (flags & 2) !== 0,
     isFull: (flags & 4) !== 0,
   };
-  const askedAgoMs = lastReceive === 0 ? undefined : lastReceive - 1;
-  return { kind: "explained", why, message, blocker, waiting, askedAgoMs };
+  const lastReceiveAgoMs = lastReceive === 0 ? undefined : lastReceive - 1;
+  return { kind: "explained", why, message, blocker, waiting, lastReceiveAgoMs };
 }
 
 function flagsOf(flags: readonly boolean[]): number {
@@ -257,7 +259,7 @@ function readView(reader: ByteReader): InspectedMessage["view"] | undefined {
   };
 }
 
-type Stats = Extract<InspectResult, { kind: "figures" }>["total"];
+type Stats = Extract<InspectResult, { kind: "stats" }>["total"];
 
 function writeStats(writer: ByteWriter, stats: Stats): void {
   writer.u48(stats.available);

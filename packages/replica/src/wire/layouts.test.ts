@@ -38,15 +38,15 @@ function joined(chunks: readonly Uint8Array[]): Uint8Array {
 const FRAMES: Pinned<Frame> = [
   [
     "02010000000000000003000500008005",
-    { kind: "request", serial: 1, group: groupId(3), terms: 5, request: data },
+    { kind: "request", serial: 1, group: groupId(3), precondition: 5, request: data },
   ],
   [
     "02010000000000000003000000000005",
-    { kind: "request", serial: 1, group: groupId(3), terms: undefined, request: data },
+    { kind: "request", serial: 1, group: groupId(3), precondition: undefined, request: data },
   ],
   [
     "0d016301000000000000000300000000",
-    { kind: "request", serial: 1, group: groupId(3), terms: 0, callId: "c", request: data },
+    { kind: "request", serial: 1, group: groupId(3), precondition: 0, callId: "c", request: data },
   ],
   ["0302000000000000000506", { kind: "reply", serial: 2, reply: data }],
   ["040300000000000000", { kind: "cancel", serial: 3 }],
@@ -76,8 +76,8 @@ const REQUESTS: Pinned<EngineRequest> = [
   [
     "07010100000000000409000000000064",
     {
-      kind: "look",
-      question: {
+      kind: "inspect",
+      query: {
         kind: "peek",
         queueId: queueId(1),
         order: "all",
@@ -89,14 +89,14 @@ const REQUESTS: Pinned<EngineRequest> = [
   ],
   [
     "07020100000000000707070707070707",
-    { kind: "look", question: { kind: "explain", queueId: queueId(1), id: id16 } },
+    { kind: "inspect", query: { kind: "explain", queueId: queueId(1), id: id16 } },
   ],
   [
     "0703026f720200016101620701010000",
     {
-      kind: "look",
-      question: {
-        kind: "figures",
+      kind: "inspect",
+      query: {
+        kind: "stats",
         search: "or",
         names: ["a", "b"],
         sort: "deleted",
@@ -109,9 +109,9 @@ const REQUESTS: Pinned<EngineRequest> = [
   [
     "07030000000000000000000200",
     {
-      kind: "look",
-      question: {
-        kind: "figures",
+      kind: "inspect",
+      query: {
+        kind: "stats",
         search: "",
         names: [],
         sort: "name",
@@ -125,8 +125,8 @@ const REQUESTS: Pinned<EngineRequest> = [
 
 const SNAPSHOTS: Pinned<SnapshotMessage> = [
   ["0102000000000000000506", { kind: "offer", term: term(2), manifest: data }],
-  ["02070707070707070707070707070707", { kind: "want", id: id16, piece: 7 }],
-  ["03070707070707070707070707070707", { kind: "piece", id: id16, piece: 7, bytes: data }],
+  ["02070707070707070707070707070707", { kind: "want", id: id16, chunkIndex: 7 }],
+  ["03070707070707070707070707070707", { kind: "chunk", id: id16, chunkIndex: 7, bytes: data }],
   ["04070707070707070707070707070707", { kind: "done", id: id16, installed: true }],
   ["04070707070707070707070707070707", { kind: "done", id: id16, installed: false }],
   ["05070707070707070707070707070707", { kind: "gone", id: id16 }],
@@ -203,8 +203,8 @@ test("a message with an invalid enum value is rejected", () => {
   const entry = { kind: "entry", entry: logIndex(2), length: 3, crc: 4 } as const;
   expectRejected(FRAME, { kind: "greet", state: "new", term: term(4) }, 1);
   expectRejected(FRAME, { kind: "status", role: "leader", ...status }, 1);
-  expectRejected(request, { kind: "look", question: { kind: "peek", ...peek } }, 8);
-  expectRejected(request, { kind: "look", question: { kind: "figures", ...stats, limit: 1 } }, 5);
+  expectRejected(request, { kind: "inspect", query: { kind: "peek", ...peek } }, 8);
+  expectRejected(request, { kind: "inspect", query: { kind: "stats", ...stats, limit: 1 } }, 5);
   expectRejected(
     DEDUP,
     { kind: "generations", generations: [{ ...CALLS, endedAt: 9, chunks: 3 }] },
@@ -218,18 +218,18 @@ test("a message with an invalid enum value is rejected", () => {
 
 test("a features frame with more than 1,000 names is rejected", () => {
   const names = Array.from({ length: 1_001 }, (_, i) => `${i}`);
-  const features = { kind: "features", members: [], about: "" } as const;
+  const features = { kind: "features", members: [], nodeInfo: "" } as const;
   expect(FRAME.decode(FRAME.encode({ ...features, names: names.slice(1) }))).toBeDefined();
   expect(FRAME.decode(FRAME.encode({ ...features, names }))).toBeUndefined();
 });
 
 test("Raft messages of several groups share a frame, each with its own time field", () => {
   const message = Uint8Array.of(9);
-  const untimed = { clusterTime: undefined, reckoned: undefined, message };
+  const untimed = { clusterTime: undefined, estimatedTime: undefined, message };
   const packets = [
     { ...untimed, group: groupId(1) },
     { ...untimed, group: groupId(2), clusterTime: clusterTime(3) },
-    { ...untimed, group: groupId(4), reckoned: clusterTime(5) },
+    { ...untimed, group: groupId(4), estimatedTime: clusterTime(5) },
   ];
   const bytes = joined(raft(packets));
   const heads = ["010000000000000000", "020001030000000000", "040002050000000000"];
@@ -245,7 +245,12 @@ test("Raft messages of several groups share a frame, each with its own time fiel
 
 test("an encoding error leaves no bytes in the next frame", () => {
   const cancel = { kind: "cancel", serial: 3 } as const;
-  const packet = { group: groupId(1), clusterTime: undefined, reckoned: undefined, message: data };
+  const packet = {
+    group: groupId(1),
+    clusterTime: undefined,
+    estimatedTime: undefined,
+    message: data,
+  };
   const expected = [joined(controlFrame(cancel)), joined(raft([packet]))];
   for (const make of [() => controlFrame(cancel), () => raft([packet])]) {
     expect(() => controlFrame({ kind: "cancel", serial: -1 })).toThrow();

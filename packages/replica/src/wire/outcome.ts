@@ -37,7 +37,7 @@ const STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
 /** Encodes the outcome of a command. */
 export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
   switch (outcome.kind) {
-    case "refused":
+    case "rejected":
       writer.u8(REJECTED);
       writer.u8(REASONS.indexOf(outcome.reason));
       return;
@@ -92,7 +92,7 @@ export function decodeOutcome(reader: ByteReader): Plain | undefined {
   switch (reader.u8()) {
     case REJECTED: {
       const reason = REASONS[reader.u8()];
-      return reason === undefined ? undefined : { kind: "refused", reason };
+      return reason === undefined ? undefined : { kind: "rejected", reason };
     }
     case SENT: {
       const [id, first, count] = [reader.u48(), reader.u48(), reader.u16()];

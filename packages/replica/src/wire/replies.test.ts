@@ -23,7 +23,7 @@ const REPLY: Codec<EngineReply> = {
 };
 
 const OUTCOMES: Pinned<Exclude<Outcome, GrantedOutcome>> = [
-  ["010d", { kind: "refused", reason: "purged-recently" }],
+  ["010d", { kind: "rejected", reason: "purged-recently" }],
   [
     "02010000000000010000000000020001",
     { kind: "sent", queueId: queueId(1), firstSequence: sequence(1), count: 2, replayed: true },
@@ -147,7 +147,7 @@ const INSPECT_RESULTS: Pinned<InspectResult> = [
       message: SEEN,
       blocker: PLAIN,
       waiting: 3,
-      askedAgoMs: 0,
+      lastReceiveAgoMs: 0,
     },
   ],
   [
@@ -158,7 +158,7 @@ const INSPECT_RESULTS: Pinned<InspectResult> = [
       message: undefined,
       blocker: undefined,
       waiting: 0,
-      askedAgoMs: undefined,
+      lastReceiveAgoMs: undefined,
     },
   ],
   [
@@ -169,13 +169,13 @@ const INSPECT_RESULTS: Pinned<InspectResult> = [
       message: { ...SEEN, view: PLAIN },
       blocker: undefined,
       waiting: 0,
-      askedAgoMs: 9,
+      lastReceiveAgoMs: 9,
     },
   ],
   [
     "03080000000b00000001000000000002",
     {
-      kind: "figures",
+      kind: "stats",
       queues: [
         {
           id: queueId(1),
@@ -247,7 +247,7 @@ const ENTRY = { name: "orders", queueId: queueId(1), group: groupId(2), placemen
 const REPLIES: Pinned<EngineReply> = [
   ...OUTCOMES.map(([begins, outcome]) => [`01${begins}`, { kind: "outcome", outcome }] as const),
   ...INSPECT_RESULTS.map(
-    ([begins, answer]) => [`09${begins}`, { kind: "looked", answer }] as const,
+    ([begins, result]) => [`09${begins}`, { kind: "inspected", result }] as const,
   ),
   ["02010000000000000a00000000000100", grantOf(0, {})],
   ["02010000000000010a00000000000300", grantOf(2, { replayed: true })],
@@ -294,15 +294,15 @@ test("a reply with an invalid enum value is rejected", () => {
   const outcome = { ...reserved, queueId: queueId(1), created: true, replayed: false };
   const done = { destination: undefined, perSecond: undefined, failure: "none" } as const;
   const tasks = [{ ...TASK, ...done, status: "running" as const }];
-  const answer = { kind: "peeked", messages: [SEEN], nextAfter: undefined } as const;
+  const result = { kind: "peeked", messages: [SEEN], nextAfter: undefined } as const;
   const entry = { ...ENTRY, state: "active", creation: undefined } as const;
-  expectRejected(REPLY, { kind: "outcome", outcome: { kind: "refused", reason: "malformed" } }, 2);
+  expectRejected(REPLY, { kind: "outcome", outcome: { kind: "rejected", reason: "malformed" } }, 2);
   expectRejected(REPLY, { kind: "outcome", outcome }, 14);
   expectRejected(REPLY, { kind: "tasks", tasks }, 19);
   expectRejected(REPLY, { kind: "tasks", tasks }, 20);
   expectRejected(REPLY, { kind: "found", entry }, 21);
   expectRejected(REPLY, { kind: "failed", code: "THROTTLED", message: "" }, 2, 0x58);
-  expectRejected(REPLY, { kind: "looked", answer }, 16);
+  expectRejected(REPLY, { kind: "inspected", result }, 16);
 });
 
 test("a reply with too many messages, tasks or tags is rejected", () => {
@@ -325,14 +325,14 @@ test("a reply with too many messages, tasks or tags is rejected", () => {
 });
 test("a negative time is encoded as zero and a fractional one is rounded down", () => {
   const total = { ...COUNTS, oldestSecond: -5, waiting: 0 };
-  const stats = { kind: "figures", queues: [], found: 0, total, queueCount: 0 } as const;
-  const answer = REPLY.decode(encodeReply({ kind: "looked", answer: stats }));
-  expect(answer).toMatchObject({ answer: { total: { oldestSecond: 0 } } });
+  const stats = { kind: "stats", queues: [], found: 0, total, queueCount: 0 } as const;
+  const result = REPLY.decode(encodeReply({ kind: "inspected", result: stats }));
+  expect(result).toMatchObject({ result: { total: { oldestSecond: 0 } } });
   const why = { ...UNKNOWN, isNoisy: false, isFull: false };
   const nothing = { message: undefined, blocker: undefined, waiting: 0 };
-  const explained = { kind: "explained", why, ...nothing, askedAgoMs: 7.9 } as const;
-  const decoded = REPLY.decode(encodeReply({ kind: "looked", answer: explained }));
-  expect(decoded).toMatchObject({ answer: { askedAgoMs: 7 } });
+  const explained = { kind: "explained", why, ...nothing, lastReceiveAgoMs: 7.9 } as const;
+  const decoded = REPLY.decode(encodeReply({ kind: "inspected", result: explained }));
+  expect(decoded).toMatchObject({ result: { lastReceiveAgoMs: 7 } });
 });
 
 test("a queue's durations are clamped to 32 bits on the wire", () => {

@@ -54,9 +54,9 @@ export function encodeReply(reply: EngineReply): Uint8Array {
       writer.u16(reply.names.length);
       for (const name of reply.names) writer.text(name);
       break;
-    case "looked":
+    case "inspected":
       writer.u8(INSPECTED);
-      encodeInspectResult(writer, reply.answer);
+      encodeInspectResult(writer, reply.result);
       break;
     case "failed":
       writer.u8(FAILED);
@@ -107,8 +107,8 @@ function decodeSmall(kind: number, reader: ByteReader): EngineReply | undefined 
       return { kind: "listed", names };
     }
     case INSPECTED: {
-      const answer = decodeInspectResult(reader);
-      return answer === undefined ? undefined : { kind: "looked", answer };
+      const result = decodeInspectResult(reader);
+      return result === undefined ? undefined : { kind: "inspected", result };
     }
     case FAILED: {
       const code = reader.text();

@@ -43,9 +43,9 @@ export function encodeRequest(request: EngineRequest): Uint8Array {
       writer.text(request.after);
       writer.u16(request.limit);
       break;
-    case "look":
+    case "inspect":
       writer.u8(INSPECT);
-      encodeInspectQuery(writer, request.question);
+      encodeInspectQuery(writer, request.query);
       break;
   }
   return writer.take();
@@ -61,12 +61,12 @@ export function decodeRequest(bytes: Uint8Array, precondition?: number): EngineR
   switch (kind) {
     case COMMAND: {
       const command = reader.raw(reader.remaining);
-      return reader.ok ? { kind: "command", command, terms: precondition } : undefined;
+      return reader.ok ? { kind: "command", command, precondition } : undefined;
     }
     case RECEIVE: {
       const waitMs = reader.u32();
       const command = reader.raw(reader.remaining);
-      return reader.ok ? { kind: "receive", command, waitMs, terms: precondition } : undefined;
+      return reader.ok ? { kind: "receive", command, waitMs, precondition } : undefined;
     }
     case DESCRIBE:
     case MOVE_TASKS: {
@@ -86,8 +86,8 @@ export function decodeRequest(bytes: Uint8Array, precondition?: number): EngineR
       return { kind: "list", prefix, after, limit };
     }
     case INSPECT: {
-      const question = decodeInspectQuery(reader);
-      return question === undefined ? undefined : { kind: "look", question };
+      const query = decodeInspectQuery(reader);
+      return query === undefined ? undefined : { kind: "inspect", query };
     }
     default:
       return undefined;

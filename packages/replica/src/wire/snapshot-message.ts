@@ -14,11 +14,11 @@ import { ByteReader, ByteWriter, term } from "@kqueuey/base";
 /** A message of a snapshot transfer. */
 export type SnapshotMessage =
   | { readonly kind: "offer"; readonly term: Term; readonly manifest: Uint8Array }
-  | { readonly kind: "want"; readonly id: Uint8Array; readonly piece: number }
+  | { readonly kind: "want"; readonly id: Uint8Array; readonly chunkIndex: number }
   | {
-      readonly kind: "piece";
+      readonly kind: "chunk";
       readonly id: Uint8Array;
-      readonly piece: number;
+      readonly chunkIndex: number;
       readonly bytes: Uint8Array;
     }
   | { readonly kind: "done"; readonly id: Uint8Array; readonly installed: boolean }
@@ -43,12 +43,12 @@ export function encodeSnapshotMessage(message: SnapshotMessage): Uint8Array {
     case "want":
       writer.u8(WANT);
       writer.raw(message.id);
-      writer.u32(message.piece);
+      writer.u32(message.chunkIndex);
       break;
-    case "piece":
+    case "chunk":
       writer.u8(CHUNK);
       writer.raw(message.id);
-      writer.u32(message.piece);
+      writer.u32(message.chunkIndex);
       writer.raw(message.bytes);
       break;
     case "done":
@@ -76,13 +76,13 @@ export function decodeSnapshotMessage(bytes: Uint8Array): SnapshotMessage | unde
   const id = reader.raw(ID_BYTES);
   switch (kind) {
     case WANT: {
-      const piece = reader.u32();
-      return isFullyRead(reader) ? { kind: "want", id, piece } : undefined;
+      const chunkIndex = reader.u32();
+      return isFullyRead(reader) ? { kind: "want", id, chunkIndex } : undefined;
     }
     case CHUNK: {
-      const piece = reader.u32();
+      const chunkIndex = reader.u32();
       const rest = reader.raw(reader.remaining);
-      return reader.ok ? { kind: "piece", id, piece, bytes: rest } : undefined;
+      return reader.ok ? { kind: "chunk", id, chunkIndex, bytes: rest } : undefined;
     }
     case DONE: {
       const installed = reader.u8() === 1;

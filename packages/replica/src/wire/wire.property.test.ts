@@ -39,8 +39,8 @@ const requests: EngineRequest[] = [
   { kind: "find", name: "orders" },
   { kind: "list", prefix: "or", after: "", limit: 1_000 },
   {
-    kind: "look",
-    question: {
+    kind: "inspect",
+    query: {
       kind: "peek",
       queueId: queueId(7),
       order: "in-flight",
@@ -50,13 +50,13 @@ const requests: EngineRequest[] = [
     },
   },
   {
-    kind: "look",
-    question: { kind: "explain", queueId: queueId(7), id: new Uint8Array(16).fill(5) },
+    kind: "inspect",
+    query: { kind: "explain", queueId: queueId(7), id: new Uint8Array(16).fill(5) },
   },
   {
-    kind: "look",
-    question: {
-      kind: "figures",
+    kind: "inspect",
+    query: {
+      kind: "stats",
       search: "or",
       names: ["orders", "returns"],
       sort: "oldest",
@@ -107,10 +107,10 @@ const results: InspectResult[] = [
     message: seen,
     blocker: { ...seen.view, state: "ready", untilMs: undefined, sourceQueue: undefined },
     waiting: 3,
-    askedAgoMs: 0,
+    lastReceiveAgoMs: 0,
   },
   {
-    kind: "figures",
+    kind: "stats",
     queues: [{ id: queueId(1), name: "orders", deadLetterQueue: 0, ...stats }],
     found: 1,
     total: { ...stats, oldestSecond: undefined },
@@ -161,7 +161,7 @@ function record(text: string): Uint8Array {
 }
 
 const replies: EngineReply[] = [
-  { kind: "outcome", outcome: { kind: "refused", reason: "wrong-state" } },
+  { kind: "outcome", outcome: { kind: "rejected", reason: "wrong-state" } },
   {
     kind: "outcome",
     outcome: {
@@ -247,7 +247,7 @@ const replies: EngineReply[] = [
   { kind: "listed", names: ["a", "b"] },
   { kind: "failed", code: "THROTTLED", message: "later" },
   { kind: "not-leader", leader: nodeId(3) },
-  ...results.map((answer) => ({ kind: "looked", answer }) as const),
+  ...results.map((result) => ({ kind: "inspected", result }) as const),
 ];
 
 describe("the wire formats", () => {
@@ -260,7 +260,13 @@ describe("the wire formats", () => {
 
   test("every control frame survives a round trip", () => {
     const frames: Exclude<Frame, { kind: "raft" }>[] = [
-      { kind: "request", serial: 1, group: groupId(0), terms: 5, request: new Uint8Array([1]) },
+      {
+        kind: "request",
+        serial: 1,
+        group: groupId(0),
+        precondition: 5,
+        request: new Uint8Array([1]),
+      },
       { kind: "reply", serial: 2, reply: new Uint8Array([2]) },
       { kind: "cancel", serial: 3 },
       { kind: "greet", state: "new", term: term(4) },
@@ -290,7 +296,7 @@ describe("the wire formats", () => {
           const packets = parts.map(([group, time, message]) => ({
             group: groupId(group),
             clusterTime: time === null || group % 2 === 0 ? undefined : clusterTime(time),
-            reckoned: time === null || group % 2 === 1 ? undefined : clusterTime(time),
+            estimatedTime: time === null || group % 2 === 1 ? undefined : clusterTime(time),
             message: new Uint8Array(message),
           }));
           const outgoing = packets.map((packet) => ({ ...packet, message: [packet.message] }));
@@ -302,7 +308,7 @@ describe("the wire formats", () => {
 
   test("snapshot messages survive a round trip", () => {
     const id = new Uint8Array(16).fill(3);
-    const chunk = { kind: "piece", id, piece: 7, bytes: new Uint8Array([1, 2]) } as const;
+    const chunk = { kind: "chunk", id, chunkIndex: 7, bytes: new Uint8Array([1, 2]) } as const;
     expect(decodeSnapshotMessage(encodeSnapshotMessage(chunk))).toEqual(chunk);
     const offer = { kind: "offer", term: term(2), manifest: new Uint8Array([1]) } as const;
     expect(decodeSnapshotMessage(encodeSnapshotMessage(offer))).toEqual(offer);

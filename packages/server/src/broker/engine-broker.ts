@@ -234,7 +234,7 @@ export class EngineBroker implements Broker {
         appliedIndex: report.applied,
         healthy: report.healthy,
         conditions: report.conditions ?? [],
-        ...parseNodeInfo(report.about),
+        ...parseNodeInfo(report.nodeInfo),
         zone: zoneOf(this.#deps.settings, report.id),
       })),
     };

@@ -22,7 +22,7 @@ const FACTS: ExplanationFacts = {
   isNoisy: false,
   isFull: false,
   waiting: 1,
-  askedAgoMs: undefined,
+  lastReceiveAgoMs: undefined,
 };
 
 function textOf(reasons: Partial<ExplanationFacts>, message: Partial<MessageFacts> = {}): string {
@@ -83,8 +83,8 @@ describe("buildExplanation", () => {
   });
 
   test("the explanation mentions the last receive when no worker is waiting", () => {
-    const idle = (askedAgoMs: number | undefined, ahead = 0): string =>
-      textOf({ waiting: 0, askedAgoMs, ahead });
+    const idle = (lastReceiveAgoMs: number | undefined, ahead = 0): string =>
+      textOf({ waiting: 0, lastReceiveAgoMs, ahead });
     expect([idle(undefined), idle(999), idle(1_000, 1)]).toEqual([
       "ready: ready: the next receive gets it; no worker has called receive since this leader was elected",
       "ready: ready: the next receive gets it; a worker called receive just now",

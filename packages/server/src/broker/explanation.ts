@@ -31,7 +31,7 @@ export interface ExplanationFacts {
   readonly isNoisy: boolean;
   readonly isFull: boolean;
   readonly waiting: number;
-  readonly askedAgoMs: number | undefined;
+  readonly lastReceiveAgoMs: number | undefined;
 }
 
 type Diagnosis = Pick<Explanation, "reason" | "text"> & {
@@ -94,7 +94,7 @@ function diagnoseReady(facts: ExplanationFacts, groupId: string | undefined): Di
     const text = "the queue has reached the in-flight limit of FIFO queues";
     return { reason: "full", text };
   }
-  const lastReceive = waiting > 0 ? "" : `; ${describeLastReceive(facts.askedAgoMs)}`;
+  const lastReceive = waiting > 0 ? "" : `; ${describeLastReceive(facts.lastReceiveAgoMs)}`;
   if (facts.isNoisy) {
     const text = `ready, but ${group} has many messages in flight: messages of other groups come first${lastReceive}`;
     return { reason: "behind", text };

@@ -169,7 +169,7 @@ test("queue statistics can be sorted, searched and paged, and include per-second
 
 /** Starts one node whose engine replies to every inspect request with the given response. */
 async function withInspectResponse(
-  answer: (nowMs: number) => InspectResult,
+  result: (nowMs: number) => InspectResult,
 ): Promise<MemoryCluster> {
   const cluster = new MemoryCluster();
   const { broker, node } = cluster;
@@ -177,7 +177,7 @@ async function withInspectResponse(
   const nowMs = must(node.engine.clusterNow(CATALOGUE, monotonic(cluster.time.nowMs)), "a time");
   const spy = new EngineSpy(node.engine);
   spy.stub = ({ kind }) =>
-    kind === "look" ? { kind: "looked", answer: answer(nowMs) } : undefined;
+    kind === "inspect" ? { kind: "inspected", result: result(nowMs) } : undefined;
   return cluster;
 }
 
@@ -187,7 +187,7 @@ test("queue statistics convert rates to per-second values and flag only the paus
   const cluster = await withInspectResponse((nowMs) => {
     const seen = { ...load, ...rates, oldestSecond: Math.ceil(nowMs / 1_000) + 1 };
     const queue = { ...seen, id: queueId(1), name: "q", deadLetterQueue: 0 } as const;
-    return { kind: "figures", queues: [queue], found: 1, total: seen, queueCount: 1 };
+    return { kind: "stats", queues: [queue], found: 1, total: seen, queueCount: 1 };
   });
   const { broker } = cluster;
   await broker.pauseQueue(call, "q", true);
@@ -214,7 +214,7 @@ test("the age of the oldest message is 0 while the node does not know the cluste
   const load = { available: 1, inFlight: 0, delayed: 0, waiting: 0 };
   const total = { ...load, sent: 0, received: 0, deleted: 0, oldestSecond: 0 };
   const { broker, node } = await withInspectResponse(() => {
-    return { kind: "figures", queues: [], found: 0, total, queueCount: 1 };
+    return { kind: "stats", queues: [], found: 0, total, queueCount: 1 };
   });
   vi.spyOn(node.engine, "clusterNow").mockReturnValue(undefined);
   const query = { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 1 };

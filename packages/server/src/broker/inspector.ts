@@ -66,8 +66,8 @@ export class Inspector implements InspectApi {
     const from = state === "dead_letters" ? await this.#deadLetterQueueOf(context, queue) : queue;
     return this.#calls.onQueue(context, from, async (location) => {
       const { queueId } = location;
-      const question = { kind: "peek", queueId, order: ORDERS[state], ...rest } as const;
-      const response = await this.#query(context, location, question);
+      const query = { kind: "peek", queueId, order: ORDERS[state], ...rest } as const;
+      const response = await this.#query(context, location, query);
       if (response.kind !== "peeked") throw unexpectedResponse(response, from);
       const messages = await Promise.all(
         response.messages.map((seen) => this.#toPeekedMessage(context, location, seen)),
@@ -84,10 +84,10 @@ export class Inspector implements InspectApi {
     }
     return this.#calls.onQueue(context, queue, async (location) => {
       const { queueId, group } = location;
-      const question = { kind: "explain", queueId, id: bytes } as const;
-      const response = await this.#query(context, location, question);
+      const query = { kind: "explain", queueId, id: bytes } as const;
+      const response = await this.#query(context, location, query);
       if (response.kind !== "explained") throw unexpectedResponse(response, queue);
-      const { message: seen, blocker, waiting, askedAgoMs } = response;
+      const { message: seen, blocker, waiting, lastReceiveAgoMs } = response;
       const { deadLetterQueue: deadLetterQueueId, ...why } = response.why;
       const pausedAtMs = this.#pauses.pausedAtMs(queueId);
       return buildExplanation({
@@ -102,7 +102,7 @@ export class Inspector implements InspectApi {
           )),
         pausedForMs: pausedAtMs && this.#ports.wallMs() - pausedAtMs,
         waiting,
-        askedAgoMs,
+        lastReceiveAgoMs,
       });
     });
   }
@@ -113,9 +113,9 @@ export class Inspector implements InspectApi {
       const text = `sort is "${query.sort}"; it must be one of ${QUEUE_STATS_SORTS.join(", ")}`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
-    const question = { ...query, kind: "figures", sort, names: query.queues } as const;
-    const response = await this.#query(context, { group: CATALOGUE }, question);
-    if (response.kind !== "figures") throw unexpectedResponse(response, "");
+    const statsQuery = { ...query, kind: "stats", sort, names: query.queues } as const;
+    const response = await this.#query(context, { group: CATALOGUE }, statsQuery);
+    if (response.kind !== "stats") throw unexpectedResponse(response, "");
     const nowMs = this.#clusterNow(CATALOGUE) ?? 0;
     const statsOf = (
       seen: Omit<QueueStatsRow, "id" | "name" | "deadLetterQueue">,
@@ -150,12 +150,12 @@ export class Inspector implements InspectApi {
   async #query(
     context: CallContext,
     { group }: Pick<QueueLocation, "group">,
-    question: InspectQuery,
+    query: InspectQuery,
   ): Promise<InspectResult> {
-    const request = { kind: "look", question, caller: context.signal } as const;
+    const request = { kind: "inspect", query, caller: context.signal } as const;
     const reply = await callEngine(this.#calls.engine, group, request);
-    if (reply.kind !== "looked") throw unexpectedReply(reply);
-    return reply.answer;
+    if (reply.kind !== "inspected") throw unexpectedReply(reply);
+    return reply.result;
   }
 
   /** Returns the name of the queue's dead-letter queue. */

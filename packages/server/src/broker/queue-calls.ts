@@ -19,7 +19,7 @@ import { RequestIds } from "./request-ids.ts";
 
 /** The outcome of a command other than a receive. */
 export type CommandOutcome = Exclude<Outcome, GrantedOutcome>;
-type Done = Exclude<CommandOutcome, { kind: "refused" }>;
+type Done = Exclude<CommandOutcome, { kind: "rejected" }>;
 
 /** The command was not proposed, because the queue's attributes differ from those that it was validated against. */
 export interface PreconditionFailed {
@@ -121,7 +121,7 @@ export class QueueCalls {
   /** Proposes a command, and throws if the state machine rejects it. */
   async command(context: CallContext, to: Target, command: Uint8Array): Promise<Done> {
     const outcome = await this.#propose(context, to, command);
-    if (outcome.kind === "refused") throw rejectionError(outcome.reason, to.queue);
+    if (outcome.kind === "rejected") throw rejectionError(outcome.reason, to.queue);
     return outcome;
   }
 
@@ -132,7 +132,7 @@ export class QueueCalls {
     { command, ...to }: Target & { readonly command: Uint8Array },
   ): Promise<Done | undefined> {
     const outcome = await this.#propose(context, to, command);
-    if (outcome.kind !== "refused") return outcome;
+    if (outcome.kind !== "rejected") return outcome;
     if (outcome.reason === reason) return undefined;
     throw rejectionError(outcome.reason, to.queue);
   }
@@ -144,17 +144,17 @@ export class QueueCalls {
   async conditionalCommand(
     context: CallContext,
     { group, queue }: Target,
-    conditional: { readonly command: Uint8Array; readonly terms: number },
+    conditional: { readonly command: Uint8Array; readonly precondition: number },
   ): Promise<Done | PreconditionFailed> {
-    const { command, terms } = conditional;
-    const request = { kind: "command", command, terms, caller: context.signal } as const;
+    const { command, precondition } = conditional;
+    const request = { kind: "command", command, precondition, caller: context.signal } as const;
     const reply = await callEngine(this.engine, group, request);
     if (reply.kind === "described") {
       if (reply.view === undefined) throw queueNotFound(queue);
       return { kind: "precondition-failed", attributes: reply.view.attributes };
     }
     if (reply.kind !== "outcome") throw unexpectedReply(reply);
-    if (reply.outcome.kind === "refused") throw rejectionError(reply.outcome.reason, queue);
+    if (reply.outcome.kind === "rejected") throw rejectionError(reply.outcome.reason, queue);
     return reply.outcome;
   }
 

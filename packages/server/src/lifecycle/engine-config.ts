@@ -12,14 +12,14 @@ const CHECKPOINT_EVERY_BYTES = 64 * MIB;
 
 /** The part of the engine's configuration that is only known at run time. */
 type RuntimeConfig = Pick<NodeConfig, "walSyncMode" | "clientUrl"> &
-  Required<Pick<NodeConfig, "conditions" | "joins" | "about">>;
+  Required<Pick<NodeConfig, "conditions" | "joins" | "nodeInfo">>;
 
 /** Builds the `NodeConfig` of this node's engine. */
 export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): NodeConfig {
   return {
     id: nodeId(config.nodeId),
     clusterId: clusterIdBytes(config),
-    founders: config.peers.map((peer) => nodeId(peer.id)),
+    initialMembers: config.peers.map((peer) => nodeId(peer.id)),
     addresses: config.peers.map((peer) => ({
       id: nodeId(peer.id),
       address: formatAddress(peer.peerAddress),

@@ -20,7 +20,7 @@ const FRAME_BYTES_MAX = 16 * MIB;
  * back.
  */
 const PROMPT_BYTES_MAX = 64 * MIB;
-const PATIENT_BYTES_MAX = 32 * MIB;
+const DEFERRABLE_BYTES_MAX = 32 * MIB;
 /** Minimum silence before a peer connection counts as dead. Nodes send something twice a second. */
 const SILENT_MIN_MS = 2_000;
 
@@ -73,7 +73,7 @@ export function createPeerPort(config: ServerConfig, deps: PeerPortDeps): Transp
       peers: [],
       frameBytesMax: FRAME_BYTES_MAX,
       promptBytesMax: PROMPT_BYTES_MAX,
-      patientBytesMax: PATIENT_BYTES_MAX,
+      deferrableBytesMax: DEFERRABLE_BYTES_MAX,
       silentAfterMs: Math.max(SILENT_MIN_MS, 3 * config.electionTimeoutMs),
       nonce: nodeRandom.nextU32() * 0x1_0000 + (nodeRandom.nextU32() & 0xffff),
       incarnation: () => engine.incarnation,

@@ -69,12 +69,18 @@ export class CallLog {
   }
 
   /** Logs a call that another node forwarded to this node's engine. */
-  served({ callId: requestId, from: node, asked, tookMs, answer }: ServedCall): void {
-    const isSlow = tookMs >= SLOW_MS && asked !== "receive";
-    const isProblem = isSlow || hasFailed(answer) || answer === "not-leader";
+  served({ callId: requestId, from: node, requestKind, durationMs, result }: ServedCall): void {
+    const isSlow = durationMs >= SLOW_MS && requestKind !== "receive";
+    const isProblem = isSlow || hasFailed(result) || result === "not-leader";
     if (!isProblem && !this.#options.all) return;
-    const fields = { requestId, fromNode: node, asked, tookMs: Math.round(tookMs), answer };
-    this.#write("call.served", isProblem, fields);
+    // Operators filter on these field names and values, so they do not follow the engine's internal names.
+    this.#write("call.served", isProblem, {
+      requestId,
+      fromNode: node,
+      asked: requestKind === "inspect" ? "look" : requestKind,
+      tookMs: Math.round(durationMs),
+      answer: result === "inspected" ? "looked" : result,
+    });
   }
 
   #write(event: string, isProblem: boolean, fields: LogFields): void {

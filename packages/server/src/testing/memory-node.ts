@@ -22,7 +22,7 @@ export function testEngineConfig(
   return {
     id: nodeId(number),
     clusterId: new Uint8Array(16),
-    founders: Array.from({ length: count }, (_, at) => nodeId(at + 1)),
+    initialMembers: Array.from({ length: count }, (_, at) => nodeId(at + 1)),
     groups: [CATALOGUE],
     bootstrap: true,
     raft: {},

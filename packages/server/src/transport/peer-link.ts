@@ -6,8 +6,8 @@
  * silent is therefore dropped (`dropIfSilent`), and an unanswered dial is soon joined by a parallel one; the first to
  * connect wins. Each attempt resolves the host name again.
  *
- * A link that stays up never loses a frame. Large, low-priority ("patient") frames wait behind the others, up to a
- * limit at which `send` returns false. Their producers keep urgent ("prompt") frames few. If those pile up anyway, the
+ * A link that stays up never loses a frame. Large, deferrable frames wait behind the others, up to a
+ * limit at which `send` returns false. Their producers keep urgent frames few. If those pile up anyway, the
  * peer is not reading, and the link is closed so that everything waiting on them is notified.
  */
 import { lookup } from "node:dns";
@@ -30,10 +30,10 @@ const BACKOFF_MAX_MS = 300;
 /** The backoff after a rejected handshake, which usually needs an operator to fix. */
 const BACKOFF_REJECTED_MS = 1_000;
 /**
- * Patient frames are written only while the socket buffers less than this, so prompt frames never wait behind much
+ * Deferrable frames are written only while the socket buffers less than this, so urgent frames never wait behind much
  * data.
  */
-const PATIENT_BEHIND_BYTES = 512 * 1_024;
+const DEFERRABLE_BEHIND_BYTES = 512 * 1_024;
 
 /** The peer, buffer limits and callbacks of a `PeerLink`. */
 export interface PeerLinkOptions {
@@ -42,10 +42,10 @@ export interface PeerLinkOptions {
   readonly host: string;
   readonly port: number;
   readonly sockets: PeerSockets;
-  /** The limit on bytes buffered in the socket. A prompt frame beyond it closes the link. */
+  /** The limit on bytes buffered in the socket. An urgent frame beyond it closes the link. */
   readonly promptBytesMax: number;
-  /** The limit on queued patient frames. Beyond it, `send` rejects them. */
-  readonly patientBytesMax: number;
+  /** The limit on queued deferrable frames. Beyond it, `send` rejects them. */
+  readonly deferrableBytesMax: number;
   /** Called for each connection, because the incarnation may have changed. */
   hello(): Hello;
   onUp(): void;
@@ -60,7 +60,7 @@ type LinkState =
   | { readonly kind: "up"; readonly socket: Socket; readonly sinceMs: number }
   | { readonly kind: "closed" };
 
-interface PatientFrame {
+interface DeferrableFrame {
   readonly chunks: readonly Uint8Array[];
   readonly length: number;
 }
@@ -74,8 +74,8 @@ export class PeerLink {
   #isRejected = false;
   #isLookingUp = false;
   #corked = false;
-  #patient: PatientFrame[] = [];
-  #patientBytes = 0;
+  #deferrable: DeferrableFrame[] = [];
+  #deferrableBytes = 0;
   /** When the peer last sent a keepalive on this connection. Undefined if it has sent none, as with older versions. */
   #keepaliveMs: number | undefined;
 
@@ -98,7 +98,7 @@ export class PeerLink {
     const { socket } = this.#state;
     let length = 0;
     for (const chunk of chunks) length += chunk.length;
-    if (urgency === "prompt") {
+    if (urgency === "urgent") {
       if (socket.writableLength > this.#options.promptBytesMax) {
         socket.destroy();
         return false;
@@ -106,13 +106,13 @@ export class PeerLink {
       this.#write(socket, chunks, length);
       return true;
     }
-    if (this.#patient.length === 0 && socket.writableLength < PATIENT_BEHIND_BYTES) {
+    if (this.#deferrable.length === 0 && socket.writableLength < DEFERRABLE_BEHIND_BYTES) {
       this.#write(socket, chunks, length);
       return true;
     }
-    if (this.#patientBytes + length > this.#options.patientBytesMax) return false;
-    this.#patient.push({ chunks, length });
-    this.#patientBytes += length;
+    if (this.#deferrableBytes + length > this.#options.deferrableBytesMax) return false;
+    this.#deferrable.push({ chunks, length });
+    this.#deferrableBytes += length;
     return true;
   }
 
@@ -162,23 +162,23 @@ export class PeerLink {
     for (const chunk of chunks) socket.write(chunk);
   }
 
-  #sendPatient(socket: Socket): void {
+  #sendDeferrable(socket: Socket): void {
     let sent = 0;
-    while (socket.writableLength < PATIENT_BEHIND_BYTES) {
-      const frame = this.#patient[sent];
+    while (socket.writableLength < DEFERRABLE_BEHIND_BYTES) {
+      const frame = this.#deferrable[sent];
       if (frame === undefined) break;
       this.#write(socket, frame.chunks, frame.length);
-      this.#patientBytes -= frame.length;
+      this.#deferrableBytes -= frame.length;
       sent += 1;
     }
-    this.#patient.splice(0, sent);
+    this.#deferrable.splice(0, sent);
   }
 
   #redial(): void {
     this.#state = { kind: "dialling", attempts: new Set(), timer: undefined };
     this.#corked = false;
-    this.#patient = [];
-    this.#patientBytes = 0;
+    this.#deferrable = [];
+    this.#deferrableBytes = 0;
     this.#keepaliveMs = undefined;
     if (this.#attempts === 0) this.#dial();
     else this.#dialLater();
@@ -255,7 +255,7 @@ export class PeerLink {
     }
     socket.setTimeout(0);
     socket.setKeepAlive(true, 10_000);
-    socket.on("drain", () => this.#sendPatient(socket));
+    socket.on("drain", () => this.#sendDeferrable(socket));
     this.#attempts = 0;
     this.#state = { kind: "up", socket, sinceMs: performance.now() };
     this.#options.onUp();

@@ -105,7 +105,7 @@ async function startPair(
         peers: [{ id: peer, host: HOST, port: await wire.open() }],
         frameBytesMax: 16 * MIB,
         promptBytesMax: 32 * MIB,
-        patientBytesMax: 8 * MIB,
+        deferrableBytesMax: 8 * MIB,
         silentAfterMs: 600,
         nonce: id,
         incarnation: () => incarnation(1),
@@ -160,12 +160,12 @@ test("an idle connection stays up while the peer is active on another channel", 
   for (const { events } of [left, right]) expect(events.sort()).toEqual(["up bulk", "up main"]);
 });
 
-test("prompt frames overtake queued patient frames, which are rejected once their queue is full", async () => {
+test("urgent frames overtake queued deferrable frames, which are rejected once their queue is full", async () => {
   const [left, right] = await startPair({ silentAfterMs: 60_000 });
   left.wire.isStuck = true;
   const large = new Uint8Array(MIB).fill(1);
   let taken = 0;
-  while (left.transport.send(two, "main", [large], "patient")) taken += 1;
+  while (left.transport.send(two, "main", [large], "deferrable")) taken += 1;
   expect(taken).toBeGreaterThanOrEqual(8);
   expect(taken).toBeLessThan(12);
   expect(left.transport.send(two, "main", [new Uint8Array([2])])).toBe(true);

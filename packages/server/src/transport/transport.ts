@@ -41,9 +41,9 @@ export interface TransportOptions {
   /** Defaults to plaintext. */
   readonly sockets?: PeerSockets;
   readonly frameBytesMax: number;
-  /** The per-connection buffer limits for prompt (urgent) and patient (low-priority) frames. */
+  /** The per-connection buffer limits for urgent and deferrable frames. */
   readonly promptBytesMax: number;
-  readonly patientBytesMax: number;
+  readonly deferrableBytesMax: number;
   /** A connection whose peer is silent for this long is dropped and redialled. Nodes send something twice a second. */
   readonly silentAfterMs: number;
   /** Random per process. */
@@ -188,7 +188,7 @@ export class Transport implements Net {
     to: NodeId,
     channel: Channel,
     frame: readonly Uint8Array[],
-    urgency: Urgency = "prompt",
+    urgency: Urgency = "urgent",
   ): boolean {
     return this.#links.get(key(to, channel))?.send(frame, urgency) ?? false;
   }
@@ -210,7 +210,7 @@ export class Transport implements Net {
   }
 
   #makeLink(peer: PeerAddress, channel: Channel): PeerLink {
-    const { id, clusterId, nonce, promptBytesMax, patientBytesMax } = this.#options;
+    const { id, clusterId, nonce, promptBytesMax, deferrableBytesMax } = this.#options;
     return new PeerLink({
       to: peer.id,
       channel,
@@ -218,7 +218,7 @@ export class Transport implements Net {
       port: peer.port,
       sockets: this.#sockets,
       promptBytesMax,
-      patientBytesMax,
+      deferrableBytesMax,
       hello: () => ({
         protocol: PEER_PROTOCOL_VERSION,
         clusterId,

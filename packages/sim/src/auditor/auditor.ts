@@ -18,7 +18,7 @@ import { FairRules, fairnessOf } from "./fair-rules.ts";
 import { FifoRules } from "./fifo-rules.ts";
 import { Fifo, Queue } from "./model.ts";
 import { MoveTasks, type Task } from "./move-tasks.ts";
-import { type AuditedOutcome, done, refused } from "./outcome.ts";
+import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 import { RequestTable } from "./request-table.ts";
 import { type Moment, Rules } from "./rules.ts";
 
@@ -161,20 +161,20 @@ export class Auditor {
     }
     const previous = this.#requests.find(requestKey, counted);
     if (previous === "expired") {
-      const outcome = refused("session-expired");
+      const outcome = rejected("session-expired");
       this.#recordExecution(requestKey, { index: at.index, outcome, replayed: true });
       return;
     }
     if (previous === undefined) {
       const outcome = this.#dispatch(command, at);
       const isRetryable =
-        outcome.kind === "refused" || (outcome.kind === "granted" && outcome.grants.length === 0);
+        outcome.kind === "rejected" || (outcome.kind === "granted" && outcome.grants.length === 0);
       if (!isRetryable) this.#requests.remember(requestKey, counted, { kind, queueId, outcome });
       this.#recordExecution(requestKey, { index: at.index, outcome, replayed: false });
       return;
     }
     const isSame = previous.kind === kind && previous.queueId === queueId;
-    const outcome = isSame ? previous.outcome : refused("request-id-reused");
+    const outcome = isSame ? previous.outcome : rejected("request-id-reused");
     this.#recordExecution(requestKey, { index: at.index, outcome, replayed: true });
   }
 
@@ -225,7 +225,9 @@ export class Auditor {
       case "startMove":
       case "cancelMove": {
         const queue = this.rules.queues.get(command.queueId);
-        return queue === undefined ? refused("queue-not-found") : this.#onQueue(queue, command, at);
+        return queue === undefined
+          ? rejected("queue-not-found")
+          : this.#onQueue(queue, command, at);
       }
     }
   }
@@ -236,10 +238,10 @@ export class Auditor {
     switch (command.kind) {
       case "send":
       case "sendGrouped":
-        if (fifo !== undefined) return refused("wrong-kind");
+        if (fifo !== undefined) return rejected("wrong-kind");
         return { kind: "sent", messageIds: rules.send(queue, command.messages, at) };
       case "sendFifo":
-        if (fifo === undefined) return refused("wrong-kind");
+        if (fifo === undefined) return rejected("wrong-kind");
         return {
           kind: "sent",
           messageIds: this.#fifoRules.send(queue, fifo, command.messages, at),
@@ -251,7 +253,7 @@ export class Auditor {
           return { kind: "granted", grants: this.#fifoRules.receive(queue, fifo, options, at) };
         }
         const capacity = command.inFlightMax - queue.counters.inFlight;
-        if (capacity <= 0) return refused("in-flight-limit");
+        if (capacity <= 0) return rejected("in-flight-limit");
         const options = { ...command, limit: Math.min(command.limit, capacity), leaseMs };
         const grants = queue.hasGroups
           ? this.fairRules.receive(queue, options, at)
@@ -271,7 +273,7 @@ export class Auditor {
       }
       case "setQueue": {
         for (const [name, text] of command.expected) {
-          if (queue.texts.get(name) !== text) return refused("not-as-expected");
+          if (queue.texts.get(name) !== text) return rejected("not-as-expected");
         }
         for (const [name, text] of command.texts) queue.texts.set(name, text);
         const delayBefore = queue.number("delayMs");
@@ -287,7 +289,7 @@ export class Auditor {
         return this.moves.execute(queue, command, at);
       case "purgeQueue":
         if (command.intervalMs > 0) {
-          if (at.now - queue.purgedAt < command.intervalMs) return refused("purged-recently");
+          if (at.now - queue.purgedAt < command.intervalMs) return rejected("purged-recently");
           queue.purgedAt = at.now;
         }
         return done(rules.purge(queue, "purged", at));
@@ -297,7 +299,7 @@ export class Auditor {
   #create(command: Extract<AuditedCommand, { readonly kind: "createQueue" }>): AuditedOutcome {
     const { queueId: id } = command;
     if (this.rules.queues.has(id)) return done(false);
-    if (this.#deleted.has(id)) return refused("queue-deleted");
+    if (this.#deleted.has(id)) return rejected("queue-deleted");
     const initial = changed(
       { numbers: DEFAULTS, deadLetter: undefined, fairness: undefined },
       NO_CHANGES,

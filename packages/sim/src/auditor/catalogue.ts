@@ -1,7 +1,7 @@
 /**
  * The auditor's model of the queue catalogue in Raft group 0. A name is reserved, active, deleting, then free again.
  */
-import { type AuditedOutcome, done, refused } from "./outcome.ts";
+import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 
 interface CatalogueEntry {
   readonly id: number;
@@ -34,8 +34,8 @@ export class AuditedCatalogue {
 
   confirm(id: number, index: number): AuditedOutcome {
     const entry = this.#byId.get(id);
-    if (entry === undefined) return refused("queue-not-found");
-    if (entry.state === "deleting") return refused("wrong-state");
+    if (entry === undefined) return rejected("queue-not-found");
+    if (entry.state === "deleting") return rejected("wrong-state");
     const changed = entry.state === "reserved";
     entry.state = "active";
     if (changed) this.#recordChange(entry.name, { index, isActive: true });
@@ -44,7 +44,7 @@ export class AuditedCatalogue {
 
   markDeleting(id: number, index: number): AuditedOutcome {
     const entry = this.#byId.get(id);
-    if (entry === undefined) return refused("queue-not-found");
+    if (entry === undefined) return rejected("queue-not-found");
     const changed = entry.state !== "deleting";
     if (entry.state === "active") this.#recordChange(entry.name, { index, isActive: false });
     entry.state = "deleting";
@@ -54,7 +54,7 @@ export class AuditedCatalogue {
   forget(id: number): AuditedOutcome {
     const entry = this.#byId.get(id);
     if (entry === undefined) return done(false);
-    if (entry.state !== "deleting") return refused("wrong-state");
+    if (entry.state !== "deleting") return rejected("wrong-state");
     this.#byId.delete(id);
     this.#byName.delete(entry.name);
     return done(true);

@@ -5,7 +5,7 @@
 
 import type { MoveCommand } from "./entry-reader.ts";
 import type { Message, Queue } from "./model.ts";
-import { type AuditedOutcome, refused } from "./outcome.ts";
+import { type AuditedOutcome, rejected } from "./outcome.ts";
 import { isSameKind, type Moment, type Rules } from "./rules.ts";
 
 const RUNNING_MAX = 100;
@@ -78,14 +78,14 @@ export class MoveTasks {
     const tasks = this.tasks.get(source) ?? [];
     const same = tasks.find(({ id }) => id === command.taskId);
     if (command.kind === "cancelMove") {
-      if (same?.status !== "running") return refused("task-not-found");
+      if (same?.status !== "running") return rejected("task-not-found");
       same.status = "cancelled";
       this.touched.add(same);
       return { kind: "task", moved: same.moved };
     }
     if (same !== undefined) return { kind: "task", moved: same.moved };
-    if (tasks.some(isRunning)) return refused("task-running");
-    if (this.#running().length >= RUNNING_MAX) return refused("limit-reached");
+    if (tasks.some(isRunning)) return rejected("task-running");
+    if (this.#running().length >= RUNNING_MAX) return rejected("limit-reached");
     const task: Task = {
       id: command.taskId,
       source,

@@ -9,9 +9,9 @@ export type AuditedOutcome =
   | { readonly kind: "settled"; readonly results: readonly Settled[] }
   | { readonly kind: "done"; readonly changed: boolean }
   | { readonly kind: "task"; readonly moved: number }
-  | { readonly kind: "refused"; readonly reason: string };
+  | { readonly kind: "rejected"; readonly reason: string };
 
 /** The outcome of a successful command, which may have been a no-op. */
 export const done = (changed: boolean): AuditedOutcome => ({ kind: "done", changed });
 /** The outcome of a rejected command. */
-export const refused = (reason: string): AuditedOutcome => ({ kind: "refused", reason });
+export const rejected = (reason: string): AuditedOutcome => ({ kind: "rejected", reason });

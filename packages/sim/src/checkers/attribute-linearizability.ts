@@ -54,7 +54,7 @@ function registersOf(history: History): Map<string, Register> {
   for (const { invoked, completed } of calls) {
     const { operation } = invoked;
     if (operation.kind !== "set" && operation.kind !== "create") continue;
-    if (completed?.response.kind === "refused" || invoked.repeats !== undefined) continue;
+    if (completed?.response.kind === "rejected" || invoked.repeats !== undefined) continue;
     const certain = completed?.response.kind === "done";
     const end = certain ? completed.atMs : Number.POSITIVE_INFINITY;
     // Creating a queue takes several steps, and any of them may be the one that takes effect.

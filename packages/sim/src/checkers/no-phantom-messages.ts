@@ -8,7 +8,7 @@ export const noPhantomMessages: HistoryCheck = eachMessage({
   checkMessage: (message) => {
     const [delivery] = message.deliveries;
     if (delivery === undefined) return undefined;
-    const sent = message.sends.filter((send) => send.outcome !== "refused");
+    const sent = message.sends.filter((send) => send.outcome !== "rejected");
     if (sent.length === 0) return `delivered from ${delivery.queue}, but never sent`;
     const begun = Math.min(...sent.map((send) => send.invokedAt));
     return delivery.completedAt < begun

@@ -67,7 +67,7 @@ export class Responses implements Checker {
         return `the response was ${describe(response)}, but the log has ${describeAll(executions)}`;
       case "granted":
         return this.#checkGrant(response.messages, executions);
-      case "refused":
+      case "rejected":
         // The model knows nothing about requests that were rejected before they reached the log.
         if (!CHECKED_REJECTIONS.has(response.reason)) return undefined;
         if (executions.some((each) => isRejection(each, response.reason))) return undefined;
@@ -128,7 +128,7 @@ function isSame(outcome: AuditedOutcome, response: ClientResponse): boolean {
     case "task":
       return outcome.kind === "task" && outcome.moved === response.moved;
     case "granted":
-    case "refused":
+    case "rejected":
     case "unknown":
     case "described":
     case "found":
@@ -138,7 +138,7 @@ function isSame(outcome: AuditedOutcome, response: ClientResponse): boolean {
 }
 
 function isRejection({ outcome }: Execution, reason: string): boolean {
-  return outcome.kind === "refused" && outcome.reason === reason;
+  return outcome.kind === "rejected" && outcome.reason === reason;
 }
 
 function isEqual<T>(one: readonly T[], other: readonly T[]): boolean {
@@ -155,7 +155,7 @@ function describe(response: ClientResponse | AuditedOutcome): string {
       return `done, ${response.changed ? "changed" : "nothing to do"}`;
     case "task":
       return `a task, moved ${response.moved}`;
-    case "refused":
+    case "rejected":
       return `rejected: ${response.reason}`;
     case "granted":
     case "unknown":

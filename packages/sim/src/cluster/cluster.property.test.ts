@@ -162,7 +162,7 @@ describe("SimCluster under load", () => {
         .reduce((sum, file) => sum + file.bytes, 0);
       cluster.disk(id).faults.capacityBytes = used + 64 * 1024;
     }
-    expect(cluster.world.runUntil(() => workload.refused > 0, 120_000)).toBe(true);
+    expect(cluster.world.runUntil(() => workload.rejected > 0, 120_000)).toBe(true);
     const before = workload.tombstones;
     expect(cluster.world.runUntil(() => workload.tombstones > before + 5, 60_000)).toBe(true);
     for (const id of cluster.ids) {

@@ -82,7 +82,7 @@ export class SimCluster {
   readonly #steppers: readonly Checker[];
   readonly #appliers: readonly Checker[];
   readonly #nodes = new Map<NodeId, SimNode>();
-  readonly #founders: readonly NodeId[];
+  readonly #initialMembers: readonly NodeId[];
   readonly #retired = new Set<NodeId>();
   /** Nodes that pose as an older version by advertising only feature level 1, although their code supports more. */
   readonly older: Set<NodeId> = new Set();
@@ -96,7 +96,7 @@ export class SimCluster {
     this.network = new SimNetwork(this.world, this.random.fork().nextU32());
     if (options.network !== undefined) this.network.faults = options.network;
     for (let i = 1; i <= options.nodes; i++) this.#addNode(nodeId(i));
-    this.#founders = this.ids;
+    this.#initialMembers = this.ids;
   }
 
   #addNode(id: NodeId): void {
@@ -296,11 +296,11 @@ export class SimCluster {
     return {
       id,
       clusterId: new Uint8Array(16).fill(7),
-      founders: this.#founders,
-      joins: !this.#founders.includes(id),
+      initialMembers: this.#initialMembers,
+      joins: !this.#initialMembers.includes(id),
       ...(this.older.has(id) && { features: FEATURES.filter((name) => name !== LEVEL_2) }),
       ...(options.namesMembers === true && {
-        addresses: this.#founders.map((each) => ({ id: each, address: `sim://${each}` })),
+        addresses: this.#initialMembers.map((each) => ({ id: each, address: `sim://${each}` })),
       }),
       groups: [GROUP],
       bootstrap: options.bootstrap ?? false,
@@ -330,7 +330,7 @@ export class SimCluster {
     const { id } = node;
     return {
       fatal: (reason) => this.#onFatal(node, reason),
-      refused: (refusal) => this.#onFatal(node, `refused: ${refusal.kind}`),
+      refused: (rejection) => this.#onFatal(node, `rejected: ${rejection.kind}`),
       log: (_level, event, fields) => this.log(id, `${event} ${JSON.stringify(fields)}`),
       roleChanged: (_group, state) =>
         this.log(id, `${state.role} of term ${state.term}, leader ${state.leader}`),

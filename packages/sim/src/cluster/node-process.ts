@@ -238,8 +238,8 @@ export class NodeProcess {
       fatal: (reason) => {
         if (!hasEnded()) events.fatal(reason);
       },
-      refused: (refusal) => {
-        if (!hasEnded()) events.refused(refusal);
+      refused: (rejection) => {
+        if (!hasEnded()) events.refused(rejection);
       },
       log: events.log,
       roleChanged: events.roleChanged,

@@ -128,7 +128,7 @@ export type ClientResponse =
   | { readonly kind: "found"; readonly exists: boolean }
   | { readonly kind: "listed"; readonly queues: readonly string[] }
   /** The request was rejected and will never take effect. */
-  | { readonly kind: "refused"; readonly reason: string }
+  | { readonly kind: "rejected"; readonly reason: string }
   /** The outcome is indeterminate: the client stopped waiting, and the request may have taken effect or still may. */
   | { readonly kind: "unknown" };
 

@@ -13,7 +13,7 @@ export interface SendRecord {
   readonly invokedAt: number;
   /** Infinity if the call never completed. */
   readonly completedAt: number;
-  readonly outcome: "acknowledged" | "refused" | "unknown";
+  readonly outcome: "acknowledged" | "rejected" | "unknown";
   /** The id in the response, if the send was acknowledged. */
   readonly messageId: GrantedMessage["messageId"] | undefined;
 }
@@ -42,7 +42,7 @@ export interface ReceiptUse {
   readonly invokedAt: number;
   /** Infinity if the call never completed. */
   readonly completedAt: number;
-  readonly result: Settled | "refused" | "unknown";
+  readonly result: Settled | "rejected" | "unknown";
 }
 
 /** Everything that clients observed about one message. */
@@ -110,7 +110,7 @@ function addSend(of: Of, { invoked, completed }: Call): void {
 
 function outcomeOf(response: ClientResponse | undefined): SendRecord["outcome"] {
   if (response?.kind === "sent") return "acknowledged";
-  return response?.kind === "refused" ? "refused" : "unknown";
+  return response?.kind === "rejected" ? "rejected" : "unknown";
 }
 
 function addReceive(of: Of, { invoked, completed }: Call): void {
@@ -152,7 +152,7 @@ function addSettle(of: Of, { invoked, completed }: Call, begunAt: number): void 
 
 function resultOf(response: ClientResponse | undefined, position: number): ReceiptUse["result"] {
   if (response?.kind === "settled") return response.results[position] ?? "unknown";
-  return response?.kind === "refused" ? "refused" : "unknown";
+  return response?.kind === "rejected" ? "rejected" : "unknown";
 }
 
 /** Returns the first delivery of each token from one queue, in token order. */
@@ -182,7 +182,7 @@ export function mayHaveEnded(message: MessageHistory, queue: string, token: numb
     (use) =>
       use.queue === queue &&
       use.token === token &&
-      use.result !== "refused" &&
+      use.result !== "rejected" &&
       use.result !== "gone" &&
       use.result !== "stale",
   );

@@ -29,7 +29,7 @@ interface Recovery {
   phase: Phase;
   sinceMs: number;
   /** The node rejected its data directory, so only a wipe helps. */
-  refused: boolean;
+  rejected: boolean;
   /** A restart detected the corruption and the node entered probation. */
   suspected: boolean;
 }
@@ -66,7 +66,7 @@ export class RecoveryTracker {
       incarnation: this.#incarnations.get(id) ?? 0,
       phase: loss.latentMs > 0 ? "latent" : "checking",
       sinceMs: cluster.world.nowMs,
-      refused: false,
+      rejected: false,
       suspected: false,
     };
     this.#recoveries.set(id, recovery);
@@ -98,12 +98,13 @@ export class RecoveryTracker {
 
   /** Returns whether an injected disk fault explains the node's exit, and if so arranges its restart. */
   explain(exit: FatalExit): boolean {
-    const aboutDisk = exit.reason.startsWith("storage: ") || exit.reason.startsWith("refused: ");
-    if (!aboutDisk) return false;
+    const isDiskFailure =
+      exit.reason.startsWith("storage: ") || exit.reason.startsWith("rejected: ");
+    if (!isDiskFailure) return false;
     const recovery = this.#recoveries.get(exit.node);
     if (recovery !== undefined) {
-      if (exit.reason.startsWith("refused: ") && exit.reason !== "refused: disk") {
-        recovery.refused = true;
+      if (exit.reason.startsWith("rejected: ") && exit.reason !== "rejected: disk") {
+        recovery.rejected = true;
       }
       return true;
     }
@@ -148,7 +149,7 @@ export class RecoveryTracker {
 
   #handleExit(recovery: Recovery): void {
     const early = recovery.phase === "latent" && recovery.loss.fragile;
-    if (recovery.refused || early) this.#wipe(recovery);
+    if (recovery.rejected || early) this.#wipe(recovery);
     else if (recovery.phase === "latent") this.#enter(recovery, "checking");
     this.#restart(recovery);
   }
@@ -177,7 +178,7 @@ export class RecoveryTracker {
   #wipe(recovery: Recovery): void {
     this.#context.log(recovery.id, "the operator wipes the data directory");
     this.#context.cluster.wipe(recovery.id);
-    recovery.refused = false;
+    recovery.rejected = false;
     this.#enter(recovery, "wiped");
   }
 

@@ -35,17 +35,17 @@ export function responseOf(reply: EngineReply, triedBefore: boolean): ClientResp
       return { kind: "granted", messages: messagesOf(reply.grant, reply.records) };
     case "described":
       return reply.view === undefined
-        ? { kind: "refused", reason: "queue-not-found" }
+        ? { kind: "rejected", reason: "queue-not-found" }
         : describedResponse(reply.view);
     case "found":
       return { kind: "found", exists: reply.entry?.state === "active" };
     case "listed":
       return { kind: "listed", queues: reply.names };
     case "tasks":
-    case "looked":
+    case "inspected":
       return { kind: "done", changed: false };
     case "failed":
-      return triedBefore ? { kind: "unknown" } : { kind: "refused", reason: reply.code };
+      return triedBefore ? { kind: "unknown" } : { kind: "rejected", reason: reply.code };
     case "not-leader":
       return { kind: "unknown" };
   }
@@ -64,10 +64,10 @@ function responseOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): ClientRes
       return { kind: "settled", results: Array.from(outcome.results, (each) => settledName(each)) };
     case "done":
       return { kind: "done", changed: outcome.changed };
-    case "refused":
+    case "rejected":
       // The outcome of the request's first execution can no longer be determined.
       if (outcome.reason === "session-expired") return { kind: "unknown" };
-      return { kind: "refused", reason: outcome.reason };
+      return { kind: "rejected", reason: outcome.reason };
     case "reserved":
       return { kind: "done", changed: outcome.created };
     case "move":

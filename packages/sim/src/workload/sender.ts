@@ -24,7 +24,7 @@ export class Sender {
   #sent = 0;
   acknowledged = 0;
   /** The number of messages rejected because the disk was full. */
-  refused = 0;
+  rejected = 0;
 
   constructor(context: WorkloadContext, client: Client) {
     this.#context = context;
@@ -40,8 +40,8 @@ export class Sender {
     context.submit(this.#client, this.#requestFor(queue, count), ({ response }) => {
       context.busy -= 1;
       if (response.kind === "sent") this.acknowledged += count;
-      else if (response.kind === "refused" && response.reason === "STORAGE_FULL")
-        this.refused += count;
+      else if (response.kind === "rejected" && response.reason === "STORAGE_FULL")
+        this.rejected += count;
       context.later(this.#client.random.between(0, context.plan.pauseMs), () => this.run());
     });
   }

@@ -168,8 +168,8 @@ export class Workload {
   }
 
   /** The number of messages rejected because the disk was full. */
-  get refused(): number {
-    return this.#senders.reduce((sum, sender) => sum + sender.refused, 0);
+  get rejected(): number {
+    return this.#senders.reduce((sum, sender) => sum + sender.rejected, 0);
   }
 
   #newClient(): Client {

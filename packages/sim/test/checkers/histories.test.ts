@@ -60,7 +60,7 @@ const CASES: readonly Case[] = [
     check: noPhantomMessages,
     about: "a delivery of a rejected send",
     builder: new HistoryBuilder()
-      .send([0, 10], [A], { kind: "refused", reason: "STORAGE_FULL" })
+      .send([0, 10], [A], { kind: "rejected", reason: "STORAGE_FULL" })
       .receive([20, 30], [{ ...A, token: 1 }]),
     finds: "a: delivered from orders, but never sent",
   },

@@ -38,7 +38,7 @@ describe("revived leases", () => {
 
 describe("receives with an in-flight limit", () => {
   const bounded = receive({ inFlightMax: 1, request: 1 });
-  const full = { kind: "refused", reason: "in-flight-limit" } as const;
+  const full = { kind: "rejected", reason: "in-flight-limit" } as const;
   const { history } = new HistoryBuilder().call(
     [100, 110],
     { kind: "receive", queue: "orders", limit: 10, waitMs: 0, inFlightMax: 1 },

@@ -434,7 +434,7 @@ export class StoreHarness {
   /** Checks that the state machine equals the result of applying the model's log up to its index. */
   #checkState(machine: ToyMachine): void {
     const model = new ToyMachine();
-    const noopSink = { bodiesBorn: () => undefined, bodiesDied: () => undefined };
+    const noopSink = { bodiesAdded: () => undefined, bodiesReleased: () => undefined };
     for (let index = 1; index <= machine.appliedIndex; index++) {
       const entry = must(this.entries.get(index), "an entry of the model");
       model.apply(logIndex(index), entry.data, noopSink);

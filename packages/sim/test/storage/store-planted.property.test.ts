@@ -95,7 +95,7 @@ describe("StoreHarness with planted faults", () => {
         const [entry] = [...harness.machine.live.keys()];
         assert(entry !== undefined, "there must be a live body");
         const count = harness.machine.live.get(entry)?.size ?? 0;
-        harness.store.bodiesDied(logIndex(entry), count);
+        harness.store.bodiesReleased(logIndex(entry), count);
         harness.finishCheckpoint();
         harness.run(10_000);
         harness.checkBodies();

@@ -86,7 +86,7 @@ function expectRejections({ cluster, ends }: Running): void {
     ends.clear();
     cluster.startAll();
     expect(cluster.world.runUntil(() => ends.size === cluster.ids.length, 10_000)).toBe(true);
-    for (const reason of ends.values()) expect(reason).toBe("refused: newer-format");
+    for (const reason of ends.values()) expect(reason).toBe("rejected: newer-format");
   }
 }
 

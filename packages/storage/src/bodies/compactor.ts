@@ -310,7 +310,7 @@ export class Compactor {
     let crc = this.#deps.crc32(table);
     for (const part of parts) crc = this.#deps.crc32(part, crc);
     const bodies = records.length;
-    const previous = io.read.isIntact && bodies < entry.born ? entry.location : undefined;
+    const previous = io.read.isIntact && bodies < entry.total ? entry.location : undefined;
     this.#moves.push({ index, from: task.segment, position, length, crc, bodies, previous });
   }
 

@@ -7,7 +7,7 @@ import { bodySegmentRef, IN_MEMORY } from "./segment-ledger.ts";
 
 interface Row {
   location: EntryLocation;
-  born: number;
+  total: number;
   live: number;
 }
 
@@ -68,7 +68,7 @@ class ModelRun {
     while (this.applied < upTo) {
       this.applied += 1;
       const count = this.random.between(0, 3);
-      if (count > 0) this.#born(this.applied, count);
+      if (count > 0) this.#total(this.applied, count);
     }
   }
 
@@ -76,7 +76,7 @@ class ModelRun {
     const alive = [...this.rows].filter(([, row]) => row.live > 0);
     for (const [index, row] of this.random.shuffle(alive).slice(0, limit)) {
       const count = this.random.between(1, row.live);
-      this.map.died(index, count);
+      this.map.releaseBodies(index, count);
       row.live -= count;
       if (row.live === 0) this.deaths.indexes.push(index);
     }
@@ -85,13 +85,13 @@ class ModelRun {
   advance(): void {
     this.base = this.random.between(this.base, this.savedUpTo);
     this.map.advanceLog(this.base);
-    this.#leave((row) => row.born === 0);
+    this.#leave((row) => row.total === 0);
   }
 
   /** Moves some entries that have left the log to a body segment, without their dead bodies. */
   move(): void {
-    const gone = [...this.rows].filter(([index, row]) => index <= this.base && row.born > 0);
-    for (const [index, row] of this.random.shuffle(gone).slice(0, 50)) {
+    const omitted = [...this.rows].filter(([index, row]) => index <= this.base && row.total > 0);
+    for (const [index, row] of this.random.shuffle(omitted).slice(0, 50)) {
       const to = {
         ...this.#randomLocation(bodySegmentRef(this.random.between(1, 3))),
         bodies: row.live,
@@ -102,7 +102,7 @@ class ModelRun {
         true,
       ]);
       const { bodies, ...location } = to;
-      this.rows.set(index, { location, born: Math.max(1, bodies), live: row.live });
+      this.rows.set(index, { location, total: Math.max(1, bodies), live: row.live });
     }
   }
 
@@ -112,34 +112,34 @@ class ModelRun {
     this.map.beginCheckpoint();
     this.deaths.left = this.deaths.indexes.length;
     this.kill(5);
-    while (!this.map.markGone(7));
+    while (!this.map.markOmitted(7));
     if (!succeeds) {
       for (const number of this.map.takeDirty()) this.map.markDirty(number);
       return;
     }
     this.save(upTo, false);
     this.kill(5);
-    while (!this.map.releaseGone(7));
+    while (!this.map.releaseOmitted(7));
     for (const index of this.deaths.indexes.splice(0, this.deaths.left)) {
       const row = this.rows.get(index);
-      if (row !== undefined) row.born = 0;
+      if (row !== undefined) row.total = 0;
     }
     this.deaths.left = 0;
-    this.#leave((row) => row.born === 0);
+    this.#leave((row) => row.total === 0);
   }
 
   /** Saves the dirty chunks and checks that all saved chunks together match the model. */
-  save(upTo: number, keepGone: boolean): void {
+  save(upTo: number, keepOmitted: boolean): void {
     for (const number of this.map.takeDirty()) {
-      const bytes = this.map.encodeChunk(number, { upTo, keepGone });
+      const bytes = this.map.encodeChunk(number, { upTo, keepOmitted });
       if (bytes === undefined) this.saved.delete(number);
       else this.saved.set(number, bytes);
     }
     this.savedUpTo = upTo;
-    const left = new Set(keepGone ? [] : this.deaths.indexes.slice(0, this.deaths.left));
+    const left = new Set(keepOmitted ? [] : this.deaths.indexes.slice(0, this.deaths.left));
     const expected = [...this.rows]
-      .filter(([index, row]) => row.born > 0 && index <= upTo && !left.has(index))
-      .map(([index, { location, born }]) => ({ index, location, born, live: 0 }));
+      .filter(([index, row]) => row.total > 0 && index <= upTo && !left.has(index))
+      .map(([index, { location, total }]) => ({ index, location, total, live: 0 }));
     expectSame(
       bodiesOf(this.#load()),
       expected.sort((a, b) => a.index - b.index),
@@ -153,9 +153,9 @@ class ModelRun {
     this.map.advanceLog(this.base);
     this.rows = new Map();
     this.deaths = { indexes: [], left: 0 };
-    for (const { index, location, born } of bodiesOf(this.map)) {
-      const live = Math.min(born, before.get(index)?.live ?? 0);
-      this.rows.set(index, { location, born, live });
+    for (const { index, location, total } of bodiesOf(this.map)) {
+      const live = Math.min(total, before.get(index)?.live ?? 0);
+      this.rows.set(index, { location, total, live });
       if (live > 0) expect(this.map.addLive(index, live)).toBe(true);
       else this.deaths.indexes.push(index);
     }
@@ -176,13 +176,13 @@ class ModelRun {
     for (let index = 1; index <= this.last + 2; index++) {
       const row = this.rows.get(index);
       found.push(index, map.locate(index), map.counts(index));
-      expected.push(index, row?.location, { born: row?.born ?? 0, live: row?.live ?? 0 });
-      if (row === undefined || row.born === 0) continue;
+      expected.push(index, row?.location, { total: row?.total ?? 0, live: row?.live ?? 0 });
+      if (row === undefined || row.total === 0) continue;
       live += row.live;
       const { segment, length } = row.location;
       const use = uses.get(segment) ?? { entries: 0, bytes: 0 };
       use.entries += 1;
-      use.bytes += Math.floor((length * row.live) / row.born);
+      use.bytes += Math.floor((length * row.live) / row.total);
       uses.set(segment, use);
     }
     expectSame(found, expected);
@@ -206,18 +206,18 @@ class ModelRun {
     expect([...this.map.ledger.refs()]).toEqual([]);
   }
 
-  #born(index: number, count: number): void {
+  #total(index: number, count: number): void {
     const row = this.rows.get(index);
     if (row === undefined) throw new Error(`entry ${index} is missing from the model`);
-    this.map.born(index, count);
-    row.born += count;
+    this.map.addBodies(index, count);
+    row.total += count;
     row.live += count;
   }
 
   #put(index: number, location: EntryLocation): void {
     this.map.setLocation(index, location);
     const row = this.rows.get(index);
-    this.rows.set(index, { born: 0, live: 0, ...row, location });
+    this.rows.set(index, { total: 0, live: 0, ...row, location });
   }
 
   #randomLocation(segment: number): EntryLocation {

@@ -10,9 +10,9 @@ function location(position: number, segment = 1): EntryLocation {
 
 function checkpoint(map: EntryMap): void {
   map.beginCheckpoint();
-  while (!map.markGone(1));
+  while (!map.markOmitted(1));
   map.takeDirty();
-  while (!map.releaseGone(1));
+  while (!map.releaseOmitted(1));
 }
 
 describe("EntryMap", () => {
@@ -47,14 +47,14 @@ describe("EntryMap", () => {
   test("an entry stays until a checkpoint that started after its last body died is durable", () => {
     const map = new EntryMap(0);
     map.setLocation(1, location(10));
-    map.born(1, 2);
+    map.addBodies(1, 2);
     map.advanceLog(1);
-    map.died(1, 1);
+    map.releaseBodies(1, 1);
     expect(map.ledger.liveBytes(1)).toBe(500);
     map.beginCheckpoint();
-    while (!map.markGone(1));
-    map.died(1, 1);
-    while (!map.releaseGone(1));
+    while (!map.markOmitted(1));
+    map.releaseBodies(1, 1);
+    while (!map.releaseOmitted(1));
     expect(map.locate(1)).toBeDefined();
     expect(map.ledger.bodyEntries(1)).toBe(1);
     expect(map.ledger.liveBytes(1)).toBe(0);
@@ -68,8 +68,8 @@ describe("EntryMap", () => {
   test("the ledger counts a relocated entry only in its current segment", () => {
     const map = new EntryMap(0);
     map.setLocation(1, location(10, 1));
-    map.born(1, 2);
-    map.died(1, 1);
+    map.addBodies(1, 2);
+    map.releaseBodies(1, 1);
     map.setLocation(1, location(20, 2));
     const uses = [1, 2].map((ref) => [map.ledger.bodyEntries(ref), map.ledger.liveBytes(ref)]);
     expect(uses).toEqual([
@@ -81,7 +81,7 @@ describe("EntryMap", () => {
   test("entries without bodies are removed as soon as they leave the log", () => {
     const map = new EntryMap(0);
     for (let index = 1; index <= 2000; index++) map.setLocation(index, location(index));
-    map.born(1500, 1);
+    map.addBodies(1500, 1);
     map.advanceLog(1999);
     expect(map.entries).toBe(2);
   });
@@ -90,12 +90,12 @@ describe("EntryMap", () => {
     const map = new EntryMap(0);
     for (let index = 1; index <= 600; index++) {
       map.setLocation(index, location(index, index % 3 === 0 ? 7 : 1));
-      if (index % 2 === 0) map.born(index, index % 5 === 0 ? 2 : 1);
+      if (index % 2 === 0) map.addBodies(index, index % 5 === 0 ? 2 : 1);
     }
-    map.died(10, 2);
+    map.releaseBodies(10, 2);
     map.beginCheckpoint();
-    while (!map.markGone(100));
-    const bytes = map.encodeChunk(0, { upTo: 500, keepGone: false });
+    while (!map.markOmitted(100));
+    const bytes = map.encodeChunk(0, { upTo: 500, keepOmitted: false });
     if (bytes === undefined) throw new Error("a chunk");
     const again = new EntryMap(0);
     expect(again.loadChunk(0, bytes)).toBe(true);
@@ -114,8 +114,8 @@ describe("EntryMap", () => {
   test("move succeeds only if the entry is still in the segment it was copied from", () => {
     const map = new EntryMap(0);
     map.setLocation(1, location(10));
-    map.born(1, 4);
-    map.died(1, 3);
+    map.addBodies(1, 4);
+    map.releaseBodies(1, 3);
     map.advanceLog(1);
     const segment = bodySegmentRef(3);
     const to = { segment, position: 16, length: 300, kind: 0, crc: 9, bodies: 1 };
@@ -133,11 +133,11 @@ describe("EntryMap", () => {
     const map = new EntryMap(0);
     for (const index of [1, 2, 3]) {
       map.setLocation(index, location(index));
-      map.born(index, 2);
+      map.addBodies(index, 2);
     }
     const { bytes } = map;
-    for (const index of [1, 2]) map.died(index, 2);
-    map.died(3, 1);
+    for (const index of [1, 2]) map.releaseBodies(index, 2);
+    map.releaseBodies(3, 1);
     expect(map.bytes).toBe(bytes + 16);
     checkpoint(map);
     expect(map.bytes).toBe(bytes);
@@ -155,13 +155,13 @@ describe("EntryMap", () => {
   test("bodyEntries yields only the entries that have bodies, chunk by chunk", () => {
     const map = new EntryMap(0);
     for (const index of [3000, 1031, 1030, 7]) map.setLocation(index, location(index));
-    for (const index of [7, 1031, 3000]) map.born(index, 2);
-    map.died(3000, 1);
+    for (const index of [7, 1031, 3000]) map.addBodies(index, 2);
+    map.releaseBodies(3000, 1);
     const found = map.chunkNumbers().map((number) => [...map.bodyEntries(number)]);
     expect(found).toEqual([
-      [{ index: 7, location: location(7), born: 2, live: 2 }],
-      [{ index: 1031, location: location(1031), born: 2, live: 2 }],
-      [{ index: 3000, location: location(3000), born: 2, live: 1 }],
+      [{ index: 7, location: location(7), total: 2, live: 2 }],
+      [{ index: 1031, location: location(1031), total: 2, live: 2 }],
+      [{ index: 3000, location: location(3000), total: 2, live: 1 }],
     ]);
     map.takeDirty();
     map.markAllDirty();
@@ -172,10 +172,10 @@ describe("EntryMap", () => {
     const map = new EntryMap(0);
     for (const index of [1, 2, 3]) {
       map.setLocation(index, location(index));
-      map.born(index, 1);
+      map.addBodies(index, 1);
     }
     map.advanceLog(3);
-    map.died(1, 1);
+    map.releaseBodies(1, 1);
     checkpoint(map);
     expect([...map.bodyEntries(0)].map(({ index }) => index)).toEqual([2, 3]);
   });
@@ -205,10 +205,10 @@ describe("EntryMap after a restart", () => {
     const before = new EntryMap(0);
     for (const index of [1, 2]) {
       before.setLocation(index, location(index));
-      before.born(index, 1);
+      before.addBodies(index, 1);
     }
     const map = new EntryMap(0);
-    const bytes = before.encodeChunk(0, { upTo: 2, keepGone: false });
+    const bytes = before.encodeChunk(0, { upTo: 2, keepOmitted: false });
     expect(map.loadChunk(0, bytes ?? new Uint8Array())).toBe(true);
     map.advanceLog(2);
     return map;
@@ -217,9 +217,9 @@ describe("EntryMap after a restart", () => {
   test("a chunk becomes dirty if more bodies are reported live than the checkpoint recorded", () => {
     const map = restarted();
     expect(map.addLive(1, 1)).toBe(true);
-    expect([map.takeDirty(), map.counts(1)]).toEqual([[], { born: 1, live: 1 }]);
+    expect([map.takeDirty(), map.counts(1)]).toEqual([[], { total: 1, live: 1 }]);
     expect(map.addLive(1, 1)).toBe(true);
-    expect([map.takeDirty(), map.counts(1)]).toEqual([[0], { born: 2, live: 2 }]);
+    expect([map.takeDirty(), map.counts(1)]).toEqual([[0], { total: 2, live: 2 }]);
   });
 
   test("the end of a restore does not kill live entries or entries that will be replayed", () => {
@@ -227,17 +227,17 @@ describe("EntryMap after a restart", () => {
     for (const index of [1, 2]) map.addLive(index, 1);
     map.setLocation(3, location(3));
     map.markUnreportedDead();
-    map.born(3, 1);
+    map.addBodies(3, 1);
     checkpoint(map);
     expect([1, 2, 3].map((index) => map.counts(index).live)).toEqual([1, 1, 1]);
-    expect([1, 2, 3].map((index) => map.counts(index).born)).toEqual([1, 1, 1]);
+    expect([1, 2, 3].map((index) => map.counts(index).total)).toEqual([1, 1, 1]);
   });
 
   test("an entry is released once, whether its bodies died or were never reported", () => {
     const map = restarted();
     map.addLive(1, 1);
-    map.died(1, 1);
-    map.died(1, 0);
+    map.releaseBodies(1, 1);
+    map.releaseBodies(1, 0);
     map.markUnreportedDead();
     checkpoint(map);
     expect([map.entries, map.bytes]).toEqual([0, 0]);
@@ -249,7 +249,7 @@ describe("dirty chunks of the entry map", () => {
     const map = new EntryMap(0);
     for (const index of [1, 2, 1_500]) {
       map.setLocation(index, location(index));
-      map.born(index, 1);
+      map.addBodies(index, 1);
     }
     map.takeDirty();
     return map;
@@ -258,7 +258,7 @@ describe("dirty chunks of the entry map", () => {
   test("a chunk stays dirty after encoding only if it has entries above the checkpoint", () => {
     const map = filled();
     const written = (number: number, upTo: number): readonly number[] => {
-      map.encodeChunk(number, { upTo, keepGone: true });
+      map.encodeChunk(number, { upTo, keepOmitted: true });
       return map.takeDirty();
     };
     expect([written(0, 2), written(0, 1), written(1, 1_500), written(1, 1_499)]).toEqual([
@@ -272,16 +272,16 @@ describe("dirty chunks of the entry map", () => {
 
   test("a chunk stays dirty after a manifest for an older state kept its gone entries", () => {
     const map = filled();
-    map.died(1, 1);
+    map.releaseBodies(1, 1);
     map.beginCheckpoint();
-    expect(map.markGone(9)).toBe(true);
+    expect(map.markOmitted(9)).toBe(true);
     expect(map.takeDirty()).toEqual([0]);
-    map.encodeChunk(0, { upTo: 2, keepGone: false });
+    map.encodeChunk(0, { upTo: 2, keepOmitted: false });
     expect(map.takeDirty()).toEqual([]);
-    map.encodeChunk(0, { upTo: 2, keepGone: true });
+    map.encodeChunk(0, { upTo: 2, keepOmitted: true });
     expect(map.takeDirty()).toEqual([0]);
-    expect(map.releaseGone(9)).toBe(true);
-    map.encodeChunk(0, { upTo: 2, keepGone: true });
+    expect(map.releaseOmitted(9)).toBe(true);
+    map.encodeChunk(0, { upTo: 2, keepOmitted: true });
     expect(map.takeDirty()).toEqual([]);
   });
 });

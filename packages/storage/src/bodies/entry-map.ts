@@ -1,13 +1,13 @@
 /**
  * The entry map: an index from each log entry to its location on disk and its number of live bodies. It uses about 23
- * bytes per entry. A body is "born" when its entry is applied and "dies" when the state machine stops referencing it.
+ * bytes per entry. A body is live from when its entry is applied until the state machine releases it, and then dead.
  *
  * An entry stays in the map while either of these holds:
  * - It is *in the log*, where followers can read it whole. This is true of every index above `logBase`.
  * - It *has bodies* that the latest durable checkpoint or the state machine may still reference.
  *
  * An entry is not removed as soon as its last body dies, because the latest checkpoint still references it. The next
- * checkpoint to start omits it (marks it `gone`), and the entry is removed once that checkpoint is durable. Everything
+ * checkpoint to start marks it as omitted, and the entry is removed once that checkpoint is durable. Everything
  * that a durable checkpoint references therefore exists.
  */
 import { assert, must } from "@kqueuey/base";
@@ -36,7 +36,7 @@ export interface EntryLocation {
 export interface BodyEntry {
   readonly index: number;
   readonly location: EntryLocation;
-  readonly born: number;
+  readonly total: number;
   readonly live: number;
 }
 
@@ -50,8 +50,8 @@ export class EntryMap {
   /** Entries whose last body died, in the order of the deaths. */
   #dead: number[] = [];
   /** How many of the dead entries the running checkpoint omits, how many are marked, and how many are released. */
-  #goneTarget = 0;
-  #goneCount = 0;
+  #omittedTarget = 0;
+  #omittedCount = 0;
   #releasedCount = 0;
   #logBase: number;
   #entries = 0;
@@ -97,26 +97,26 @@ export class EntryMap {
   }
 
   /** Returns the entry's total and live body counts, which are zero if it is not in the map. */
-  counts(index: number): { readonly born: number; readonly live: number } {
+  counts(index: number): { readonly total: number; readonly live: number } {
     const chunk = this.#chunks.get(Math.floor(index / CHUNK_ENTRIES));
     const row = chunk === undefined ? -1 : chunk.find(index % CHUNK_ENTRIES);
-    if (chunk === undefined || row < 0) return { born: 0, live: 0 };
-    return { born: chunk.born(row), live: chunk.live(row) };
+    if (chunk === undefined || row < 0) return { total: 0, live: 0 };
+    return { total: chunk.total(row), live: chunk.live(row) };
   }
 
   /** Adds `count` live bodies to the entry, which must be in the map. */
-  born(index: number, count: number): void {
+  addBodies(index: number, count: number): void {
     const { chunk, row } = this.#find(index);
     this.#account(chunk, row, -1);
-    chunk.setBorn(row, chunk.born(row) + count);
+    chunk.setTotal(row, chunk.total(row) + count);
     chunk.setLive(row, chunk.live(row) + count);
     this.#liveBodies += count;
     this.#account(chunk, row, 1);
     this.#dirty.add(chunk.number);
   }
 
-  /** `count` bodies of the entry died. */
-  died(index: number, count: number): void {
+  /** Records that the state machine released `count` bodies of the entry. */
+  releaseBodies(index: number, count: number): void {
     const { chunk, row } = this.#find(index);
     const live = chunk.live(row) - count;
     assert(live >= 0, "an entry's live body count must not become negative");
@@ -134,8 +134,8 @@ export class EntryMap {
     if (chunk === undefined || row < 0) return false;
     this.#account(chunk, row, -1);
     const live = chunk.live(row) + count;
-    if (chunk.born(row) < live) {
-      chunk.setBorn(row, live);
+    if (chunk.total(row) < live) {
+      chunk.setTotal(row, live);
       this.#dirty.add(chunk.number);
     }
     this.#liveBodies += count;
@@ -150,7 +150,7 @@ export class EntryMap {
     for (const chunk of this.#chunks.values()) {
       for (let row = 0; row < chunk.count; row++) {
         const index = chunk.number * CHUNK_ENTRIES + chunk.slot(row);
-        const dead = chunk.born(row) > 0 && chunk.live(row) === 0;
+        const dead = chunk.total(row) > 0 && chunk.live(row) === 0;
         if (dead && !known.has(index)) this.#dead.push(index);
       }
     }
@@ -163,12 +163,12 @@ export class EntryMap {
   move(index: number, from: SegmentRef, to: EntryLocation & { readonly bodies: number }): boolean {
     const chunk = this.#chunks.get(Math.floor(index / CHUNK_ENTRIES));
     const row = chunk === undefined ? -1 : chunk.find(index % CHUNK_ENTRIES);
-    if (chunk === undefined || row < 0 || chunk.born(row) === 0) return false;
+    if (chunk === undefined || row < 0 || chunk.total(row) === 0) return false;
     assert(index <= this.#logBase, "only an entry that has left the log may be moved");
     if (segmentOf(chunk, row) !== from) return false;
     this.#account(chunk, row, -1);
     // The block omits bodies that died before the copy, so the live fraction is reset.
-    chunk.setBorn(row, Math.max(1, to.bodies, chunk.live(row)));
+    chunk.setTotal(row, Math.max(1, to.bodies, chunk.live(row)));
     chunk.setLocation(row, toChunkLocation(to));
     this.#account(chunk, row, 1);
     this.#dirty.add(chunk.number);
@@ -183,7 +183,7 @@ export class EntryMap {
       if (chunk === undefined || number < first) continue;
       for (let row = chunk.count - 1; row >= 0; row--) {
         if (number * CHUNK_ENTRIES + chunk.slot(row) < index) break;
-        assert(chunk.born(row) === 0, "an applied entry must not be truncated");
+        assert(chunk.total(row) === 0, "an applied entry must not be truncated");
         this.#remove(chunk, row);
       }
     }
@@ -200,7 +200,7 @@ export class EntryMap {
       if (chunk === undefined) continue;
       for (let row = chunk.count - 1; row >= 0; row--) {
         if (number * CHUNK_ENTRIES + chunk.slot(row) > index) continue;
-        if (chunk.born(row) === 0) this.#remove(chunk, row);
+        if (chunk.total(row) === 0) this.#remove(chunk, row);
       }
     }
   }
@@ -208,41 +208,41 @@ export class EntryMap {
   /** Starts a checkpoint. It will omit the entries whose bodies are all dead at this point. */
   beginCheckpoint(): void {
     assert(this.#releasedCount === 0, "the previous checkpoint's dead entries were released");
-    this.#goneTarget = this.#dead.length;
+    this.#omittedTarget = this.#dead.length;
   }
 
-  /** Marks up to `limit` omitted entries as gone. Returns true when all are marked and chunks may be written. */
-  markGone(limit: number): boolean {
-    const end = Math.min(this.#goneTarget, this.#goneCount + limit);
-    for (let at = this.#goneCount; at < end; at++) {
+  /** Marks up to `limit` dead entries as omitted. Returns true when all are marked and chunks may be written. */
+  markOmitted(limit: number): boolean {
+    const end = Math.min(this.#omittedTarget, this.#omittedCount + limit);
+    for (let at = this.#omittedCount; at < end; at++) {
       const { chunk, row } = this.#find(must(this.#dead[at], "dead entry"));
-      chunk.setGone(row, true);
+      chunk.setOmitted(row, true);
       this.#dirty.add(chunk.number);
     }
-    this.#goneCount = end;
-    return end === this.#goneTarget;
+    this.#omittedCount = end;
+    return end === this.#omittedTarget;
   }
 
   /**
    * Releases up to `limit` of the entries that the checkpoint omitted. Call it once the checkpoint is durable, when
    * nothing references them. Returns true when none is left.
    */
-  releaseGone(limit: number): boolean {
-    const end = Math.min(this.#goneCount, this.#releasedCount + limit);
+  releaseOmitted(limit: number): boolean {
+    const end = Math.min(this.#omittedCount, this.#releasedCount + limit);
     for (let at = this.#releasedCount; at < end; at++) {
       const { chunk, row } = this.#find(must(this.#dead[at], "dead entry"));
       const index = chunk.number * CHUNK_ENTRIES + chunk.slot(row);
       this.#account(chunk, row, -1);
-      chunk.setBorn(row, 0);
-      chunk.setGone(row, false);
+      chunk.setTotal(row, 0);
+      chunk.setOmitted(row, false);
       if (index <= this.#logBase) this.#remove(chunk, row);
     }
     this.#releasedCount = end;
-    if (end < this.#goneCount) return false;
+    if (end < this.#omittedCount) return false;
     this.#dead = this.#dead.slice(end);
     this.#releasedCount = 0;
-    this.#goneCount = 0;
-    this.#goneTarget = 0;
+    this.#omittedCount = 0;
+    this.#omittedTarget = 0;
     return true;
   }
 
@@ -265,19 +265,19 @@ export class EntryMap {
 
   /**
    * Encodes the chunk's entries with bodies up to index `upTo`, or returns undefined if there are none. A manifest that
-   * is rewritten for an older state sets `keepGone`, because that state still references the gone entries.
+   * is rewritten for an older state sets `keepOmitted`, because that state still references the omitted entries.
    */
   encodeChunk(
     number: number,
-    range: { readonly upTo: number; readonly keepGone: boolean },
+    range: { readonly upTo: number; readonly keepOmitted: boolean },
   ): Uint8Array | undefined {
     const chunk = this.#chunks.get(number);
     if (chunk === undefined) return undefined;
     const last = Math.min(CHUNK_ENTRIES - 1, range.upTo - number * CHUNK_ENTRIES);
     const lastRow = chunk.count - 1;
     const incomplete = lastRow >= 0 && chunk.slot(lastRow) > last;
-    if (incomplete || (range.keepGone && chunk.hasGone())) this.#dirty.add(number);
-    return chunk.encode(last, range.keepGone);
+    if (incomplete || (range.keepOmitted && chunk.hasOmitted())) this.#dirty.add(number);
+    return chunk.encode(last, range.keepOmitted);
   }
 
   /** Loads a chunk from a checkpoint. Returns false if it is malformed or a duplicate. */
@@ -301,10 +301,10 @@ export class EntryMap {
     const chunk = this.#chunks.get(number);
     if (chunk === undefined) return;
     for (let row = 0; row < chunk.count; row++) {
-      if (chunk.born(row) === 0) continue;
+      if (chunk.total(row) === 0) continue;
       const index = number * CHUNK_ENTRIES + chunk.slot(row);
       const setLocation = locationOf(chunk, row);
-      yield { index, location: setLocation, born: chunk.born(row), live: chunk.live(row) };
+      yield { index, location: setLocation, total: chunk.total(row), live: chunk.live(row) };
     }
   }
 
@@ -330,7 +330,7 @@ export class EntryMap {
   }
 
   #remove(chunk: MapChunk, row: number): void {
-    assert(chunk.born(row) === 0, "an entry with bodies must not be removed");
+    assert(chunk.total(row) === 0, "an entry with bodies must not be removed");
     const bytesBefore = chunk.bytes;
     chunk.remove(row);
     this.#entries -= 1;
@@ -342,9 +342,9 @@ export class EntryMap {
 
   /** Adds (1) or subtracts (-1) the row's contribution to its segment's usage in the ledger. */
   #account(chunk: MapChunk, row: number, sign: 1 | -1): void {
-    const born = chunk.born(row);
-    if (born === 0) return;
-    const share = Math.floor((chunk.length(row) * chunk.live(row)) / born);
+    const total = chunk.total(row);
+    if (total === 0) return;
+    const share = Math.floor((chunk.length(row) * chunk.live(row)) / total);
     this.ledger.add(segmentOf(chunk, row), sign, sign * share);
   }
 }

@@ -10,7 +10,7 @@ function chunkOf(slots: readonly number[]): MapChunk {
   for (const slot of slots) {
     const row = chunk.insert(slot);
     chunk.setLocation(row, LOCATION);
-    chunk.setBorn(row, 1);
+    chunk.setTotal(row, 1);
   }
   return chunk;
 }
@@ -72,11 +72,11 @@ test.each([
 
 test("hasGone is false once every gone row is removed or cleared", () => {
   const chunk = chunkOf([1, 2]);
-  for (const row of [0, 1]) chunk.setGone(row, true);
+  for (const row of [0, 1]) chunk.setOmitted(row, true);
   chunk.remove(0);
-  expect(chunk.hasGone()).toBe(true);
-  chunk.setGone(0, false);
-  expect(chunk.hasGone()).toBe(false);
+  expect(chunk.hasOmitted()).toBe(true);
+  chunk.setOmitted(0, false);
+  expect(chunk.hasOmitted()).toBe(false);
 });
 
 test("a chunk keeps one row per slot, in slot order", () => {
@@ -97,7 +97,7 @@ test("a decoded chunk accepts a new row between existing rows", () => {
   const chunk = MapChunk.decode(5, bytes ?? new Uint8Array());
   if (chunk === undefined) throw new Error("a chunk");
   const row = chunk.insert(7);
-  expect([row, chunk.born(row), chunk.length(row), chunk.count]).toEqual([1, 0, 0, 4]);
+  expect([row, chunk.total(row), chunk.length(row), chunk.count]).toEqual([1, 0, 0, 4]);
   expect([5, 7, 9, 12].map((slot) => chunk.find(slot))).toEqual([0, 1, 2, 3]);
 });
 

@@ -9,7 +9,7 @@ import { assert, ByteReader, ByteWriter } from "@kqueuey/base";
 export const CHUNK_ENTRIES = 1024;
 
 const IN_BODY_SEGMENT = 1;
-const GONE = 2;
+const OMITTED = 2;
 const LENGTH_MASK = 0x0fff_ffff;
 
 /** The location of an entry's data in the WAL, or of its block in a body segment. */
@@ -34,7 +34,7 @@ export class MapChunk {
   #positions: Uint32Array;
   #lengths: Uint32Array;
   #crcs: Uint32Array;
-  #born: Uint16Array;
+  #total: Uint16Array;
   #live: Uint16Array;
   #flags: Uint8Array;
   #count = 0;
@@ -46,7 +46,7 @@ export class MapChunk {
     this.#positions = new Uint32Array(capacity);
     this.#lengths = new Uint32Array(capacity);
     this.#crcs = new Uint32Array(capacity);
-    this.#born = new Uint16Array(capacity);
+    this.#total = new Uint16Array(capacity);
     this.#live = new Uint16Array(capacity);
     this.#flags = new Uint8Array(capacity);
   }
@@ -127,44 +127,44 @@ export class MapChunk {
     return this.#crcs[row] ?? 0;
   }
   /** Total number of bodies in the entry. 0 for an entry that only the log needs. */
-  born(row: number): number {
-    return this.#born[row] ?? 0;
+  total(row: number): number {
+    return this.#total[row] ?? 0;
   }
-  setBorn(row: number, count: number): void {
+  setTotal(row: number, count: number): void {
     assert(count >= 0 && count <= 0xffff, "an entry has at most 65,535 bodies");
-    this.#born[row] = count;
+    this.#total[row] = count;
   }
   live(row: number): number {
     return this.#live[row] ?? 0;
   }
   setLive(row: number, count: number): void {
-    assert(count >= 0 && count <= this.born(row), "live bodies do not exceed the entry's total");
+    assert(count >= 0 && count <= this.total(row), "live bodies do not exceed the entry's total");
     this.#live[row] = count;
   }
   /** Whether all of the entry's bodies died before the checkpoint started, so that its manifest omits the entry. */
-  isGone(row: number): boolean {
-    return ((this.#flags[row] ?? 0) & GONE) !== 0;
+  isOmitted(row: number): boolean {
+    return ((this.#flags[row] ?? 0) & OMITTED) !== 0;
   }
-  setGone(row: number, gone: boolean): void {
-    this.#flags[row] = ((this.#flags[row] ?? 0) & ~GONE) | (gone ? GONE : 0);
+  setOmitted(row: number, omitted: boolean): void {
+    this.#flags[row] = ((this.#flags[row] ?? 0) & ~OMITTED) | (omitted ? OMITTED : 0);
   }
 
-  /** Whether any row is marked as gone. */
-  hasGone(): boolean {
-    for (let row = 0; row < this.#count; row++) if (this.isGone(row)) return true;
+  /** Whether any row is marked as omitted. */
+  hasOmitted(): boolean {
+    for (let row = 0; row < this.#count; row++) if (this.isOmitted(row)) return true;
     return false;
   }
 
   /**
-   * Encodes the rows that a checkpoint keeps: those with bodies, up to slot `last`, excluding gone rows unless
-   * `keepGone` is set. Returns undefined if there are none.
+   * Encodes the rows that a checkpoint keeps: those with bodies, up to slot `last`, excluding omitted rows unless
+   * `keepOmitted` is set. Returns undefined if there are none.
    */
-  encode(last: number, keepGone: boolean): Uint8Array | undefined {
+  encode(last: number, keepOmitted: boolean): Uint8Array | undefined {
     const writer = new ByteWriter(4 + this.#count * 21);
     writer.u16(0);
     let kept = 0;
     for (let row = 0; row < this.#count && this.slot(row) <= last; row++) {
-      if (this.born(row) === 0 || (this.isGone(row) && !keepGone)) continue;
+      if (this.total(row) === 0 || (this.isOmitted(row) && !keepOmitted)) continue;
       kept += 1;
       writer.u16(this.slot(row));
       writer.u8(this.inBodySegment(row) ? IN_BODY_SEGMENT : 0);
@@ -172,7 +172,7 @@ export class MapChunk {
       writer.u32(this.position(row));
       writer.u32(this.#lengths[row] ?? 0);
       writer.u32(this.crc(row));
-      writer.u16(this.born(row));
+      writer.u16(this.total(row));
     }
     if (kept === 0) return undefined;
     writer.setU16(0, kept);
@@ -199,7 +199,7 @@ export class MapChunk {
       const length = packed & LENGTH_MASK;
       const kind = packed >>> 28;
       chunk.setLocation(row, { segment, inBodySegment, position, length, kind, crc });
-      chunk.setBorn(row, reader.u16());
+      chunk.setTotal(row, reader.u16());
     }
     return reader.ok && reader.remaining === 0 ? chunk : undefined;
   }
@@ -224,7 +224,7 @@ export class MapChunk {
       this.#positions,
       this.#lengths,
       this.#crcs,
-      this.#born,
+      this.#total,
       this.#live,
       this.#flags,
     ];
@@ -241,7 +241,7 @@ export class MapChunk {
     this.#positions = grow(this.#positions, new Uint32Array(capacity));
     this.#lengths = grow(this.#lengths, new Uint32Array(capacity));
     this.#crcs = grow(this.#crcs, new Uint32Array(capacity));
-    this.#born = grow(this.#born, new Uint16Array(capacity));
+    this.#total = grow(this.#total, new Uint16Array(capacity));
     this.#live = grow(this.#live, new Uint16Array(capacity));
     this.#flags = grow(this.#flags, new Uint8Array(capacity));
   }

@@ -59,7 +59,7 @@ export interface CheckpointerDeps {
   failed(failure: StoreFailure): void;
 }
 
-type Phase = "units" | "gone" | "durable" | "map" | "merge" | "finish" | "manifest" | "release";
+type Phase = "units" | "omit" | "durable" | "map" | "merge" | "finish" | "manifest" | "release";
 
 interface Run {
   readonly source: CheckpointSource | undefined;
@@ -137,8 +137,8 @@ export class Checkpointer {
       case "units":
         this.#copyUnits(run, bytesMax);
         break;
-      case "gone":
-        if (this.#deps.map.markGone(ENTRIES_PER_STEP)) run.phase = "durable";
+      case "omit":
+        if (this.#deps.map.markOmitted(ENTRIES_PER_STEP)) run.phase = "durable";
         break;
       case "durable":
         // Entries have a disk location only once they are durable.
@@ -228,14 +228,14 @@ export class Checkpointer {
     const { units, removed, done } = source.nextCheckpointUnits(bytesMax);
     for (const unit of units) run.machine.set(unit.key, run.writer.add("machine", unit));
     for (const key of removed) run.machine.remove(key);
-    this.#flush(run, done ? "gone" : "units");
+    this.#flush(run, done ? "omit" : "units");
   }
 
   /** Writes the chunks that were dirty when this phase started. Later changes belong to the next run. */
   #copyMap(run: Run): void {
     const { map } = this.#deps;
     run.chunks ??= map.takeDirty();
-    const range = { upTo: run.meta.index, keepGone: run.source === undefined };
+    const range = { upTo: run.meta.index, keepOmitted: run.source === undefined };
     const end = Math.min(run.chunks.length, run.chunksDone + CHUNKS_PER_STEP);
     for (; run.chunksDone < end; run.chunksDone++) {
       const number = must(run.chunks[run.chunksDone], "a dirty chunk");
@@ -388,7 +388,7 @@ export class Checkpointer {
   #releaseDead(run: Run): boolean {
     if (run.source !== undefined) {
       if (!this.#deps.mayReleaseDead(run.lastRead)) return false;
-      if (!this.#deps.map.releaseGone(ENTRIES_PER_STEP)) return true;
+      if (!this.#deps.map.releaseOmitted(ENTRIES_PER_STEP)) return true;
     }
     this.#run = undefined;
     return false;

@@ -168,12 +168,12 @@ export class GroupEngine implements GroupStore {
     });
   }
 
-  bodiesBorn(entry: LogIndex, count: number): void {
-    this.#components.map.born(entry, count);
+  bodiesAdded(entry: LogIndex, count: number): void {
+    this.#components.map.addBodies(entry, count);
   }
 
-  bodiesDied(entry: LogIndex, count: number): void {
-    this.#components.map.died(entry, count);
+  bodiesReleased(entry: LogIndex, count: number): void {
+    this.#components.map.releaseBodies(entry, count);
   }
 
   checkpoint(

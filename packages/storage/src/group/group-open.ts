@@ -425,7 +425,7 @@ function resetAfterCorruption(
       (next) => resetLog(deps, hardState, next),
       (next) => quarantineGenerations(deps, names, next),
       (next) =>
-        disk.remove(corruptionMarkerPath(group), (gone) => next(failureOf(gone, "damaged"))),
+        disk.remove(corruptionMarkerPath(group), (removed) => next(failureOf(removed, "damaged"))),
       (next) => disk.syncDirectory(groupFolder(group), (s) => next(failureOf(s, "groups"))),
     ],
     (failed) => {

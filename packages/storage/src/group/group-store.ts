@@ -5,7 +5,7 @@
  * The replica must make these calls in order:
  * 1. `loadCheckpoint` into an empty state machine, if a checkpoint exists.
  * 2. `setLive` for every live body, then `finishRestore`.
- * 3. From then on, `bodiesBorn` and later `bodiesDied` for each body, `checkpoint` periodically, and `pump` in
+ * 3. From then on, `bodiesAdded` and later `bodiesReleased` for each body, `checkpoint` periodically, and `pump` in
  *    event-loop iterations that have time to spare.
  */
 import type { GroupId, LogIndex, Term } from "@kqueuey/base";
@@ -89,9 +89,9 @@ export interface GroupStore {
   /** Signals that every live body has been reported. Nothing is reclaimed before this call. Compaction uses `live`. */
   finishRestore(live: LiveBodies): void;
   /** Applying `entry` made `count` bodies in it live. */
-  bodiesBorn(entry: LogIndex, count: number): void;
+  bodiesAdded(entry: LogIndex, count: number): void;
   /** `count` bodies of `entry` will never be read again. */
-  bodiesDied(entry: LogIndex, count: number): void;
+  bodiesReleased(entry: LogIndex, count: number): void;
 
   /**
    * Starts a checkpoint of the state machine, which has just applied `meta.index`. Returns false if one is already

@@ -44,13 +44,13 @@ export class MembersFileWriter {
   /** Records a membership or address change from the log entry at `index`. */
   update(members: readonly MemberAddress[], index: number): void {
     if (this.#known === undefined) return;
-    const { founders, index: before } = this.#known;
+    const { initialMembers, index: before } = this.#known;
     // Readmitting the bootstrap members does not count as a membership change.
     const isBootstrapMembership =
       before === 0 &&
       sameIds(
         members,
-        founders.map((id) => ({ id })),
+        initialMembers.map((id) => ({ id })),
       );
     const next = {
       ...this.#known,

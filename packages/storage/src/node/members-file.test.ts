@@ -25,7 +25,7 @@ const BOOTSTRAPPED: KnownMembers = {
   diskId: new Uint8Array(16).fill(9),
   members: THREE,
   index: 0,
-  founders: ids(THREE),
+  initialMembers: ids(THREE),
 };
 const CHANGED: KnownMembers = {
   ...BOOTSTRAPPED,
@@ -91,9 +91,11 @@ describe("the members file format", () => {
   }
 
   test("unknown trailing fields are skipped, and a newer version is reported", () => {
-    const known = { ...BOOTSTRAPPED, members: [address(3)], index: 5, founders: [1] };
+    const known = { ...BOOTSTRAPPED, members: [address(3)], index: 5, initialMembers: [1] };
     expect(decodeMembers(written({}), crc32)).toEqual(known);
-    expect(encodeMembers({ ...known, founders: ids([address(1)]) }, crc32)).toEqual(written({}));
+    expect(encodeMembers({ ...known, initialMembers: ids([address(1)]) }, crc32)).toEqual(
+      written({}),
+    );
     expect(decodeMembers(written({ more: [1, 2, 3] }), crc32)).toEqual(known);
     expect(decodeMembers(written({ version: 2 }), crc32)).toEqual({
       what: "the list of members",
@@ -112,10 +114,10 @@ describe("the members file format", () => {
     for (const fields of wrong) expect(decodeMembers(written(fields), crc32)).toBeUndefined();
   });
 
-  test("the founders are stored only after the membership has changed", () => {
+  test("the initial members are stored only after the membership has changed", () => {
     const bytesOf = (known: KnownMembers): number => encodeMembers(known, crc32).length;
-    expect(bytesOf(BOOTSTRAPPED)).toBe(bytesOf({ ...BOOTSTRAPPED, founders: [] }));
-    expect(bytesOf(CHANGED)).toBe(bytesOf({ ...CHANGED, founders: [] }) + 6);
+    expect(bytesOf(BOOTSTRAPPED)).toBe(bytesOf({ ...BOOTSTRAPPED, initialMembers: [] }));
+    expect(bytesOf(CHANGED)).toBe(bytesOf({ ...CHANGED, initialMembers: [] }) + 6);
   });
 
   test("sameIds compares node ids and ignores order and addresses", () => {
@@ -266,7 +268,7 @@ describe("MembersFileWriter", () => {
     disk.run();
     expect([writes(), membersFile.isWritten]).toEqual([2, true]);
     expect(onDisk()).toEqual({ ...BOOTSTRAPPED, members: [...THREE, address(6)], index: 16 });
-    // Returning to the founders after a change does not restore the bootstrap index.
+    // Returning to the initial members after a change does not restore the bootstrap index.
     membersFile.update(THREE, 12);
     disk.run();
     expect(onDisk()).toEqual({ ...BOOTSTRAPPED, members: THREE, index: 16 });

@@ -1,7 +1,7 @@
 /**
  * The `members` file, which records the cluster's nodes and their addresses in the data directory.
  *
- * While the members are still those that bootstrapped the cluster (the "founders"), a start whose configuration lists
+ * While the members are still the initial ones, which bootstrapped the cluster, a start whose configuration lists
  * other nodes is rejected before anything is modified. A forgotten flag therefore cannot create a second cluster. The
  * check applies once the directory holds cluster data; until then a wrong flag can be corrected. After the first
  * membership change, only the Raft log decides who is a member, and the file follows it.
@@ -9,10 +9,10 @@
  * It is a separate file, which older versions ignore. Layout:
  *
  *     magic u32 | version u16 | cluster id (16) | node id u16 | disk id (16) | log index u53, 0 at bootstrap
- *     member count | member records | if the index is not 0: founder count, founder ids u16 | CRC-32 of all before
+ *     member count | member records | if the index is not 0: initial member count, their ids u16 | CRC-32 of all before
  *     member record, prefixed with its length: node id u16 | role u8 | peer address
  *
- * Newer versions may add fields to a record and after the founders. Readers skip what they do not know.
+ * Newer versions may add fields to a record and after the initial members. Readers skip what they do not know.
  */
 import type { Crc32, NewerFormat, NodeId, Random, ByteWriter as Writer } from "@kqueuey/base";
 import { ByteReader, ByteWriter, equalBytes, nodeId } from "@kqueuey/base";
@@ -44,7 +44,7 @@ export interface KnownMembers {
   /** Index of the log entry that established this membership, or 0 for the bootstrap membership. */
   readonly index: number;
   /** The nodes that bootstrapped the cluster. */
-  readonly founders: readonly NodeId[];
+  readonly initialMembers: readonly NodeId[];
 }
 
 /** The I/O needed to read and write the `members` file. */
@@ -71,8 +71,8 @@ export function encodeMembers(known: KnownMembers, crc32: Crc32): Uint8Array {
     writer.blob(record.view());
   }
   if (known.index > 0) {
-    writer.varint(known.founders.length);
-    for (const id of known.founders) writer.u16(id);
+    writer.varint(known.initialMembers.length);
+    for (const id of known.initialMembers) writer.u16(id);
   }
   writer.u32(crc32(writer.view()));
   return writer.take();
@@ -103,19 +103,19 @@ export function decodeMembers(
     if (!record.ok || id === 0) return undefined;
     members.push({ id: nodeId(id), address });
   }
-  const founders = index === 0 ? members.map(({ id }) => id) : readFounders(reader);
+  const initialMembers = index === 0 ? members.map(({ id }) => id) : readInitialMembers(reader);
   if (!reader.ok || owner === 0) return undefined;
-  return { clusterId, nodeId: nodeId(owner), diskId, members, index, founders };
+  return { clusterId, nodeId: nodeId(owner), diskId, members, index, initialMembers };
 }
 
-function readFounders(reader: ByteReader): NodeId[] {
-  const founders: NodeId[] = [];
+function readInitialMembers(reader: ByteReader): NodeId[] {
+  const initialMembers: NodeId[] = [];
   for (let left = reader.varint(); left > 0 && reader.ok; left--) {
     const id = reader.u16();
     if (id === 0) reader.fail();
-    else founders.push(nodeId(id));
+    else initialMembers.push(nodeId(id));
   }
-  return founders;
+  return initialMembers;
 }
 
 /** Reads the file. A missing or corrupt file gives undefined, and the caller then recreates it. */

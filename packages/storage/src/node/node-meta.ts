@@ -229,10 +229,10 @@ function reconcileMembers(
   });
 }
 
-type Membership = Pick<KnownMembers, "members" | "index" | "founders">;
+type Membership = Pick<KnownMembers, "members" | "index" | "initialMembers">;
 
 function bootstrapMembership(members: readonly MemberAddress[]): Membership {
-  return { members, index: 0, founders: members.map(({ id }) => id) };
+  return { members, index: 0, initialMembers: members.map(({ id }) => id) };
 }
 
 /** After a membership change the log decides who is a member, and the configuration only overrides addresses. */
@@ -242,14 +242,14 @@ function changedMembership(
   self: NodeId,
 ): Membership {
   if (known === undefined) {
-    const founders = configured.map(({ id }) => id).filter((id) => id !== self);
-    return { members: configured, index: 1, founders };
+    const initialMembers = configured.map(({ id }) => id).filter((id) => id !== self);
+    return { members: configured, index: 1, initialMembers };
   }
-  const { index, founders } = known;
+  const { index, initialMembers } = known;
   const members = known.members.map(
     (member) => configured.find(({ id }) => id === member.id) ?? member,
   );
-  return { members, index, founders };
+  return { members, index, initialMembers };
 }
 
 /** Rejects a directory that contains data but no identity. */

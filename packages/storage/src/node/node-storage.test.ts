@@ -294,7 +294,7 @@ describe("the membership of a directory", () => {
     const moved = three.map((each) => ({ ...each, address: "elsewhere:1" }));
     const known = opened(disk, { members: moved }).members;
     expect(known?.members).toEqual([...moved.slice(0, 2), { id: nodeId(4), address: "moved:1" }]);
-    expect(known?.founders).toEqual([1, 2, 3]);
+    expect(known?.initialMembers).toEqual([1, 2, 3]);
   });
 
   test("a failed write of the members file is reported unless the storage is closed", () => {
@@ -310,11 +310,11 @@ describe("the membership of a directory", () => {
     }
   });
 
-  test("a joining node records the members and is not among the founders", () => {
+  test("a joining node records the members and is not among the initial members", () => {
     const disk = new MemoryDisk();
     const all = [...three, { id: nodeId(4), address: "host-4:9325" }];
     const storage = opened(disk, { nodeId: nodeId(4), members: all, joins: true });
-    expect(storage.members).toMatchObject({ founders: [1, 2, 3], index: 1 });
+    expect(storage.members).toMatchObject({ initialMembers: [1, 2, 3], index: 1 });
     use(disk, storage);
     disk.crash();
     expect(opened(disk, { nodeId: nodeId(4), members: three }).members?.members).toEqual(all);

@@ -49,7 +49,7 @@ describe("repair of a corrupt body", () => {
       },
     ]);
     expect(fixture.map.locate(2)?.segment).toBe(repairer.writing);
-    expect(fixture.map.counts(2)).toEqual({ born: 2, live: 2 });
+    expect(fixture.map.counts(2)).toEqual({ total: 2, live: 2 });
     expect(harness.areIntact(refs)).toEqual([true, false, true]);
     const { source } = fixture;
     expect([SEQUENCE - 1, SEQUENCE].map((at) => source.isHeld(1, at))).toEqual([true, false]);
@@ -224,7 +224,7 @@ describe("repair of a corrupt body", () => {
     expect(repairer.writing).toBe(bodySegmentRef(2));
     for (const ref of refs) fixture.kill(ref);
     fixture.map.beginCheckpoint();
-    expect([fixture.map.markGone(9), fixture.map.releaseGone(9)]).toEqual([true, true]);
+    expect([fixture.map.markOmitted(9), fixture.map.releaseOmitted(9)]).toEqual([true, true]);
     repairer.tick(2_000);
     expect(repairer.writing, "nothing references the last segment").toBe(undefined);
   });
@@ -395,11 +395,11 @@ describe("lost bodies", () => {
     for (const ref of refs.slice(0, 4)) fixture.kill(ref);
     fixture.advance(logIndex(4));
     fixture.map.beginCheckpoint();
-    expect([fixture.map.markGone(9), fixture.map.releaseGone(9), fixture.map.entries]).toEqual([
-      true,
-      true,
-      1,
-    ]);
+    expect([
+      fixture.map.markOmitted(9),
+      fixture.map.releaseOmitted(9),
+      fixture.map.entries,
+    ]).toEqual([true, true, 1]);
     repairer.tick(10_000);
     fixture.disk.run();
     expect(harness.takeRequests()).toEqual(["entry 5", "body 5"]);
@@ -419,7 +419,7 @@ describe("lost bodies", () => {
     for (const ref of [...refs, ...other]) fixture.kill(ref);
     fixture.advance(logIndex(4));
     fixture.map.beginCheckpoint();
-    expect([fixture.map.markGone(9), fixture.map.releaseGone(9)]).toEqual([true, true]);
+    expect([fixture.map.markOmitted(9), fixture.map.releaseOmitted(9)]).toEqual([true, true]);
     harness.changes = 0;
     for (let ms = 10_000; ms < 20_000; ms += 500) repairer.tick(ms);
     expect([repairer.heldRecord(corrupted), harness.changes], "cached reads stay valid").toEqual([

@@ -74,7 +74,7 @@ function serveBody(deps: RepairSourceDeps, target: BodyRepairTarget, done: Done)
   const { entry, offset } = target;
   const location = deps.map.locate(entry);
   // Only applied entries are identical on every replica.
-  if (location === undefined || deps.map.counts(entry).born === 0) {
+  if (location === undefined || deps.map.counts(entry).total === 0) {
     done(undefined);
     return;
   }

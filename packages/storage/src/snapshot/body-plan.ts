@@ -44,7 +44,7 @@ export class BodyPlan {
   #positions = new Uint32Array(256);
   #lengths = new Uint32Array(256);
   #crcs = new Uint32Array(256);
-  #born = new Uint16Array(256);
+  #total = new Uint16Array(256);
   /** The position of each row's block in its planned file, and the block's checksum once it has been read. */
   #starts = new Uint32Array(256);
   #blockCrcs = new Uint32Array(256);
@@ -58,7 +58,7 @@ export class BodyPlan {
   }
 
   /** Adds the next entry. Indexes must ascend. */
-  add(index: number, location: EntryLocation, born: number): void {
+  add(index: number, location: EntryLocation, total: number): void {
     if (this.#count === this.#indexes.length) this.#grow();
     const row = this.#count;
     this.#indexes[row] = index;
@@ -66,7 +66,7 @@ export class BodyPlan {
     this.#positions[row] = location.position;
     this.#lengths[row] = location.length;
     this.#crcs[row] = location.crc;
-    this.#born[row] = born;
+    this.#total[row] = total;
     let file = this.files.at(-1);
     if (file === undefined || file.length >= FILE_BYTES) {
       const number = this.files.length + 1;
@@ -101,8 +101,8 @@ export class BodyPlan {
   index(row: number): number {
     return this.#indexes[row] ?? 0;
   }
-  born(row: number): number {
-    return this.#born[row] ?? 0;
+  total(row: number): number {
+    return this.#total[row] ?? 0;
   }
   start(row: number): number {
     return this.#starts[row] ?? 0;
@@ -209,7 +209,7 @@ export class BodyPlan {
     this.#positions = copied(this.#positions, new Uint32Array(capacity));
     this.#lengths = copied(this.#lengths, new Uint32Array(capacity));
     this.#crcs = copied(this.#crcs, new Uint32Array(capacity));
-    this.#born = copied(this.#born, new Uint16Array(capacity));
+    this.#total = copied(this.#total, new Uint16Array(capacity));
     this.#starts = copied(this.#starts, new Uint32Array(capacity));
     this.#blockCrcs = copied(this.#blockCrcs, new Uint32Array(capacity));
   }

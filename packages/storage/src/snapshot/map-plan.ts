@@ -101,7 +101,7 @@ export class MapPlan {
         kind: 0,
         crc: this.#bodies.blockCrc(row),
       });
-      rows.setBorn(at, this.#bodies.born(row));
+      rows.setTotal(at, this.#bodies.total(row));
     }
     const bytes = must(rows.encode(CHUNK_ENTRIES - 1, true), "a chunk with entries");
     return { record: encodeUnitRecord("map", { key: number, bytes }, this.#crc32), bytes };

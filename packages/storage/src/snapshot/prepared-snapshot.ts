@@ -241,11 +241,11 @@ export class PreparedSnapshot {
         this.#earlier = undefined;
         return;
       }
-      for (const { index, location: now, born } of map.bodyEntries(number)) {
+      for (const { index, location: now, total } of map.bodyEntries(number)) {
         if (index > this.meta.index) break;
         const location = this.#earlier?.(index) ?? this.#previous.get(index) ?? now;
         this.#pin(location.segment);
-        this.#bodies.add(index, location, born);
+        this.#bodies.add(index, location, total);
       }
     }
   }

@@ -89,8 +89,8 @@ export class BodyFixture {
       crc: this.crc32(data),
     });
     this.machine.apply(index, data, {
-      bodiesBorn: (entry, count) => this.map.born(entry, count),
-      bodiesDied: () => undefined,
+      bodiesAdded: (entry, count) => this.map.addBodies(entry, count),
+      bodiesReleased: () => undefined,
     });
     return must(TOY_FRAMING.records(data), "records").map((offset) => ({ entry: index, offset }));
   }
@@ -105,7 +105,7 @@ export class BodyFixture {
     const offsets = this.machine.live.get(entry);
     if (offsets?.delete(offset) !== true) return;
     if (offsets.size === 0) this.machine.live.delete(entry);
-    this.map.died(entry, 1);
+    this.map.releaseBodies(entry, 1);
   }
 
   /** Returns the original, uncorrupted record. */

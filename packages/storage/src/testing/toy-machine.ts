@@ -92,8 +92,8 @@ export class ToyMachine implements CheckpointSource, LiveBodies {
     index: LogIndex,
     data: Uint8Array,
     store: {
-      bodiesBorn(entry: LogIndex, count: number): void;
-      bodiesDied(entry: LogIndex, count: number): void;
+      bodiesAdded(entry: LogIndex, count: number): void;
+      bodiesReleased(entry: LogIndex, count: number): void;
     },
   ): void {
     this.appliedIndex = index;
@@ -114,14 +114,14 @@ export class ToyMachine implements CheckpointSource, LiveBodies {
     if (offsets.size > 0) {
       this.live.set(index, offsets);
       this.#touch(index);
-      store.bodiesBorn(index, offsets.size);
+      store.bodiesAdded(index, offsets.size);
     }
     for (const kill of kills) {
       const bodies = this.live.get(kill.entry);
       if (bodies?.delete(kill.offset) !== true) continue;
       if (bodies.size === 0) this.live.delete(kill.entry);
       this.#touch(kill.entry);
-      store.bodiesDied(kill.entry, 1);
+      store.bodiesReleased(kill.entry, 1);
     }
   }
 

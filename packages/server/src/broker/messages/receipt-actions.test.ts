@@ -203,7 +203,7 @@ test("with an older leader, releases fall back to a plain release that has no re
   const rejectOnce = (): void => {
     spy.stub = () => {
       spy.stub = () => undefined;
-      return { kind: "outcome", outcome: { kind: "refused", reason: "wrong-state" } };
+      return { kind: "outcome", outcome: { kind: "rejected", reason: "wrong-state" } };
     };
   };
   rejectOnce();

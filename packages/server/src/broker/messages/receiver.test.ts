@@ -80,7 +80,7 @@ test("a rejected receive is not retried, even with wait time left", async () => 
   const { spy, receive } = await setUp();
   spy.stub = () => ({
     kind: "outcome",
-    outcome: { kind: "refused", reason: "limit-reached" },
+    outcome: { kind: "rejected", reason: "limit-reached" },
   });
   const pending = receive({ waitMs: 20_000 });
   expect(await Promise.race([pending, nextIteration()])).toMatchObject({ code: "LIMIT_REACHED" });

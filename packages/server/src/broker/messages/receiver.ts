@@ -43,7 +43,7 @@ interface Poll {
 /** How long a poll waits. If that is the queue's default, the precondition detects a stale attribute value. */
 interface WaitTime {
   readonly waitMs: number;
-  readonly terms: number | undefined;
+  readonly precondition: number | undefined;
 }
 
 /** Serves the broker's receive call. */
@@ -94,11 +94,11 @@ export class Receiver {
     { queue, location, signal }: Poll,
     waitMs: number | undefined,
   ): Promise<WaitTime> {
-    if (waitMs !== undefined) return { waitMs, terms: undefined };
+    if (waitMs !== undefined) return { waitMs, precondition: undefined };
     const attributes =
       this.#calls.directory.localAttributes(location) ??
       (await this.#calls.directory.attributesAtLeader(queue, location, signal));
-    return { waitMs: attributes.receiveWaitMs, terms: receivePrecondition(attributes) };
+    return { waitMs: attributes.receiveWaitMs, precondition: receivePrecondition(attributes) };
   }
 
   /**
@@ -107,22 +107,28 @@ export class Receiver {
    */
   async #poll(poll: Poll, waitTime: WaitTime): Promise<Granted> {
     const { location, queue, command, startedMs, signal } = poll;
-    let { waitMs, terms } = waitTime;
+    let { waitMs, precondition } = waitTime;
     let isLast = false;
     for (;;) {
       const endMs = isLast ? 0 : startedMs + waitMs;
       const leftMs = Math.max(0, Math.round(endMs - this.#ports.monotonicMs()));
-      const request = { kind: "receive", command, waitMs: leftMs, terms, caller: signal } as const;
+      const request = {
+        kind: "receive",
+        command,
+        waitMs: leftMs,
+        precondition,
+        caller: signal,
+      } as const;
       const reply = await callEngine(this.#calls.engine, location.group, request);
       if (reply.kind === "granted") return reply;
       if (reply.kind === "described") {
         // The queue's receive wait time has changed.
         if (reply.view === undefined) throw queueNotFound(queue);
         waitMs = reply.view.attributes.receiveWaitMs;
-        terms = receivePrecondition(reply.view.attributes);
+        precondition = receivePrecondition(reply.view.attributes);
         continue;
       }
-      if (reply.kind !== "outcome" || reply.outcome.kind !== "refused")
+      if (reply.kind !== "outcome" || reply.outcome.kind !== "rejected")
         throw unexpectedReply(reply);
       const { reason } = reply.outcome;
       const error = rejectionError(reason, queue);

@@ -109,7 +109,7 @@ export class Sender {
       };
       const writer = this.#writers.take(64 + bodies.bytes.length + lengths.length * 64);
       encodePackedSend(writer, command, this.#ports.crc32);
-      const conditional = { command: writer.view(), terms: sendPrecondition(attributes) };
+      const conditional = { command: writer.view(), precondition: sendPrecondition(attributes) };
       const outcome = await this.#calls
         .conditionalCommand(context, { group: location.group, queue }, conditional)
         .finally(() => this.#writers.recycle(writer));
@@ -183,8 +183,11 @@ export class Sender {
       }
       const command = this.#encode(sent, isRejected ? messages : accepted, attributes);
       const to = { group: sent.location.group, queue: sent.queue };
-      const terms = sendPrecondition(attributes);
-      const outcome = await this.#calls.conditionalCommand(sent.context, to, { command, terms });
+      const precondition = sendPrecondition(attributes);
+      const outcome = await this.#calls.conditionalCommand(sent.context, to, {
+        command,
+        precondition,
+      });
       if (outcome.kind === "sent") {
         // An earlier attempt, validated against different attributes, may have stored more or fewer messages.
         if (outcome.count === messages.length) {
