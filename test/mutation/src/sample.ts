@@ -20,8 +20,8 @@ export const SAMPLE_MUTANTS: readonly MutantReference[] = [
   },
   {
     file: "packages/raft/src/unstable.ts",
-    text: "this.#durableTo = Math.max(this.#durableTo, write.speaksFor);",
-    found: "this.#durableTo = Math.max(this.#durableTo, write.speaksFor);",
+    text: "this.#durableTo = Math.max(this.#durableTo, write.coversUpTo);",
+    found: "this.#durableTo = Math.max(this.#durableTo, write.coversUpTo);",
     replacement: ";",
   },
   {

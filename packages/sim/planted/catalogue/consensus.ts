@@ -13,7 +13,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
       {
         file: "raft/src/unstable.ts",
         find: "return this.#durableTo;",
-        replace: "return this.#handedTo;",
+        replace: "return this.#submittedTo;",
       },
     ],
     caughtBy: ["membership", "log-matching", "no-acknowledged-send-lost"],
@@ -60,8 +60,8 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "raft/src/election.ts",
-        find: "// A single voter needs no answer.\n  decide(core, votes);",
-        replace: "campaign(core, false);",
+        find: "  resolveElection(core, votes);\n}\n\n/**",
+        replace: "  campaign(core, false);\n}\n\n/**",
       },
     ],
     caughtBy: ["no-disruption"],
@@ -86,9 +86,9 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "raft/src/election.ts",
-        find: `!leaderIsFresh(core) &&
+        find: `!hasRecentLeader(core) &&
     core.log.isUpToDate(message.lastIndex, message.lastTerm) &&`,
-        replace: "!leaderIsFresh(core) &&",
+        replace: "!hasRecentLeader(core) &&",
       },
     ],
     caughtBy: ["log-matching", "membership"],
@@ -128,13 +128,14 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "raft/src/election.ts",
-        find: "export function takeVoteRequest(core: Core, message: VoteRequest): void {\n  if (inProbation(core)) return;",
-        replace: "export function takeVoteRequest(core: Core, message: VoteRequest): void {",
+        find: "export function handleVoteRequest(core: RaftCore, message: VoteRequest): void {\n  if (inProbation(core)) return;",
+        replace: "export function handleVoteRequest(core: RaftCore, message: VoteRequest): void {",
       },
       {
         file: "raft/src/election.ts",
-        find: "export function takePreVoteRequest(core: Core, message: PreVoteRequest): void {\n  if (inProbation(core)) return;",
-        replace: "export function takePreVoteRequest(core: Core, message: PreVoteRequest): void {",
+        find: "export function handlePreVoteRequest(core: RaftCore, message: PreVoteRequest): void {\n  if (inProbation(core)) return;",
+        replace:
+          "export function handlePreVoteRequest(core: RaftCore, message: PreVoteRequest): void {",
       },
       {
         file: "raft/src/election.ts",
@@ -158,8 +159,8 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/startup/startup.ts",
-        find: 'waiting to be admitted again",\n      });\n      this.#load(storage, true);',
-        replace: 'waiting to be admitted again",\n      });\n      this.#load(storage, false);',
+        find: 'until readmitted",\n      });\n      this.#load(storage, true);',
+        replace: 'until readmitted",\n      });\n      this.#load(storage, false);',
       },
       {
         file: "raft/src/election.ts",
@@ -327,7 +328,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
         file: "raft/src/ready-builder.ts",
         find: "const entries = hasEntriesToWrite(core)\n",
         replace:
-          "const entries = hasEntriesToWrite(core) && core.commit <= unstable.handedHardState.commit\n",
+          "const entries = hasEntriesToWrite(core) && core.commit <= unstable.submittedHardState.commit\n",
       },
       {
         file: "raft/src/ready-builder.ts",

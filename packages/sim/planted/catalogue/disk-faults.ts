@@ -25,7 +25,7 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/repair/peer-repair.ts",
-        find: "this.#serial = outside.random.nextU32() * SERIALS_OF_A_PROCESS;",
+        find: "this.#serial = deps.random.nextU32() * SERIALS_PER_PROCESS;",
         replace: "this.#serial = 0;",
       },
     ],
@@ -40,7 +40,7 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/snapshot/checkpoint-scheduler.ts",
-        find: "this.#store.isWorthACheckpoint(applied);",
+        find: "this.#store.isCheckpointWorthwhile(applied);",
         replace: "false;",
       },
     ],
@@ -70,7 +70,7 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/health/full-disk-policy.ts",
-        find: "return !isAnyFull || roomy.length + 1 >= needed;",
+        find: "return !isAnyFull || withSpace.length + 1 >= needed;",
         replace: "return true;",
       },
     ],
@@ -85,7 +85,7 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/health/full-disk-policy.ts",
-        find: "if (bytes <= room) {",
+        find: "if (bytes <= freeBytes) {",
         replace: "if (bytes >= 0) {",
       },
     ],
@@ -100,9 +100,8 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "storage/src/node/node-meta.ts",
-        find: "if (known !== undefined && isFounding && meta.used && !sameIds(known.members, wanted)) {",
-        replace:
-          "if (known !== undefined && isFounding && meta.used && !sameIds(wanted, wanted)) {",
+        find: "!sameIds(known.members, configured)\n    ) {",
+        replace: "!sameIds(configured, configured)\n    ) {",
       },
     ],
     caughtBy: ["scenario"],

@@ -33,8 +33,8 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/receive-fair.ts",
-        find: "  fair.putAside(noisy);",
-        replace: "  fair.putAside(noisy.slice(noisy.length));",
+        find: "  fair.exclude(noisy);",
+        replace: "  fair.exclude(noisy.slice(noisy.length));",
       },
     ],
     caughtBy: ["quiet-first"],
@@ -52,7 +52,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     earlier(fair, firstUngrouped(queue), fair.firstOfAll()),
   );`,
         replace: `  const more = takeAll(core, call, allowance, () => {
-    fair.putAside(noisyTenants(queue));
+    fair.exclude(noisyTenants(queue));
     return earlier(fair, firstUngrouped(queue), fair.firstOfAll());
   });`,
       },
@@ -81,8 +81,8 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/order/fair.ts",
-        find: "held * 100 > percent * queue.inFlight);",
-        replace: "held * 100 >= percent * queue.inFlight);",
+        find: "count * 100 > percent * queue.inFlight);",
+        replace: "count * 100 >= percent * queue.inFlight);",
       },
     ],
     caughtBy: ["quiet-first"],
@@ -112,13 +112,13 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/snapshot/snapshot.ts",
-        find: "  holdForTenant(fair, page, slot);",
+        find: "  retainTenant(fair, page, slot);",
         // The last message keeps its group, because loading would detect a group without messages.
-        replace: `  if (page.place(slot) === PLACE.leased && fair.tenants.held(group) > 0) {
+        replace: `  if (page.state(slot) === STATE.leased && fair.tenants.messageCount(group) > 0) {
     page.setGroup(slot, 0);
     return true;
   }
-  holdForTenant(fair, page, slot);`,
+  retainTenant(fair, page, slot);`,
       },
     ],
     caughtBy: ["quiet-first", "state-equality"],
@@ -132,8 +132,8 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/snapshot/snapshot.ts",
-        find: "  if (page.place(slot) === PLACE.leased) fair.changeInFlight(group, 1);",
-        replace: "  if (page.place(slot) === PLACE.outbox) fair.changeInFlight(group, 1);",
+        find: "  if (page.state(slot) === STATE.leased) fair.changeInFlight(group, 1);",
+        replace: "  if (page.state(slot) === STATE.outbox) fair.changeInFlight(group, 1);",
       },
     ],
     // The state machine validates the checkpoint on loading and rejects it.
@@ -147,8 +147,8 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/order/fair-state.ts",
-        find: "    if (isAgainA !== isAgainB) return isAgainA;",
-        replace: "    if (isAgainA !== isAgainB) return isAgainB;",
+        find: "    if (isRedeliveredA !== isRedeliveredB) return isRedeliveredA;",
+        replace: "    if (isRedeliveredA !== isRedeliveredB) return isRedeliveredB;",
       },
     ],
     caughtBy: ["quiet-first"],

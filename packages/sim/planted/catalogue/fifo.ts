@@ -40,15 +40,15 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/receive-fifo.ts",
-        find: "    if (place !== PLACE.fresh && place !== PLACE.redelivered) return true;\n    reference = page.next(slot);",
+        find: "    if (state !== STATE.fresh && state !== STATE.redelivered) return true;\n    reference = page.next(slot);",
         replace:
-          "    reference = page.next(slot);\n    if (place !== PLACE.fresh && place !== PLACE.redelivered) continue;",
+          "    reference = page.next(slot);\n    if (state !== STATE.fresh && state !== STATE.redelivered) continue;",
       },
       {
         file: "queue/src/operations/receive-fifo.ts",
         find: "    if (allowance.messages === 0 || page.queue.inFlight >= FIFO_IN_FLIGHT_MAX) return false;",
         replace: `    if (allowance.messages === 0 || page.queue.inFlight >= FIFO_IN_FLIGHT_MAX) {
-      if (fifo.groups.turn(group) === 0) fifo.groups.joinRound(group, fifo.nextTurn++);
+      if (fifo.groups.ticket(group) === 0) fifo.groups.joinRound(group, fifo.nextTicket++);
       return false;
     }`,
       },
@@ -56,7 +56,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
         file: "queue/src/operations/receive-fifo.ts",
         find: "    call.slots.push(slot);\n  }\n  return true;",
         replace:
-          "    call.slots.push(slot);\n  }\n  if (fifo.groups.turn(group) > 0) fifo.groups.leaveRound(group);\n  return true;",
+          "    call.slots.push(slot);\n  }\n  if (fifo.groups.ticket(group) > 0) fifo.groups.leaveRound(group);\n  return true;",
       },
     ],
     caughtBy: ["group-lock", "fifo-order"],
@@ -70,9 +70,9 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/receive-fifo.ts",
-        find: "    if (place !== PLACE.fresh && place !== PLACE.redelivered) return true;\n    reference = page.next(slot);",
+        find: "    if (state !== STATE.fresh && state !== STATE.redelivered) return true;\n    reference = page.next(slot);",
         replace:
-          "    reference = page.next(slot);\n    if (place !== PLACE.fresh && place !== PLACE.redelivered) continue;",
+          "    reference = page.next(slot);\n    if (state !== STATE.fresh && state !== STATE.redelivered) continue;",
       },
     ],
     caughtBy: ["group-lock", "fifo-order"],
@@ -85,14 +85,14 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/order/fifo.ts",
-        find: "  if (fifo.groups.first(group) === referenceTo(page, slot)) lookAtFirst(core, fifo, page, group);\n}",
+        find: "  if (fifo.groups.first(group) === referenceTo(page, slot))\n    joinRoundIfReady(core, fifo, page, group);\n}",
         replace: `  const reference = referenceTo(page, slot);
-  if (page.place(slot) === PLACE.redelivered && fifo.groups.last(group) !== reference) {
+  if (page.state(slot) === STATE.redelivered && fifo.groups.last(group) !== reference) {
     unlink(core, page, slot);
     linkLast(core.pool, fifo, page, slot);
-    fifo.groups.letGo(group);
+    fifo.groups.release(group);
   }
-  if (fifo.groups.first(group) === reference) lookAtFirst(core, fifo, page, group);
+  if (fifo.groups.first(group) === reference) joinRoundIfReady(core, fifo, page, group);
 }`,
       },
     ],
@@ -107,7 +107,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
       {
         file: "queue/src/operations/dead-letter.ts",
         find: "  return page.queue.fifo === undefined;\n",
-        replace: "  return page.queue.live !== undefined || page.used > 0;\n",
+        replace: "  return true;\n",
       },
     ],
     caughtBy: ["counters"],
@@ -175,9 +175,9 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
         find: "  if (known !== undefined) return known.u48();",
         replace: `  if (known !== undefined) {
     const first = known.u48();
-    remembered.truncate(0);
-    remembered.u48(first);
-    fifo.deduplications.record(deduplicationKey, core.now, remembered.view());
+    scratch.truncate(0);
+    scratch.u48(first);
+    fifo.deduplications.record(deduplicationKey, core.now, scratch.view());
     return first;
   }`,
       },
@@ -192,9 +192,9 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/send-fifo.ts",
-        find: '  if (queue.attributes.fifo?.deduplicationScope === "messageGroup") narrowToGroup();',
+        find: '  if (queue.attributes.fifo?.deduplicationScope === "messageGroup") scopeKeyToGroup();',
         replace:
-          '  if (queue.attributes.fifo?.deduplicationScope === "messageGroup" && call.at < 0) narrowToGroup();',
+          '  if (queue.attributes.fifo?.deduplicationScope === "messageGroup" && call.at < 0) scopeKeyToGroup();',
       },
     ],
     caughtBy: ["responses", "counters"],

@@ -40,17 +40,17 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
         file: "queue/src/moves/move.ts",
         find: '  relocate(core, { page, slot }, target, { origin, firstReceived: 0, failure: "" });',
         replace:
-          '  arrive(core, target, { entry: page.entry(slot), offset: page.offset(slot), sizeClass: page.sizeClass(slot) }, { origin, firstReceived: 0, failure: "" });\n  putReady(core, page, slot);',
+          '  appendMovedMessage(core, target, { entry: page.entry(slot), offset: page.offset(slot), sizeClass: page.sizeClass(slot) }, { origin, firstReceived: 0, failure: "" });\n  putReady(core, page, slot);',
       },
       {
         file: "queue/src/moves/move.ts",
         find: "import { originFor, relocate } from",
-        replace: "import { arrive, originFor, relocate } from",
+        replace: "import { appendMovedMessage, originFor, relocate } from",
       },
       {
         file: "queue/src/moves/move.ts",
-        find: "import { takeOut } from",
-        replace: "import { putReady, takeOut } from",
+        find: "import { detach } from",
+        replace: "import { putReady, detach } from",
       },
     ],
     caughtBy: ["audited-moves", "counters", "message-fate"],
@@ -63,9 +63,9 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/dead-letter.ts",
-        find: "  forget(core, page, slot);\n  arrive(core, target, body, arrival);",
+        find: "  removeMessage(core, page, slot);\n  appendMovedMessage(core, target, body, arrival);",
         replace:
-          "  forget(core, page, slot);\n  if (arrival.origin.source !== 0) arrive(core, target, body, arrival);",
+          "  removeMessage(core, page, slot);\n  if (arrival.origin.source !== 0) appendMovedMessage(core, target, body, arrival);",
       },
     ],
     caughtBy: ["counters", "message-fate"],

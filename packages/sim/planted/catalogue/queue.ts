@@ -158,8 +158,9 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/dead-letter.ts",
-        find: "  forget(core, page, slot);\n  arrive(core, target, body, arrival);",
-        replace: "  putReady(core, page, slot);\n  arrive(core, target, body, arrival);",
+        find: "  removeMessage(core, page, slot);\n  appendMovedMessage(core, target, body, arrival);",
+        replace:
+          "  putReady(core, page, slot);\n  appendMovedMessage(core, target, body, arrival);",
       },
     ],
     caughtBy: ["dead-letter-once", "audited-dead-letters", "counters"],
@@ -249,8 +250,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "queue/src/invariants.ts",
-        find: "if (place !== PLACE.outbox && page.token(slot) >= queue.nextToken)",
-        replace: "if (place !== PLACE.outbox && page.token(slot) >= queue.nextToken + 50)",
+        find: "if (state !== STATE.outbox && page.token(slot) >= queue.nextToken)",
+        replace: "if (state !== STATE.outbox && page.token(slot) >= queue.nextToken + 50)",
       },
     ],
     caughtBy: ["stale-receipt", "responses"],

@@ -10,7 +10,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/receive.ts",
-        find: "  const messages = Math.min(limit & ~RECEIVE_BOUNDED, room);",
+        find: "  const messages = Math.min(limit & ~RECEIVE_BOUNDED, capacity);",
         replace: "  const messages = limit & ~RECEIVE_BOUNDED;",
       },
     ],
@@ -24,8 +24,8 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/receive.ts",
-        find: "  if (room <= 0) {",
-        replace: "  if (room <= 1) {",
+        find: "  if (capacity <= 0) {",
+        replace: "  if (capacity <= 1) {",
       },
     ],
     caughtBy: ["responses", "counters"],
@@ -53,8 +53,8 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/settle.ts",
-        find: "  return page.queue.fifo === undefined && page.place(slot) !== PLACE.delayed;",
-        replace: "  return page.queue.fifo === undefined && page.place(slot) !== PLACE.outbox;",
+        find: "  return page.queue.fifo === undefined && page.state(slot) !== STATE.delayed;",
+        replace: "  return page.queue.fifo === undefined && page.state(slot) !== STATE.outbox;",
       },
     ],
     caughtBy: ["responses", "counters"],
@@ -68,8 +68,8 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/settle.ts",
-        find: "  return page.queue.fifo === undefined && page.place(slot) !== PLACE.delayed;",
-        replace: "  return page.place(slot) !== PLACE.delayed;",
+        find: "  return page.queue.fifo === undefined && page.state(slot) !== STATE.delayed;",
+        replace: "  return page.state(slot) !== STATE.delayed;",
       },
     ],
     caughtBy: ["responses", "counters"],

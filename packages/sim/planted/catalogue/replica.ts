@@ -11,10 +11,10 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     promise: "deadlines need no synchronised clocks and never jump",
     patches: [
       {
-        file: "replica/src/replica.ts",
-        find: "clusterTimeMs: this.#clock.now(this.#nowMs),\n      wallTimeMs",
+        file: "replica/src/leader/leadership.ts",
+        find: "clusterTimeMs: clock.now(nowMs),",
         replace:
-          "clusterTimeMs: Math.max(this.#clock.now(this.#nowMs), this.#wallMs - 1_699_990_000_000) as ClusterTimeMs,\n      wallTimeMs",
+          "clusterTimeMs: Math.max(clock.now(nowMs), this.#deps.wallMs() - 1_699_990_000_000) as ReturnType<typeof clock.now>,",
       },
     ],
     caughtBy: ["cluster-time"],
@@ -30,8 +30,8 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/replica.ts",
-        find: "this.#clock.hear(heard, message.term, nowMs);",
-        replace: "this.#clock.hear(heard, message.term, this.#tickedMs);",
+        find: "this.#clock.observeLeaderTime(leaderTime, message.term, nowMs);",
+        replace: "this.#clock.observeLeaderTime(leaderTime, message.term, this.#tickedMs);",
       },
       {
         file: "replica/src/replica.ts",
@@ -72,8 +72,8 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "queue/src/machine.ts",
-        find: "assert(index > core.appliedIndex && index < ENTRY_INDEX_END,",
-        replace: "assert(index >= core.appliedIndex && index < ENTRY_INDEX_END,",
+        find: "index > core.appliedIndex && index < ENTRY_INDEX_END,",
+        replace: "index >= core.appliedIndex && index < ENTRY_INDEX_END,",
       },
       {
         file: "queue/src/machine.ts",
@@ -82,8 +82,8 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "raft/src/state.ts",
-        find: 'assert(initial.membership.index <= initial.applied, "the membership is in force at applied");',
-        replace: "",
+        find: "initial.membership.index <= initial.applied,",
+        replace: "true,",
       },
     ],
     caughtBy: ["log-matching", "state-equality"],
@@ -105,13 +105,13 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     core.appliedIndex = index;
     for (const id of core.queueOrder) {
       const queue = core.queues.get(id);
-      for (let place = 0; place < (queue?.pages.length ?? 0); place++) {
-        const page = queue?.pages.at(place);
+      for (let position = 0; position < (queue?.pages.length ?? 0); position++) {
+        const page = queue?.pages.at(position);
         for (let slot = 0; slot < (page?.used ?? 0); slot++) {
-          if (page === undefined || page.place(slot) !== PLACE.leased) continue;
+          if (page === undefined || page.state(slot) !== STATE.leased) continue;
           core.touch(page);
           core.touch(page.queue);
-          takeOut(core, page, slot);
+          detach(core, page, slot);
           putReady(core, page, slot);
         }
       }
@@ -120,9 +120,9 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "queue/src/machine.ts",
-        find: 'import { answerAgain, replay } from "./remembered/replay.ts";',
+        find: 'import { STATE } from "./pages/page.ts";',
         replace:
-          'import { answerAgain, replay } from "./remembered/replay.ts";\nimport { putReady, takeOut } from "./pages/places.ts";',
+          'import { STATE } from "./pages/page.ts";\nimport { detach, putReady } from "./pages/state-transitions.ts";',
       },
     ],
     caughtBy: ["one-lease-at-a-time", "no-early-redelivery", "counters"],
@@ -174,7 +174,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/leader/admission.ts",
-        find: 'if (kind === "raiseLevel") return this.#outside.isLevelCommon();',
+        find: 'if (kind === "raiseLevel") return this.#deps.allSupportLevel();',
         replace: 'if (kind === "raiseLevel") return true;',
       },
     ],

@@ -33,7 +33,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "storage/src/checkpoint/checkpointer.ts",
-        find: "if (this.#host.durableIndex() < run.meta.index) return false;",
+        find: "if (this.#deps.durableIndex() < run.meta.index) return false;",
         replace: "",
       },
     ],
@@ -109,8 +109,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "storage/src/node/reclaimer.ts",
-        find: "if (bodyEntries === 0) this.#giveBack(segment.id);",
-        replace: "if (bodyEntries < 8) this.#giveBack(segment.id);",
+        find: "if (bodyEntries === 0) this.#reclaim(segment.id);",
+        replace: "if (bodyEntries < 8) this.#reclaim(segment.id);",
       },
     ],
     caughtBy: ["run"],
@@ -127,7 +127,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "storage/src/group/group-engine.ts",
-        find: "const covered = index <= (this.#parts.generation.meta?.index ?? 0);",
+        find: "const covered = index <= (this.#components.generation.meta?.index ?? 0);",
         replace: "const covered = true;",
       },
       {
@@ -149,8 +149,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "storage/src/node/reclaimer.ts",
-        find: "if (bodyEntries === 0) this.#giveBack(segment.id);",
-        replace: "if (bodyEntries < 8) this.#giveBack(segment.id);",
+        find: "if (bodyEntries === 0) this.#reclaim(segment.id);",
+        replace: "if (bodyEntries < 8) this.#reclaim(segment.id);",
       },
       {
         file: "storage/src/wal/wal-writer.ts",
@@ -164,7 +164,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "storage/src/wal/wal-writer.ts",
-        find: `    assert(segment.state !== "reclaiming" || segment.pins > 0, "the segment was given back");
+        find: `    assert(segment.state !== "reclaiming" || segment.pins > 0, "the segment was reclaimed");
     segment.pins += 1;
     this.#reads += 1;`,
         replace: "    segment.pins += 1;\n    this.#reads += 1;",
@@ -189,7 +189,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "replica/src/startup/body-framing.ts",
-        find: "verify: isWholeBodyRecord,",
+        find: "verify: isIntactBodyRecord,",
         replace: "verify: () => true,",
       },
     ],
@@ -206,12 +206,12 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "storage/src/wal/scan.ts",
-        find: 'if (header.segment !== this.#segment.id) return this.#end("a group of an older epoch");',
+        find: 'if (header.segment !== this.#segment.id) return this.#end("a write group of an older epoch");',
         replace: "",
       },
       {
         file: "storage/src/wal/scan.ts",
-        find: 'if (!sameSalt(header.salt, salt)) return this.#end("a group with another salt");',
+        find: 'if (!sameSalt(header.salt, salt)) return this.#end("a write group with the wrong salt");',
         replace: "if (salt === undefined) return undefined;",
       },
     ],
@@ -249,9 +249,9 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/machine.ts",
-        find: "if (entry < range.from || entry > range.upTo || page.place(slot) === PLACE.dead) continue;",
+        find: "if (entry < range.from || entry > range.upTo || page.state(slot) === STATE.dead) continue;",
         replace:
-          "if (entry < range.from || entry > range.upTo || page.place(slot) === PLACE.dead || slot % 5 === 4) continue;",
+          "if (entry < range.from || entry > range.upTo || page.state(slot) === STATE.dead || slot % 5 === 4) continue;",
       },
     ],
     caughtBy: ["run"],
