@@ -83,7 +83,7 @@ interface BackupRecordDeps {
   readonly settings: ClusterSettings;
 }
 
-/** The feature level needed to record backups. Older versions would show the record as a queue. */
+/** The cluster feature level needed to record backups. Nodes of older versions would list the record as a queue. */
 const BACKUP_RECORD_LEVEL = 2;
 
 async function handleRecordRequest(

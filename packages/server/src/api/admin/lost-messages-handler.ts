@@ -11,7 +11,8 @@ import { isJson, isJsonRecord, json, parseJson } from "../../http/json.ts";
 /** The maximum number of messages that one response lists or one request discards. */
 const MESSAGES_MAX = 1_000;
 /**
- * Offsets are stored as 32-bit integers. A larger one would be truncated and refer to another message after a restart.
+ * A message's offset within its Raft log entry is stored as a 32-bit integer. A larger offset would be truncated and
+ * refer to another message after a restart.
  */
 const OFFSET_MAX = 0xffff_ffff;
 

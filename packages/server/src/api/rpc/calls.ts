@@ -144,8 +144,8 @@ export async function send(
 }
 
 /**
- * Sends messages that consist only of a body. Falls back from the fast path to `send` if a body is empty or the batch
- * is too large.
+ * Sends a packed batch: messages without attributes, whose bodies share one buffer. If a body is empty or the batch is
+ * too large, it falls back to `send`, which reports the error.
  */
 export async function sendPacked(
   broker: Broker,

@@ -1,4 +1,7 @@
-/** Tests the native API with generated Connect, gRPC and gRPC-Web clients, including their deliveries. */
+/**
+ * Tests the native API with generated Connect, gRPC and gRPC-Web clients. Also checks that a message counts as received
+ * only if the response that carries it was written.
+ */
 
 import { connect as connectHttp2 } from "node:http2";
 import { Code, ConnectError, createClient, type Transport } from "@connectrpc/connect";

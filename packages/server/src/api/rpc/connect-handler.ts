@@ -1,7 +1,8 @@
 /**
- * Adapts the Connect library to the HTTP listener. The library's own Node adapter is not used because it lacks three
- * things: a delivery must learn whether its response was written, request bodies must share one memory budget across
- * all calls, and every error must carry a detail and say how to fix the request.
+ * Serves the native API on the HTTP listener through the Connect RPC library. The library's own Node adapter is not
+ * used, because it cannot meet three requirements: a receive must learn whether its response was written (otherwise its
+ * leases are undone), request bodies must share one memory budget across all calls, and every error must carry an
+ * `ErrorDetail` that says how to fix the request.
  */
 import { gunzipSync } from "node:zlib";
 import { Code, ConnectError, createConnectRouter, createContextValues } from "@connectrpc/connect";

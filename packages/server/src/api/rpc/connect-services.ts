@@ -30,7 +30,10 @@ import {
 } from "./proto-conversion.ts";
 import { watchResults } from "./watch.ts";
 
-/** Takes over a delivery whose response is about to be written, and reports the outcome of the write to it. */
+/**
+ * Watches the response that carries a receive's messages, and reports to the `Delivery` whether that response was
+ * written.
+ */
 export type DeliveryTracker = (delivery: Delivery) => void;
 
 /** Context key for the call's `DeliveryTracker`. By default a delivery counts as written. */

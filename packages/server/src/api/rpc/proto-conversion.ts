@@ -1,7 +1,7 @@
 /**
- * Converts between the broker's values and the generated protobuf messages, in both directions. On the stream, hot-path
- * calls are decoded directly into the contract's plain types; they pass through this file only on the Connect
- * transport.
+ * Converts between the broker's values and the generated protobuf messages, in both directions. Hot-path calls (send,
+ * receive, tombstone, extend, release) use these conversions only on the Connect transport. On the WebSocket stream,
+ * hand-written codecs decode them directly into plain objects.
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
