@@ -117,7 +117,8 @@ async function writeBackup(
 ): Promise<void> {
   await waitUntilApplied(engine, clock, from, response);
   const replica = engine.replica(CATALOGUE);
-  if (replica === undefined) throw new Error("this node is starting");
+  if (replica === undefined)
+    throw new Error("this node is still starting: retry later or use another node");
   const createdAtMs = clock.nowMs();
   let snapshotTime = 0;
   const snapshot = await runInEngine<SnapshotSender>(engine, (done) => {

@@ -60,7 +60,7 @@ async function discard(
   // `givenUp` is the deprecated name of `discarded`.
   if (isPersisted) return json(200, { discarded: refs.length, givenUp: refs.length });
   const message =
-    "the messages are discarded only until this node restarts: the list could not be written to disk";
+    "the list of discarded messages could not be written to disk, so the discard lasts only until this node restarts: check the node's disk and repeat the request";
   return json(507, { message });
 }
 
