@@ -1,6 +1,6 @@
 /**
- * A cluster of each earlier release becomes one of today's node by node, goes back, and comes again, while clients send
- * and work. Once its level is raised there is no way back, and who tries is told so.
+ * Tests a rolling upgrade from each earlier release to the current version, a rollback and a second upgrade, all under
+ * load. After the feature level is raised, a release that does not support it must refuse to start and say why.
  */
 import { expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
@@ -11,66 +11,96 @@ import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
 import { buildProgram, findCommit } from "./earlier-program.ts";
 
-/** The first release, and every one from then on. */
-const RELEASES = ["ec621ad"];
+/** The highest feature level of the current version. */
+const CURRENT_LEVEL = 2;
 
-/** One node after another, the leader last, each as soon as the one before it is ready. */
+/** Every release so far. `level` is its highest feature level, at which it also bootstraps a new cluster. */
+const RELEASES = [
+  { version: "0.1.0", commit: "ec621ad", level: 1 },
+  { version: "0.2.0", commit: "ac25d5c", level: 2 },
+];
+
+/** Restarts node `id` with `program`, or with the current version if it is undefined. Returns the new process. */
+async function restartWith(
+  cluster: Cluster,
+  id: number,
+  program: string | undefined,
+): Promise<Program> {
+  cluster.program(id).signal("SIGTERM");
+  await cluster.program(id).ended();
+  cluster.install(id, program);
+  return cluster.start(id);
+}
+
+/** Restarts the nodes with `program` one at a time, the leader last, and waits for each to be ready. */
 async function rollTo(cluster: Cluster, program: string | undefined): Promise<void> {
   const leader = await cluster.leader();
-  const ids = cluster.nodes.map(({ id }) => id).filter((id) => id !== leader);
-  for (const id of [...ids, leader]) {
-    cluster.program(id).signal("SIGTERM");
-    await cluster.program(id).ended();
-    cluster.install(id, program);
-    cluster.start(id);
+  const followers = cluster.nodes.map(({ id }) => id).filter((id) => id !== leader);
+  for (const id of [...followers, leader]) {
+    await restartWith(cluster, id, program);
     await cluster.leader();
   }
 }
 
-async function cluster(endpoint: string, command: string): Promise<unknown> {
-  const asked = new Program(["cluster", command, "--endpoint", endpoint, "--json"]);
-  const { code } = await asked.ended();
-  if (code !== 0) throw new Error(asked.output);
-  return JSON.parse(asked.stdout);
+/** Runs a `kqueuey cluster` subcommand and returns its JSON output. */
+async function clusterCommand(endpoint: string, command: string): Promise<unknown> {
+  const program = new Program(["cluster", command, "--endpoint", endpoint, "--json"]);
+  const { code } = await program.ended();
+  if (code !== 0) throw new Error(program.output);
+  return JSON.parse(program.stdout);
 }
 
-test.for(RELEASES)("from %s to today's, back, and forth again", async (release, { skip }) => {
-  const commit = findCommit(release);
-  if (commit === undefined) return skip(`the history here does not reach back to ${release}`);
-  const earlier = await buildProgram(commit);
-  const nodes = await prepareCluster();
-  for (const { id } of nodes.nodes) nodes.install(id, earlier);
-  nodes.startAll();
-  await nodes.leader();
-  const workload = new Workload({ endpoints: nodes.endpoints, queue: "work" });
-  await workload.createQueue({ visibilityTimeoutMs: 3_000 });
-  workload.startSenders(1);
-  workload.startWorkers(1);
-  const more = async (): Promise<void> => {
-    const goal = workload.history.acknowledgedCount + 200;
-    await until(() => workload.history.acknowledgedCount >= goal, { what: "200 more sends" });
-  };
-  await more();
-  await rollTo(nodes, undefined);
-  await more();
-  await rollTo(nodes, earlier);
-  await more();
-  await rollTo(nodes, undefined);
-  await more();
-  const url = nodes.url(1);
-  expect(await cluster(url, "nodes")).toMatchObject({ level: 1, nextLevel: 2 });
-  expect(numberAt(await cluster(url, "upgrade"), "level")).toBe(2);
-  await more();
+test.for(RELEASES)(
+  "a cluster of release $version loses no message in an upgrade, a rollback and a second upgrade",
+  async (release, { skip }) => {
+    const commit = findCommit(release.commit);
+    if (commit === undefined)
+      return skip(`commit ${release.commit} is not in this clone's history`);
+    const earlier = await buildProgram(commit);
+    const cluster = await prepareCluster();
+    for (const { id } of cluster.nodes) cluster.install(id, earlier);
+    cluster.startAll();
+    await cluster.leader();
 
-  const follower = nodes.otherThan(await nodes.leader());
-  nodes.program(follower).signal("SIGTERM");
-  await nodes.program(follower).ended();
-  nodes.install(follower, earlier);
-  expect((await nodes.start(follower).ended()).code).not.toBe(0);
-  expect(nodes.program(follower).output).toMatch(/format 2/);
-  nodes.install(follower, undefined);
-  nodes.start(follower);
-  await nodes.leader();
-  await workload.drain();
-  expect(workload.history.violations()).toEqual([]);
-});
+    const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
+    await workload.createQueue({ visibilityTimeoutMs: 3_000 });
+    workload.startSenders(1);
+    workload.startWorkers(1);
+    const waitForMoreSends = async (): Promise<void> => {
+      const goal = workload.history.acknowledgedCount + 200;
+      await until(() => workload.history.acknowledgedCount >= goal, { what: "200 more sends" });
+    };
+    await waitForMoreSends();
+
+    for (const program of [undefined, earlier, undefined]) {
+      await rollTo(cluster, program);
+      await waitForMoreSends();
+    }
+
+    // Upgrading the program does not raise the feature level. Only `cluster upgrade` does.
+    const url = cluster.url(1);
+    const raisesLevel = release.level < CURRENT_LEVEL;
+    expect(await clusterCommand(url, "nodes")).toMatchObject({
+      level: release.level,
+      nextLevel: raisesLevel ? CURRENT_LEVEL : null,
+    });
+    expect(numberAt(await clusterCommand(url, "upgrade"), "level")).toBe(CURRENT_LEVEL);
+    await waitForMoreSends();
+
+    // A rollback is still possible only if the release supports the cluster's feature level.
+    const follower = cluster.otherThan(await cluster.leader());
+    const rolledBack = await restartWith(cluster, follower, earlier);
+    if (raisesLevel) {
+      expect((await rolledBack.ended()).code).not.toBe(0);
+      expect(rolledBack.output).toMatch(/format 2/);
+    } else {
+      await until(() => cluster.ready(follower), { what: "the rolled-back node to be ready" });
+      await waitForMoreSends();
+    }
+    await restartWith(cluster, follower, undefined);
+    await cluster.leader();
+
+    await workload.drain();
+    expect(workload.history.violations()).toEqual([]);
+  },
+);
