@@ -79,7 +79,10 @@ export async function leadership(cluster: Cluster): Promise<Pick<Sample, "term" 
 
 function residentBytes(pid: number): number {
   const status = readFileSync(`/proc/${pid}/status`, "utf8");
-  return Number(/VmRSS:\s+(\d+) kB/.exec(status)?.[1] ?? Number.NaN) * 1_024;
+  const kib = /VmRSS:\s+(\d+) kB/.exec(status)?.[1];
+  // An exiting process has no VmRSS line. A NaN sample would blank the plot's memory panel.
+  if (kib === undefined) throw new Error(`process ${pid} is exiting`);
+  return Number(kib) * 1_024;
 }
 
 /** Returns the disk space that a folder's files occupy. Files that are deleted meanwhile are skipped. */
