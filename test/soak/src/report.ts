@@ -84,30 +84,34 @@ export function describePage(result: Result, plot: string): string {
   ].join("\n\n");
 }
 
-const INTRODUCTION = `# The soak
+const INTRODUCTION = `# Soak test
 
-\`npm run soak -- --minutes M\` runs a real cluster of three nodes under constant load and faults, and asks what only time
-shows: does memory, a count of file descriptors, the disk or the latency grow without bound, and is anything lost or
-delivered after its tombstone. The code is in \`soak/\`; this page is written by \`--write-docs\`.
-Latencies are those of a machine that may be busy with other work; numbers of a quiet one are in
-[benchmarks](../benchmarks.md).
+\`npm run soak -- --minutes M\` runs a real three-node cluster under constant load and faults, to find problems that take
+time to appear. It checks that memory, file descriptors, disk usage and latency do not grow without bound, and that no
+message is lost or delivered after its tombstone. The code is in \`test/soak\`, and \`--write-docs\` generates this page.
 
-## How it is judged
+The latencies below include the effect of the faults, on a machine that may be busy with other work. For performance on
+an idle machine, see the [benchmarks](../benchmarks.md).
 
-- The load is an open loop: clients send at a fixed rate whatever the answers do, and workers leave a standing backlog.
-  Every message has a number in its body, and a ledger of a few bytes for each says what became of it.
-- Faults come one at a time, the next one when the cluster has healed: those of the nemesis. Processes are killed, asked
-  to end and paused; links are cut, slow and lossy; disks are full, slow, stalled, without power; files are damaged,
-  taken away and replaced by an older copy; clocks jump. What this machine does not allow is left out and named. In the
-  second half whatever ends a process or touches its files hits one node alone, so that a leak in the others shows.
-- What is judged is the second half. The slope is Theil and Sen's (the median of the slopes between all pairs of
-  points), because checkpoints, garbage collections and faults make points that a least-squares line would follow. The
-  slope over the whole window must come to no more than a part of the level and a fixed amount: growth without bound
-  is in proportion to time and passes any such bound, a level that sways does not. Memory and descriptors are judged
-  for the processes that lived through all of it; of the heap, what a collection of everything left. A node that leads
-  for the first time fills caches that followers have no use for: its memory is judged from then on.
-- At the end the queue is drained. Lost: acknowledged and never delivered. Delivered after its tombstone: with a higher
-  fencing token than the delivery whose tombstone was effective.`;
+## Method
+
+- **Load.** Clients send at a fixed rate regardless of the responses (an open loop), and workers leave a standing
+  backlog. Each body contains the message's number, and a ledger tracks every message in a few bytes.
+- **Faults.** The nemesis injects one fault at a time and waits for the cluster to recover before the next. It kills,
+  restarts and pauses processes; cuts and slows links and drops packets; fills, slows, stalls and powers off disks;
+  corrupts files, wipes data directories and restores stale copies of them; and shifts wall clocks. Faults that the
+  host does not support are skipped and listed in the output. In the second half, faults that stop a process or modify
+  its files hit only one node, so that the other processes run long enough for a leak to show.
+- **Growth.** Only the second half is evaluated. The slope is the Theil-Sen estimate (the median of the slopes between
+  all pairs of points), because checkpoints, garbage collections and faults cause outliers that would distort a
+  least-squares fit. The growth over the window must not exceed a fraction of the median plus a fixed amount. Unbounded
+  growth is proportional to time and eventually exceeds any such bound, whereas fluctuation around a level does not.
+- **Memory.** Memory and file descriptors are evaluated only for processes that ran through the whole second half. The
+  heap is measured after a major garbage collection. A node that becomes leader for the first time fills caches that
+  followers do not use, so its memory is evaluated from 90 seconds after that.
+- **Delivery.** At the end the queue is drained. A message is lost if its send was acknowledged and it was never
+  delivered. A delivery comes after the tombstone if its fencing token is higher than that of the delivery whose
+  tombstone took effect.`;
 
 function describeLoad({ clients, rate, bodyBytes, backlog }: Result): string {
   const load = `${clients} clients sent a total of ${rate} messages per second, each of ${bodyBytes} bytes`;
