@@ -1,4 +1,4 @@
-module errand
+module scenario
 
 go 1.24
 

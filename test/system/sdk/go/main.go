@@ -1,4 +1,4 @@
-// The errand of errand.ts with the AWS SDK for Go v2, which checks the digests of bodies and of attributes.
+// Implements the scenario of scenario.ts with the AWS SDK for Go v2, which verifies body and attribute digests.
 package main
 
 import (
@@ -23,8 +23,8 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func check(holds bool, format string, args ...any) {
-	if holds {
+func check(condition bool, format string, args ...any) {
+	if condition {
 		return
 	}
 	fmt.Printf(format+"\n", args...)
@@ -58,12 +58,12 @@ func main() {
 	url := prepare(ctx, client)
 	ids := sendAll(ctx, client, url)
 	receiveAll(ctx, client, url, ids)
-	meetErrors(ctx, client, url)
+	checkErrors(ctx, client, url)
 	must(client.DeleteQueue(ctx, &sqs.DeleteQueueInput{QueueUrl: url}))
 	fmt.Println("done")
 }
 
-// noLimit lets retries go on for as long as an election takes.
+// noLimit disables the retry rate limit, so that retries can outlast an election.
 type noLimit struct{}
 
 func (noLimit) GetToken(context.Context, uint) (func() error, error) {
@@ -74,20 +74,20 @@ func (noLimit) AddTokens(uint) error { return nil }
 
 func prepare(ctx context.Context, client *sqs.Client) *string {
 	created := must(client.CreateQueue(ctx, &sqs.CreateQueueInput{
-		QueueName:  aws.String("errand"),
+		QueueName:  aws.String("scenario"),
 		Attributes: map[string]string{"VisibilityTimeout": "5", "ReceiveMessageWaitTimeSeconds": "1"},
 		Tags:       map[string]string{"team": "a & b"},
 	}))
 	url := created.QueueUrl
-	listed := must(client.ListQueues(ctx, &sqs.ListQueuesInput{QueueNamePrefix: aws.String("err")}))
-	check(len(listed.QueueUrls) == 1 && listed.QueueUrls[0] == *url, "listed %v", listed.QueueUrls)
+	listed := must(client.ListQueues(ctx, &sqs.ListQueuesInput{QueueNamePrefix: aws.String("scen")}))
+	check(len(listed.QueueUrls) == 1 && listed.QueueUrls[0] == *url, "unexpected queue list: %v", listed.QueueUrls)
 	tags := must(client.ListQueueTags(ctx, &sqs.ListQueueTagsInput{QueueUrl: url}))
-	check(tags.Tags["team"] == "a & b", "tags %v", tags.Tags)
+	check(tags.Tags["team"] == "a & b", "unexpected tags: %v", tags.Tags)
 	shown := must(client.GetQueueAttributes(ctx, &sqs.GetQueueAttributesInput{
 		QueueUrl:       url,
 		AttributeNames: []types.QueueAttributeName{types.QueueAttributeNameAll},
 	}))
-	check(shown.Attributes["VisibilityTimeout"] == "5", "attributes %v", shown.Attributes)
+	check(shown.Attributes["VisibilityTimeout"] == "5", "unexpected attributes: %v", shown.Attributes)
 	return url
 }
 
@@ -109,7 +109,7 @@ func sendAll(ctx context.Context, client *sqs.Client, url *string) map[int]strin
 			})
 		}
 		sent := must(client.SendMessageBatch(ctx, &sqs.SendMessageBatchInput{QueueUrl: url, Entries: entries}))
-		check(len(sent.Successful) == 10 && len(sent.Failed) == 0, "batch %v", sent)
+		check(len(sent.Successful) == 10 && len(sent.Failed) == 0, "unexpected batch: %v", sent)
 		for _, entry := range sent.Successful {
 			ids[must(strconv.Atoi(*entry.Id))] = *entry.MessageId
 		}
@@ -126,8 +126,8 @@ func receiveAll(ctx context.Context, client *sqs.Client, url *string, ids map[in
 		}))
 		for _, message := range received.Messages {
 			number := must(strconv.Atoi(*message.MessageAttributes["number"].StringValue))
-			check(*message.Body == body(number), "body %q", *message.Body)
-			check(*message.MessageId == ids[number], "id of %d", number)
+			check(*message.Body == body(number), "unexpected body: %q", *message.Body)
+			check(*message.MessageId == ids[number], "unexpected id for message %d", number)
 			seen[number] = true
 			must(client.DeleteMessage(ctx, &sqs.DeleteMessageInput{
 				QueueUrl: url, ReceiptHandle: message.ReceiptHandle,
@@ -136,14 +136,14 @@ func receiveAll(ctx context.Context, client *sqs.Client, url *string, ids map[in
 	}
 }
 
-func meetErrors(ctx context.Context, client *sqs.Client, url *string) {
+func checkErrors(ctx context.Context, client *sqs.Client, url *string) {
 	_, err := client.GetQueueUrl(ctx, &sqs.GetQueueUrlInput{QueueName: aws.String("nowhere")})
 	var missing *types.QueueDoesNotExist
-	check(errors.As(err, &missing), "an unknown queue gave %v", err)
+	check(errors.As(err, &missing), "unexpected result for a missing queue: %v", err)
 	_, err = client.DeleteMessage(ctx, &sqs.DeleteMessageInput{
 		QueueUrl: url, ReceiptHandle: aws.String("garbage"),
 	})
-	var refused smithy.APIError
-	check(errors.As(err, &refused), "garbage gave %v", err)
-	check(refused.ErrorCode() == "ReceiptHandleIsInvalid", "garbage gave %v", err)
+	var apiError smithy.APIError
+	check(errors.As(err, &apiError), "unexpected result for an invalid receipt handle: %v", err)
+	check(apiError.ErrorCode() == "ReceiptHandleIsInvalid", "unexpected result for an invalid receipt handle: %v", err)
 }

@@ -1,9 +1,9 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The errand of errand.ts with the AWS SDK for Java v2. -->
+<!-- Builds the client that implements the scenario of scenario.ts with the AWS SDK for Java v2. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>errand</groupId>
-  <artifactId>errand</artifactId>
+  <groupId>scenario</groupId>
+  <artifactId>scenario</artifactId>
   <version>1</version>
   <properties>
     <maven.compiler.release>17</maven.compiler.release>

@@ -1,4 +1,4 @@
-"""Tasks over Celery's SQS transport, with the settings that people use and nothing for an emulator."""
+"""A Celery application on the SQS transport, with ordinary settings and none specific to an emulator."""
 
 import os
 from urllib.parse import quote
@@ -9,7 +9,7 @@ key = quote(os.environ["AWS_ACCESS_KEY_ID"], safe="")
 secret = quote(os.environ["AWS_SECRET_ACCESS_KEY"], safe="")
 endpoint = os.environ["KQUEUEY_TEST_ENDPOINT"].removeprefix("http://")
 
-app = Celery("errand", broker=f"sqs://{key}:{secret}@{endpoint}")
+app = Celery("scenario", broker=f"sqs://{key}:{secret}@{endpoint}")
 app.conf.update(
     broker_transport_options={
         "is_secure": False,
@@ -20,7 +20,7 @@ app.conf.update(
         "queue_name_prefix": "celery-",
     },
     broker_connection_retry_on_startup=True,
-    task_default_queue="errand",
+    task_default_queue="scenario",
     task_acks_late=True,
     task_ignore_result=True,
     worker_prefetch_multiplier=10,
@@ -29,6 +29,6 @@ app.conf.update(
 )
 
 
-@app.task(name="errand.note")
-def note(number):
+@app.task(name="scenario.print_number")
+def print_number(number):
     print(f"task {number}", flush=True)

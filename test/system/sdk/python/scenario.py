@@ -1,4 +1,4 @@
-"""The errand of errand.ts with boto3. Ends with 1 and a traceback when anything is not as it should be."""
+"""Implements the scenario of scenario.ts with boto3. A failed check exits with code 1 and a traceback."""
 
 import os
 import sys
@@ -32,12 +32,12 @@ def body(number):
 
 
 url = sqs.create_queue(
-    QueueName="errand",
+    QueueName="scenario",
     Attributes={"VisibilityTimeout": "5", "ReceiveMessageWaitTimeSeconds": "1"},
     tags={"team": "a & b"},
 )["QueueUrl"]
-assert sqs.get_queue_url(QueueName="errand")["QueueUrl"] == url
-assert sqs.list_queues(QueueNamePrefix="err")["QueueUrls"] == [url]
+assert sqs.get_queue_url(QueueName="scenario")["QueueUrl"] == url
+assert sqs.list_queues(QueueNamePrefix="scen")["QueueUrls"] == [url]
 shown = sqs.get_queue_attributes(QueueUrl=url, AttributeNames=["All"])["Attributes"]
 assert shown["VisibilityTimeout"] == "5", shown
 arn = shown["QueueArn"]
@@ -74,13 +74,13 @@ for first in range(COUNT // 2, COUNT, 10):
 
 seen = set()
 while len(seen) < COUNT:
-    answer = sqs.receive_message(
+    response = sqs.receive_message(
         QueueUrl=url,
         MaxNumberOfMessages=10,
         AttributeNames=["All"],
         MessageAttributeNames=["All"],
     )
-    messages = answer.get("Messages", [])
+    messages = response.get("Messages", [])
     for message in messages:
         number = int(message["MessageAttributes"]["number"]["StringValue"])
         assert message["Body"] == body(number), message
@@ -108,12 +108,12 @@ left = [int(shown["ApproximateNumberOfMessages" + kind]) for kind in ("", "NotVi
 assert left == [0, 0, 0], left
 try:
     sqs.get_queue_url(QueueName="nowhere")
-    raise AssertionError("a queue that is not there was found")
+    raise AssertionError("GetQueueUrl succeeded for a missing queue")
 except sqs.exceptions.QueueDoesNotExist as error:
     assert error.response["Error"]["Code"] == "AWS.SimpleQueueService.NonExistentQueue", error
 try:
     sqs.delete_message(QueueUrl=url, ReceiptHandle="garbage")
-    raise AssertionError("garbage was taken for a receipt")
+    raise AssertionError("an invalid receipt handle was accepted")
 except ClientError as error:
     assert error.response["Error"]["Code"] == "ReceiptHandleIsInvalid", error
     assert error.response["ResponseMetadata"]["HTTPStatusCode"] == 404, error

@@ -1,4 +1,4 @@
-package errand;
+package scenario;
 
 import java.net.URI;
 import java.util.ArrayList;
@@ -15,14 +15,14 @@ import software.amazon.awssdk.services.sqs.model.QueueDoesNotExistException;
 import software.amazon.awssdk.services.sqs.model.ReceiptHandleIsInvalidException;
 import software.amazon.awssdk.services.sqs.model.SendMessageBatchRequestEntry;
 
-/** The errand of errand.ts. The SDK checks the digests of bodies and of attributes by itself. */
-public final class Errand {
+/** Implements the scenario of scenario.ts. The SDK verifies body and attribute digests itself. */
+public final class Scenario {
   private static final int COUNT = 100;
 
   private final SqsClient sqs;
   private final Map<Integer, String> ids = new java.util.HashMap<>();
 
-  private Errand(SqsClient sqs) {
+  private Scenario(SqsClient sqs) {
     this.sqs = sqs;
   }
 
@@ -33,7 +33,7 @@ public final class Errand {
             .endpointOverride(URI.create(System.getenv("KQUEUEY_TEST_ENDPOINT")))
             .overrideConfiguration(overrides -> overrides.retryStrategy(retries))
             .build()) {
-      new Errand(client).run();
+      new Scenario(client).run();
     }
     System.out.println("done");
   }
@@ -42,12 +42,12 @@ public final class Errand {
     var url = prepare();
     sendAll(url);
     receiveAll(url);
-    meetErrors(url);
+    checkErrors(url);
     sqs.deleteQueue(request -> request.queueUrl(url));
   }
 
-  private static void check(boolean holds, String what) {
-    if (!holds) throw new AssertionError(what);
+  private static void check(boolean condition, String what) {
+    if (!condition) throw new AssertionError(what);
   }
 
   private static String body(int number) {
@@ -75,22 +75,22 @@ public final class Errand {
         sqs.createQueue(
                 request ->
                     request
-                        .queueName("errand")
+                        .queueName("scenario")
                         .attributes(
                             Map.of(
                                 QueueAttributeName.VISIBILITY_TIMEOUT, "5",
                                 QueueAttributeName.RECEIVE_MESSAGE_WAIT_TIME_SECONDS, "1"))
                         .tags(Map.of("team", "a & b")))
             .queueUrl();
-    var listed = sqs.listQueues(request -> request.queueNamePrefix("err")).queueUrls();
-    check(listed.equals(List.of(url)), "listed " + listed);
+    var listed = sqs.listQueues(request -> request.queueNamePrefix("scen")).queueUrls();
+    check(listed.equals(List.of(url)), "unexpected queue list: " + listed);
     var tags = sqs.listQueueTags(request -> request.queueUrl(url)).tags();
-    check(tags.equals(Map.of("team", "a & b")), "tags " + tags);
+    check(tags.equals(Map.of("team", "a & b")), "unexpected tags: " + tags);
     var shown =
         sqs.getQueueAttributes(
                 request -> request.queueUrl(url).attributeNames(QueueAttributeName.ALL))
             .attributes();
-    check("5".equals(shown.get(QueueAttributeName.VISIBILITY_TIMEOUT)), "attributes " + shown);
+    check("5".equals(shown.get(QueueAttributeName.VISIBILITY_TIMEOUT)), "unexpected attributes: " + shown);
     return url;
   }
 
@@ -115,7 +115,7 @@ public final class Errand {
                 .build());
       }
       var sent = sqs.sendMessageBatch(request -> request.queueUrl(url).entries(entries));
-      check(sent.successful().size() == 10 && sent.failed().isEmpty(), "batch " + sent);
+      check(sent.successful().size() == 10 && sent.failed().isEmpty(), "unexpected batch: " + sent);
       for (var entry : sent.successful()) ids.put(Integer.valueOf(entry.id()), entry.messageId());
     }
   }
@@ -129,8 +129,8 @@ public final class Errand {
                   request.queueUrl(url).maxNumberOfMessages(10).messageAttributeNames("All"));
       for (var message : received.messages()) {
         int number = Integer.parseInt(message.messageAttributes().get("number").stringValue());
-        check(message.body().equals(body(number)), "body " + message.body());
-        check(message.messageId().equals(ids.get(number)), "id of " + number);
+        check(message.body().equals(body(number)), "unexpected body: " + message.body());
+        check(message.messageId().equals(ids.get(number)), "unexpected id for message " + number);
         seen.add(number);
         sqs.deleteMessage(
             request -> request.queueUrl(url).receiptHandle(message.receiptHandle()));
@@ -138,17 +138,17 @@ public final class Errand {
     }
   }
 
-  private void meetErrors(String url) {
+  private void checkErrors(String url) {
     try {
       sqs.getQueueUrl(request -> request.queueName("nowhere"));
-      throw new AssertionError("a queue that is not there was found");
+      throw new AssertionError("GetQueueUrl succeeded for a missing queue");
     } catch (QueueDoesNotExistException error) {
       var code = error.awsErrorDetails().errorCode();
       check(code.equals("AWS.SimpleQueueService.NonExistentQueue"), code);
     }
     try {
       sqs.deleteMessage(request -> request.queueUrl(url).receiptHandle("garbage"));
-      throw new AssertionError("garbage was taken for a receipt");
+      throw new AssertionError("an invalid receipt handle was accepted");
     } catch (ReceiptHandleIsInvalidException error) {
       check(error.statusCode() == 404, String.valueOf(error.statusCode()));
     }
