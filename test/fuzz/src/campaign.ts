@@ -133,12 +133,12 @@ class Campaign {
       const error = await this.#runInput(session, sample);
       if (error !== undefined) return await this.#minimiseFailure(error, sample);
     }
-    let baseline: { readonly held: number; readonly corpusBytes: number } | undefined;
+    let baseline: { readonly retained: number; readonly corpusBytes: number } | undefined;
     const warmMs = performance.now() + (endMs - performance.now()) / 5;
     while (this.#inputs < this.#budget.inputs && performance.now() < endMs) {
       const warm = this.#inputs >= this.#budget.inputs / 5 || performance.now() >= warmMs;
       if (baseline === undefined && warm) {
-        baseline = { held: retainedBytes(), corpusBytes: this.#corpusBytes };
+        baseline = { retained: retainedBytes(), corpusBytes: this.#corpusBytes };
       }
       this.#switchCoverage();
       const parent = this.#random.pick(this.#corpus);
@@ -148,7 +148,7 @@ class Campaign {
     }
     if (baseline === undefined) return undefined;
     const fuzzerBytes = this.#corpusBytes - baseline.corpusBytes + this.#features * 200;
-    const growth = describeGrowth(baseline.held, fuzzerBytes);
+    const growth = describeGrowth(baseline.retained, fuzzerBytes);
     return growth === undefined ? undefined : unreplayable(new PropertyViolation(growth));
   }
 

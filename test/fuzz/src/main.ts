@@ -111,7 +111,7 @@ function printOutcome(target: Target, seed: number, outcome: Outcome): void {
   if (failure === undefined) return;
   const path = join(OUTPUT_FOLDER, `${target.name}-${seed}.bin`);
   writeFileSync(path, failure.minimised);
-  writeFileSync(`${path}.whole`, failure.input);
+  writeFileSync(`${path}.original`, failure.input);
   if (expected) return;
   console.log(`  ${failure.error.stack ?? failure.error.message}`);
   console.log(`  ${failure.input.length} bytes, ${failure.minimised.length} when minimised`);

@@ -126,7 +126,7 @@ export class MemoryCluster {
         walSyncMode: () => "dsync",
         requestTimeoutMs: 5_000,
         callsMax: 1_000,
-        clientUrl: () => `trio://${id}`,
+        clientUrl: () => `memory://${id}`,
       },
       {
         disk,

@@ -66,12 +66,14 @@ const DISRUPTIVE_KINDS: ReadonlySet<Fault["kind"]> = new Set([
   "kill",
   "restart",
   "power-loss",
-  "damage",
-  "old-copy",
+  "corruption",
+  "stale-restore",
   "wipe",
 ]);
 
 /** Redirects a fault that stops a process or modifies its files to `victim`. Other faults are returned unchanged. */
 export function retarget(victim: number, fault: Fault): Fault {
-  return "who" in fault && DISRUPTIVE_KINDS.has(fault.kind) ? { ...fault, who: victim } : fault;
+  return "target" in fault && DISRUPTIVE_KINDS.has(fault.kind)
+    ? { ...fault, target: victim }
+    : fault;
 }

@@ -1,4 +1,4 @@
-/** Tests that the growth check tells a leader's caches filling from a memory leak. */
+/** Tests that the growth check distinguishes the filling of a leader's caches from a memory leak. */
 import { describe, expect, test } from "vitest";
 import { checkGrowth } from "./growth-check.ts";
 import type { Sample } from "./sample.ts";

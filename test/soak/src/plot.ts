@@ -40,8 +40,8 @@ const FAULT_CATEGORIES: Readonly<Record<FaultKind, keyof typeof FAULT_COLOURS>> 
   "full-disk": "disk",
   "slow-disk": "disk",
   "stalled-disk": "disk",
-  damage: "stored data",
-  "old-copy": "stored data",
+  corruption: "stored data",
+  "stale-restore": "stored data",
   wipe: "stored data",
   "wall-clock": "clock",
 };

@@ -143,7 +143,7 @@ describe("kqueuey dev", () => {
     await alone.ended();
     const three = dev();
     expect((await three.ended()).code).toBe(2);
-    expect(three.output).toContain("node 1 does not start");
+    expect(three.output).toContain("node 1 failed to start");
     expect(three.output).toContain("kqueuey dev --nodes 1");
   });
 });

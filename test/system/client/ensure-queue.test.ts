@@ -29,7 +29,7 @@ test("concurrent ensureQueue calls apply all requested attributes, and an immuta
   expect((await client.describeQueue("a.fifo")).attributes.fifo).toEqual(fifo);
   const otherScope = { fifo: { ...fifo, deduplicationScope: "messageGroup" } } as const;
   await expect(client.ensureQueue("a.fifo", { attributes: otherScope })).rejects.toThrow(
-    'has the deduplicationScope "queue" for good',
+    'has deduplicationScope "queue", which cannot be changed',
   );
 
   // The two sends share one batch, which the node rejects because of the first. The second must still succeed.

@@ -133,7 +133,7 @@ test("a backup in an S3 bucket restores all queue state, and a wrong bucket or c
   const repository = ["s3://backups/queues", "--s3-endpoint", url];
   await kqueuey(["backup", ...repository, ...endpointFlags], env);
   await kqueuey(["backup", ...repository, ...endpointFlags, "--retain", "1"], env);
-  expect(await kqueuey(["verify", ...repository], env)).toContain("1 backup whole");
+  expect(await kqueuey(["verify", ...repository], env)).toContain("1 backup intact");
   await restore(repository, 1, env);
   const failingOutput = async (bucket: string, others: Readonly<Record<string, string>>) => {
     const args = ["backups", `s3://${bucket}`, "--s3-endpoint", url];
@@ -141,9 +141,9 @@ test("a backup in an S3 bucket restores all queue state, and a wrong bucket or c
     expect((await program.ended()).code).not.toBe(0);
     return program.output;
   };
-  expect(await failingOutput("nowhere", {})).toContain("there is no bucket nowhere");
+  expect(await failingOutput("nowhere", {})).toContain("bucket nowhere does not exist");
   const rejected = await failingOutput("backups", { AWS_SECRET_ACCESS_KEY: "another" });
-  expect(rejected).toContain("the store refuses the credentials");
+  expect(rejected).toContain("the store rejected the credentials");
 });
 
 /** Starts MinIO on loopback with one bucket. */

@@ -16,7 +16,7 @@ test("a backup contains every acknowledged message and restores to a cluster of 
   const file = join(source.folder, "backup.kq");
   await run(["backup", file, ...at]);
   await run(["send", "orders", "too late", ...at]);
-  expect((await run(["verify", file])).stdout).toContain("is whole");
+  expect((await run(["verify", file])).stdout).toContain("is intact");
 
   const target = await prepareCluster({ nodes: 1 });
   await run(["restore", file, ...identityFlags(target, 1)]);
@@ -73,16 +73,16 @@ test("verify detects a truncated or corrupt backup, and corruption in a stopped 
   await run(["backup", file, ...at]);
   const bytes = readFileSync(file);
   writeFileSync(file, bytes.subarray(0, -1));
-  expect((await run(["verify", file], "", 2)).output).toContain("ends too early");
+  expect((await run(["verify", file], "", 2)).output).toContain("is truncated");
   bytes.writeUInt8((bytes.at(-10) ?? 0) ^ 1, bytes.length - 10);
   writeFileSync(file, bytes);
-  expect((await run(["verify", file], "", 2)).output).toContain("is damaged");
+  expect((await run(["verify", file], "", 2)).output).toContain("is corrupt");
 
   const { directory } = source.node(1);
   expect((await run(["verify", directory], "", 2)).output).toContain("is in use by process");
   source.program(1).signal("SIGTERM");
   await source.program(1).ended();
-  const intact = "is whole: node 1 has 1 message in 1 queue";
+  const intact = "is intact: node 1 has 1 message in 1 queue";
   expect((await run(["verify", directory])).stdout).toContain(intact);
   for (const name of readdirSync(join(directory, "wal"))) {
     const segment = join(directory, "wal", name);

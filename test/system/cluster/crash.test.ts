@@ -57,7 +57,7 @@ describe("SIGKILL under load", () => {
 
   test("after all three nodes are killed, acknowledged messages survive and tombstoned ones stay deleted", async () => {
     const { cluster, workload } = await startLoad("all");
-    await Promise.all(cluster.nodes.map((place) => cluster.kill(place.id)));
+    await Promise.all(cluster.nodes.map(({ id }) => cluster.kill(id)));
     const acknowledged = workload.history.acknowledgedCount;
     cluster.startAll();
     await cluster.leader();

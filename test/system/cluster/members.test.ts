@@ -54,7 +54,9 @@ test("replacing a dead node and removing the leader under load loses no message"
   const dead = cluster.otherThan(leader);
   await cluster.kill(dead);
   const rejected = kqueuey(cluster, "cluster", "remove", String(cluster.otherThan(leader)));
-  await expect(rejected).rejects.toThrow("are no majority, so the cluster would stop");
+  await expect(rejected).rejects.toThrow(
+    "are not a quorum, so the cluster would become unavailable",
+  );
   const invitation = await kqueuey(cluster, "cluster", "replace", String(dead));
   expect(numberAt(invitation, "node")).toBe(4);
   const [clientPort, peerPort] = await freePorts(2);
@@ -74,7 +76,8 @@ test("replacing a dead node and removing the leader under load loses no message"
   const first = serve(joinFlags);
   await waitForVoter(cluster, 4);
   await waitForMoreSends();
-  const risk = "2 of 3 voters are in zone rack-a: if it fails, the cluster stops until it is back";
+  const risk =
+    "2 of 3 voters are in zone rack-a: if it fails, the cluster loses its quorum until the zone recovers";
   await until(async () => textAt(await kqueuey(cluster, "cluster", "nodes"), "risk") === risk, {
     what: "the zone risk to be reported",
   });
@@ -97,7 +100,7 @@ test("replacing a dead node and removing the leader under load loses no message"
     join(cluster.folder, "other"),
   ]);
   await tokenReuser.ended();
-  expect(tokenReuser.output).toContain("the invitation was taken already");
+  expect(tokenReuser.output).toContain("the invitation was already used");
 
   await workload.drain();
   expect(workload.history.violations()).toEqual([]);

@@ -24,7 +24,7 @@ test("a cluster member started without --peers exits and prints the peers that i
   cluster.program(leader).signal("SIGTERM");
   await cluster.program(leader).ended();
   const line = await startWithoutPeers(cluster, leader);
-  expect(line).toContain("belongs to a cluster of nodes 1, 2, 3, but this start names node");
+  expect(line).toContain("belongs to a cluster of nodes 1, 2, 3, but the configuration lists node");
   expect(line).toContain(`--peers 1@127.0.0.1:${cluster.node(1).peerPort},2@`);
   // Older versions wrote no `members` file. The check must work without it.
   rmSync(join(cluster.node(leader).directory, "members"));

@@ -50,7 +50,7 @@ describe("startup checks", () => {
     await cluster.program(1).ended();
     const output = await failedStartOutput(flagsWith(cluster, 1, { "--cluster-id": "another" }));
     expect(output).toContain(cluster.node(1).directory);
-    expect(output).toMatch(/belongs to another cluster than "another"/);
+    expect(output).toMatch(/belongs to a cluster other than "another"/);
     expect(output).toContain("--cluster-id");
     // The failed start changed nothing, so the node still starts with the right cluster id.
     cluster.start(1);

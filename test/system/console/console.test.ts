@@ -51,7 +51,7 @@ describe("the console", () => {
 
   test("every page passes the accessibility checks in the light and dark themes", async () => {
     const { page, errors } = await visit(browser, consoleUrl(""));
-    await page.getByText("All is well.").waitFor();
+    await page.getByText("The cluster is healthy.").waitFor();
     expect(await accessibilityViolations(page)).toEqual([]);
     for (const [path, marker] of PAGES) {
       await page.goto(consoleUrl(path));
@@ -88,21 +88,21 @@ describe("the console", () => {
     await page.getByRole("button", { name: "Send message" }).click();
     await page.getByLabel("Body").fill('{"to":"<img src=x onerror=alert(1)>"}');
     await page.getByRole("button", { name: "Send", exact: true }).click();
-    await page.getByText("The message is stored").waitFor();
+    await page.getByText("Message sent").waitFor();
     await page.getByRole("tab", { name: "Messages" }).click();
     await page.locator("summary").click();
     const body = page.locator("details").getByRole("textbox", { name: "Body" });
     expect(await body.inputValue()).toContain('"to": "<img src=x onerror=alert(1)>"');
 
     await chooseMore(page, "letters", "Purge …");
-    await page.getByLabel("Type its name to go on").fill("letters");
+    await page.getByLabel("Type the name to confirm").fill("letters");
     await page.getByRole("button", { name: "Purge queue" }).click();
-    await page.getByText("letters is empty").waitFor();
+    await page.getByText("letters purged").waitFor();
     await chooseMore(page, "letters", "Delete …");
     const remove = page.getByRole("button", { name: "Delete queue" });
-    await page.getByLabel("Type its name to go on").fill("letter");
+    await page.getByLabel("Type the name to confirm").fill("letter");
     expect(await remove.isEnabled()).toBe(false);
-    await page.getByLabel("Type its name to go on").fill("letters");
+    await page.getByLabel("Type the name to confirm").fill("letters");
     await remove.click();
     await page.getByRole("heading", { name: "Queues" }).waitFor();
     expect(errors).toEqual([]);
@@ -113,14 +113,14 @@ describe("the console", () => {
     const { page } = await visit(browser, consoleUrl("/queues/emails.fifo/messages"));
     await page.getByRole("button", { name: "All" }).click();
     await page.locator("summary", { hasText: "Your first order" }).click();
-    await page.getByText("What becomes of it").click();
-    await page.getByText("See the message that it waits for").waitFor();
+    await page.getByText("View timeline").click();
+    await page.getByText("View the message that blocks it").waitFor();
     if (isRewriting) await saveScreenshot(page, "message");
 
     await page.goto(consoleUrl("/queues/invoices/dead-letters"));
     await page.getByText("From invoices: the total is not a number").first().waitFor();
-    await page.getByRole("button", { name: "Move all back" }).click();
-    await page.getByText(/Moved \d+ back/).waitFor();
+    await page.getByRole("button", { name: "Redrive all" }).click();
+    await page.getByText(/Redrive completed: \d+ moved/).waitFor();
     await page.context().close();
   });
 
@@ -139,7 +139,7 @@ describe("the console", () => {
     await page.getByLabel("Access key id").fill("ops");
     await page.getByLabel("Secret").fill("wrong-secret");
     await page.getByRole("button", { name: "Sign in" }).click();
-    await page.getByText("The node does not know this key").waitFor();
+    await page.getByText("Invalid access key or secret").waitFor();
     await page.getByLabel("Secret").fill("right-secret");
     await page.getByRole("button", { name: "Sign in" }).click();
     await page.getByText("There are no queues yet").waitFor();
@@ -159,23 +159,25 @@ describe("the console", () => {
     const requested: string[] = [];
     page.on("request", (request) => requested.push(request.url()));
     const other = await visit(browser, consoleUrl("", leader));
-    await page.getByText("All is well.").waitFor();
-    await other.page.getByText("All is well.").waitFor();
+    await page.getByText("The cluster is healthy.").waitFor();
+    await other.page.getByText("The cluster is healthy.").waitFor();
     if (isRewriting) await saveScreenshots(browser, (path) => consoleUrl(path, follower));
 
     await cluster.kill(leader);
-    await page.getByText(`Node ${leader} does not answer`).waitFor();
-    await page.getByText("leads", { exact: true }).waitFor();
+    await page.getByText(`Node ${leader} is unreachable`).waitFor();
+    await page.getByText("leader", { exact: true }).waitFor();
     // The killed node's page keeps its last data and links to a node that is still up.
-    await other.page.getByText("This node does not answer.").waitFor();
+    await other.page.getByText("This node is unreachable.").waitFor();
     await other.page.getByRole("link", { name: `node ${follower}` }).click();
-    await other.page.getByText(`Node ${leader} does not answer`).waitFor();
+    await other.page.getByText(`Node ${leader} is unreachable`).waitFor();
 
     cluster.start(leader);
-    await page.getByText("All is well.").waitFor();
+    await page.getByText("The cluster is healthy.").waitFor();
     expect(errors).toEqual([]);
     // The node pushes changes, so the page must not poll.
-    expect(requested.filter((url) => /\/(Status|ListQueueFigures)$/.test(url))).toEqual([]);
+    expect(
+      requested.filter((url) => /\/(Status|ListQueueStats|ListQueueFigures)$/.test(url)),
+    ).toEqual([]);
     await Promise.all([page.context().close(), other.page.context().close()]);
   });
 
@@ -198,17 +200,17 @@ describe("the console", () => {
     }
     const button = (name: string): Locator =>
       nodeOn(page, other).getByRole("button", { name, exact: true });
-    await clickUntil(page, button("Drain"), button("End drain"));
-    await clickUntil(page, button("End drain"), button("Drain"));
+    await clickUntil(page, button("Drain"), button("Undo drain"));
+    await clickUntil(page, button("Undo drain"), button("Drain"));
     await clickUntil(
       page,
-      button("Have it lead"),
-      nodeOn(page, other).getByText("leads", { exact: true }),
+      button("Make leader"),
+      nodeOn(page, other).getByText("leader", { exact: true }),
     );
     const remove = nodeOn(page, leader).getByRole("button", { name: "Remove …" });
-    const name = page.getByLabel("Type its name to go on");
+    const name = page.getByLabel("Type the name to confirm");
     await clickUntil(page, remove, name);
-    await page.getByText("2 nodes have the data then, and none may fail").waitFor();
+    await page.getByText("2 voters will remain, and none may fail").waitFor();
     await name.fill(`node ${leader}`);
     await page.getByRole("button", { name: "Remove node" }).click();
     await nodeOn(page, leader).waitFor({ state: "detached" });
@@ -220,11 +222,11 @@ describe("the console", () => {
 const PAGES: readonly (readonly [string, string])[] = [
   ["/queues", ALL],
   ["/queues/orders", "Oldest message"],
-  ["/queues/orders/messages", "Looking takes no message"],
+  ["/queues/orders/messages", "Viewing messages does not consume them"],
   ["/queues/invoices/dead-letters", "invoices-dead"],
   ["/queues/invoices/settings", "Change settings"],
-  ["/queues/nothing-of-that-name", "There is no such queue"],
-  ["/cluster", "May be stopped"],
+  ["/queues/nothing-of-that-name", "Queue not found"],
+  ["/cluster", "Safe to stop."],
 ];
 
 function nodeOn(page: Page, id: number): Locator {
@@ -233,7 +235,7 @@ function nodeOn(page: Page, id: number): Locator {
 
 /** Clicks `button` until `done` is visible. Only the leader's page offers these actions, and the leader may change. */
 async function clickUntil(page: Page, button: Locator, done: Locator): Promise<void> {
-  const leaderLink = page.getByRole("link", { name: "the leader’s page" });
+  const leaderLink = page.getByRole("link", { name: "the leader’s console" });
   const isDone = async (): Promise<boolean> => {
     await done.or(button).or(leaderLink).first().waitFor();
     if (await done.isVisible()) return true;
@@ -245,6 +247,6 @@ async function clickUntil(page: Page, button: Locator, done: Locator): Promise<v
 }
 
 async function chooseMore(page: Page, queue: string, action: string): Promise<void> {
-  await page.getByRole("button", { name: `More for ${queue}` }).click();
+  await page.getByRole("button", { name: `More actions for ${queue}` }).click();
   await page.getByRole("menuitem", { name: action }).click();
 }

@@ -22,7 +22,7 @@ test("the cities demo kills its leader midway, loses no message and computes the
   const code = await new Promise((resolve) => child.once("close", resolve));
   expect(output).toMatch(/kill -9 \d+: node \d, the leader/);
   expect(output).toMatch(/node \d is back/);
-  for (const row of [/sent +30,000/, /lost +0 +ok/, /delivered after its tombstone +0 +ok/]) {
+  for (const row of [/sent +30,000/, /lost +0 +ok/, /delivered after acknowledgement +0 +ok/]) {
     expect(output).toMatch(row);
   }
   expect(output).toContain("the same as computed directly");

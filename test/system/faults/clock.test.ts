@@ -6,18 +6,18 @@ import { startFaultTest } from "../nemesis/fixture.ts";
 const DAY_MS = 86_400_000;
 
 test("wall-clock jumps neither change lease deadlines nor lose messages", async () => {
-  const { arena, load, nemesis, finish } = await startFaultTest();
+  const { testbed, load, nemesis, finish } = await startFaultTest();
   for (const offsetMs of [-DAY_MS, 3_650 * DAY_MS]) {
-    await nemesis.inject({ kind: "wall-clock", who: "leader", offsetMs, lastsMs: 2_000 });
+    await nemesis.inject({ kind: "wall-clock", target: "leader", offsetMs, durationMs: 2_000 });
     await load.waitForSends(50);
   }
   expect(await finish()).toEqual([]);
 
   // Confirm that the fault is real: the node must observe the shifted clock.
-  const leader = await arena.findLeader();
-  const url = arena.cluster.url(leader);
+  const leader = await testbed.findLeader();
+  const url = testbed.cluster.url(leader);
   await call(url, "QueueService/CreateQueue", { queue: "times" });
-  arena.setClock(leader, 3_650 * DAY_MS);
+  testbed.setClock(leader, 3_650 * DAY_MS);
   const sentAtMs = async (): Promise<number> => {
     await call(url, "QueueService/Send", { queue: "times", messages: [{ text: "now" }] });
     const response = await call(url, "QueueService/Receive", { queue: "times", maxMessages: 10 });

@@ -14,8 +14,8 @@ describe("file corruption on one of three nodes", () => {
     timeout: 240_000,
   }, async () => {
     const setup = await startTest();
-    const { arena, load, nemesis, finish } = setup;
-    await arena.checkpointAll();
+    const { testbed, load, nemesis, finish } = setup;
+    await testbed.checkpointAll();
     const corruptions: readonly (readonly [FileKind, CorruptionKind])[] = [
       ["log", "flip"],
       ["manifest", "flip"],
@@ -23,8 +23,8 @@ describe("file corruption on one of three nodes", () => {
       ["current", "remove"],
       ["identity", "flip"],
     ];
-    for (const [file, how] of corruptions) {
-      await nemesis.inject({ kind: "damage", who: "follower", file, how, share: 0.4 });
+    for (const [file, method] of corruptions) {
+      await nemesis.inject({ kind: "corruption", target: "follower", file, method, position: 0.4 });
       await load.waitForSends(20);
     }
     expect(await finish()).toEqual([]);
@@ -34,40 +34,40 @@ describe("file corruption on one of three nodes", () => {
 describe("data loss on one node while another is down", () => {
   test("a node with a corrupt checkpoint does not count towards the quorum until it is readmitted", async () => {
     const setup = await startTest();
-    const { arena, load, finish } = setup;
-    await arena.checkpointAll();
-    const [corrupted = 0, down = 0, healthy = 0] = arena.ids;
-    await arena.kill([corrupted, down]);
-    const { directory } = arena.cluster.node(corrupted);
+    const { testbed, load, finish } = setup;
+    await testbed.checkpointAll();
+    const [corrupted = 0, down = 0, healthy = 0] = testbed.ids;
+    await testbed.kill([corrupted, down]);
+    const { directory } = testbed.cluster.node(corrupted);
     for (const file of ["manifest", "pages"] as const) {
-      expect(corruptFile(directory, { file, how: "flip", share: 0.5 })).toBeDefined();
+      expect(corruptFile(directory, { file, method: "flip", position: 0.5 })).toBeDefined();
     }
-    arena.start(corrupted);
+    testbed.start(corrupted);
     await waitForProbation(setup, corrupted);
     await expectNothingAcknowledged(setup, healthy);
-    arena.start(down);
-    await arena.waitUntilHealthy();
+    testbed.start(down);
+    await testbed.waitUntilHealthy();
     await load.waitForSends(20);
     expect(await finish()).toEqual([]);
   });
 
   test("a wiped node is readmitted even though another node is killed twice meanwhile", async () => {
     const setup = await startTest();
-    const { arena, load, finish } = setup;
-    const [wiped = 0, down = 0, healthy = 0] = arena.ids;
-    await arena.kill([wiped]);
-    removeDirectory(arena.cluster.node(wiped).directory);
-    await arena.kill([down]);
-    arena.start(wiped);
+    const { testbed, load, finish } = setup;
+    const [wiped = 0, down = 0, healthy = 0] = testbed.ids;
+    await testbed.kill([wiped]);
+    removeDirectory(testbed.cluster.node(wiped).directory);
+    await testbed.kill([down]);
+    testbed.start(wiped);
     // The wiped node reaches only one member. That is not enough to readmit it, and it must not bootstrap a new
     // cluster.
     await waitForProbation(setup, wiped);
     await expectNothingAcknowledged(setup, healthy);
-    arena.start(down);
+    testbed.start(down);
     await load.waitForSends(50);
-    await arena.kill([down]);
-    arena.start(down);
-    await arena.waitUntilHealthy();
+    await testbed.kill([down]);
+    testbed.start(down);
+    await testbed.waitUntilHealthy();
     await load.waitForSends(50);
     expect(await finish()).toEqual([]);
   });
@@ -78,11 +78,11 @@ describe("data loss on one node while another is down", () => {
  * running load is acknowledged during that time.
  */
 async function expectNothingAcknowledged(
-  { arena, load }: FaultTest,
+  { testbed, load }: FaultTest,
   healthy: number,
 ): Promise<void> {
   const acknowledged = load.acknowledgedCount;
-  const url = arena.cluster.url(healthy);
+  const url = testbed.cluster.url(healthy);
   const describing = call(
     url,
     "QueueService/DescribeQueue",
@@ -94,10 +94,10 @@ async function expectNothingAcknowledged(
 }
 
 /** Waits until the node reports that it is in probation, where it neither votes nor counts towards a quorum. */
-async function waitForProbation({ arena }: FaultTest, id: number): Promise<void> {
+async function waitForProbation({ testbed }: FaultTest, id: number): Promise<void> {
   await until(
     async () => {
-      const { nodes } = await arena.cluster.status(id);
+      const { nodes } = await testbed.cluster.status(id);
       return nodes.find((node) => node.id === id)?.role === "probation";
     },
     { what: `node ${id} to be in probation` },

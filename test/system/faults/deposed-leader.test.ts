@@ -6,7 +6,7 @@ import { linksOf } from "../nemesis/partitions.ts";
 import { Testbed } from "../nemesis/testbed.ts";
 
 interface Scenario {
-  readonly arena: Testbed;
+  readonly testbed: Testbed;
   readonly queue: string;
   readonly old: number;
   readonly others: readonly number[];
@@ -20,20 +20,20 @@ afterAll(() => sharedTestbed?.close());
 async function withTenMessages(queue: string): Promise<Scenario> {
   const isNew = sharedTestbed === undefined;
   sharedTestbed ??= await Testbed.create({ flags: ["--request-timeout-ms", "3000"] });
-  const arena = sharedTestbed;
-  onTestFailed(() => console.log(arena.cluster.logs()));
-  await (isNew ? arena.startAll() : arena.waitUntilHealthy());
-  const old = await arena.findLeader();
-  const url = arena.cluster.url(old);
+  const testbed = sharedTestbed;
+  onTestFailed(() => console.log(testbed.cluster.logs()));
+  await (isNew ? testbed.startAll() : testbed.waitUntilHealthy());
+  const old = await testbed.findLeader();
+  const url = testbed.cluster.url(old);
   await call(url, "QueueService/CreateQueue", { queue });
   const messages = Array.from({ length: 10 }, (_, index) => ({ text: `m${index}` }));
   await call(url, "QueueService/Send", { queue, messages });
-  return { arena, queue, old, others: arena.ids.filter((id) => id !== old) };
+  return { testbed, queue, old, others: testbed.ids.filter((id) => id !== old) };
 }
 
 /** Through the new leader, receives and tombstones the ten messages and sends one that the old leader has not seen. */
-async function finishElsewhere({ arena, queue, others }: Scenario): Promise<void> {
-  const url = arena.cluster.url(await arena.cluster.leader({ ids: others }));
+async function finishElsewhere({ testbed, queue, others }: Scenario): Promise<void> {
+  const url = testbed.cluster.url(await testbed.cluster.leader({ ids: others }));
   const received = await until(
     async () => {
       const result = await call(url, "QueueService/Receive", { queue, maxMessages: 10 });
@@ -48,8 +48,12 @@ async function finishElsewhere({ arena, queue, others }: Scenario): Promise<void
 }
 
 /** Calls the old leader. Each call must return current data or fail, and never use the old leader's stale state. */
-function callOldLeader({ arena, queue, old }: Scenario): Promise<PromiseSettledResult<unknown>[]> {
-  const url = arena.cluster.url(old);
+function callOldLeader({
+  testbed,
+  queue,
+  old,
+}: Scenario): Promise<PromiseSettledResult<unknown>[]> {
+  const url = testbed.cluster.url(old);
   const request = (method: string, fields: Readonly<Record<string, unknown>>): Promise<unknown> =>
     call(url, `QueueService/${method}`, { queue, ...fields }, { timeoutMs: 30_000 });
   return Promise.allSettled([
@@ -79,22 +83,22 @@ function expectNothingStale(results: readonly PromiseSettledResult<unknown>[]): 
 describe("a deposed leader", () => {
   test("a leader that was paused during a failover serves no stale read and grants nothing twice", async () => {
     const scenario = await withTenMessages("paused");
-    const { arena, old } = scenario;
-    arena.cluster.pause(old);
+    const { testbed, old } = scenario;
+    testbed.cluster.pause(old);
     // The requests are already in the node's socket when it resumes, so it reads them before any message from a peer.
     const results = callOldLeader(scenario);
     await finishElsewhere(scenario);
-    arena.cluster.resume(old);
+    testbed.cluster.resume(old);
     expectNothingStale(await results);
-    await arena.waitUntilHealthy();
-    expect(arena.unexpectedExits()).toEqual([]);
+    await testbed.waitUntilHealthy();
+    expect(testbed.unexpectedExits()).toEqual([]);
   });
 
   test("a leader that is partitioned from its peers but reachable by clients serves no stale read", async () => {
     const scenario = await withTenMessages("cut-off");
-    const { arena, old } = scenario;
-    for (const direction of linksOf(old, arena.ids)) {
-      await arena.links.setLink(direction, { cut: true });
+    const { testbed, old } = scenario;
+    for (const direction of linksOf(old, testbed.ids)) {
+      await testbed.links.setLink(direction, { cut: true });
     }
     const early = callOldLeader(scenario);
     await finishElsewhere(scenario);
@@ -104,9 +108,9 @@ describe("a deposed leader", () => {
     expect([late[0]?.status, late[2]?.status]).toEqual(["rejected", "rejected"]);
     expectNothingStale(late);
     expectNothingStale(await early);
-    await arena.links.heal();
-    await arena.waitUntilHealthy();
+    await testbed.links.heal();
+    await testbed.waitUntilHealthy();
     expectNothingStale(await callOldLeader(scenario));
-    expect(arena.unexpectedExits()).toEqual([]);
+    expect(testbed.unexpectedExits()).toEqual([]);
   });
 });

@@ -13,8 +13,8 @@ const BODY_BYTES = 200_000;
 const FAR_BEHIND = 200;
 
 /** Sends one message to the leader. Returns "stored", or the error code if it is rejected. */
-async function sendOne(arena: Testbed, queue = "bulk", groupId?: string): Promise<string> {
-  const url = arena.cluster.url(await arena.findLeader());
+async function sendOne(testbed: Testbed, queue = "bulk", groupId?: string): Promise<string> {
+  const url = testbed.cluster.url(await testbed.findLeader());
   const message = {
     text: "x".repeat(BODY_BYTES),
     groupId,
@@ -34,33 +34,33 @@ describe("disk faults", () => {
     disksUnavailable(),
     "with two of three disks full, sends are rejected until space is freed, while acknowledgements continue",
     async () => {
-      const { arena, load, finish } = await startFaultTest({ diskBytes: DISK_BYTES });
-      const leader = await arena.findLeader();
-      await call(arena.cluster.url(leader), "QueueService/CreateQueue", { queue: "bulk" });
-      await call(arena.cluster.url(leader), "QueueService/CreateQueue", {
+      const { testbed, load, finish } = await startFaultTest({ diskBytes: DISK_BYTES });
+      const leader = await testbed.findLeader();
+      await call(testbed.cluster.url(leader), "QueueService/CreateQueue", { queue: "bulk" });
+      await call(testbed.cluster.url(leader), "QueueService/CreateQueue", {
         queue: "bulk.fifo",
         attributes: { fifo: {} },
       });
-      const followers = arena.ids.filter((id) => id !== leader);
-      for (const id of followers) await arena.disks?.fill(id);
+      const followers = testbed.ids.filter((id) => id !== leader);
+      for (const id of followers) await testbed.disks?.fill(id);
       // The WAL has preallocated space, so sends fail only after that is used up.
       let bytes = 0;
-      while ((await sendOne(arena)) !== "STORAGE_FULL") {
+      while ((await sendOne(testbed)) !== "STORAGE_FULL") {
         bytes += BODY_BYTES;
         expect(bytes).toBeLessThan(DISK_BYTES);
       }
-      expect(await sendOne(arena, "bulk", "tenant")).toBe("STORAGE_FULL");
-      expect(await sendOne(arena, "bulk.fifo", "tenant")).toBe("STORAGE_FULL");
+      expect(await sendOne(testbed, "bulk", "tenant")).toBe("STORAGE_FULL");
+      expect(await sendOne(testbed, "bulk.fifo", "tenant")).toBe("STORAGE_FULL");
       const done = load.histories.native.tombstonedCount;
       await until(() => load.histories.native.tombstonedCount > done, {
         what: "a tombstone while the disk is full",
       });
-      for (const id of followers) arena.disks?.removeBallast(id);
-      await until(async () => (await sendOne(arena)) === "stored", {
+      for (const id of followers) testbed.disks?.removeBallast(id);
+      await until(async () => (await sendOne(testbed)) === "stored", {
         what: "a send to succeed after space was freed",
       });
       expect(await finish()).toEqual([]);
-      expect(arena.cluster.running).toEqual(arena.ids);
+      expect(testbed.cluster.running).toEqual(testbed.ids);
     },
   );
 
@@ -68,17 +68,17 @@ describe("disk faults", () => {
     disksUnavailable(),
     "a leader with a full disk hands over leadership, and catches up after the queue is purged",
     async () => {
-      const { arena, finish } = await startFaultTest({ diskBytes: 4 * DISK_BYTES });
-      const { cluster } = arena;
-      const full = await arena.findLeader();
+      const { testbed, finish } = await startFaultTest({ diskBytes: 4 * DISK_BYTES });
+      const { cluster } = testbed;
+      const full = await testbed.findLeader();
       const applied = async (id: number): Promise<number> =>
         (await cluster.status(id)).nodes.find((node) => node.id === id)?.appliedIndex ?? 0;
-      await arena.disks?.fill(full);
+      await testbed.disks?.fill(full);
       const isFarBehind = async (): Promise<boolean> =>
         (await applied(cluster.otherThan(full))) - (await applied(full)) > FAR_BEHIND;
-      await arena.withBulk({ what: "the full node to fall behind", isEnough: isFarBehind });
-      expect(await arena.findLeader()).not.toBe(full);
-      await arena.waitUntilHealthy();
+      await testbed.withBulk({ what: "the full node to fall behind", isEnough: isFarBehind });
+      expect(await testbed.findLeader()).not.toBe(full);
+      await testbed.waitUntilHealthy();
       expect(await finish()).toEqual([]);
     },
   );
@@ -88,16 +88,16 @@ describe("disk faults", () => {
     "a stalled or slow disk loses no acknowledged message",
     async () => {
       const { load, nemesis, finish } = await startFaultTest();
-      await nemesis.inject({ kind: "stalled-disk", who: "leader", lastsMs: 2_500 });
+      await nemesis.inject({ kind: "stalled-disk", target: "leader", durationMs: 2_500 });
       await load.waitForSends(50);
-      await nemesis.inject({ kind: "stalled-disk", who: "follower", lastsMs: 1_500 });
+      await nemesis.inject({ kind: "stalled-disk", target: "follower", durationMs: 1_500 });
       await load.waitForSends(50);
       if (throttlingUnavailable() === undefined) {
         const slow = {
           kind: "slow-disk",
-          who: "leader",
+          target: "leader",
           writesPerSecond: 20,
-          lastsMs: 2_500,
+          durationMs: 2_500,
         } as const;
         await nemesis.inject(slow);
         await load.waitForSends(50);

@@ -13,7 +13,7 @@ describe("power failure", () => {
     async () => {
       const { load, nemesis, finish } = await startTest();
       for (let round = 0; round < 2; round += 1) {
-        await nemesis.inject({ kind: "power-loss", who: "all" });
+        await nemesis.inject({ kind: "power-loss", target: "all" });
         await load.waitForSends(50);
       }
       expect(await finish()).toEqual([]);
@@ -24,18 +24,18 @@ describe("power failure", () => {
     powerLossUnavailable(),
     "no acknowledged message is lost when a follower loses power while the leader is paused",
     async () => {
-      const { arena, load, finish } = await startTest();
-      const leader = await arena.findLeader();
-      const follower = arena.cluster.otherThan(leader);
+      const { testbed, load, finish } = await startTest();
+      const leader = await testbed.findLeader();
+      const follower = testbed.cluster.otherThan(leader);
       await load.waitForSends(100);
       // The paused leader's last acknowledged writes may be on this follower, on the other one, or on both.
-      arena.cluster.pause(leader);
-      await arena.losePower([follower]);
-      const others = arena.ids.filter((id) => id !== leader);
-      expect(await arena.cluster.leader({ ids: others })).not.toBe(leader);
+      testbed.cluster.pause(leader);
+      await testbed.losePower([follower]);
+      const others = testbed.ids.filter((id) => id !== leader);
+      expect(await testbed.cluster.leader({ ids: others })).not.toBe(leader);
       await load.waitForSends(100);
-      arena.cluster.resume(leader);
-      await arena.waitUntilHealthy();
+      testbed.cluster.resume(leader);
+      await testbed.waitUntilHealthy();
       expect(await finish()).toEqual([]);
     },
   );

@@ -39,7 +39,7 @@ describe("History", () => {
 
   test("an acknowledged message that is never delivered is reported as lost", () => {
     expect(history.violations()).toEqual([
-      expect.stringMatching(/never lost: k1: acknowledged .* never seen again/),
+      expect.stringMatching(/never lost: k1: acknowledged .* never delivered/),
     ]);
   });
 
@@ -55,7 +55,7 @@ describe("History", () => {
     history.delivered(first);
     history.delivered({ ...first, key: "k9" });
     expect(history.violations()).toEqual([
-      "nothing is delivered that nobody sent: k9: delivered from work, never sent",
+      "only messages that were sent are delivered: k9: delivered from work, but never sent",
     ]);
   });
 
@@ -72,7 +72,9 @@ describe("History", () => {
     history.delivered(second);
     history.tombstoned(first, 2_000, 2_010);
     expect(history.violations()).toEqual([
-      expect.stringMatching(/is final: k1: tombstoned under 10, granted again as 11/),
+      expect.stringMatching(
+        /is final: k1: tombstoned with token 10, but granted again with token 11/,
+      ),
     ]);
   });
 
@@ -80,7 +82,9 @@ describe("History", () => {
     history.delivered(first);
     history.delivered({ ...second, calledAtMs: 5_000, respondedAtMs: 5_100 });
     expect(history.violations()).toEqual([
-      expect.stringMatching(/no redelivery before .*: k1: token 11 came 890 ms before token 10/),
+      expect.stringMatching(
+        /no redelivery before .*: k1: token 11 was delivered 890 ms before token 10/,
+      ),
     ]);
   });
 
@@ -95,7 +99,9 @@ describe("History", () => {
     history.delivered(first);
     history.delivered({ ...second, receiveCount: 1 });
     expect(history.violations()).toEqual([
-      expect.stringMatching(/receive count .*: k1: the grant under 11 is number 1, after number 1/),
+      expect.stringMatching(
+        /receive count .*: k1: the grant with token 11 has receive count 1, after count 1/,
+      ),
     ]);
   });
 
@@ -105,7 +111,7 @@ describe("History", () => {
     history.created({ retentionMs: 60_000 }, 0);
     history.changing({ retentionMs: 60_001 }, performance.now())("done");
     const calledAtMs = performance.now() + 1;
-    const reading = { counters, calledAtMs, answeredAtMs: calledAtMs + 1 };
+    const reading = { counters, calledAtMs, respondedAtMs: calledAtMs + 1 };
     history.read({ ...reading, attributes: { retentionMs: 60_001 } });
     expect(history.violations()).toEqual([]);
     history.read({ ...reading, attributes: { retentionMs: 60_000 } });

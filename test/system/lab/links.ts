@@ -33,7 +33,7 @@ export interface Links {
   peerAddress(direction: Direction, port: number): string;
   setLink(direction: Direction, fault: LinkFault): Promise<void>;
   /** Slows down the traffic towards node `id`. Undefined removes the slowdown. */
-  setSlowdown(id: number, slowness: Slowdown | undefined): Promise<void>;
+  setSlowdown(id: number, slowdown: Slowdown | undefined): Promise<void>;
   /** Removes all faults. */
   heal(): Promise<void>;
   /** Releases all resources. Call it after every node has stopped. */

@@ -64,21 +64,21 @@ export class NamespaceNetwork implements Links {
     this.#faults.set(from, faults);
     const rules = [...faults].map(([id, { cut, lossRate }]) => ({
       to: this.hostOf(id),
-      lost: cut === true ? 1 : (lossRate ?? 0),
+      lossRate: cut === true ? 1 : (lossRate ?? 0),
     }));
     const where = ["dev", this.#port(from), "ingress", "prio", "1", "handle", "1"];
     await run("tc", "filter", "replace", ...where, "bpf", "da", "bytecode", packetFilter(rules));
   }
 
-  async setSlowdown(id: number, slowness: Slowdown | undefined): Promise<void> {
+  async setSlowdown(id: number, slowdown: Slowdown | undefined): Promise<void> {
     const root = ["dev", this.#port(id), "root"];
-    if (slowness === undefined) {
+    if (slowdown === undefined) {
       // The command fails if there is no qdisc to remove, which is harmless.
       await run("tc", "qdisc", "del", ...root).catch(() => undefined);
       return;
     }
-    const rate = `${slowness.kilobitsPerSecond}kbit`;
-    const delay = `${slowness.delayMs}ms`;
+    const rate = `${slowdown.kilobitsPerSecond}kbit`;
+    const delay = `${slowdown.delayMs}ms`;
     const discipline =
       netemUnavailable() === undefined
         ? ["netem", "delay", delay, "rate", rate]

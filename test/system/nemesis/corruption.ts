@@ -39,7 +39,11 @@ export function filesOf(directory: string, kind: FileKind): string[] {
 /** Corrupts one file of the given kind and describes the change. Returns undefined if there is no such file yet. */
 export function corruptFile(
   directory: string,
-  corruption: { readonly file: FileKind; readonly how: CorruptionKind; readonly share: number },
+  corruption: {
+    readonly file: FileKind;
+    readonly method: CorruptionKind;
+    readonly position: number;
+  },
 ): string | undefined {
   const files = filesOf(directory, corruption.file);
   // WAL segments are preallocated, so only the first is certain to contain data.
@@ -47,20 +51,20 @@ export function corruptFile(
   if (path === undefined) return undefined;
   const name = relative(directory, path);
   const { size } = statSync(path);
-  switch (corruption.how) {
+  switch (corruption.method) {
     case "remove":
       rmSync(path);
       return `removed ${name}`;
     case "truncate":
-      truncateSync(path, Math.floor(size * corruption.share));
-      return `truncated ${name} from ${size} to ${Math.floor(size * corruption.share)} bytes`;
+      truncateSync(path, Math.floor(size * corruption.position));
+      return `truncated ${name} from ${size} to ${Math.floor(size * corruption.position)} bytes`;
     case "flip":
-      return `flipped a bit of ${name} at ${flipBit(path, corruption.share)}`;
+      return `flipped a bit of ${name} at ${flipBit(path, corruption.position)}`;
   }
 }
 
 /** Flips one bit at the fraction `position` of the file's used length, and returns the byte offset. */
-export function flipBit(path: string, share: number): number {
+export function flipBit(path: string, position: number): number {
   const file = openSync(path, "r+");
   try {
     const bytes = Buffer.alloc(fstatSync(file).size);
@@ -68,7 +72,7 @@ export function flipBit(path: string, share: number): number {
     // The zeroes after a segment's data are never read, so corrupting them would test nothing.
     let used = bytes.length;
     while (used > 1 && bytes[used - 1] === 0) used -= 1;
-    const at = Math.min(Math.floor(used * share), used - 1);
+    const at = Math.min(Math.floor(used * position), used - 1);
     writeSync(file, Buffer.from([(bytes[at] ?? 0) ^ 0x10]), 0, 1, at);
     return at;
   } finally {

@@ -35,59 +35,63 @@ export type CorruptionKind = "flip" | "truncate" | "remove";
 /** One fault and its parameters. */
 export type Fault =
   /** SIGKILL, and a restart after the duration. "two" kills two nodes, which is a majority of three. */
-  | { readonly kind: "kill"; readonly who: FaultTarget | "two" | "all"; readonly lastsMs: number }
+  | {
+      readonly kind: "kill";
+      readonly target: FaultTarget | "two" | "all";
+      readonly durationMs: number;
+    }
   /** SIGTERM, and an immediate restart. */
-  | { readonly kind: "restart"; readonly who: FaultTarget }
-  | { readonly kind: "pause"; readonly who: FaultTarget; readonly lastsMs: number }
-  | { readonly kind: "partition"; readonly shape: PartitionShape; readonly lastsMs: number }
+  | { readonly kind: "restart"; readonly target: FaultTarget }
+  | { readonly kind: "pause"; readonly target: FaultTarget; readonly durationMs: number }
+  | { readonly kind: "partition"; readonly shape: PartitionShape; readonly durationMs: number }
   | {
       readonly kind: "flap";
-      readonly who: FaultTarget;
+      readonly target: FaultTarget;
       readonly times: number;
       /** How long the links stay cut, and then healed, in each cycle. */
       readonly everyMs: number;
     }
   | {
       readonly kind: "slow-link";
-      readonly who: FaultTarget;
+      readonly target: FaultTarget;
       readonly delayMs: number;
       readonly kilobitsPerSecond: number;
-      readonly lastsMs: number;
+      readonly durationMs: number;
     }
-  | { readonly kind: "lossy-links"; readonly lost: number; readonly lastsMs: number }
-  | { readonly kind: "full-disk"; readonly who: FaultTarget; readonly lastsMs: number }
+  | { readonly kind: "lossy-links"; readonly lossRate: number; readonly durationMs: number }
+  | { readonly kind: "full-disk"; readonly target: FaultTarget; readonly durationMs: number }
   | {
       readonly kind: "slow-disk";
-      readonly who: FaultTarget;
+      readonly target: FaultTarget;
       readonly writesPerSecond: number;
-      readonly lastsMs: number;
+      readonly durationMs: number;
     }
-  | { readonly kind: "stalled-disk"; readonly who: FaultTarget; readonly lastsMs: number }
+  | { readonly kind: "stalled-disk"; readonly target: FaultTarget; readonly durationMs: number }
   /** A power failure, which discards unsynced data. */
-  | { readonly kind: "power-loss"; readonly who: FaultTarget | "all" }
+  | { readonly kind: "power-loss"; readonly target: FaultTarget | "all" }
   /**
    * Corrupts a file of the stopped node. `position` is the fraction of the file at which it is changed or truncated.
    */
   | {
-      readonly kind: "damage";
-      readonly who: FaultTarget;
+      readonly kind: "corruption";
+      readonly target: FaultTarget;
       readonly file: FileKind;
-      readonly how: CorruptionKind;
-      readonly share: number;
+      readonly method: CorruptionKind;
+      readonly position: number;
     }
   /** Replaces the stopped node's data directory with an older copy of it. */
-  | { readonly kind: "old-copy"; readonly who: FaultTarget; readonly lastsMs: number }
-  | { readonly kind: "wipe"; readonly who: FaultTarget }
+  | { readonly kind: "stale-restore"; readonly target: FaultTarget; readonly durationMs: number }
+  | { readonly kind: "wipe"; readonly target: FaultTarget }
   | {
       readonly kind: "wall-clock";
-      readonly who: FaultTarget;
+      readonly target: FaultTarget;
       readonly offsetMs: number;
-      readonly lastsMs: number;
+      readonly durationMs: number;
     };
 
 /** Formats a fault as one line for the journal. */
-export function describeFault(strike: Fault): string {
-  const { kind, ...rest } = strike;
+export function describeFault(fault: Fault): string {
+  const { kind, ...rest } = fault;
   const fields = Object.entries(rest).map(([name, value]) => `${name}=${String(value)}`);
   return [kind, ...fields].join(" ");
 }

@@ -8,7 +8,7 @@ import { Testbed, type TestbedOptions } from "./testbed.ts";
 
 /** A cluster under load, and the nemesis that injects faults into it. */
 export interface FaultTest {
-  readonly arena: Testbed;
+  readonly testbed: Testbed;
   readonly load: Load;
   readonly nemesis: Nemesis;
   /** Drains the load, and returns all violations and unexpected process exits. */
@@ -21,11 +21,11 @@ type LoadSettings = Omit<LoadOptions, "endpoints">;
 export async function startFaultTest(
   options: TestbedOptions & LoadSettings = {},
 ): Promise<FaultTest> {
-  const arena = await Testbed.create(options);
-  onTestFinished(() => arena.close());
-  onTestFailed(() => console.log(arena.cluster.logs()));
-  await arena.startAll();
-  return await startLoad(arena, options);
+  const testbed = await Testbed.create(options);
+  onTestFinished(() => testbed.close());
+  onTestFailed(() => console.log(testbed.cluster.logs()));
+  await testbed.startAll();
+  return await startLoad(testbed, options);
 }
 
 /**
@@ -33,23 +33,23 @@ export async function startFaultTest(
  * level. Each test gets its own load and must leave the cluster healthy.
  */
 export function shareTestbed(options: TestbedOptions = {}): () => Promise<FaultTest> {
-  let arena: Testbed | undefined;
+  let testbed: Testbed | undefined;
   let loads = 0;
-  afterAll(() => arena?.close());
+  afterAll(() => testbed?.close());
   return async () => {
-    const isNew = arena === undefined;
-    arena ??= await Testbed.create(options);
-    const { cluster } = arena;
+    const isNew = testbed === undefined;
+    testbed ??= await Testbed.create(options);
+    const { cluster } = testbed;
     onTestFailed(() => console.log(cluster.logs()));
-    await (isNew ? arena.startAll() : arena.waitUntilHealthy());
+    await (isNew ? testbed.startAll() : testbed.waitUntilHealthy());
     loads += 1;
-    return await startLoad(arena, { suffix: `-${loads}` });
+    return await startLoad(testbed, { suffix: `-${loads}` });
   };
 }
 
-async function startLoad(arena: Testbed, options: LoadSettings): Promise<FaultTest> {
+async function startLoad(testbed: Testbed, options: LoadSettings): Promise<FaultTest> {
   const journal: string[] = [];
-  const load = new Load({ ...options, endpoints: arena.cluster.endpoints });
+  const load = new Load({ ...options, endpoints: testbed.cluster.endpoints });
   onTestFinished(() => load.stop());
   onTestFailed(() => {
     console.log(journal.join("\n"));
@@ -59,9 +59,9 @@ async function startLoad(arena: Testbed, options: LoadSettings): Promise<FaultTe
   await load.waitForSends(100);
   const finish = async (): Promise<string[]> => {
     await load.drain();
-    return [...load.violations(), ...arena.unexpectedExits()];
+    return [...load.violations(), ...testbed.unexpectedExits()];
   };
-  return { arena, load, nemesis: new Nemesis(arena, (line) => journal.push(line)), finish };
+  return { testbed, load, nemesis: new Nemesis(testbed, (line) => journal.push(line)), finish };
 }
 
 /** Defines a test that is skipped if `reason` is set. The reason is added to its title. */

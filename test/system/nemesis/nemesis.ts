@@ -29,24 +29,24 @@ const DISK_KINDS: ReadonlySet<Fault["kind"]> = new Set([
 
 /** Injects faults into a testbed and logs each step. */
 export class Nemesis {
-  readonly #arena: Testbed;
+  readonly #testbed: Testbed;
   readonly #log: (line: string) => void;
 
-  constructor(arena: Testbed, log: (line: string) => void) {
-    this.#arena = arena;
+  constructor(testbed: Testbed, log: (line: string) => void) {
+    this.#testbed = testbed;
     this.#log = log;
   }
 
   /** Injects a fault, removes it after its duration, and waits until the cluster is healthy. */
-  async inject(inject: Fault): Promise<void> {
-    this.#log(`fault: ${describeFault(inject)}`);
-    const reason = this.#unsupportedReason(inject.kind);
+  async inject(fault: Fault): Promise<void> {
+    this.#log(`fault: ${describeFault(fault)}`);
+    const reason = this.#unsupportedReason(fault.kind);
     if (reason !== undefined) {
       this.#log(`skipped: ${reason}`);
       return;
     }
-    await this.#apply(inject);
-    const leader = await this.#arena.waitUntilHealthy();
+    await this.#apply(fault);
+    const leader = await this.#testbed.waitUntilHealthy();
     this.#log(`recovered, node ${leader} is the leader`);
   }
 
@@ -56,141 +56,146 @@ export class Nemesis {
     return kind === "slow-disk" ? throttlingUnavailable() : disksUnavailable();
   }
 
-  async #apply(inject: Fault): Promise<void> {
-    switch (inject.kind) {
+  async #apply(fault: Fault): Promise<void> {
+    switch (fault.kind) {
       case "kill":
-        return await this.#kill(inject);
+        return await this.#kill(fault);
       case "restart":
-        return await this.#restart(inject);
+        return await this.#restart(fault);
       case "pause":
-        return await this.#pause(inject);
+        return await this.#pause(fault);
       case "partition":
-        return await this.#partition(inject);
+        return await this.#partition(fault);
       case "flap":
-        return await this.#flap(inject);
+        return await this.#flap(fault);
       case "slow-link":
-        return await this.#slowLink(inject);
+        return await this.#slowLink(fault);
       case "lossy-links":
-        return await this.#dropPackets(inject);
+        return await this.#dropPackets(fault);
       case "full-disk":
-        return await this.#fillDisk(inject);
+        return await this.#fillDisk(fault);
       case "slow-disk":
-        return await this.#slowDisk(inject);
+        return await this.#slowDisk(fault);
       case "stalled-disk":
-        return await this.#stallDisk(inject);
+        return await this.#stallDisk(fault);
       case "power-loss":
-        return await this.#losePower(inject);
-      case "damage":
-        return await this.#corrupt(inject);
-      case "old-copy":
-        return await this.#restoreStaleData(inject);
+        return await this.#losePower(fault);
+      case "corruption":
+        return await this.#corrupt(fault);
+      case "stale-restore":
+        return await this.#restoreStaleData(fault);
       case "wipe":
-        return await this.#wipe(inject);
+        return await this.#wipe(fault);
       case "wall-clock":
-        return await this.#shiftClock(inject);
+        return await this.#shiftClock(fault);
     }
   }
 
-  async #kill({ who, lastsMs }: FaultOf<"kill">): Promise<void> {
-    const { ids } = this.#arena;
+  async #kill({ target, durationMs }: FaultOf<"kill">): Promise<void> {
+    const { ids } = this.#testbed;
     const targets =
-      who === "all" ? ids : who === "two" ? ids.slice(0, 2) : [await this.#arena.resolve(who)];
-    await this.#arena.kill(targets);
-    await pause(lastsMs);
-    for (const id of targets) this.#arena.start(id);
+      target === "all"
+        ? ids
+        : target === "two"
+          ? ids.slice(0, 2)
+          : [await this.#testbed.resolve(target)];
+    await this.#testbed.kill(targets);
+    await pause(durationMs);
+    for (const id of targets) this.#testbed.start(id);
   }
 
-  async #restart({ who }: FaultOf<"restart">): Promise<void> {
-    const id = await this.#arena.resolve(who);
-    this.#arena.expectExit(id);
-    const program = this.#arena.cluster.program(id);
+  async #restart({ target }: FaultOf<"restart">): Promise<void> {
+    const id = await this.#testbed.resolve(target);
+    this.#testbed.expectExit(id);
+    const program = this.#testbed.cluster.program(id);
     program.signal("SIGTERM");
     const { code } = await program.ended();
     if (code !== 0) throw new Error(`node ${id} exited with code ${code} after SIGTERM`);
-    this.#arena.start(id);
+    this.#testbed.start(id);
   }
 
-  async #pause({ who, lastsMs }: FaultOf<"pause">): Promise<void> {
-    const id = await this.#arena.resolve(who);
-    this.#arena.cluster.pause(id);
-    await pause(lastsMs);
-    this.#arena.cluster.resume(id);
+  async #pause({ target, durationMs }: FaultOf<"pause">): Promise<void> {
+    const id = await this.#testbed.resolve(target);
+    this.#testbed.cluster.pause(id);
+    await pause(durationMs);
+    this.#testbed.cluster.resume(id);
   }
 
-  async #partition({ shape, lastsMs }: FaultOf<"partition">): Promise<void> {
-    const leader = await this.#arena.findLeader();
-    await this.#cut(cutsOf(shape, this.#arena.ids, leader));
-    await pause(lastsMs);
-    await this.#arena.links.heal();
+  async #partition({ shape, durationMs }: FaultOf<"partition">): Promise<void> {
+    const leader = await this.#testbed.findLeader();
+    await this.#cut(cutsOf(shape, this.#testbed.ids, leader));
+    await pause(durationMs);
+    await this.#testbed.links.heal();
   }
 
-  async #flap({ who, times, everyMs }: FaultOf<"flap">): Promise<void> {
-    const id = await this.#arena.resolve(who);
+  async #flap({ target, times, everyMs }: FaultOf<"flap">): Promise<void> {
+    const id = await this.#testbed.resolve(target);
     for (let time = 0; time < times; time += 1) {
-      await this.#cut(linksOf(id, this.#arena.ids));
+      await this.#cut(linksOf(id, this.#testbed.ids));
       await pause(everyMs);
-      await this.#arena.links.heal();
+      await this.#testbed.links.heal();
       await pause(everyMs);
     }
   }
 
-  async #slowLink({ who, lastsMs, ...slowdown }: FaultOf<"slow-link">): Promise<void> {
-    const id = await this.#arena.resolve(who);
-    await this.#arena.links.setSlowdown(id, slowdown);
-    await pause(lastsMs);
-    await this.#arena.links.heal();
+  async #slowLink({ target, durationMs, ...slowdown }: FaultOf<"slow-link">): Promise<void> {
+    const id = await this.#testbed.resolve(target);
+    await this.#testbed.links.setSlowdown(id, slowdown);
+    await pause(durationMs);
+    await this.#testbed.links.heal();
   }
 
-  async #dropPackets({ lost: lossRate, lastsMs }: FaultOf<"lossy-links">): Promise<void> {
-    const { ids, links } = this.#arena;
+  async #dropPackets({ lossRate: lossRate, durationMs }: FaultOf<"lossy-links">): Promise<void> {
+    const { ids, links } = this.#testbed;
     for (const id of ids) {
       for (const direction of linksOf(id, ids)) await links.setLink(direction, { lossRate });
     }
-    await pause(lastsMs);
+    await pause(durationMs);
     await links.heal();
   }
 
-  async #fillDisk({ who, lastsMs }: FaultOf<"full-disk">): Promise<void> {
-    const id = await this.#arena.resolve(who);
+  async #fillDisk({ target, durationMs }: FaultOf<"full-disk">): Promise<void> {
+    const id = await this.#testbed.resolve(target);
     const isFull = async (): Promise<boolean> =>
-      (await this.#arena.cluster.conditions(id)).includes("disk.full");
+      (await this.#testbed.cluster.conditions(id)).includes("disk.full");
     await this.#disks().fill(id);
     // A node keeps writing to its preallocated WAL for longer than the fault lasts, so use that space up first.
-    await this.#arena.withBulk({ what: `node ${id} to report a full disk`, isEnough: isFull }, () =>
-      pause(lastsMs),
+    await this.#testbed.withBulk(
+      { what: `node ${id} to report a full disk`, isEnough: isFull },
+      () => pause(durationMs),
     );
     this.#disks().removeBallast(id);
     await until(async () => !(await isFull()), { what: `node ${id} to report free disk space` });
   }
 
-  async #slowDisk({ who, writesPerSecond, lastsMs }: FaultOf<"slow-disk">): Promise<void> {
-    const id = await this.#arena.resolve(who);
-    this.#disks().throttle(id, this.#arena.cluster.program(id).pid, writesPerSecond);
-    await pause(lastsMs);
+  async #slowDisk({ target, writesPerSecond, durationMs }: FaultOf<"slow-disk">): Promise<void> {
+    const id = await this.#testbed.resolve(target);
+    this.#disks().throttle(id, this.#testbed.cluster.program(id).pid, writesPerSecond);
+    await pause(durationMs);
     this.#disks().unthrottle(id);
   }
 
-  async #stallDisk({ who, lastsMs }: FaultOf<"stalled-disk">): Promise<void> {
-    const id = await this.#arena.resolve(who);
+  async #stallDisk({ target, durationMs }: FaultOf<"stalled-disk">): Promise<void> {
+    const id = await this.#testbed.resolve(target);
     await this.#disks().freeze(id);
     try {
-      await pause(lastsMs);
+      await pause(durationMs);
     } finally {
       await this.#disks().thaw(id);
     }
   }
 
-  async #losePower({ who }: FaultOf<"power-loss">): Promise<void> {
-    const targets = who === "all" ? this.#arena.ids : [await this.#arena.resolve(who)];
-    await this.#arena.losePower(targets);
+  async #losePower({ target }: FaultOf<"power-loss">): Promise<void> {
+    const targets = target === "all" ? this.#testbed.ids : [await this.#testbed.resolve(target)];
+    await this.#testbed.losePower(targets);
   }
 
-  async #corrupt(inject: FaultOf<"damage">): Promise<void> {
-    const id = await this.#arena.resolve(inject.who);
-    await this.#arena.kill([id]);
-    const { directory } = this.#arena.cluster.node(id);
-    const done = corruptFile(directory, inject);
-    this.#log(done === undefined ? `no file of kind ${inject.file} yet` : `node ${id}: ${done}`);
+  async #corrupt(fault: FaultOf<"corruption">): Promise<void> {
+    const id = await this.#testbed.resolve(fault.target);
+    await this.#testbed.kill([id]);
+    const { directory } = this.#testbed.cluster.node(id);
+    const done = corruptFile(directory, fault);
+    this.#log(done === undefined ? `no file of kind ${fault.file} yet` : `node ${id}: ${done}`);
     await this.startCorrupted(id);
   }
 
@@ -199,9 +204,9 @@ export class Nemesis {
    * unreadable. The directory is then removed, as the error message tells an operator to do.
    */
   async startCorrupted(id: number): Promise<void> {
-    const { cluster } = this.#arena;
-    const program = this.#arena.start(id);
-    this.#arena.expectExit(id);
+    const { cluster } = this.#testbed;
+    const program = this.#testbed.start(id);
+    this.#testbed.expectExit(id);
     const outcome = await until(
       async () => {
         if (!program.running) return "refused";
@@ -212,43 +217,43 @@ export class Nemesis {
     if (outcome === "ready") return;
     this.#log(`node ${id} refused to start: ${program.output.split("\n").at(-1) ?? ""}`);
     removeDirectory(cluster.node(id).directory);
-    this.#arena.start(id);
+    this.#testbed.start(id);
   }
 
-  async #restoreStaleData({ who, lastsMs }: FaultOf<"old-copy">): Promise<void> {
-    const id = await this.#arena.resolve(who);
-    const { directory } = this.#arena.cluster.node(id);
-    const copy = join(this.#arena.cluster.folder, `copy-${id}`);
-    await this.#arena.kill([id]);
+  async #restoreStaleData({ target, durationMs }: FaultOf<"stale-restore">): Promise<void> {
+    const id = await this.#testbed.resolve(target);
+    const { directory } = this.#testbed.cluster.node(id);
+    const copy = join(this.#testbed.cluster.folder, `copy-${id}`);
+    await this.#testbed.kill([id]);
     copyDirectory(directory, copy);
-    this.#arena.start(id);
-    await this.#arena.waitUntilHealthy();
-    await pause(lastsMs);
-    await this.#arena.kill([id]);
+    this.#testbed.start(id);
+    await this.#testbed.waitUntilHealthy();
+    await pause(durationMs);
+    await this.#testbed.kill([id]);
     copyDirectory(copy, directory);
-    this.#arena.start(id);
+    this.#testbed.start(id);
   }
 
-  async #wipe({ who }: FaultOf<"wipe">): Promise<void> {
-    const id = await this.#arena.resolve(who);
-    await this.#arena.kill([id]);
-    removeDirectory(this.#arena.cluster.node(id).directory);
-    this.#arena.start(id);
+  async #wipe({ target }: FaultOf<"wipe">): Promise<void> {
+    const id = await this.#testbed.resolve(target);
+    await this.#testbed.kill([id]);
+    removeDirectory(this.#testbed.cluster.node(id).directory);
+    this.#testbed.start(id);
   }
 
-  async #shiftClock({ who, offsetMs, lastsMs }: FaultOf<"wall-clock">): Promise<void> {
-    const id = await this.#arena.resolve(who);
-    this.#arena.setClock(id, offsetMs);
-    await pause(lastsMs);
-    this.#arena.setClock(id, 0);
+  async #shiftClock({ target, offsetMs, durationMs }: FaultOf<"wall-clock">): Promise<void> {
+    const id = await this.#testbed.resolve(target);
+    this.#testbed.setClock(id, offsetMs);
+    await pause(durationMs);
+    this.#testbed.setClock(id, 0);
   }
 
   async #cut(directions: readonly Direction[]): Promise<void> {
-    for (const direction of directions) await this.#arena.links.setLink(direction, { cut: true });
+    for (const direction of directions) await this.#testbed.links.setLink(direction, { cut: true });
   }
 
   #disks(): SmallDisks {
-    const { disks } = this.#arena;
+    const { disks } = this.#testbed;
     if (disks === undefined) throw new Error("disk images are unavailable");
     return disks;
   }

@@ -10,7 +10,7 @@ export interface Plan {
   readonly nodes: number;
   /** The approximate size of a message body. */
   readonly bodyBytes: number;
-  readonly strikes: readonly Fault[];
+  readonly faults: readonly Fault[];
 }
 
 /** Two thirds of the clusters have three nodes, the most common size in practice. */
@@ -19,13 +19,13 @@ const SIZES = [3, 3, 5] as const;
 const BODY_BYTES = [200, 200, 2_000, 20_000] as const;
 
 /** Generates a plan with the given number of faults. */
-export function planOf(seed: number, strikes: number): Plan {
+export function planOf(seed: number, faults: number): Plan {
   const random = new Random(seed);
   return {
     seed,
     nodes: random.pick(SIZES),
     bodyBytes: random.pick(BODY_BYTES),
-    strikes: Array.from({ length: strikes }, () => drawFault(random)),
+    faults: Array.from({ length: faults }, () => drawFault(random)),
   };
 }
 
@@ -39,68 +39,76 @@ export function drawFault(random: Random): Fault {
 const DRAWS: readonly Draw[] = [
   (random) => ({
     kind: "kill",
-    who: random.pick(["leader", "follower", "two", "all"] as const),
-    lastsMs: random.between(0, 3_000),
+    target: random.pick(["leader", "follower", "two", "all"] as const),
+    durationMs: random.between(0, 3_000),
   }),
-  (random) => ({ kind: "restart", who: drawTarget(random) }),
-  (random) => ({ kind: "pause", who: drawTarget(random), lastsMs: random.between(100, 6_000) }),
+  (random) => ({ kind: "restart", target: drawTarget(random) }),
+  (random) => ({
+    kind: "pause",
+    target: drawTarget(random),
+    durationMs: random.between(100, 6_000),
+  }),
   (random) => ({
     kind: "partition",
     shape: random.pick(PARTITION_SHAPES),
-    lastsMs: random.between(500, 6_000),
+    durationMs: random.between(500, 6_000),
   }),
   (random) => ({
     kind: "flap",
-    who: drawTarget(random),
+    target: drawTarget(random),
     times: random.between(2, 6),
     everyMs: random.between(100, 1_200),
   }),
   (random) => ({
     kind: "slow-link",
-    who: drawTarget(random),
+    target: drawTarget(random),
     delayMs: random.between(20, 400),
     kilobitsPerSecond: random.between(200, 2_000),
-    lastsMs: random.between(1_000, 5_000),
+    durationMs: random.between(1_000, 5_000),
   }),
   (random) => ({
     kind: "lossy-links",
-    lost: random.between(1, 15) / 100,
-    lastsMs: random.between(1_000, 5_000),
+    lossRate: random.between(1, 15) / 100,
+    durationMs: random.between(1_000, 5_000),
   }),
   (random) => ({
     kind: "full-disk",
-    who: drawTarget(random),
-    lastsMs: random.between(1_000, 5_000),
+    target: drawTarget(random),
+    durationMs: random.between(1_000, 5_000),
   }),
   (random) => ({
     kind: "slow-disk",
-    who: drawTarget(random),
+    target: drawTarget(random),
     writesPerSecond: random.between(10, 100),
-    lastsMs: random.between(1_000, 5_000),
+    durationMs: random.between(1_000, 5_000),
   }),
   (random) => ({
     kind: "stalled-disk",
-    who: drawTarget(random),
-    lastsMs: random.between(200, 4_000),
+    target: drawTarget(random),
+    durationMs: random.between(200, 4_000),
   }),
   (random) => ({
     kind: "power-loss",
-    who: random.pick(["leader", "follower", "all", "all"] as const),
+    target: random.pick(["leader", "follower", "all", "all"] as const),
   }),
   (random) => ({
-    kind: "damage",
-    who: drawTarget(random),
+    kind: "corruption",
+    target: drawTarget(random),
     file: random.pick(FILE_KINDS),
-    how: random.pick(["flip", "flip", "truncate", "remove"] as const),
-    share: random.between(0, 999) / 1_000,
+    method: random.pick(["flip", "flip", "truncate", "remove"] as const),
+    position: random.between(0, 999) / 1_000,
   }),
-  (random) => ({ kind: "old-copy", who: drawTarget(random), lastsMs: random.between(500, 4_000) }),
-  (random) => ({ kind: "wipe", who: drawTarget(random) }),
+  (random) => ({
+    kind: "stale-restore",
+    target: drawTarget(random),
+    durationMs: random.between(500, 4_000),
+  }),
+  (random) => ({ kind: "wipe", target: drawTarget(random) }),
   (random) => ({
     kind: "wall-clock",
-    who: drawTarget(random),
+    target: drawTarget(random),
     offsetMs: random.pick([-86_400_000, -5_000, 5_000, 86_400_000, 3_650 * 86_400_000]),
-    lastsMs: random.between(1_000, 4_000),
+    durationMs: random.between(1_000, 4_000),
   }),
 ];
 

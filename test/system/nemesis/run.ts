@@ -39,18 +39,18 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<RunRepor
     journal.push(`${seconds} s  ${line}`);
     options.onLine?.(`${seconds} s  ${line}`);
   };
-  const arena = await Testbed.create({ nodes: plan.nodes });
-  const load = new Load({ endpoints: arena.cluster.endpoints, bodyBytes: plan.bodyBytes });
+  const testbed = await Testbed.create({ nodes: plan.nodes });
+  const load = new Load({ endpoints: testbed.cluster.endpoints, bodyBytes: plan.bodyBytes });
   const violations: string[] = [];
   try {
-    for (const reason of arena.unsupported) log(`skipped: ${reason}`);
-    await arena.startAll();
+    for (const reason of testbed.unsupported) log(`skipped: ${reason}`);
+    await testbed.startAll();
     await load.start();
     await load.waitForSends(SENDS_BETWEEN_FAULTS);
-    const nemesis = new Nemesis(arena, log);
-    for (const strike of plan.strikes) {
+    const nemesis = new Nemesis(testbed, log);
+    for (const fault of plan.faults) {
       if (options.signal?.aborted === true) break;
-      await nemesis.inject(strike);
+      await nemesis.inject(fault);
       await load.waitForSends(SENDS_BETWEEN_FAULTS);
     }
     await load.drain();
@@ -59,13 +59,13 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<RunRepor
   } catch (error) {
     violations.push(describeError(error));
   }
-  violations.push(...arena.unexpectedExits());
+  violations.push(...testbed.unexpectedExits());
   const summary = load.summary();
-  const report = { plan, violations, summary, leftOut: arena.unsupported, journal };
+  const report = { plan, violations, summary, unsupported: testbed.unsupported, journal };
   if (violations.length > 0)
-    saveFailure(report, { folder: options.outputFolder, logs: arena.cluster.logs(), load });
+    saveFailure(report, { folder: options.outputFolder, logs: testbed.cluster.logs(), load });
   await load.stop();
-  await arena.close();
+  await testbed.close();
   return report;
 }
 

@@ -2,7 +2,7 @@
  * Injects mutated copies of real frames from an authenticated peer into a running cluster. No node may stop, and
  * acknowledged messages must survive.
  *
- * Raft is not Byzantine fault tolerant: a forged entry from the leader cannot be told from a real one without
+ * Raft is not Byzantine fault tolerant: a forged entry from the leader cannot be detected without
  * signatures. Frames that Raft must trust are therefore excluded.
  */
 import { assert, groupId } from "@kqueuey/base";

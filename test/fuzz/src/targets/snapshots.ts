@@ -69,8 +69,8 @@ function receive(sent: Sent, input: Uint8Array): void {
   if (!begun.ok) return;
   const installer = begun.value;
   offerMutatedChunks({ sent, receiver, installer }, decisions);
-  sent.chunks.forEach((piece, number) => {
-    ensure(accept(receiver, installer, { number, piece }), "an intact chunk was rejected");
+  sent.chunks.forEach((chunk, number) => {
+    ensure(accept(receiver, installer, { number, chunk }), "an intact chunk was rejected");
   });
   ensure(installer.missingCount === 0, "accepted chunks are reported as missing");
   const installed = receiver.call<CheckpointMeta>((done) => installer.install(done));
@@ -96,9 +96,9 @@ function offerMutatedChunks(
     const number = decisions.below(sent.chunks.length);
     const original = sent.chunks[number];
     if (original === undefined || received.has(number)) continue;
-    const piece = mutated(original, decisions);
-    const same = Buffer.compare(piece, original) === 0;
-    const accepted = accept(receiver, installer, { number, piece });
+    const chunk = mutated(original, decisions);
+    const same = Buffer.compare(chunk, original) === 0;
+    const accepted = accept(receiver, installer, { number, chunk });
     if (accepted) received.add(number);
     ensure(
       accepted === same,
@@ -110,10 +110,10 @@ function offerMutatedChunks(
 function accept(
   receiver: StoreHarness,
   installer: SnapshotInstaller,
-  offered: { readonly number: number; readonly piece: Uint8Array },
+  offered: { readonly number: number; readonly chunk: Uint8Array },
 ): boolean {
   const result = receiver.call<{ readonly accepted: boolean }>((done) =>
-    installer.accept(offered.number, offered.piece, done),
+    installer.accept(offered.number, offered.chunk, done),
   );
   return result.ok && result.value.accepted;
 }
