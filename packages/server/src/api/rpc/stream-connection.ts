@@ -3,10 +3,14 @@
  *
  *     handshake --hello--> open --close, malformed frame, slow reader, disconnect--> closed
  *
- * Three things are bounded. Calls beyond the in-flight limit are throttled. While too many request bytes are in flight,
- * the socket is paused. While too many response bytes are unread, the socket is paused and deliveries are undone, and a
- * client that reads nothing for too long is disconnected. A disconnect or a cancel frame aborts the call's signal, so a
- * waiting receive is granted no messages. Malformed input causes at most a typed error.
+ * Each connection has three limits:
+ * - Calls beyond the in-flight limit are throttled.
+ * - While too many request bytes are in flight, the socket is paused.
+ * - While too many response bytes are unread, the socket is paused and new receives are undone: their messages return
+ *   to the queue. A client that reads nothing for too long is disconnected.
+ *
+ * A disconnect or a cancel frame aborts the call's signal, so a waiting long poll leases no messages. Malformed input
+ * causes at most a typed error.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { TransientMap } from "@kqueuey/base";
@@ -44,13 +48,16 @@ export interface StreamLimits {
   readonly requestsInFlightMax: number;
   /** The maximum total size of the request frames in flight. Beyond it the socket is paused. */
   readonly requestBytesInFlightMax: number;
-  /** The maximum size of unread responses. Beyond it the socket is paused and deliveries are undone. */
+  /**
+   * The maximum size of unread responses. Beyond it the socket is paused, and newly leased messages return to their
+   * queue instead of being sent.
+   */
   readonly sendBufferBytesMax: number;
   /** How long the send buffer may stay full before the client is disconnected. */
   readonly slowReaderTimeoutMs: number;
   /** How long a client may take to send its hello frame. */
   readonly handshakeTimeoutMs: number;
-  /** A client that is idle for this long is pinged. After twice as long it is disconnected. */
+  /** A client that is idle for this long is pinged. A client that is idle for twice as long is disconnected. */
   readonly pingIntervalMs: number;
 }
 
@@ -70,7 +77,7 @@ export interface StreamNode {
   readonly nodeId: number;
   /** This node's own client URL. */
   readonly clientUrl: () => string;
-  /** The client URL of the leader of group 0, which may be this node. Undefined while the leader is unknown. */
+  /** The client URL of the leader of Raft group 0, which may be this node. Undefined while the leader is unknown. */
   readonly leaderUrl: () => string | undefined;
   /** The cluster's feature level, as far as this node knows. */
   readonly featureLevel: () => number;
@@ -222,8 +229,8 @@ export class StreamConnection {
   /** Closes the connection as soon as no call is in flight. */
   drain(): void {
     this.#draining = true;
-    // This client connected after the others were sent a go-away. Without one it would keep making calls, and the drain
-    // would never finish.
+    // This client connected after the other clients were sent a go-away frame. Without that frame it would keep making
+    // calls, and the drain would never finish.
     if (!this.#isGoAwaySent) this.goAway(STOPPING);
     this.#maybeClose();
   }
@@ -368,8 +375,8 @@ export class StreamConnection {
     }
     if (request.unwanted) {
       delivery.undelivered();
-      // Respond as for a cancel that arrived before the grant, so that the client knows at once that no messages are
-      // coming.
+      // The client cancelled the receive after its messages were leased. Send the same error as for an earlier cancel,
+      // so that the client knows at once that no messages are coming.
       this.#fail(requestId, CANCELLED, method);
       return;
     }

@@ -1,7 +1,7 @@
 /**
  * Wraps a WebSocket for a stream connection and coalesces its writes. The underlying socket is corked at the first
- * frame of an event-loop iteration and uncorked after that iteration's promises have run, so the responses of one group
- * commit share a packet.
+ * frame of an event-loop iteration and uncorked after that iteration's promises have run. The responses to calls that
+ * were committed together therefore share a packet.
  */
 import type { WebSocket, WebSocketServer } from "ws";
 

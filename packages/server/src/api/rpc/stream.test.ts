@@ -1,4 +1,7 @@
-/** Tests the native API's WebSocket stream: handshake, calls, deliveries, malformed input, shutdown and keep-alive. */
+/**
+ * Tests the native API's WebSocket stream: handshake, calls, receives whose response cannot be delivered, malformed
+ * input, shutdown and keep-alive.
+ */
 
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {

@@ -1,4 +1,4 @@
-/** Tests the polling loop behind the watch methods. */
+/** Tests the polling loop behind the streaming watch methods, such as WatchStatus. */
 import { StatusResponseSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import { watchResults } from "./watch.ts";

@@ -6,10 +6,13 @@ import type { Members } from "./validation/input.ts";
 
 /** How this cluster appears in ARNs and queue URLs. */
 export interface SqsIdentity {
-  /** Twelve digits. */
+  /** The AWS account id: twelve digits. */
   readonly account: string;
   readonly region: string;
-  /** "https://queues.example.org", without a trailing slash; undefined: the request's own host. */
+  /**
+   * The base of queue URLs, such as "https://queues.example.org", without a trailing slash. If undefined, queue URLs
+   * use the host of the request.
+   */
   readonly publicUrl: string | undefined;
 }
 

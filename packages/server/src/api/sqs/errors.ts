@@ -1,6 +1,6 @@
 /**
- * The SQS errors as the published service model defines them: the shape name of the JSON protocol, the HTTP status, and
- * the code of the older Query protocol, which clients still compare against.
+ * The SQS errors as Amazon's published service model defines them. Each has a type name ("shape") for the JSON
+ * protocol, an HTTP status, and a code for the older Query protocol, which clients still compare against.
  */
 import { echo } from "../../http/echo.ts";
 

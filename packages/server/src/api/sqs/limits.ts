@@ -52,8 +52,8 @@ const RELAXED: SqsLimits = {
   batchEntriesMax: 1_000,
   batchBytesMax: 4_194_304,
   receiveMessages: { min: 1, max: 1_000 },
-  // A delay of up to a year needs a longer retention, because retention counts from the send and also expires delayed
-  // messages.
+  // Allowing delays of up to a year requires a longer maximum retention: retention counts from the send, so a message
+  // could otherwise expire while it is still delayed.
   delaySeconds: { min: 0, max: 31_536_000 },
   retentionSeconds: { min: 60, max: 63_072_000 },
   inFlightMax: undefined,

@@ -37,8 +37,8 @@ export interface SqsDeps {
   /** Generates a UUID. */
   readonly newRequestId: () => string;
   /**
-   * Verifies the signature and returns the sender. Undefined while authentication is off, so it is read for each
-   * request.
+   * Verifies the signature and returns the sender. It is undefined while authentication is off. Authentication can be
+   * turned on at run time, so the handler reads this property for each request.
    */
   readonly authenticate?: Authenticate | undefined;
   /** Called for an internal error, which the client sees as InternalFailure. The callback should log it. */

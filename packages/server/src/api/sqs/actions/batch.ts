@@ -70,7 +70,7 @@ export function readEach<T>(
 }
 
 /**
- * Calls `perform` with the valid items, in order, and merges its outcomes with the errors of the invalid ones. If no
+ * Calls `perform` with the valid items, in order, and merges its outcomes with the errors of the invalid items. If no
  * item is valid, it still checks that the queue exists.
  */
 export async function performEach<T, Outcome>(

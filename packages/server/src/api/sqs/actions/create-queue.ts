@@ -66,8 +66,8 @@ function checkName(name: string, attributes: ReadonlyMap<string, string>): void 
 }
 
 /**
- * Called when the broker reports an existing queue with different attributes. By the SQS rules, only a difference in
- * meaning is an error.
+ * Called when the broker reports an existing queue with different attributes. SQS is more lenient than the broker: it
+ * compares only the attributes named in the request, and accepts equivalent values such as "05" and "5".
  */
 async function checkExisting(
   call: SqsCall,

@@ -4,7 +4,7 @@ import { queueNameOf } from "../queue-url.ts";
 import { stringList } from "../validation/input.ts";
 import { writeAttributes } from "../validation/queue-attributes.ts";
 
-/** Returns those of the requested attributes that are set. */
+/** Returns the requested attributes, omitting any that have no value. */
 export const getQueueAttributes: SqsAction = async (call, input) => {
   const name = queueNameOf(input);
   const names = stringList(input, "AttributeNames");

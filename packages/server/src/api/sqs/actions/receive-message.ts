@@ -101,7 +101,10 @@ function readOptions(input: Members, queue: string, limits: SqsLimits): ReceiveO
   };
 }
 
-/** Formats the received messages. If that throws, the delivery is undone before the error is reported. */
+/**
+ * Formats the received messages. If formatting throws, the messages are returned to the queue before the error is
+ * reported.
+ */
 function writeDelivery(call: SqsCall, delivery: Delivery, selections: Selections): Members {
   try {
     return {

@@ -21,7 +21,7 @@ import {
   readEntries,
 } from "./batch.ts";
 
-/** Stores the valid entries with a single command, in request order. */
+/** Stores the valid entries in request order, with a single replicated command. */
 export const sendMessageBatch: SqsAction = async (call, input) => {
   const queue = queueNameOf(input);
   const entries = readEntries(input, "SendMessageBatchRequestEntry", call.limits);
@@ -32,7 +32,8 @@ export const sendMessageBatch: SqsAction = async (call, input) => {
     return readOutgoingMessage(call, entry, queue);
   });
   const tooLong = findTooLong(call.limits, entries, items);
-  // A missing deduplication id takes precedence over other errors. If there is no other error, the broker checks it.
+  // A missing deduplication id takes precedence over other errors. If there is no other error, the broker does this
+  // check itself.
   if (isFifo && (tooLong !== undefined || items.some((item) => item instanceof SqsError))) {
     await checkDeduplicationIds(call, queue, entries);
   }

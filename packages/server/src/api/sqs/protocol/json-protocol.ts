@@ -1,6 +1,6 @@
 /**
- * The AWS JSON 1.0 protocol of SQS: the action is in a header, the members form one JSON object, and errors are
- * identified by shape name.
+ * The AWS JSON 1.0 protocol of SQS. The action is in the `X-Amz-Target` header, the request's members (fields) form one
+ * JSON object, and an error is identified by the type name in `__type`.
  */
 import { decodeUtf8 } from "@kqueuey/base";
 import type { PlainRequest, PlainResponse, RequestHead } from "../../../http/exchange.ts";

@@ -1,6 +1,6 @@
 /**
- * The interface that both SQS wire protocols implement: parse a request into an action name and members, and serialize
- * output members into a response.
+ * The interface that both SQS wire protocols (JSON and Query) implement: parse a request into an action name and
+ * members (the AWS term for fields), and serialize output members into a response.
  */
 import type { PlainRequest, PlainResponse, RequestHead } from "../../../http/exchange.ts";
 import type { SqsError } from "../errors.ts";

@@ -1,7 +1,7 @@
 /**
- * Converts Query protocol parameters to the members that actions read, and output members to XML. Both protocols carry
- * the same members, but the Query protocol flattens lists and maps under other names, which the tables here define:
- * "AttributeName.1=All", `<Attribute><Name>…</Name><Value>…</Value></Attribute>`.
+ * Converts Query protocol parameters to the members (fields) that SQS actions read, and output members to XML. The JSON
+ * and Query protocols carry the same members, but the Query protocol flattens lists and maps under other names, which
+ * the tables here define: "AttributeName.1=All", `<Attribute><Name>…</Name><Value>…</Value></Attribute>`.
  */
 
 import { isJsonRecord } from "../../../http/json.ts";
@@ -88,7 +88,8 @@ function readStructure(node: ParameterNode, table: Table): Members {
   for (const [name, { value }] of node.children) {
     if (value !== undefined) members.push([name, value]);
   }
-  // Later entries override earlier ones, so the empty string that stands for an empty list is replaced by a list.
+  // A client sends an empty list as an empty string, which the loop above has added as a plain member. The entries
+  // added here come later, so they replace that string with a real list.
   for (const [member, flattened] of table) {
     const list = node.children.get(flattened.name);
     const unflattened = node.children.get(member);

@@ -1,4 +1,4 @@
-/** Tests the SQS Query protocol, which carries the same members as the JSON protocol as parameters and XML. */
+/** Tests the SQS Query protocol, whose requests are form parameters and whose responses are XML. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { beforeEach, describe, expect, test } from "vitest";
 import { QUEUES_URL, SqsCaller, type SqsReply } from "../../../../test/sqs/sqs-caller.ts";

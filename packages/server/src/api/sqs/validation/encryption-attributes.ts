@@ -10,8 +10,8 @@ const REUSE_SECONDS_DEFAULT = "300";
 type Texts = Readonly<Record<string, string>>;
 
 /**
- * Returns the changes plus those that turn off the other encryption type; "" removes an attribute. Throws
- * InvalidAttributeName if both types are requested.
+ * Returns the attribute changes, plus the changes that turn off the other encryption type. The value "" removes an
+ * attribute. Throws InvalidAttributeName if both types are requested.
  */
 export function withOneEncryption(changes: Texts): Texts {
   const { KmsMasterKeyId: key, SqsManagedSseEnabled: managed } = changes;

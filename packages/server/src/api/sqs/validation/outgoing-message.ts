@@ -119,7 +119,7 @@ function readGrouping(
 }
 
 /**
- * Returns the HTTP trace header if it can stand in for an AWSTraceHeader attribute. An invalid or oversized one is
+ * Returns the HTTP trace header if it is valid as an AWSTraceHeader attribute. An invalid or oversized header is
  * ignored.
  */
 export function usableTraceHeader(header: string | undefined): string | undefined {
