@@ -272,7 +272,7 @@ describe("stream deliveries", () => {
     expect(await client.received()).toMatchObject([{ receiveCount: 1 }]);
   });
 
-  it("a grant that races with a cancel is undone, and the client gets CANCELLED", async () => {
+  it("a receive that is cancelled just after leasing a message is undone, and the client gets CANCELLED", async () => {
     const { client, broker, context } = await setUp();
     await client.hello();
     await broker.send(context, "q", [{ body: utf8.encode("a"), attributes: [] }]);
@@ -306,7 +306,7 @@ describe("stream deliveries", () => {
     expect(await other.received()).toMatchObject([{ receiveCount: 1 }]);
   });
 
-  it("a grant that races with a disconnect is undone, and the receive count is restored", async () => {
+  it("a receive whose client disconnects just after leasing a message is undone, and the receive count is restored", async () => {
     const { client, broker, context } = await setUp();
     await client.hello();
     await broker.send(context, "q", [{ body: utf8.encode("a"), attributes: [] }]);
@@ -346,7 +346,7 @@ describe("stream deliveries", () => {
     expect(await client.received()).toMatchObject([{ receiveCount: 1 }]);
   });
 
-  it("deliveries to a client that does not read are undone, and the client is eventually disconnected", async () => {
+  it("receives of a client that does not read are undone, and the client is eventually disconnected", async () => {
     const limits = { sendBufferBytesMax: 1_000_000 };
     const { client, broker, server, context, elapse } = await setUp(limits);
     await client.hello();
@@ -468,7 +468,7 @@ describe("stream shutdown", () => {
     expect(server.stream.connections).toBe(0);
   });
 
-  it("a client that connects after the go-away was sent also gets one", async () => {
+  it("a client that connects after shutdown has begun also gets a go-away frame", async () => {
     const { client, connect, server, node } = await setUp();
     await client.hello();
     server.stream.goAway("the node is stopping");

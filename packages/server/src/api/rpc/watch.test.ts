@@ -30,7 +30,7 @@ test("a watch yields the current value immediately and then only changes", async
   expect(await results.next()).toEqual({ done: true, value: undefined });
 });
 
-test("a watch ends when the node stops, and one that starts during shutdown yields a single value", async () => {
+test("a watch ends when the node stops, and a watch that starts during shutdown yields a single value", async () => {
   const { results, stopping } = start();
   await results.next();
   const next = results.next();

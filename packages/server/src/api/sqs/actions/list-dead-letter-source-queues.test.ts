@@ -23,7 +23,7 @@ async function outputOf(action: string, input: Record<string, unknown>): Promise
 }
 
 describe("ListDeadLetterSourceQueues", () => {
-  test("source queues are listed by name, and the member is omitted when there are none", async () => {
+  test("source queues are listed by name, and queueUrls is omitted when there are none", async () => {
     expect(await outputOf("ListDeadLetterSourceQueues", { QueueUrl: "dead" })).toEqual({});
     for (const name of ["c", "a", "b"]) await createSource(name);
     await sqs.createQueue("other");
@@ -58,20 +58,23 @@ describe("ListDeadLetterSourceQueues", () => {
     [1000, true],
     [0, false],
     [1001, false],
-  ])("MaxResults %i is accepted: %s", async (maxResults, isAccepted) => {
-    const output = await outputOf("ListDeadLetterSourceQueues", {
-      QueueUrl: "dead",
-      MaxResults: maxResults,
-    });
-    expect(output).toEqual(
-      isAccepted
-        ? {}
-        : errorOutput(
-            INVALID,
-            "Value for parameter MaxResults is invalid. Reason: MaxResults must be an integer between 1 and 1000.",
-          ),
-    );
-  });
+  ])(
+    "ListDeadLetterSourceQueues accepts only MaxResults from 1 to 1000 (value %i, accepted: %s)",
+    async (maxResults, isAccepted) => {
+      const output = await outputOf("ListDeadLetterSourceQueues", {
+        QueueUrl: "dead",
+        MaxResults: maxResults,
+      });
+      expect(output).toEqual(
+        isAccepted
+          ? {}
+          : errorOutput(
+              INVALID,
+              "Value for parameter MaxResults is invalid. Reason: MaxResults must be an integer between 1 and 1000.",
+            ),
+      );
+    },
+  );
 
   test("listing the sources of a missing queue fails with QueueDoesNotExist", async () => {
     expect(await outputOf("ListDeadLetterSourceQueues", { QueueUrl: "nowhere" })).toMatchObject({

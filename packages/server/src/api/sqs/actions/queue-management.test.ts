@@ -84,7 +84,7 @@ describe("CreateQueue", () => {
       "RedrivePolicy",
     ],
   ])(
-    "creating an existing queue with %j names the attribute that differs",
+    "creating an existing queue with %j fails and names the attribute that differs",
     async (attributes, name) => {
       await sqs.createQueue("q", { DelaySeconds: "5" });
       const reply = await sqs.call("CreateQueue", { QueueName: "q", Attributes: attributes });
@@ -159,17 +159,20 @@ describe("ListQueues", () => {
     [1000, true],
     [1001, false],
     [-1, false],
-  ])("ListQueues accepts MaxResults %i: %s", async (maxResults, isAccepted) => {
-    const reply = await sqs.call("ListQueues", { MaxResults: maxResults });
-    expect(reply.output).toEqual(
-      isAccepted
-        ? {}
-        : errorOutput(
-            INVALID,
-            "Value for parameter MaxResults is invalid. Reason: MaxResults must be an integer between 1 and 1000.",
-          ),
-    );
-  });
+  ])(
+    "ListQueues accepts only MaxResults from 1 to 1000 (value %i, accepted: %s)",
+    async (maxResults, isAccepted) => {
+      const reply = await sqs.call("ListQueues", { MaxResults: maxResults });
+      expect(reply.output).toEqual(
+        isAccepted
+          ? {}
+          : errorOutput(
+              INVALID,
+              "Value for parameter MaxResults is invalid. Reason: MaxResults must be an integer between 1 and 1000.",
+            ),
+      );
+    },
+  );
 
   test.each(["*", "YSBi", "////"])("ListQueues rejects the token %s", async (token) => {
     const reply = await sqs.call("ListQueues", { NextToken: token });

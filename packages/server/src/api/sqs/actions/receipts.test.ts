@@ -58,7 +58,7 @@ describe("DeleteMessage", () => {
     expect(await isAvailable()).toBe(false);
   });
 
-  test("deleting with a stale receipt handle succeeds but deletes nothing", async () => {
+  test("deleting with the receipt handle of an earlier delivery succeeds but deletes nothing", async () => {
     const stale = await sqs.receiveHandle(url);
     sqs.clock.advance(30_000);
     await sqs.receiveHandle(url);

@@ -266,7 +266,7 @@ describe("long polling", () => {
 describe("delivery tracking", () => {
   const counted = { MessageSystemAttributeNames: ["ApproximateReceiveCount"] };
 
-  test("an undelivered response is undone, and the receive count is restored", async () => {
+  test("a receive whose response is not delivered is undone, and the receive count is restored", async () => {
     await sqs.sendMessage(url, "a");
     const reply = await sqs.call("ReceiveMessage", { QueueUrl: url });
     reply.response.deliveryHooks?.undelivered();
@@ -276,7 +276,7 @@ describe("delivery tracking", () => {
     ]);
   });
 
-  test("a response with less than half of its lease left is replaced by an empty one", async () => {
+  test("a receive response is replaced by an empty one when less than half of the visibility timeout is left", async () => {
     await sqs.sendMessage(url, "a");
     const { response } = await sqs.call("ReceiveMessage", { QueueUrl: url });
     expect(response.deliveryHooks?.stillFresh()).toBe(true);

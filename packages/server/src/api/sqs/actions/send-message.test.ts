@@ -81,7 +81,7 @@ describe("message delays", () => {
     expect(await send({ DelaySeconds: seconds })).toMatchObject(SENT);
   });
 
-  test.each([-1, 901])("DelaySeconds %i is out of range", async (seconds) => {
+  test.each([-1, 901])("DelaySeconds %i is rejected as out of range", async (seconds) => {
     expect(await send({ DelaySeconds: seconds })).toEqual(
       errorOutput(
         INVALID,
@@ -90,7 +90,7 @@ describe("message delays", () => {
     );
   });
 
-  test.each([1.5, "x", true, {}])("DelaySeconds %j is malformed", async (seconds) => {
+  test.each([1.5, "x", true, {}])("DelaySeconds %j is rejected as malformed", async (seconds) => {
     expect(await send({ DelaySeconds: seconds })).toMatchObject({
       message: "The member DelaySeconds must be an integer.",
     });

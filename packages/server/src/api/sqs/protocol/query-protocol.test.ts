@@ -118,7 +118,7 @@ describe("Query protocol requests", () => {
     ["ListQueues", "MaxResults=1001"],
     ["ListMessageMoveTasks", "MaxResults=11&SourceArn=a"],
   ])(
-    "%s under a proxy's path prefix reports its real validation error",
+    "%s behind a proxy's path prefix reports its validation error instead of treating the path as a queue",
     async (action, parameters) => {
       const reply = await sqs.query(`Action=${action}&${parameters}`, { path: "/queues/" });
       expect(reply.text).toMatch(/<Code>Invalid(?:AttributeValue|ParameterValue)<.Code>/);
@@ -389,7 +389,7 @@ describe("Query protocol responses", () => {
     expect(json.output["Messages"]).toMatchObject([{ Body: "a\u0001b" }]);
   });
 
-  test("the replacement for a receive response whose lease is nearly expired is an empty result", async () => {
+  test("a receive response whose lease has nearly expired is replaced by an empty XML result", async () => {
     await sqs.sendMessage(url, "a");
     const { response } = await call("ReceiveMessage", { QueueUrl: "q" });
     expect(resultOf("ReceiveMessage", String(response.deliveryHooks?.stale.body))).toBe("");
@@ -413,7 +413,7 @@ describe("Query protocol errors", () => {
     expect(reply.headers).toEqual({ "Content-Type": "text/xml", "x-amzn-RequestId": ID });
   });
 
-  test("errors have the HTTP status of the SQS model without x-amzn-query-mode", async () => {
+  test("Query protocol errors have their specific HTTP status even without the x-amzn-query-mode header", async () => {
     const parameters = { QueueUrl: "q", ReceiptHandle: '"x"' };
     const reply = await call("DeleteMessage", parameters);
     expect(reply.status).toBe(404);

@@ -95,7 +95,7 @@ describe("CreateQueue for a FIFO queue", () => {
 });
 
 describe("SetQueueAttributes for a FIFO queue", () => {
-  test("content-based deduplication can be changed, while a new deduplication scope is only reported", async () => {
+  test("content-based deduplication can be changed, while a changed deduplication scope is returned but has no effect", async () => {
     await create("q.fifo", {});
     expect(await set({ ContentBasedDeduplication: "True" })).toEqual({});
     expect(await set({ DeduplicationScope: "messageGroup" })).toEqual({});
