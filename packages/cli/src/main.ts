@@ -16,17 +16,14 @@ import { fileOutput, outputFlushed } from "./process/output.ts";
 import { ParentWatch } from "./process/parent-watch.ts";
 import { runCli } from "./program.ts";
 
-/** Reloads the configuration files. Set only once the command has become a service. */
+/** Reloads the configuration files. Set only after the command has called `becomeService`, as `serve` and `dev` do. */
 let reload: (() => void) | undefined;
 
 const stopping = new AbortController();
 // Every call in flight listens to this signal, so many listeners are not a leak.
 setMaxListeners(0, stopping.signal);
 
-/**
- * Requests a graceful stop on SIGINT, SIGTERM or SIGHUP (unless a service treats it as a reload). A second signal exits
- * immediately.
- */
+/** Requests a graceful stop. A second request, such as a second Ctrl-C, exits immediately. */
 function stop(reason: string): void {
   if (stopping.signal.aborted) process.exit(EXIT_CODE.interrupted);
   stopping.abort(reason);
@@ -48,7 +45,7 @@ function listenToSignals(): void {
   }
 }
 
-/** How often a service that npm started checks whether npm is still running. */
+/** How often a long-running command that npm started checks whether npm is still running. */
 const PARENT_CHECK_INTERVAL_MS = 1_000;
 
 /** Stops this process when its npm parent exits. Children of `kqueuey dev` use the IPC channel instead. */
@@ -90,8 +87,8 @@ function isFile(fd: number): boolean {
 }
 
 /**
- * Exits when standard output fails, as when its reader closes the pipe (`kqueuey receive --follow | head`). A service
- * keeps running.
+ * Exits when standard output fails, as when its reader closes the pipe (`kqueuey receive --follow | head`). The
+ * long-running commands `serve` and `dev` keep running.
  */
 function exitOnOutputError(output: Writable): void {
   output.on("error", (error: NodeJS.ErrnoException) => {
@@ -200,7 +197,7 @@ const context: CliContext = {
 const LINGER_MS = 1_000;
 
 process.exitCode = await runCli(process.argv.slice(2), context);
-// A service exits without waiting for its output to be read.
+// Wait until the output has been read, except in `serve` and `dev`, whose shutdown must not depend on a reader.
 if (reload === undefined) await outputFlushed(output, stopping.signal);
 // The IPC channel to `kqueuey dev` would keep the process alive.
 if (process.connected) process.disconnect();

@@ -1,7 +1,7 @@
 /**
- * Lets options appear anywhere on the command line by moving them behind the command: `kqueuey --json queue list` and
- * `kqueuey queue --json list` both become `kqueuey queue list --json`. The command tree tells which options take a
- * value.
+ * Lets options appear anywhere on the command line by moving them after the command: `kqueuey --json queue list` and
+ * `kqueuey queue --json list` both become `kqueuey queue list --json`. The command definitions determine which options
+ * take a value.
  */
 import type { Command, Option } from "commander";
 
@@ -11,14 +11,17 @@ export interface ReorderedArguments {
   readonly path: readonly string[];
   /** All arguments, with the command's words first. */
   readonly words: readonly string[];
-  /** An unknown option before the command. If it has a value, that value was mistaken for the command. */
+  /**
+   * An unknown option that precedes the command. If the user gave it a value, the value ended the search for the
+   * command.
+   */
   readonly unknown: string | undefined;
 }
 
 const VERSION = /^(-v|-V|--version)$/;
 const HELP = /^(-h|--help)$/;
 
-/** Moves the options that precede the command behind it. */
+/** Moves the options that precede the command to a position after the command. */
 export function reorderArguments(program: Command, args: readonly string[]): ReorderedArguments {
   const known = optionsByFlag(program);
   const path: string[] = [];
@@ -59,7 +62,10 @@ function flagOf(word: string): string {
   return word.startsWith("--") ? word.replace(/=.*/s, "") : word.slice(0, 2);
 }
 
-/** Returns the options of a command and all its subcommands, by flag. A flag takes a value everywhere or nowhere. */
+/**
+ * Returns the options of a command and all its subcommands, by flag. One map is enough, because a given flag takes a
+ * value either in all commands or in none.
+ */
 export function optionsByFlag(command: Command): ReadonlyMap<string, Option> {
   const flags = command.options.flatMap((option) =>
     [option.short, option.long].flatMap((flag) =>

@@ -82,8 +82,8 @@ export const DEFAULT_ENDPOINTS = "127.0.0.1:9324,9334,9344";
 
 /**
  * Parses comma-separated client addresses, each `host:port` or a URL. A bare port reuses the previous host, so
- * `127.0.0.1:9324,9334` names two nodes. An address without a scheme inherits a preceding `https://`, so that an access
- * key is not sent in plaintext just because the scheme was written only once.
+ * `127.0.0.1:9324,9334` names two nodes. An address without a scheme uses `https://` if the previous address does.
+ * Otherwise an access key would be sent in plaintext just because the user wrote the scheme only once.
  */
 export function parseEndpoints(text: string): readonly string[] {
   const endpoints: string[] = [];

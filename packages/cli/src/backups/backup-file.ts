@@ -20,7 +20,8 @@ export async function saveBackupFile(
   progress: TransferProgress,
 ): Promise<BackupHead> {
   const temporaryPath = `${file}.part`;
-  // Remove what a killed backup left behind. A backup that is still writing there detects the replacement at its end.
+  // Remove the temporary file that a killed backup may have left. If another backup is still writing to that file, it
+  // notices the removal when it finishes, and fails.
   await rm(temporaryPath, { force: true });
   const target = await open(temporaryPath, "wx", 0o600);
   try {

@@ -12,7 +12,10 @@ const RETRY_DELAY_MS = 2_000;
 const BUSY_MS_MAX = 3_600_000;
 /** The HTTP status of a node that is already serving a backup. */
 const BUSY_STATUS = 429;
-/** Timeout for recording a finished backup. A cluster that misses this one records the next. */
+/**
+ * Timeout for telling the cluster that a backup has finished. After a timeout, the cluster reports the previous backup
+ * as its latest until the next backup is recorded.
+ */
 const RECORD_TIMEOUT_MS = 10_000;
 
 /** A backup stream and the node that serves it. */
@@ -39,8 +42,9 @@ export class BackupSource {
   }
 
   /**
-   * Calls `run` with a backup stream that includes every write acknowledged before the call, and retries with a new
-   * stream if the node breaks it off. Followers are tried before the leader, and `preferred` before other followers.
+   * Calls `run` with a backup stream that includes every write acknowledged before the call. If the node aborts the
+   * stream, `run` is called again with a new stream. The leader is used only if no follower is healthy. Among nodes
+   * that have failed equally often, the node `preferred` is tried first.
    */
   async withStream<T>(
     run: (withStream: BackupStream) => Promise<T>,
@@ -69,7 +73,10 @@ export class BackupSource {
     }
   }
 
-  /** Records a completed backup in the cluster. Failures are ignored, because the backup is valid regardless. */
+  /**
+   * Tells the cluster when and where a backup was completed. Failures are ignored, because the backup is valid
+   * regardless.
+   */
   async recordBackup(location: string, madeAtMs: number): Promise<void> {
     const headers = authHeadersFor(this.#context, this.#options);
     const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(RECORD_TIMEOUT_MS)]);
@@ -147,7 +154,10 @@ export class BackupSource {
   }
 }
 
-/** Passes a stream through and reports its failure, which the reader could otherwise mistake for corruption. */
+/**
+ * Passes a stream through and calls `failed` if the stream breaks. The consumer alone could mistake a broken connection
+ * for a corrupt backup.
+ */
 async function* reportingFailure(
   source: AsyncIterable<Uint8Array>,
   failed: (error: unknown) => void,

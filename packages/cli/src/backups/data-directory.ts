@@ -16,7 +16,7 @@ export function isDataDirectory(path: string): boolean {
   return ["node.meta", "wal", "groups"].some((name) => existsSync(join(path, name)));
 }
 
-/** Reads a whole data directory and reports progress. Ctrl-C rejects with CANCELLED. */
+/** Reads and verifies a whole data directory, and reports progress. Rejects with CANCELLED after Ctrl-C. */
 export async function readDataDirectory(
   context: CliContext,
   path: string,

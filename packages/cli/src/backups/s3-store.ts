@@ -1,6 +1,7 @@
 /**
- * A backup repository in Amazon S3 or an S3-compatible store. The module is loaded on demand because the SDK is large.
- * Multipart uploads are not needed: chunks are small and each is retried separately.
+ * A backup repository in Amazon S3 or an S3-compatible store. The module is loaded on demand because the AWS SDK is
+ * large. Multipart uploads are not needed, because a backup is split into small chunks and each chunk is a separate
+ * object.
  */
 import {
   DeleteObjectCommand,
@@ -53,7 +54,8 @@ export class S3Store implements BackupStore {
   }
 
   static async open(options: S3Options): Promise<S3Store> {
-    // The SDK's warning about old Node versions concerns those who upgrade the SDK, not our users.
+    // Silence the SDK's warning about old Node.js versions. It is meant for this project's maintainers, not for users
+    // of the command.
     process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
     const endpoint = options.endpoint ?? process.env["AWS_ENDPOINT_URL_S3"];
     const region = await new S3Client({}).config.region().catch(() => DEFAULT_REGION);

@@ -34,7 +34,10 @@ export async function makeAuthority(cluster: string, nowMs: number): Promise<Key
   return { certificate: certificate.toString("pem"), key: await pemOf(keys.privateKey) };
 }
 
-/** Whether the key is a P-256 key that matches the certificate. No node would trust what another key signs. */
+/**
+ * Whether the private key is a P-256 key that matches the CA certificate. Nodes would reject certificates that were
+ * signed with any other key.
+ */
 export function isAuthority({ certificate, key }: KeyPair): boolean {
   try {
     const { asymmetricKeyDetails: details } = createPrivateKey(key);
@@ -67,7 +70,8 @@ export async function issueCertificate(
     signingKey,
     signingAlgorithm: ALGORITHM,
     notBefore,
-    // A certificate is useless once its CA expires, and a node warns only about its own certificate's expiry.
+    // Never outlive the CA. The certificate stops working when the CA expires, and a node warns only about the expiry
+    // date of its own certificate.
     notAfter: new Date(Math.min(Number(notAfter), Number(issuer.notAfter))),
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),

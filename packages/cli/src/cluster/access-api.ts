@@ -20,8 +20,9 @@ interface AccessRequest {
   readonly path: string;
   readonly body?: AccessResponse;
   /**
-   * For requests that create a secret: the advice to print if the response is lost. Such a request is not retried,
-   * because the retry would find authentication enabled or the key already there, and report a misleading rejection.
+   * Set on requests that create a secret: the advice to print if the response is lost. Such a request is not retried
+   * after a lost response. If the first attempt succeeded, the retry would fail with a misleading error, such as that
+   * the access key already exists.
    */
   readonly lostResponseAdvice?: string;
 }
@@ -44,7 +45,7 @@ export async function callAccessApi(
   let lastError: unknown;
   for (;;) {
     for (const endpoint of endpoints) {
-      // Another attempt would only fail with a timeout, which says less than the last error.
+      // Another attempt would only fail with a timeout, which is less informative than the last error.
       if (timeout.aborted && lastError !== undefined) throw lastError;
       context.signal.throwIfAborted();
       const url = new URL(`/access/${path}`, withScheme(endpoint));
@@ -95,8 +96,8 @@ async function sendRequest(url: URL, init: RequestInit): Promise<AccessResponse>
 }
 
 /**
- * Whether the status may come from a proxy that lost the node's response. A node itself rejects a request with 4xx or
- * 503.
+ * Whether the status may come from a proxy that lost the node's response, in which case the request may have been
+ * executed. A node itself rejects a request only with 4xx or 503.
  */
 function isProxyStatus(status: number): boolean {
   return status < 400 || (status >= 500 && status !== 503);

@@ -1,4 +1,7 @@
-/** Shared by all commands that call a cluster: their options, client life cycle and result output. */
+/**
+ * The code shared by all commands that call a cluster: their common options, opening and closing the client, and
+ * printing the result.
+ */
 import type { Client } from "@kqueuey/client";
 import { authorizationOf } from "@kqueuey/contract";
 import type { Command } from "commander";

@@ -105,8 +105,8 @@ async function sendRequest(
   const signal = AbortSignal.any([context.signal, timeout]);
   const result = await exchange(url, { headers, signal, ...init });
   if (typeof result === "string") {
-    // For a read, the earlier error is more useful than the timeout. For a change, the timeout matters, because it may
-    // have taken effect.
+    // When a read times out, report the earlier connection error, which is more informative. When a membership change
+    // times out, report the timeout, because the change may have taken effect.
     if (timeout.aborted && request === undefined && failure.why !== undefined)
       throw unavailable(failure);
     if (timeout.aborted) {

@@ -1,7 +1,7 @@
 /**
- * Reads and writes the user's contexts file, which gives names to clusters. It may contain access keys, so only its
- * owner can read it. It is replaced atomically, an unreadable file is never overwritten, and fields written by a newer
- * version are preserved.
+ * Reads and writes the user's contexts file, which gives names to clusters. The file may contain access keys, so only
+ * its owner can read it. The file is replaced atomically, is never overwritten if it cannot be parsed, and keeps any
+ * fields that a newer version wrote.
  */
 import { randomBytes } from "node:crypto";
 import { mkdirSync, realpathSync, renameSync, rmSync, writeFileSync } from "node:fs";

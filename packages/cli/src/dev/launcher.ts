@@ -44,7 +44,8 @@ export async function runDev(
   const statePath = `${plan.directory}/${DEV_STATE}`;
   mkdirSync(plan.directory, { recursive: true });
   requireNoLauncher(statePath, options.dataDir);
-  // Check the ports before deleting data: their owner may be a manually started node that uses this data.
+  // Check the ports before deleting data, because a port in use may belong to a manually started node that uses this
+  // data.
   await checkPorts(plan);
   if (options.fresh) await removeData(plan);
   const processes = plan.nodes.map((node) => startNode(node, context.mainPath));

@@ -1,4 +1,4 @@
-/** Checks that the planned ports are free before any node is started. */
+/** Checks that the ports of a `kqueuey dev` cluster are free before any node is started. */
 import { createServer } from "node:net";
 import { KQueueyError } from "@kqueuey/contract";
 import type { DevPlan } from "./plan.ts";

@@ -1,6 +1,7 @@
 /**
- * Reads and writes `.kqueuey/dev.json`, which lists the running nodes for users and tools, and stops a second `kqueuey
- * dev` from starting on the same data. The file is replaced atomically.
+ * Reads and writes `.kqueuey/dev.json`, which lists the running nodes for users and tools. The file also names the
+ * launcher (the `kqueuey dev` process), so that a second launcher does not start on the same data. The file is replaced
+ * atomically.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 
@@ -45,7 +46,7 @@ export function removeState(path: string): void {
 export function runningLauncher(path: string): number | undefined {
   const launcher = readLauncher(path);
   if (launcher === undefined || !isAlive(launcher.pid)) return undefined;
-  // Pids are reused, in a container immediately, so the process start time must match too.
+  // The operating system reuses pids, and a container does so immediately, so the process start time must match too.
   const startedAt = processStart(launcher.pid);
   return startedAt === launcher.startedAt ? launcher.pid : undefined;
 }

@@ -31,7 +31,10 @@ export function findingOf(condition: string, where: string): Finding {
   return { severity, where, what: summary, next: advice };
 }
 
-/** Returns the `--json` document: the overall severity and every finding, each also under its older name. */
+/**
+ * Returns the `--json` document: the overall severity and every finding. Each severity is also given under its
+ * deprecated name.
+ */
 export function findingsToJson(findings: readonly Finding[]): Record<string, unknown> {
   const severity = worstOf(findings);
   return {

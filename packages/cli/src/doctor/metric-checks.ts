@@ -1,4 +1,6 @@
-/** Evaluates a node's Prometheus metrics for memory use and peer round-trip times. */
+/**
+ * The checks of `kqueuey doctor` that evaluate a node's Prometheus metrics: memory use and round-trip times to peers.
+ */
 import type { Finding } from "./finding.ts";
 
 /** Looks up the value of a metric that has no labels. */
@@ -16,7 +18,10 @@ export function parseMetrics(text: string): MetricLookup {
   };
 }
 
-/** Compares memory use and budgets with the limit. Returns undefined for older nodes, which report no limit. */
+/**
+ * Compares the node's resident memory, heap limit and memory budget with the memory limit of its process. Returns
+ * undefined for older nodes, which report no limit.
+ */
 export function checkMemory(value: MetricLookup, where: string): Finding | undefined {
   const limit = value("kqueuey_memory_limit_bytes");
   const resident = value("process_resident_memory_bytes");

@@ -18,7 +18,10 @@ export interface ShellJob {
 /** Matches the command line of npx, both after and before it sets its process title. */
 const NPX = /^(npm exec|npx|\S*node \S*\/npx)\b/;
 
-/** Whether the process leads its process group or was run by a typed npx. False if the host does not expose this. */
+/**
+ * Whether a user typed the command: the process leads its process group, or the group's leader is npx. Returns false if
+ * the operating system does not expose process groups.
+ */
 export function isInteractive(pid: number = process.pid, read: typeof readJob = readJob): boolean {
   const job = read(pid);
   return job !== undefined && (job.leader === pid || NPX.test(job.command));

@@ -5,8 +5,8 @@
 import { Writable } from "node:stream";
 
 /**
- * Returns a stream for a standard output that is a file. `write` returns the number of bytes written. A disk that is
- * filling up accepts a partial write, which Node's own stream would silently treat as complete.
+ * Returns a stream for a standard output that is redirected to a file. `write` returns the number of bytes written. A
+ * nearly full disk accepts a partial write, which Node's own stream would silently treat as complete.
  */
 export function fileOutput(write: (bytes: Uint8Array, from: number) => number): Writable {
   return new Writable({

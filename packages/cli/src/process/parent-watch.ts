@@ -32,7 +32,10 @@ export class ParentWatch {
     }
   }
 
-  /** Whether npm or a process in between has exited, which shows as a changed parent. */
+  /**
+   * Whether npm, or a process between npm and this process, has exited. The child of an exited process gets a new
+   * parent pid.
+   */
   get hasExited(): boolean {
     for (const [pid, parent] of this.#parents) {
       if (this.#read(pid)?.parent !== parent) return true;

@@ -81,7 +81,8 @@ async function clusterLost(context: CliContext, options: LostOptions): Promise<v
       signal,
     };
     await requestLost(context, leader.clientUrl, discardRequest);
-    // Inform the followers too, as a best effort, because one of them may become the next leader.
+    // Also send the discard request to the followers, because one of them may become the next leader. Failures are
+    // ignored.
     const others = status.nodes.filter(({ id, healthy }) => healthy && id !== leader.id);
     await Promise.allSettled(
       others.map(({ clientUrl }) => requestLost(context, clientUrl, discardRequest)),

@@ -1,6 +1,6 @@
 /**
- * `kqueuey cluster invite|replace|remove|drain|transfer|upgrade`: online changes to a cluster's membership, leadership
- * and feature level.
+ * `kqueuey cluster invite|replace|remove|drain|transfer|upgrade`: changes a running cluster's membership, its leader,
+ * or its feature level (the version of the replicated features that all nodes have agreed to use).
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Command } from "commander";

@@ -26,8 +26,8 @@ export function addClusterSecure(parent: Command, context: CliContext): void {
     "kqueuey cluster secure",
     "kqueuey cluster secure --key ops --json",
   ]).action(async (options: Options) => {
-    // The secret is generated here, not by the server: if the response is lost, authentication is already enabled and
-    // the operator would be locked out.
+    // The secret is generated here, not by the server. If the server generated it and the response were lost,
+    // authentication would be enabled with a secret that the operator does not have.
     const secret = randomBytes(SECRET_BYTES).toString("base64url");
     const body = { id: options.key, secret };
     const lostResponseAdvice = recoveryAdvice(options.key, secret);

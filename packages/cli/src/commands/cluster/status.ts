@@ -50,7 +50,8 @@ async function clusterStatus(context: CliContext, options: Options): Promise<voi
 }
 
 /**
- * Returns the upgrade hint if one applies. Errors are ignored, because the caller may lack the right to list members.
+ * Returns the hint to run `kqueuey cluster upgrade` if all nodes support a higher feature level. Errors are ignored,
+ * because the access key may lack the right to list members.
  */
 async function levelAdvice(context: CliContext, options: Options): Promise<string> {
   const members = await listNodes(context, { ...options, timeout: 1_000 }).catch(() => undefined);

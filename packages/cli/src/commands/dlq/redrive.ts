@@ -36,7 +36,8 @@ async function deadLetterQueueOf(
 ): Promise<string> {
   const { attributes } = await client.describeQueue(queue, { signal });
   if (attributes.deadLetter !== undefined) return attributes.deadLetter.queue;
-  // Without --to only dead letters move. With --to every message moves, so the queue must be a dead-letter queue.
+  // Without --to, only dead-lettered messages move, so any queue is safe. With --to, every message moves, so the queue
+  // must really be a dead-letter queue.
   if (to === undefined) return queue;
   const all = await listAllQueueStats(client, signal);
   if (all.some(({ deadLetterQueue }) => deadLetterQueue === queue)) return queue;

@@ -68,7 +68,8 @@ async function receiveAndPrint(
       const messages = await receive(context, client, { queue, options });
       if (messages.length > 0) isEmpty = false;
       for (const message of messages) printMessage(context, options, message);
-      // Flush the output before acknowledging: afterwards it holds the only copy of the messages.
+      // Flush the output before acknowledging, because after the acknowledgement the output is the only copy of the
+      // messages.
       if ((await context.outTaken?.()) === false) throw new CommandExit(EXIT_CODE.interrupted);
       if (options.ack === true) await acknowledge(context, client, { queue, messages });
       if (messages.length === 0 && !follow && options.json !== true) context.err("no messages\n");

@@ -28,7 +28,10 @@ interface LineFailure {
   readonly error: KQueueyError;
 }
 
-/** A batch ends after this many lines or this much time; failures are checked and progress is shown between batches. */
+/**
+ * A batch ends after this many lines or this much time. Between batches the command checks for failures and updates its
+ * progress line.
+ */
 const BATCH_LINES = 50_000;
 const BATCH_MS = 1_000;
 /** How many failures are printed individually. */

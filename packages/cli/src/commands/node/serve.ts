@@ -67,7 +67,7 @@ async function serve(
     return;
   }
   let server: RunningServer | undefined;
-  // Treat SIGHUP as "reload" from the start, because joining a cluster can take half a minute.
+  // Treat SIGHUP as "reload" already while the node joins a cluster, which can take half a minute.
   context.becomeService(() => server?.reload());
   const stopRequested = whenAborted(context.signal);
   // Joining retries an unreachable cluster for half a minute, but a stop signal must not wait for that.

@@ -71,7 +71,10 @@ function deadLetterOf(options: AttributeOptions): DeadLetterPolicy | undefined {
   return { queue, maximumReceives };
 }
 
-/** Returns the noisy-group thresholds of the options, if any. Throws if only one of the two is given. */
+/**
+ * Returns the fairness thresholds of the options, if any. A message group that exceeds both thresholds is "noisy", and
+ * other groups are served before it. Throws if only one of the two options is given.
+ */
 function fairnessOf(options: AttributeOptions): Fairness | undefined {
   const { noisyInFlight: inFlightMin, noisyPercent: inFlightPercent } = options;
   if (inFlightMin === undefined && inFlightPercent === undefined) return undefined;

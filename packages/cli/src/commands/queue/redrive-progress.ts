@@ -1,4 +1,7 @@
-/** Shows the progress of a move task. The task runs in the cluster, so it continues if this process stops. */
+/**
+ * Shows the progress of a move task, which redrives messages from one queue to another. The task runs in the cluster,
+ * so it continues if this process stops.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client, MoveTask } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";

@@ -1,4 +1,4 @@
-/** Tests `kqueuey bench`. */
+/** Tests the load generator `kqueuey bench`: its report, and that it never deletes a user's messages or queue. */
 import { expect, test } from "vitest";
 import { setUp } from "../../testing/command-line.ts";
 

@@ -176,7 +176,10 @@ async function receiveLoop(run: Run): Promise<void> {
   }
 }
 
-/** One long poll. It also returns nothing when the other loops have received all messages. */
+/**
+ * Makes one long poll. Returns no messages if the poll is cancelled because the other receive loops have received all
+ * messages.
+ */
 async function receive(run: Run): Promise<readonly Message[]> {
   const { allReceived } = run;
   const signal = AbortSignal.any([run.signal, allReceived.signal]);

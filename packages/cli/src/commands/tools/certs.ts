@@ -84,7 +84,10 @@ function parseDays(text: string): number {
   throw new InvalidArgumentError(`It must be a whole number from 1 to ${DAYS_MAX}.`);
 }
 
-/** Reads the existing CA. If one of its two files is missing this throws, because no node would trust a new CA. */
+/**
+ * Reads the existing CA, if there is one. Throws if only one of its two files exists, because running nodes would not
+ * trust a newly created CA.
+ */
 function readAuthority(out: string): KeyPair | undefined {
   const [certificate, key] = [join(out, "ca.crt"), join(out, "ca.key")];
   if (!existsSync(certificate) && !existsSync(key)) return undefined;
@@ -102,7 +105,8 @@ function writePair(
   names: { readonly certificate: string; readonly key: string },
   pair: KeyPair,
 ): void {
-  // A node that reloads between the two writes sees a mismatched pair, and loads both files a moment later.
+  // A node that reloads between the two writes sees a mismatched pair. That is harmless: it loads both files again a
+  // moment later.
   write(join(directory, names.key), pair.key);
   write(join(directory, names.certificate), pair.certificate);
 }

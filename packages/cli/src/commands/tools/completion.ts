@@ -18,8 +18,8 @@ import type { CliContext } from "../../environment.ts";
 const NAMES_TIMEOUT_MS = 500;
 
 /**
- * Registers both commands. `programFor` returns the command tree, including lazily loaded commands if the words name
- * one.
+ * Registers `kqueuey completion` and `kqueuey complete`. `programFor` returns the command tree for the typed words, and
+ * loads the server commands only if the words name such a command.
  */
 export function addCompletion(
   program: Command,

@@ -1,4 +1,7 @@
-/** `kqueuey context`: manages named clusters and selects the default one. */
+/**
+ * `kqueuey context`: manages contexts and selects the default one. A context is a saved name for a cluster's addresses
+ * and access key.
+ */
 
 import type { AccessKey } from "@kqueuey/client";
 import { errorMessage } from "@kqueuey/contract";
@@ -71,8 +74,8 @@ function addList(parent: Command, context: CliContext): void {
 }
 
 /**
- * Resolves the current target. A usage error is returned as a value, because the user may be listing contexts to debug
- * it.
+ * Resolves the cluster that commands would target. A usage error is returned instead of thrown, because the user may be
+ * listing the contexts to find the cause of that error.
  */
 function currentTarget(context: CliContext): Target | { readonly error: string } {
   try {
