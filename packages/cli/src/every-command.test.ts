@@ -43,12 +43,12 @@ describe("every command", () => {
 });
 
 describe("lazily loaded server commands", () => {
-  it("the options of a server command are completed", async () => {
+  it("shell completion offers the options of a lazily loaded server command", async () => {
     const { out } = await setUp().run("complete", "bash", "--", "kqueuey restore f --conf");
     expect(out).toBe("--config\n");
   });
 
-  it("the options of a server command may precede it", async () => {
+  it("the options of a lazily loaded server command are accepted before the command name", async () => {
     const { code, out, err } = await setUp().run("--node-id", "7", "--print-config", "serve");
     expect({ code, err }).toEqual({ code: 0, err: "" });
     expect(out).toContain("nodeId: 7");

@@ -56,7 +56,7 @@ describe("errors", () => {
     [new KQueueyError("INVALID_QUEUE_NAME", "bad"), 2, ERRORS.INVALID_QUEUE_NAME.doc],
     [new KQueueyError("LIMIT_REACHED", "full"), 5, ERRORS.LIMIT_REACHED.doc],
     [new KQueueyError("INTERNAL", "broken"), 1, ERRORS.INTERNAL.doc],
-  ])("%s has an exit code and a next step", async (error, code, step) => {
+  ])("the error %s sets its exit code and prints a next step", async (error, code, step) => {
     const t = setUp();
     t.spy.failure = error;
     const result = await t.run("queue", "purge", "q");
@@ -88,7 +88,7 @@ describe("errors", () => {
     expect((await setUp().run("extend", "q", "r")).err).toContain("'--for <time>' not specified");
   });
 
-  it("--json suppresses retry notices, so that standard error is one document", async () => {
+  it("--json suppresses retry notices, so that standard error holds one JSON document", async () => {
     const why = new KQueueyError("UNAVAILABLE", "no leader");
     const connect: CliContext["connect"] = (_, { onWaiting }) => {
       onWaiting?.(why);

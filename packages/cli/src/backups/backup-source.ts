@@ -46,10 +46,7 @@ export class BackupSource {
    * stream, `run` is called again with a new stream. The leader is used only if no follower is healthy. Among nodes
    * that have failed equally often, the node `preferred` is tried first.
    */
-  async withStream<T>(
-    run: (withStream: BackupStream) => Promise<T>,
-    preferred?: number,
-  ): Promise<T> {
+  async withStream<T>(run: (stream: BackupStream) => Promise<T>, preferred?: number): Promise<T> {
     for (let attempt = 1; ; attempt++) {
       let failure: KQueueyError | undefined;
       const reading = new AbortController();

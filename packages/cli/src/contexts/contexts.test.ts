@@ -131,7 +131,7 @@ describe("contexts", () => {
       await goesTo(inFolder()),
     ]).toEqual(["option:1", "asked:1", "address:1", "named:1", "dev:1", "used:1"]);
     expect((await inFolder({ devCluster }).run("context", "use", "asked")).err).toBe(
-      "kqueuey: but commands from here go to dev:1: `kqueuey dev` is running in this folder\n",
+      "kqueuey: context asked is overridden: commands from here go to dev:1: `kqueuey dev` is running in this folder\n",
     );
   });
 
@@ -186,7 +186,7 @@ describe("contexts", () => {
     });
   });
 
-  it("adding a context without a home directory asks for KQUEUEY_CONTEXTS", async () => {
+  it("adding a context without a home directory fails and suggests setting KQUEUEY_CONTEXTS", async () => {
     expect((await setUp().run("context", "add", "a", "-e", "h:1")).err).toContain(
       "set KQUEUEY_CONTEXTS to a file path",
     );

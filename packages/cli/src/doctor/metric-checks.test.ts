@@ -4,17 +4,17 @@ import { checkMemory, checkRoundTrips, parseMetrics } from "./metric-checks.ts";
 
 const MIB = 1_048_576;
 
-function memory(limit: number, { held = 100, budget = 768, heap = 500 } = {}) {
+function memory(limit: number, { held: resident = 100, budget = 768, heap = 500 } = {}) {
   const lines = [
     `kqueuey_memory_limit_bytes ${limit * MIB}`,
-    `process_resident_memory_bytes ${held * MIB}`,
+    `process_resident_memory_bytes ${resident * MIB}`,
     `kqueuey_memory_budget_bytes ${budget * MIB}`,
     `kqueuey_heap_limit_bytes ${heap * MIB}`,
   ];
   return checkMemory(parseMetrics(lines.join("\n")), "node 1");
 }
 
-test("the memory limit is compared with the node's budget, the heap limit and the resident size", () => {
+test("the memory check reports a problem when the budget or heap limit exceeds the memory limit, or resident memory nears it", () => {
   expect(memory(1_024)).toEqual({
     severity: "ok",
     where: "node 1",
@@ -32,7 +32,7 @@ test("the memory limit is compared with the node's budget, the heap limit and th
   expect(checkMemory(parseMetrics("process_resident_memory_bytes 5"), "node 1")).toBeUndefined();
 });
 
-test("the round-trip check considers the nearest quorum, not the farthest node", () => {
+test("the round-trip check warns only when the nearest quorum is slow, and ignores a distant minority", () => {
   const roundTrips = (...ms: number[]) =>
     ms.map((each, at) => `kqueuey_peer_round_trip_seconds{peer="${at + 2}"} ${each / 1_000}`);
   expect(checkRoundTrips(roundTrips(80, 0.5).join("\n"), "node 1")).toEqual({

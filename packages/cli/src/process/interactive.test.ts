@@ -16,9 +16,12 @@ describe("isInteractive", () => {
     ["run by a script", { leader: 5, command: "bash ./npx-clean.sh" }, false],
     ["run by a package script", { leader: 5, command: "npm run clean" }, false],
     ["on a host without process information", undefined, false],
-  ])("a command is classified as interactive or not: %s", (_, job, typed) => {
-    expect(isInteractive(7, () => job)).toBe(typed);
-  });
+  ])(
+    "only a command that leads its process group or runs under npx is interactive: %s",
+    (_, job, typed) => {
+      expect(isInteractive(7, () => job)).toBe(typed);
+    },
+  );
 
   it("a real process that leads its process group is interactive", async () => {
     const child = spawn("cat", { detached: true, stdio: ["pipe", "ignore", "ignore"] });

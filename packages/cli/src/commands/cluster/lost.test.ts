@@ -42,7 +42,7 @@ test("cluster lost lists the lost messages that the leader reports", async () =>
 });
 
 test.each(["--discard", "--give-up"])(
-  "%s discards on every node, the leader first",
+  "cluster lost %s sends the discard request to every node, the leader first",
   async (flag) => {
     const { out, requests } = await run([LOST], flag, "--json");
     expect(JSON.parse(out)).toEqual({ count: 1, discarded: 1, givenUp: 1, messages: [LOST] });
@@ -59,7 +59,7 @@ test("the help of cluster lost shows --discard and hides --give-up", async () =>
   expect(out).not.toContain("--give-up");
 });
 
-test("--discard sends no change when nothing is lost", async () => {
+test("cluster lost --discard sends no discard request when no message is lost", async () => {
   const { out, requests } = await run([], "--discard");
   expect(out).toBe("no lost messages\n");
   expect(requests).toHaveLength(1);
@@ -83,7 +83,7 @@ test.each([
 );
 
 test.each(["cluster lost", "doctor"])(
-  "%s exits with 130 on Ctrl-C and blames no node",
+  "%s exits with 130 on Ctrl-C and does not report a node as unreachable",
   async (line) => {
     const t = await withLeader(() => t.stop.abort("SIGINT"));
     expect(await t.run(...line.split(" "))).toEqual({ code: 130, out: "", err: "" });

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { setUp } from "../../testing/command-line.ts";
 
-test("message peek continues past an empty page and prints the cursor of the next one", async () => {
+test("message peek continues past an empty page and prints the --after value for the next page", async () => {
   const t = setUp({}, { now: new Date(Date.now() - 60_000) });
   const client = await t.client("q");
   const queue = client.queue("q");

@@ -79,7 +79,7 @@ test("send reports a rejected line, stores the others and exits with 5", async (
   expect(await storedTexts(t)).toEqual(["a", "c"]);
 });
 
-test("the line number of a failure counts empty lines, and its index does not", async () => {
+test("send counts empty input lines in the line number of a failure, but not in its message index", async () => {
   const t = await withLines("", "a", "", TOO_LARGE, "c");
   const { out, err } = await t.run("send", "q", "-", "--json");
   const [, message] = /line 4: MESSAGE_TOO_LARGE: (.+)/.exec(err) ?? [];

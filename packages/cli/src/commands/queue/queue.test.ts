@@ -28,7 +28,7 @@ test("queue create sets attributes and tags, and is idempotent", async () => {
   });
 });
 
-test("queue create accepts both noisy-group thresholds, but not just one", async () => {
+test("queue create accepts --noisy-in-flight and --noisy-percent together, and rejects one without the other", async () => {
   const t = setUp();
   await t.run("queue", "create", "q", "--noisy-in-flight", "50", "--noisy-percent", "20");
   const fairness = { inFlightMin: 50, inFlightPercent: 20 };

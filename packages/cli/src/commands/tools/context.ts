@@ -202,7 +202,8 @@ function addUse(parent: Command, context: CliContext): void {
 /** Warns if a setting with higher precedence overrides the context that the user just selected. */
 function warnIfOverridden(context: CliContext, name: string): void {
   const here = currentTarget(context);
-  if ("error" in here || here.context !== name) context.err(`kqueuey: but ${describe(here)}\n`);
+  if ("error" in here || here.context !== name)
+    context.err(`kqueuey: context ${name} is overridden: ${describe(here)}\n`);
 }
 
 function addRemove(parent: Command, context: CliContext): void {

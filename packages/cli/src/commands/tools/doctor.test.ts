@@ -28,7 +28,7 @@ test("doctor exits according to its most severe finding and suggests a fix for e
   expect(down.out).toMatch(/\n3 problems found\n$/);
 });
 
-test("doctor --json has severity beside the older level and worst", async () => {
+test("doctor --json prints severity, and also the deprecated fields level and worst", async () => {
   const t = setUp();
   t.spy.stubStatus([{}, { healthy: false }], { pausedQueues: ["orders"] });
   expect(JSON.parse((await t.run("doctor", "--json")).out)).toMatchObject({
@@ -42,7 +42,7 @@ test("doctor --json has severity beside the older level and worst", async () => 
   });
 });
 
-test("doctor reports a node's condition with the severity of the shared table", async () => {
+test("doctor reports a node's condition with the severity and advice from NODE_CONDITIONS", async () => {
   const { url, close } = await startHttpNode((_, response) => void response.end());
   onTestFinished(close);
   const t = setUp();
@@ -52,7 +52,7 @@ test("doctor reports a node's condition with the severity of the shared table", 
   expect(out).toMatch(/^FAIL +node 1 +has a full disk\n +next: free disk space/);
 });
 
-test("the shared table has exactly the conditions that the manual lists", () => {
+test("NODE_CONDITIONS has exactly the conditions that the troubleshooting guide lists", () => {
   const path = new URL("../../../../../docs/operate/troubleshooting.md", import.meta.url);
   const section =
     readFileSync(path, "utf8")

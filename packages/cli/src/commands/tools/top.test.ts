@@ -45,7 +45,7 @@ test("top prints the state once when there is no keyboard", async () => {
   ]);
 });
 
-test("top shows rates per queue and in total, with a decimal for small ones", async () => {
+test("top shows rates per queue and in total, with one decimal for rates below 10", async () => {
   const view = await viewOf("orders");
   const rates = { sentPerSecond: 0.5, receivedPerSecond: 20, deletedPerSecond: 19 };
   const queues = view.stats.queues.map((queue) => ({ ...queue, ...rates }));
@@ -55,7 +55,7 @@ test("top shows rates per queue and in total, with a decimal for small ones", as
   expect(text).toContain("per second: 0.5 sent, 20 received, 19 deleted; 4 receives waiting\n");
 });
 
-test("a frame fits the terminal, however many queues there are", async () => {
+test("the output of top fits the terminal, however many queues there are", async () => {
   const view = await viewOf(...Array.from({ length: 50 }, (_, at) => `q${at}`));
   const lines = renderTop(view, { rows: 20, columns: 40 }).split("\n");
   expect(lines.length).toBeLessThanOrEqual(20);
@@ -93,7 +93,7 @@ test("top rejects an interval that would overflow a timer", async () => {
   });
 });
 
-test("a stale frame shows its age and the error", async () => {
+test("after a failed refresh, top shows the age of its data and the error", async () => {
   const stale = { forMs: 4_000, why: "no leader responded within 5 s" };
   expect(renderTop({ ...(await viewOf("q")), stale }, undefined)).toContain(
     "no update for 4s: no leader responded within 5 s",
