@@ -235,7 +235,7 @@ const TAGS_AND_PERMISSIONS: readonly Behaviour[] = [
     action: "AddPermission",
     behaviour: "a statement in the queue's policy",
     service: "stored, returned and enforced",
-    ours: "stored, returned, and enforced when authentication is on; an account number refers to the access key with that id ([policies](../operate/security.md#policies-of-queues))",
+    ours: "stored, returned, and enforced when authentication is on; an account number refers to the access key with that id ([policies](../operate/security.md#queue-policies))",
     test: async (sqs) => {
       await sqs.createQueue("q");
       const grant = { AWSAccountIds: ["111111111111"], Actions: ["SendMessage"] };
