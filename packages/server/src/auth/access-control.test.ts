@@ -1,4 +1,7 @@
-/** Tests how `AccessControl` identifies callers and how it behaves before the node has caught up. */
+/**
+ * Tests how `AccessControl` identifies callers, and how it behaves at startup, before the node has caught up with its
+ * cluster.
+ */
 import { expect, test } from "vitest";
 import { createLogger } from "../observe/log.ts";
 import { AccessControl } from "./access-control.ts";

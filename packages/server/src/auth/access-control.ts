@@ -1,7 +1,7 @@
 /**
  * Authentication and authorization for a node. Every endpoint identifies its caller here: the SQS API by the request's
- * signature, all others by the access key in the `Authorization` header. Every broker call is then checked here against
- * the caller's rights, the queue's policy and the key's limits.
+ * signature, all other endpoints by the access key in the `Authorization` header. Every broker call is then checked
+ * here against the caller's rights, the queue's policy and the access key's limits.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
@@ -31,7 +31,10 @@ import { SignatureError } from "./sigv4/signature-error.ts";
 export interface AccessControlDeps {
   /** The authentication mode in the node's configuration. */
   readonly auth: AuthMode;
-  /** Whether the cluster has been secured, which requires a key from every caller regardless of the configuration. */
+  /**
+   * Whether an operator has run `kqueuey cluster secure`. Every caller then needs an access key, regardless of the
+   * node's configuration.
+   */
   readonly isSecured: () => boolean;
   readonly keys: KeySource;
   /** Returns a queue's access policy, or undefined if it has none. */
@@ -105,9 +108,9 @@ export class AccessControl implements Authorizer {
   };
 
   /**
-   * Returns the principal for a request's credentials. Throws UNAUTHENTICATED if a key is required and no valid one is
-   * presented. A valid key is recognized even when none is required, so that its connection keeps working once the
-   * cluster is secured.
+   * Returns the principal for a request's credentials. Throws UNAUTHENTICATED if an access key is required and the
+   * request has no valid key. A valid key is recognized even when none is required, so that the caller's connection
+   * keeps working once the cluster is secured.
    */
   readonly identify = (credentials: RequestCredentials): string => {
     const { authorization } = credentials;
@@ -161,7 +164,7 @@ export class AccessControl implements Authorizer {
     };
   }
 
-  /** Creates a guard that admits only callers whose key has the permission `required`. */
+  /** Creates a guard for an HTTP path. The guard admits only callers whose access key has the permission `required`. */
   guardFor(required: Action | "key" | "nothing"): Guard {
     if (required === "nothing") return () => undefined;
     return (credentials) => {
@@ -241,7 +244,7 @@ export class AccessControl implements Authorizer {
     if (rejection !== undefined) throw rejection;
   }
 
-  /** The principal's rights, or undefined if a key is required and the principal has no valid one. */
+  /** The principal's rights, or undefined if an access key is required and the principal has no valid key. */
   #rightsOf(principal: string): Rights | undefined {
     const { auth } = this;
     if (auth === "off") return ALL_RIGHTS;

@@ -1,7 +1,7 @@
 /**
  * Delays authentication at startup. A node that has just started may have a stale replica, so it does not know yet
- * whether its cluster requires access keys, or which keys exist. Calls that depend on that wait here until the node has
- * caught up with its cluster.
+ * whether its cluster requires access keys, or which keys exist. Calls that need this information wait here until the
+ * node has caught up with its cluster.
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -28,7 +28,10 @@ export class CatchUpGate {
     return this.#isCaughtUp;
   }
 
-  /** Undefined once the node has caught up. Until then, a promise that resolves when it has or rejects on timeout. */
+  /**
+   * Undefined once the node has caught up. Until then, a promise that resolves when the node catches up and rejects on
+   * timeout.
+   */
   get pending(): Promise<void> | undefined {
     if (this.isCaughtUp) return undefined;
     this.#wait ??= this.#poll().finally(() => {
@@ -54,9 +57,9 @@ export function notCaughtUpError(): KQueueyError {
 }
 
 /**
- * Creates the check for whether a starting node has caught up. A node applies Raft log entries only as it learns from
- * the leader that they are committed, so the check fixes a target index once. For a follower, the target is the highest
- * applied index that its peers report when the leader is first among them. For a leader, it is the end of its own log.
+ * Creates the check for whether a starting node has caught up. The check fixes a target Raft log index once, and passes
+ * when the node has applied the log up to that index. A leader's target is the end of its own log. A follower waits
+ * until it has a status report from the leader, and then takes the highest applied index that any healthy peer reports.
  */
 export function createCatchUpCheck(
   engine: Pick<NodeEngine, "replica" | "reports">,

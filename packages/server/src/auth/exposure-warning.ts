@@ -5,8 +5,9 @@ import type { ServerConfig } from "../config/spec.ts";
 
 /**
  * Returns the warning for this configuration, or undefined if there is none. A loopback address is considered safe,
- * because anyone who can reach it could also read the node's disk. The `keys` mode is warned about even on loopback,
- * where a proxy may expose it, because the operator may believe that it protects every API.
+ * because anyone who can reach it could also read the node's disk. The `keys` mode gets a warning even on loopback: it
+ * protects only the SQS API, but an operator may believe that it protects every API and expose the port through a
+ * proxy.
  */
 export function exposureWarning({
   auth,

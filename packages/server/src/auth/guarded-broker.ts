@@ -108,7 +108,8 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
     pauseQueue: guarded("pauseQueue", (...args) => broker.pauseQueue(...args)),
     peekMessages: guarded("peekMessages", async (context, queue, query) => {
       const page = await broker.peekMessages(context, queue, query);
-      // Dead-lettered messages are in another queue, whose name is known only now.
+      // A peek at dead letters returns messages from the dead-letter queue. That queue's name is known only now, so it
+      // is authorized after the call.
       const rejection = authorizer.authorize(context, "peekMessages", page.queue);
       if (rejection === undefined) return page;
       authorizer.recordAudit(context, "peekMessages", page.queue, rejection);
@@ -192,8 +193,8 @@ function bytesOf(messages: readonly NewMessage[]): number {
 type TargetQueues = readonly (string | undefined)[];
 
 /**
- * Authorizes routing messages into `queue`. The right `manage` suffices as well as `send`, because a queue's manager
- * decides what goes into it.
+ * Authorizes making `queue` a dead-letter queue or the destination of a move task. Either the right `send` or the right
+ * `manage` on `queue` is enough, because a queue's manager decides what goes into it.
  */
 function authorizeTarget(
   authorizer: Authorizer,

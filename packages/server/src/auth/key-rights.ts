@@ -82,8 +82,8 @@ class NameMatcher {
 }
 
 /**
- * Whether `name` contains the parts between a pattern's asterisks in order, starting with the first and ending with the
- * last.
+ * Whether `name` matches a wildcard pattern that has been split at its asterisks. The name must start with the first
+ * part, end with the last part, and contain the other parts in order.
  */
 function hasParts(name: string, parts: readonly string[]): boolean {
   const first = parts[0] ?? "";

@@ -61,7 +61,8 @@ export class NodeAccess {
       audit,
       auth: config.auth,
       isSecured: cacheUntilChanged(changes, () => settings.get(SECURED_SETTING) !== undefined),
-      // Keys from the file take precedence, so that an operator who is locked out can regain access with one.
+      // Keys from the key file take precedence, so that an operator who is locked out can regain access by adding a key
+      // to the file.
       keys: { get: (id) => fileKeys.get(id) ?? keys.get(id) },
       policyOf: new QueuePolicies(deps.engine, {
         account: config.sqsAccount,
@@ -72,7 +73,10 @@ export class NodeAccess {
     });
   }
 
-  /** Flushes the audit log and updates the exposure warning. Call it about once a second. */
+  /**
+   * Logs the counts of repeated rejections and updates the warning about an unprotected client port. Call it about once
+   * a second.
+   */
   tick(): void {
     this.access.audit.tick();
     if (!this.access.isCaughtUp) return;

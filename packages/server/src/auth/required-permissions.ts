@@ -1,6 +1,7 @@
 /**
- * The permission that each broker call and each HTTP path requires. SQS (JSON and Query), Connect, gRPC and the stream
- * all end in a broker call, so a new call in any API does not compile without a row here. Neither does a new HTTP path.
+ * The permission that each broker call and each HTTP path requires. SQS (JSON and Query), Connect, gRPC and the
+ * WebSocket stream all end in a broker call. The tables are exhaustive, so a new broker call or HTTP path does not
+ * compile until it has a row here.
  */
 import type { Broker } from "../broker/broker.ts";
 import type { Action } from "../config/rights-syntax.ts";
@@ -37,7 +38,10 @@ export const CALL_PERMISSIONS: Readonly<Record<keyof Broker, Permission>> = {
   clusterStatus: "key",
 };
 
-/** The SQS actions that read a queue's metadata but not its messages. A policy that denies one of them denies all. */
+/**
+ * The SQS actions that read a queue's metadata but not its messages. A policy that denies any of these actions denies
+ * all of them.
+ */
 const METADATA_ACTIONS = [
   "GetQueueAttributes",
   "GetQueueUrl",

@@ -1,4 +1,7 @@
-/** Queue statistics restricted to the queues that a key may see. Pages and totals cover only those queues. */
+/**
+ * Lists queue statistics for a caller whose access key may see only some queues. Pages and totals cover only those
+ * queues.
+ */
 import type { CallContext } from "../broker/broker.ts";
 import type {
   InspectApi,

@@ -1,7 +1,9 @@
 /**
  * Parses the access keys file. Keys have their own file because secrets in flags are visible to every user of the
- * machine, and a printed configuration should be safe to share. The file is YAML with one key per line. `AKIDEXAMPLE:
- * secret` grants all rights, and `AKIDEXAMPLE: { secret: …, allow: [send:orders-*] }` grants only the listed ones.
+ * machine, and a printed configuration should be safe to share. The file is YAML with one key per line:
+ *
+ *     AKIDEXAMPLE: secret                                  # all rights
+ *     AKIDOTHER: { secret: …, allow: [send:orders-*] }     # only the listed rights
  */
 import { readFileSync } from "node:fs";
 import {

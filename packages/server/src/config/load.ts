@@ -215,7 +215,7 @@ function invalid(problems: readonly string[]): KQueueyError {
   return new KQueueyError("CONFIG_INVALID", message, { details: { problems: problems.length } });
 }
 
-/** Kubernetes takes a second or two to stop routing traffic to a pod. */
+/** The default of `drainNoticeMs`. Kubernetes takes a second or two to stop routing traffic to a stopping pod. */
 const DRAIN_NOTICE_MS = 3_000;
 
 /** Fills in the defaults that depend on other keys. */
@@ -276,8 +276,8 @@ function ownClientUrl(
 }
 
 /**
- * Returns the URL scheme that works for all clients. With `tlsOptional` it is http, because some may not trust the CA
- * yet.
+ * Returns the URL scheme that works for all clients. With `tlsOptional` the scheme is http, because some clients may
+ * not trust the CA yet.
  */
 export function clientSchemeOf({
   clientTlsDirectory,
@@ -343,7 +343,7 @@ function checkAccessKeys(
     if (auth !== "off") problems.push(`accessKeysFile is required when auth is ${auth}`);
     return;
   }
-  // The keys would protect nothing, although the operator expects them to.
+  // With auth off the access keys would protect nothing, although the operator evidently expects them to.
   if (auth === "off") {
     problems.push(
       "accessKeysFile is set but auth is off; set auth to keys or all, or remove accessKeysFile",

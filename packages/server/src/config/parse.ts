@@ -19,11 +19,11 @@ export interface AddressRange {
 
 /** One member of the cluster, as every node's configuration lists it. */
 export interface PeerConfig {
-  /** 1 … 65,535. */
+  /** The node id, from 1 to 65,535. */
   readonly id: number;
-  /** Where the other nodes reach it. */
+  /** The address at which the other nodes reach this member. */
   readonly peerAddress: Address;
-  /** Where clients reach it. If undefined, the node announces its URL once it is connected. */
+  /** The URL at which clients reach this member. If undefined, the member announces its URL once it is connected. */
   readonly clientUrl: string | undefined;
 }
 

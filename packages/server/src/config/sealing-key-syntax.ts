@@ -1,4 +1,7 @@
-/** Parses and validates the content of the operator's `sealingKeyFile`. */
+/**
+ * Parses and validates the content of the operator's `sealingKeyFile`, whose keys encrypt the secrets of access keys at
+ * rest.
+ */
 import { KQueueyError } from "@kqueuey/contract";
 
 /** A shorter key could be guessed. */

@@ -34,7 +34,10 @@ export interface AuditLogDeps {
 }
 
 const AGGREGATION_WINDOW_MS = 10_000;
-/** The maximum number of distinct rejections tracked at once. Further ones are not logged until a slot is free. */
+/**
+ * The maximum number of distinct rejections tracked at once. While this many are tracked, new rejections are not
+ * logged.
+ */
 const REJECTIONS_MAX = 1_000;
 /** The maximum logged length of an operation, which contains paths and headers that the client controls. */
 const OPERATION_LENGTH_MAX = 200;
@@ -95,8 +98,8 @@ export class AuditLog {
 }
 
 /**
- * Whether the aggregation window is still open. It counts as closed if the clock was set back to before its start,
- * which could otherwise keep it open for years.
+ * Whether the aggregation window is still open. If the clock was set back to before the window's start, the window
+ * counts as closed; otherwise it could stay open for years.
  */
 function isInWindow({ untilMs }: { readonly untilMs: number }, nowMs: number): boolean {
   return nowMs < untilMs && nowMs >= untilMs - AGGREGATION_WINDOW_MS;

@@ -7,7 +7,10 @@ import { CallAborter } from "../../broker/call-signal.ts";
 import type { Logger } from "../../observe/log.ts";
 import type { AuditRecord } from "./audit-log.ts";
 
-/** The maximum number of unsent records. Further ones are dropped, but they are still in the log output. */
+/**
+ * The maximum number of unsent records. Further records are not sent to the queue, but they are still in the log
+ * output.
+ */
 const WAITING_MAX = 10_000;
 const BATCH_MAX = 100;
 const RETRY_DELAY_MS = 1_000;
@@ -50,8 +53,8 @@ export class AuditQueue {
       }
       this.#logOverflow();
     }
-    // Cleared synchronously with the last check of the loop, so that a record arriving right after it starts a new
-    // loop.
+    // Clear the flag synchronously with the loop's last check, so that a record that arrives right afterwards starts a
+    // new loop.
     this.#isSending = false;
   }
 

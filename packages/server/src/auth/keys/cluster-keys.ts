@@ -1,7 +1,7 @@
 /**
- * The access keys that are stored in the cluster's replicated settings. Lookups read this node's replica, so a new or
- * revoked key takes effect as soon as the node applies the change. Secrets are stored encrypted with a sealing key (see
- * sealing-key.ts).
+ * Looks up the access keys that are stored in the cluster's replicated settings. Lookups read this node's replica, so a
+ * new or revoked key takes effect as soon as the node applies the change. Secrets are stored encrypted; the encryption
+ * key is called the sealing key (see sealing-key.ts).
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
@@ -27,7 +27,10 @@ interface CacheEntry {
 /** The dependencies of `ClusterKeys`. */
 export interface ClusterKeysDeps {
   readonly settings: ClusterSettings;
-  /** The operator's sealing keys; the first one encrypts. If empty, the cluster generates its own. */
+  /**
+   * The operator's sealing keys. The first key encrypts. If the list is empty, the cluster generates its own sealing
+   * key.
+   */
   readonly sealingKeys: readonly SealingKey[];
   /** Called when none of this node's sealing keys can decrypt the secret of the access key `id`. */
   readonly onUndecryptable: (id: string) => void;
@@ -88,7 +91,10 @@ export class ClusterKeys implements KeySource {
     return found;
   }
 
-  /** Whether secrets are encrypted with the operator's sealing key rather than one stored next to them. */
+  /**
+   * Whether secrets are encrypted with the operator's sealing key, rather than with a generated key that is stored next
+   * to them.
+   */
   get isSealedByOperator(): boolean {
     return this.#sealingKeys.length > 0;
   }

@@ -150,7 +150,7 @@ test("secrets can be re-encrypted from any sealing key to another", async () => 
   keys.setSealingKeys([NEXT_KEY]);
   expect([accepts("shop", secret), accepts("shop", old)]).toEqual([true, true]);
   const without = setUp([OPERATOR_KEY], settings);
-  // Reported on every lookup, because the node condition clears when it is no longer reported.
+  // Every lookup reports the undecryptable key, because the node's warning clears once the reports stop.
   expect([without.opens("shop", secret), without.opens("shop", secret)]).toEqual([false, false]);
   expect(without.unopened).toEqual(["shop", "shop"]);
   await expect(without.admin.reseal()).rejects.toThrow("no sealing key of this node can decrypt");

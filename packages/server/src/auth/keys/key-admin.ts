@@ -32,15 +32,18 @@ export interface KeyInfo {
 /** A key description with its new secret, which cannot be retrieved again. */
 export interface NewKey extends KeyInfo {
   readonly secret: string;
-  /** Whether the secret is encrypted with the operator's sealing key rather than one stored next to it. */
+  /**
+   * Whether the secret is encrypted with the operator's sealing key, rather than with a generated key that is stored
+   * next to it.
+   */
   readonly sealed: boolean;
 }
 
 /** The longest grace period for an old secret. */
 const GRACE_MS_MAX = 90 * 86_400_000;
 /**
- * A second rotation within this time is assumed to be a retry after a lost response, so no client has the secret of the
- * first.
+ * A second rotation within this time is treated as a retry after a lost response. No client can then have the secret
+ * from the first rotation.
  */
 const RETRY_WINDOW_MS = 60_000;
 /** The format of a secret that the caller supplies. It must be at least as long as a generated one. */
@@ -135,9 +138,9 @@ export class KeyAdmin {
   }
 
   /**
-   * Records in the replicated settings that an administrator key is about to be revoked, or throws if it is the last
-   * one. Concurrent revocations, also on other nodes, then count this key as gone, so one administrator always remains
-   * and no failure needs a rollback.
+   * Records in the replicated settings that an administrator key is about to be revoked. Throws if no other
+   * administrator key would remain. Concurrent revocations, also on other nodes, then count this key as gone. At least
+   * one administrator key therefore always remains, and a failed revocation needs no rollback.
    */
   async #markRevoking(id: string): Promise<void> {
     const { settings } = this.#deps;
@@ -205,7 +208,8 @@ export class KeyAdmin {
     }
     const fields = { allow: [ALL], createdBy: by };
     const key = former ?? (await this.#create(id, fields, suppliedSecret ?? newSecret()));
-    // Write only if absent: a concurrent call may have set it, and revocations may have been recorded in it since.
+    // Write the setting only if it is absent. A concurrent call may already have written it, and overwriting it would
+    // lose the revocations recorded in it since.
     await settings.put(SECURED_SETTING, JSON.stringify({ sinceMs: wallMs(), by }), {
       from: undefined,
     });
@@ -287,7 +291,9 @@ function parseSecuredSetting(text: string): { readonly going: readonly unknown[]
   return { ...value, going };
 }
 
-/** Identifies one incarnation of a key, because its id can be reused after a revocation. */
+/**
+ * A name that distinguishes this key from other keys with the same id, because an id can be reused after a revocation.
+ */
 function uniqueKeyName({ id, createdAt }: KeyInfo): string {
   return `${id} ${createdAt}`;
 }

@@ -1,8 +1,8 @@
 /**
  * Encrypts the secrets of access keys at rest, on disks and in backups, with AES-256-GCM. Storing a hash would not be
  * enough, because verifying a signature needs the secret itself. The encryption key, called the sealing key, comes from
- * the operator's `sealingKeyFile` on each node. Without one, the cluster generates a key and stores it next to the
- * secrets that it encrypts.
+ * the operator's `sealingKeyFile` on each node. Without that file, the cluster generates a sealing key and stores it
+ * next to the secrets that it encrypts.
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
 

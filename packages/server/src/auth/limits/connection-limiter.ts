@@ -43,7 +43,7 @@ export class ConnectionLimiter {
     return keyIds;
   }
 
-  /** Closes the connection after a delay, unless another key has been admitted on it by then. */
+  /** Closes the connection after a delay, unless a call with another access key has been admitted on it by then. */
   #closeAfterLinger(connection: Connection, keyIds: ReadonlySet<string>): void {
     setTimeout(() => {
       if (keyIds.size === 0) connection.destroy();

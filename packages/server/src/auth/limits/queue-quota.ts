@@ -44,8 +44,8 @@ export async function checkQueueQuota(
 const WAIT_MS_MAX = 5_000;
 
 /**
- * Runs each access key's CreateQueue calls one at a time. Concurrent calls would not count each other against the
- * quota.
+ * Runs each access key's CreateQueue calls one at a time. Concurrent calls would all count the same existing queues and
+ * could together exceed the quota.
  */
 export class CreateQueueSerializer {
   readonly #last = new Map<string, Promise<void>>();

@@ -1,6 +1,6 @@
 /**
- * Per-key rate limits on this node, in calls and message bytes per second. Each is a token bucket that holds one
- * second's worth, so a short burst passes and a sustained overload is throttled.
+ * Enforces the rate limits of access keys on this node, in calls and in message bytes per second. Each limit is a token
+ * bucket that holds one second's worth of tokens, so a short burst passes and a sustained overload is throttled.
  */
 import { KQueueyError } from "@kqueuey/contract";
 
@@ -31,8 +31,8 @@ export function checkLimits(limits: KeyLimits): void {
 }
 
 /**
- * A token bucket. Its balance may become negative, so one large message passes and later calls wait until it is paid
- * for.
+ * A token bucket whose balance may become negative. A message larger than the bucket therefore passes, and later calls
+ * are throttled until the balance is positive again.
  */
 class TokenBucket {
   #tokens: number;
@@ -89,7 +89,8 @@ export class RateLimiter {
     ];
     const retryAfterMs = Math.max(...waits);
     if (retryAfterMs === 0) {
-      // Charge only the limited dimensions, so that a limit that is added later does not start in debt.
+      // Charge only the buckets that have a limit, so that a limit that is added later does not start with a negative
+      // balance.
       if (callsPerSecond !== Infinity) buckets.calls.take(1);
       if (bytesPerSecond !== Infinity) buckets.bytes.take(bytes);
       return undefined;

@@ -1,4 +1,7 @@
-/** Parses a queue's access policy, an IAM document that is stored as the string it was set as. */
+/**
+ * Parses a queue's access policy, an IAM JSON document. The queue stores the policy as the exact string that the client
+ * set.
+ */
 import { encodeUtf8 } from "@kqueuey/base";
 import { isJsonRecord, type JsonRecord } from "../../http/json.ts";
 

@@ -1,7 +1,7 @@
 /**
  * Evaluates a queue's IAM policy for an access key, by the AWS rules: a matching Deny overrides the key's rights, and
- * an Allow adds to them. Evaluation fails closed: an element that is not understood never allows, and it denies if it
- * is part of a Deny.
+ * an Allow adds to them. Evaluation fails closed: if a statement has an element that this code does not understand, an
+ * Allow grants nothing and a Deny still applies.
  */
 import { BlockList, isIP, isIPv6 } from "node:net";
 import { parseRanges } from "../../config/parse.ts";
@@ -166,7 +166,8 @@ function readPrincipals(statement: JsonRecord, scope: PrincipalScope): Matcher {
   if (isNegated && scope.isAllow) return UNKNOWN;
   const principal = statement[isNegated ? "NotPrincipal" : "Principal"];
   const texts = isJsonRecord(principal) ? stringsOf(principal["AWS"] ?? []) : stringsOf(principal);
-  // As in AWS, a Deny for the account applies to all its keys, whereas an Allow or an exemption must name the key.
+  // As in AWS, a Deny for the whole account applies to all its access keys. An Allow, or a NotPrincipal exemption, must
+  // name the individual key.
   const matchesAccount = !scope.isAllow && !isNegated;
   return ({ principal: id }) => {
     const isMatch = any(

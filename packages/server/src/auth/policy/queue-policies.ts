@@ -1,6 +1,6 @@
 /**
- * Caches the compiled access policies of queues from this node's replica. A policy is parsed again only when it
- * changes.
+ * Looks up the access policy of a queue in this node's replica and caches it in compiled form, so that a policy is
+ * parsed again only when it changes.
  */
 import type { GroupId } from "@kqueuey/base";
 import type { NodeEngine } from "@kqueuey/replica";

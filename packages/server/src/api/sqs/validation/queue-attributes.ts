@@ -230,7 +230,7 @@ export async function findQueue(
   }
 }
 
-/** Returns those attributes in `names` that are set; "All" selects every attribute. Throws InvalidAttributeName. */
+/** Returns the attributes in `names` that have a value. "All" selects every attribute. Throws InvalidAttributeName. */
 export function writeAttributes(
   queue: QueueDescription,
   names: readonly string[],

@@ -14,8 +14,8 @@ import { isWithinRange, type SqsLimits } from "../limits.ts";
 import { type Members, optionalInteger, requiredString } from "./input.ts";
 
 /**
- * The broker option for SQS semantics: a change also hides a message whose timeout has expired, unless it has been
- * redelivered.
+ * The option that gives `Broker.extend` the behaviour of ChangeMessageVisibility: a message whose visibility timeout
+ * has already expired is hidden again, unless it has been redelivered in the meantime.
  */
 export const REVIVES = { revives: true } as const;
 
