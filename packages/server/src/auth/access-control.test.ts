@@ -12,7 +12,7 @@ import { loadKey } from "./keys/loaded-key.ts";
 const wallMs = (): number => 0;
 const logger = createLogger({ level: "silent", format: "json", fields: {} });
 
-test("before a node has caught up, monitoring is allowed and administration is told to retry", () => {
+test("before a node has caught up with its cluster, monitoring requests are allowed and admin requests are rejected", () => {
   let isCaughtUp = false;
   const access = new AccessControl({
     auth: "off",

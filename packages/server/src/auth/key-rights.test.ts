@@ -23,9 +23,12 @@ describe("access key rights", () => {
     ["receive,send", "orders", false],
     ["admin", "orders", false],
     ["fly:orders", "orders", false],
-  ])("the right %s allows sending to %s: %s", (right, queue, isAllowed) => {
-    expect(new Rights([right]).allows("send", queue)).toBe(isAllowed);
-  });
+  ])(
+    "a right allows sending only to the queues that it covers (right %s, queue %s, allowed: %s)",
+    (right, queue, isAllowed) => {
+      expect(new Rights([right]).allows("send", queue)).toBe(isAllowed);
+    },
+  );
 
   test("any right on a queue makes it visible, and other queues stay hidden", () => {
     const rights = new Rights(["watch:orders", "send:jobs-*", "admin"]);

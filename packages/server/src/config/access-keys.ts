@@ -51,7 +51,10 @@ export function parseAccessKeys(text: string): Parsed<AccessKeys> {
   const keys = new Map<string, FileKey>();
   for (const [id, entry] of entries) {
     if (!isAccessKeyId(id)) {
-      return { ok: false, problem: `has the id "${id}"; it must be 3 to 128 letters and digits` };
+      return {
+        ok: false,
+        problem: `has the id "${id}"; it must be 3 to 128 letters, digits and underscores`,
+      };
     }
     const key = parseKey(id, entry);
     if (!key.ok) return key;

@@ -124,7 +124,7 @@ test("rejections are still recorded after the clock is set back", () => {
   expect(records).toMatchObject([{ at: "2040-01-01T00:00:00.000Z" }, { on: "q" }]);
 });
 
-test("a record that arrives just as the previous batch completes is sent without waiting for another", async () => {
+test("an audit record that is enqueued just as the previous batch completes is sent without waiting for a later record", async () => {
   const logger = createLogger({ level: "silent", format: "json", fields: {} });
   const record = {
     at: "",

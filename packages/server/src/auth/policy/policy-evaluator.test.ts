@@ -97,7 +97,7 @@ test("a foreign account matches the access key whose id is that account number",
   expect(evaluate({ Principal: { AWS: root } }, overrides)).toEqual(MATCHES);
 });
 
-test("a condition on an unknown address or transport never allows and always denies", () => {
+test("a condition on an unknown client address or unknown TLS state never allows and always denies", () => {
   const overrides = { from: undefined, isEncrypted: undefined };
   const isSecure = { Bool: { "aws:SecureTransport": "false" } };
   expect(evaluate({ Condition: isSecure }, overrides)).toEqual(UNKNOWN);

@@ -105,7 +105,7 @@ function readActions(statement: JsonRecord): Matcher {
     // A batch action is equivalent to its single-message action.
     globOf(text.replace(/^sqs:/i, "").replace(/Batch$/i, "")),
   );
-  return (_asker, action) => patterns.some((isLike) => isLike(action)) !== isNegated;
+  return (_caller, action) => patterns.some((isLike) => isLike(action)) !== isNegated;
 }
 
 function readResources(statement: JsonRecord, { account, region, queue }: PolicyResource): Matcher {

@@ -28,7 +28,7 @@ async function get(...names: string[]): Promise<unknown> {
 const SUCCESS = [200, undefined];
 
 describe("GetQueueAttributes", () => {
-  test("All returns exactly the default attributes for a new queue", async () => {
+  test("requesting All attributes of a new queue returns exactly the defaults", async () => {
     expect(await get("All")).toEqual({
       ApproximateNumberOfMessages: "0",
       ApproximateNumberOfMessagesDelayed: "0",
@@ -217,7 +217,7 @@ describe("policy and encryption attributes", () => {
     policyOfAll({ Action: list(7) }, { Action: list(7) }),
     policyOfAll({ Principal: { AWS: list(49) } }, { Principal: "*" }),
     policyOfAll(conditions(5), conditions(5)),
-  ])("the policy %s is within the count limits", async (text) => {
+  ])("the policy %s is within the count limits and is accepted", async (text) => {
     expect(await set({ Policy: text })).toEqual(SUCCESS);
   });
 
@@ -385,7 +385,7 @@ describe("RedrivePolicy", () => {
     [`{"redrivePermission":"byQueue","sourceQueueArns":["${ARN}:q"]}`, true],
     [`{"redrivePermission":"byQueue","sourceQueueArns":["${ARN}:r"]}`, false],
   ])(
-    "a target with the RedriveAllowPolicy %s accepts the source queue: %s",
+    "the target's RedriveAllowPolicy decides whether a queue may dead-letter to it (policy %s, accepted: %s)",
     async (allow, isAccepted) => {
       const target = `${QUEUES_URL}/dead`;
       const attributes = { RedriveAllowPolicy: allow };
