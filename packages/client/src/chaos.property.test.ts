@@ -85,7 +85,7 @@ test("every message is stored once and handled, despite random node faults and l
         await client.close();
       },
     ),
-    // A run is short, so a hang is a failure, and its report lists the faults.
+    // Each run is short, so the timeout treats a hang as a failure. The failure report then lists the injected faults.
     { numRuns: 60, timeout: 20_000 },
   );
 });

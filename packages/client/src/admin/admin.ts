@@ -1,4 +1,7 @@
-/** The administrative calls for queues and the cluster. They are rare, so they use the generated protobuf codec. */
+/**
+ * The administrative calls for queues and the cluster. These calls are infrequent, so they use the generated protobuf
+ * codec and not the hand-optimised codec of sends and receives.
+ */
 import {
   create,
   type DescMessage,

@@ -18,7 +18,7 @@ import type { Admin } from "./admin.ts";
 /** The fairness thresholds that apply to a queue without its own. */
 const FAIRNESS_DEFAULTS = { inFlightMin: 30, inFlightPercent: 10 } as const;
 
-/** `timeoutMs` limits all steps together. */
+/** The collaborators of `ensureQueue`. `timeoutMs` limits all of its steps together. */
 interface EnsureQueueDeps {
   readonly admin: Admin;
   readonly timers: Timers;

@@ -20,8 +20,8 @@ export interface BatchOptions {
   /** The maximum size of a batch in bytes, up to 4 MiB. Default: 1 MiB. */
   readonly maxBytes?: number;
   /**
-   * How long a partial batch may wait for more messages while another batch is in flight, in milliseconds. Default: 20,
-   * and no wait while sends arrive one at a time.
+   * How long a partial batch may wait for more messages while another batch is in flight, in milliseconds. By default a
+   * batch waits 20 ms, except that it does not wait while sends arrive one at a time.
    */
   readonly lingerMs?: number;
   /** The maximum number of batches in flight per queue, from 1 to 64. Default: 4. */
@@ -212,7 +212,10 @@ export interface QueuePage {
 export interface NodeStatus {
   /** The node id. */
   readonly id: number;
-  /** One of `leader`, `follower`, `candidate`, `learner`, `probation` and `unknown`. */
+  /**
+   * One of `leader`, `follower`, `candidate`, `learner`, `probation` and `unknown`. A node on probation has lost Raft
+   * state, and does not vote until the leader readmits it.
+   */
   readonly role: string;
   /** The URL at which clients reach the node. */
   readonly clientUrl: string;

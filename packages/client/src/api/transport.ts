@@ -6,8 +6,8 @@
 /** Provides the client's connections, clock and random numbers. */
 export interface Transport {
   /**
-   * Starts connecting to a node's stream endpoint. Events are delivered later, never during this call. `authorization`
-   * is the value of the HTTP `Authorization` header, if the client has an access key.
+   * Starts connecting to a node's WebSocket endpoint. Events are delivered later, never during this call.
+   * `authorization` is the value of the HTTP `Authorization` header, if the client has an access key.
    */
   connect(url: string, events: SocketEvents, authorization?: string): StreamSocket;
   /** The clock that times calls and leases. */
@@ -15,8 +15,9 @@ export interface Transport {
   /** Returns a number in [0, 1), which is used for jitter and for the prefix of request ids. */
   random(): number;
   /**
-   * Called with 1 when a call starts waiting for a connection, a leader or its next retry, and with -1 when it stops. A
-   * virtual clock must advance while any call waits.
+   * Called with 1 when a call starts waiting for a connection, a leader or its next retry, and with -1 when the call
+   * stops waiting. A test transport uses this to advance its virtual clock, because the call would otherwise wait
+   * forever.
    */
   stuckCalls?(change: 1 | -1): void;
 }

@@ -64,8 +64,8 @@ export interface ReceiveOptions extends CallOptions {
    */
   readonly waitMs?: number | undefined;
   /**
-   * Limits the response size: the response ends with the message that brings the total of the bodies to this many
-   * bytes. The default and maximum is 4 MiB.
+   * Limits the response size. The node stops adding messages once their bodies total at least this many bytes. The
+   * default and maximum is 4 MiB.
    */
   readonly maxBytes?: number | undefined;
   /**
@@ -158,9 +158,12 @@ export type Receipt = string | { readonly receiptHandle: string };
 /** The second argument of a {@link Handler}. */
 export interface HandlerContext {
   /**
-   * Aborted when the handler should stop, because the message may soon be delivered to another worker. That happens
-   * shortly before a lease that could not be renewed expires, when `handlerTimeoutMs` elapses, and shortly before
-   * `stopTimeoutMs` elapses while the worker stops. The abort reason is a `KQueueyError`.
+   * Aborted when the handler should stop, because the message may soon be delivered to another worker. The abort reason
+   * is a `KQueueyError`. The signal is aborted:
+   *
+   * - shortly before a lease expires that could not be renewed;
+   * - when `handlerTimeoutMs` elapses;
+   * - while the worker is stopping, shortly before `stopTimeoutMs` elapses.
    */
   readonly signal: AbortSignal;
 }
@@ -179,14 +182,14 @@ export interface WorkOptions {
   /** The maximum number of handlers that run at once, from 1 to 10,000. Default: 10. */
   readonly concurrency?: number;
   /**
-   * How many messages the worker fetches before a handler is free for them, from 0 to 10,000. By default this is tuned
-   * automatically: at least `concurrency`, and with fast handlers as many as they finish in 50 ms, up to 1,000.
+   * How many messages the worker fetches before a handler is free for them, from 0 to 10,000. By default the worker
+   * prefetches as many messages as its handlers finish in 50 ms, but at least `concurrency` and at most 1,000.
    */
   readonly prefetch?: number;
   /**
    * The length of a lease, both initially and at each renewal, from 1,000 to 43,200,000 ms. The default is the queue's
-   * visibility timeout, shortened to at most 10,000 ms once the renewal thread has connected, so that the messages of a
-   * killed process are redelivered quickly.
+   * visibility timeout. Once the client's background thread for lease renewal has reached the cluster, the default is
+   * capped at 10,000 ms, so that the messages of a killed process are redelivered quickly.
    */
   readonly visibilityTimeoutMs?: number | undefined;
   /** How long each long poll waits, from 0 to 20,000 ms. Default: 20,000. */
@@ -198,8 +201,8 @@ export interface WorkOptions {
   readonly handlerTimeoutMs?: number | undefined;
   /**
    * How long a handler may block the event loop, in milliseconds. A background thread renews the leases during that
-   * time. After it, the process is considered hung and its messages are redelivered. Default: 600,000. The value 0
-   * disables the thread.
+   * time. If the event loop is blocked for longer, the process is considered hung and its messages are redelivered.
+   * Default: 600,000. The value 0 disables the thread.
    */
   readonly blockedMaxMs?: number;
   /** The backoff before a failed message is retried. Default: 1 s, doubling with each delivery up to 5 minutes. */
@@ -224,7 +227,7 @@ export interface WorkOptions {
   /**
    * Called when a handler throws, when a lease is lost while its handler runs, when a receive, acknowledgement or
    * release fails, and when a handler finishes after its lease has expired. It is not called for a handler that is
-   * aborted because the worker stops, including one that rethrows the abort reason of your own signal. By default
+   * aborted because the worker stops, even if the handler rethrows the abort reason of the `signal` option. By default
    * errors are emitted as process warnings.
    */
   readonly onError?: (error: unknown, message: Message | undefined) => void;
@@ -232,7 +235,7 @@ export interface WorkOptions {
   readonly signal?: AbortSignal | undefined;
   /**
    * The time limit of {@link Worker.stop} in milliseconds. Default: 30,000. The signals of handlers that are still
-   * running are aborted shortly before the limit: by a tenth of it, and at most by one second.
+   * running are aborted shortly before the limit: one second before it, or a tenth of the limit if that is less.
    */
   readonly stopTimeoutMs?: number;
 }

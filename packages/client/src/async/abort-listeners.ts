@@ -1,5 +1,6 @@
 /**
- * Shares one abort listener among all calls that use a signal, because Node warns of a leak at the eleventh listener.
+ * Shares one abort listener among all calls that use the same signal, because Node.js warns of a leak when a signal has
+ * more than ten listeners.
  */
 import { noop } from "./noop.ts";
 

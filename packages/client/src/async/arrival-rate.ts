@@ -1,6 +1,7 @@
 /**
- * Estimates whether items arrive one at a time or densely enough to be worth batching. Sparse items are handled
- * immediately. Doing that for dense items would cost a WAL write and a response for each, and slow all of them down.
+ * Estimates whether items, such as sends, arrive often enough to be worth batching. The batcher sends infrequent
+ * ("sparse") items immediately. Sending frequent items that way would cost the cluster one WAL write and one response
+ * per item, and would slow all of them down.
  */
 
 /** Arrivals are sparse if the average gap between them is at least this long. */

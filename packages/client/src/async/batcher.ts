@@ -1,13 +1,13 @@
 /**
- * Combines entries into batches.
+ * Combines entries, such as messages to send or receipts to acknowledge, into batches.
  *
- * A partial batch is sent at the end of the current event-loop iteration, unless a batch that started less than
- * `lingerMs` ago is still in flight. In that case it is sent when that batch completes or the linger time elapses. An
- * occasional caller therefore never waits, while concurrent callers share frames. When entries arrive one at a time,
- * far apart, they do not linger either, because no others are likely to join them.
+ * A partial batch is normally sent at the end of the current event-loop iteration, so an occasional caller never waits.
+ * If another batch is in flight, the partial batch lingers (waits for more entries) until that batch completes or has
+ * been in flight for `lingerMs`. Concurrent callers therefore share requests. Entries that arrive one at a time, far
+ * apart, do not linger, because other entries are unlikely to join them.
  *
- * Entries that no caller awaits may be marked as deferrable. They wait a little longer, so that a stream of them costs
- * the cluster a few WAL writes instead of one each, which keeps the disks free for calls that are awaited.
+ * An entry that no caller awaits may be marked as deferrable. It then waits up to `deferMs`, so that many such entries
+ * cost the cluster a few WAL writes instead of one each. That keeps the disks free for calls that are awaited.
  */
 
 import type { Timers } from "../api/transport.ts";
@@ -23,12 +23,13 @@ export interface BatcherConfig {
   readonly maxInFlight: number;
   /** The maximum number of bytes that may wait to be sent. */
   readonly maxPendingBytes: number;
-  /** How long after the start of the previous batch a batch of only deferrable entries may start. Default: 0. */
+  /** A batch that has only deferrable entries waits until this long after the previous batch started. Default: 0. */
   readonly deferMs?: number;
 }
 
 /**
- * This many deferrable entries are sent without further delay, which bounds the work that is repeated after a crash.
+ * Deferrable entries stop waiting once there are this many. That bounds the acknowledgements that a crash loses, and so
+ * the messages that are processed again.
  */
 const DEFERRED_MAX = 10;
 

@@ -2,8 +2,8 @@
  * A monotonic clock that also counts the time during which the machine was suspended.
  *
  * Linux stops the monotonic clock and all timers during a suspension, but leases keep running on the cluster. Without
- * this correction a worker that wakes up would start on messages that have already been redelivered. With it, a
- * suspended machine behaves like a paused process.
+ * this correction, a worker that wakes up would start on messages that have already been redelivered. With the
+ * correction, a suspended machine behaves like a paused process.
  */
 import os from "node:os";
 import type { Timers } from "../api/transport.ts";
@@ -21,8 +21,8 @@ export interface TimeSources {
 /** A smaller drift between clocks is not treated as a suspension, because some hosts report a coarse uptime. */
 const DRIFT_TOLERANCE_MS = 500;
 /**
- * Long timers are split into steps of this length, so that they fire soon after a suspension that outlasted them. This
- * also avoids Node's behaviour of firing timers longer than 24 days immediately.
+ * Long timers are split into steps of this length, so that a timer that became due during a suspension fires soon after
+ * the machine wakes up. The steps also avoid a limit of Node.js, which fires timers longer than 24 days immediately.
  */
 const STEP_MS = 1_000;
 
@@ -78,15 +78,17 @@ export class HostTime implements Timers {
   }
 
   /**
-   * Adds the time that both other clocks gained to the suspended time. If only the wall clock gained, it was set.
-   * Returns the monotonic time.
+   * Measures how far the wall clock and the uptime have both moved ahead of the monotonic clock, and counts that as
+   * suspended time. If only the wall clock has moved, the clock was set and nothing is counted. Returns the monotonic
+   * time.
    */
   #compare(): number {
     const sources = this.#sources;
     const countedMs = sources.monotonicMs();
     const wallAheadMs = sources.wallMs() - countedMs;
     const uptimeAheadMs = sources.uptimeMs() - countedMs;
-    // A pause between the readings would look like a suspension and be counted twice.
+    // If the process was paused between the readings above, the pause would be mistaken for a suspension. Read the
+    // clocks again.
     if (sources.monotonicMs() - countedMs > DRIFT_TOLERANCE_MS) return this.#compare();
     const gainedMs = Math.min(wallAheadMs - this.#wallAheadMs, uptimeAheadMs - this.#uptimeAheadMs);
     if (gainedMs > DRIFT_TOLERANCE_MS) this.#suspendedMs += gainedMs;

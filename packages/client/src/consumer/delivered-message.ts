@@ -30,14 +30,14 @@ export class DeliveredMessage implements Message, Leased {
   /** The length of the lease when it was granted. */
   readonly leaseMs: number;
   #parsed: ParsedData | undefined;
-  /** Whether a tombstone or release has been requested, so that the worker need not request one. */
+  /** Whether an acknowledgement or release has been requested, so that the worker need not request either. */
   settled = false;
   /** Private, so that cloning a message does not also clone the other messages of its batch. */
   #batch: LeaseBatch | undefined;
   batchIndex = 0;
   isStarted = false;
   handlerIndex = 0;
-  /** Private for the same reason. */
+  /** Private, so that cloning a message does not try to clone this callback. */
   #onSettled: (isDeleted: boolean) => void = noop;
 
   /** `respondedMs` is the earliest monotonic time at which the node may have sent the response. */
@@ -155,7 +155,7 @@ export class DeliveredMessage implements Message, Leased {
   get lastError(): string | undefined {
     const { lastFailure } = this.#hot;
     if (lastFailure !== undefined) return lastFailure;
-    // A dead letter that a worker copied carries its reason in an attribute.
+    // A worker that dead-letters a message by sending a copy stores the reason in an attribute.
     const { DeadLetterReason: reason } = this.attributes;
     return typeof reason === "string" ? reason : undefined;
   }
@@ -167,7 +167,7 @@ export class DeliveredMessage implements Message, Leased {
   get deadLetterSource(): string | undefined {
     const { deadLetterSource } = this.#hot;
     if (deadLetterSource !== undefined) return deadLetterSource;
-    // A dead letter that a worker copied carries its source in an attribute.
+    // A worker that dead-letters a message by sending a copy stores the source queue in an attribute.
     const { DeadLetterSource: source } = this.attributes;
     return typeof source === "string" ? source : undefined;
   }
@@ -205,8 +205,9 @@ export class DeliveredMessage implements Message, Leased {
       if (!isDeleted) this.#onSettled(false);
       return isDeleted;
     } catch (error) {
-      // The message may still exist, so let the handler's result decide. A failed release is not reset in this way,
-      // because the worker would then delete the message.
+      // The acknowledgement failed and the message may still exist, so the worker must still act on the handler's
+      // result. `release` does not reset `settled` after a failure, because the worker would then delete a message that
+      // the handler wanted to release.
       this.settled = false;
       this.#onSettled(false);
       throw error;
@@ -241,7 +242,10 @@ export class DeliveredMessage implements Message, Leased {
     this.#onSettled(isDeleted);
   }
 
-  /** Registers a callback that learns whether the message was deleted, each time it is acknowledged or released. */
+  /**
+   * Registers a callback for each attempt to acknowledge or release the message. Its argument says whether the message
+   * was deleted.
+   */
   whenSettled(callback: (isDeleted: boolean) => void): void {
     this.#onSettled = callback;
   }

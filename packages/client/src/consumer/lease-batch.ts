@@ -1,6 +1,7 @@
 /**
- * Tracks the leases of one receive as a group. A message that is finished before its first renewal then costs only one
- * array slot.
+ * Tracks the leases of the messages that one receive returned, so that they are renewed together. A lease is the time
+ * for which a received message is hidden from other consumers. A message that is finished before its first renewal
+ * costs only one array slot.
  */
 import type { ReceiptRef } from "./receipts.ts";
 
@@ -51,7 +52,10 @@ export class LeaseBatch {
   /** A lower bound on the expiry of all leases in the batch. */
   untilMs: number;
   renewAtMs: number;
-  /** When the leases should be shortened, or infinity if that is not pending. */
+  /**
+   * When the leases should be shortened (see `SHORT_LEASE_MS` in lease-manager.ts), or infinity if no shortening is
+   * planned.
+   */
   shortenAtMs: number = Number.POSITIVE_INFINITY;
   /** The number of renewals in flight. */
   renewing = 0;

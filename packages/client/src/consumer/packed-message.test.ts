@@ -1,4 +1,7 @@
-/** Tests reading messages and receipts from a packed receive response. */
+/**
+ * Tests reading messages and receipts from a packed (column-oriented) receive response. A receipt run is the compact
+ * encoding of several receipts from one response.
+ */
 import type { HotPackedMessages } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
 import { receiptRunsOf, unpackMessages } from "./packed-message.ts";

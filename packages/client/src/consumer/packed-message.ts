@@ -1,4 +1,7 @@
-/** Reads messages lazily from a packed receive response, which stores each field as a column. */
+/**
+ * Reads messages lazily from a packed receive response. A packed response is a compact encoding that stores each field
+ * as one column for all messages, so a message is a row index.
+ */
 import {
   type HotAttribute,
   type HotPackedMessages,
@@ -94,8 +97,8 @@ export function unpackMessages(packed: HotPackedMessages): PackedMessage[] {
 }
 
 /**
- * Encodes receipts compactly, as one run for each sequence of messages from the same response. Returns undefined unless
- * all messages came from packed responses.
+ * Encodes receipts compactly as runs. A run covers consecutive messages from the same packed response, and stores the
+ * bytes that their receipts share only once. Returns undefined unless all messages came from packed responses.
  */
 export function receiptRunsOf(
   messages: readonly (PackedMessage | string)[],

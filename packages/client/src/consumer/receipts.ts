@@ -1,6 +1,7 @@
 /**
- * Sends the tombstones, extensions and releases of one queue. Single entries and short lists are combined into shared
- * batches, without a promise per entry. Long lists get their own batches.
+ * Sends the operations on one queue's received messages: tombstones (acknowledgements), lease extensions and releases.
+ * Single operations and short lists are combined into shared batches, without a promise per operation. Long lists get
+ * their own batches.
  */
 import {
   decodeReceiptResponse,
@@ -89,7 +90,8 @@ export class Receipts {
   readonly #batchers: { readonly [A in ReceiptAction]: Batcher<ReceiptEntry> };
   /**
    * The batchers for awaited entries, created on demand. Entries with a longer timeout than the default get separate
-   * batchers, because during an outage they would delay the entries that are queued behind them.
+   * batchers. During an outage such entries keep retrying, and in a shared batcher they would hold back other entries
+   * beyond their timeouts.
    */
   readonly #awaited = new Map<string, Batcher<AwaitedEntry>>();
 

@@ -114,7 +114,8 @@ export class Receiver {
         begin: () => {
           request = undefined;
         },
-        // A second request with the same attempt id would get the messages that the first request is releasing.
+        // Whether the long poll may be cancelled and sent again later, to let another poll run. It may not if it has an
+        // attempt id, because the second request would get the same messages that the cancelled request is releasing.
         mayYieldPermit: () =>
           waitMs !== undefined && attemptId === undefined && timers.nowMs() < endsMs,
         write: (writer) => {
@@ -140,7 +141,10 @@ export class Receiver {
     );
   }
 
-  /** If the release fails, the messages are redelivered when their leases expire. */
+  /**
+   * Returns messages to the queue without counting the receive. If the release fails, the messages are redelivered when
+   * their leases expire.
+   */
   #releaseUnprocessed(messages: readonly DeliveredMessage[]): void {
     this.#pendingCleanups += messages.length;
     for (const { receipt } of messages) {

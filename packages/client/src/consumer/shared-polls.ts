@@ -1,7 +1,7 @@
 /**
- * Combines concurrent long polls for the same queue and visibility timeout into shared calls. A call requests the sum
- * of what its callers want. The messages are distributed in the callers' order, and a caller that gets none keeps
- * waiting until its own wait time ends.
+ * Combines concurrent long polls for the same queue and visibility timeout into shared receive calls. A shared call
+ * requests as many messages as its callers want in total. The messages are distributed in the callers' order, and a
+ * caller that gets none keeps waiting until its own wait time ends.
  */
 
 import { RELAXED_LIMITS } from "@kqueuey/contract";

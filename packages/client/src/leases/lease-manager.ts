@@ -1,7 +1,8 @@
 /**
- * Renews leases before they expire, and reports in time when one cannot be renewed. One timer serves all leases, and
- * leases that are due together are renewed in one batch. While the main thread is blocked, the renewal thread takes
- * over.
+ * Renews the leases (visibility timeouts) of received messages before they expire. If a lease cannot be renewed, the
+ * holder is notified shortly before it expires. One timer serves all leases, and leases that are due together are
+ * renewed in one batch. While the main thread is blocked, a background thread renews them instead (see
+ * renewal-thread.ts).
  */
 
 import { KQueueyError } from "@kqueuey/contract";
@@ -13,13 +14,17 @@ import { LeaseBatch, type Leased, type LeasePolicy } from "../consumer/lease-bat
 import type { Receipts } from "../consumer/receipts.ts";
 import type { RenewalThread } from "./renewal-thread.ts";
 
-/** A lease is considered lost a tenth of its length before it expires, within these bounds. */
+/**
+ * The bounds of the safety margin, which is a tenth of the lease length. A lease is considered lost once less than the
+ * margin is left.
+ */
 const MARGIN_MIN_MS = 50;
 const MARGIN_MAX_MS = 5_000;
 /** Renewals that are due within this time of each other are sent together. */
 const COALESCE_MS = 20;
 /**
- * If the queue's visibility timeout is below this, leases expire before they can be used, so longer ones are requested.
+ * If the queue's visibility timeout is below this, leases expire before they can be used. Later receives then request
+ * `LEASE_MIN_MS` instead.
  */
 const USABLE_MIN_MS = 500;
 const LEASE_MIN_MS = 1_000;
@@ -54,8 +59,8 @@ interface LeaseManagerOptions {
   /** How long leases are renewed while the main thread is blocked. */
   readonly blockedMaxMs?: number;
   /**
-   * Whether to shorten leases that use the queue's visibility timeout. This suits holders that renew until they are
-   * done.
+   * Whether to shorten leases that use the queue's visibility timeout to `SHORT_LEASE_MS`. This suits a worker, which
+   * renews each lease until its handler has finished.
    */
   readonly shortensLeases?: boolean;
 }
@@ -170,8 +175,8 @@ export class LeaseManager {
   }
 
   /**
-   * Makes sure that the timer fires by `atMs`. It stays set when all leases are dropped, since new ones will be due
-   * later.
+   * Makes sure that the timer fires by `atMs`. The timer is not cancelled when all leases are dropped, because new
+   * leases will be due after it anyway.
    */
   #wakeBy(atMs: number): void {
     if (atMs >= this.#wakeAtMs) return;
@@ -222,7 +227,8 @@ export class LeaseManager {
       anyRaced ||= hasRaced;
       if (outcome.outcome === "effective") {
         const { deadlineMs } = message;
-        // If the handler's own extension raced with this renewal, the shorter of the two may be in effect.
+        // If the handler extended the lease while this renewal was in flight, the node may have applied the two in
+        // either order. Assume that the shorter lease is in effect.
         const latestMs = this.#timers.nowMs() + leaseMs;
         const renewedMs = hasRaced ? deadlineMs : Math.max(deadlineMs, sentMs + leaseMs);
         message.deadlineMs = Math.min(latestMs, renewedMs);
@@ -235,7 +241,8 @@ export class LeaseManager {
       // Renew again at once, before the shorter lease is considered lost.
       if (anyRaced) batch.renewAtMs = nowMs;
       else batch.recomputeDeadlines();
-      // Retry after a pause until the safety margin is reached. A permanent error also ends there.
+      // After a failure, retry with a pause. The retries end when the lease is considered lost, even if the error is
+      // permanent.
       if (hasFailed && !anyRaced) batch.renewAtMs = nowMs + Math.max(100, leaseMs / 20);
       this.#wakeBy(batch.dueMs);
     };

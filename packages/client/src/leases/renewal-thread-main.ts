@@ -4,11 +4,11 @@
  * The thread is started from the source text in gen/lease-thread.ts, so that it also works when the client is bundled
  * into one file. This file may therefore import only Node's own modules, and it calls the cluster with JSON over HTTP.
  *
- * The thread knows every lease and when the main thread should renew it. It renews a lease that is slightly overdue,
- * until the main thread resumes or has been blocked for longer than `blockedMaxMs`.
+ * The thread knows every lease and when the main thread should renew it. If a renewal is overdue, this thread makes it
+ * instead. It does so until the main thread resumes or has been blocked for longer than `blockedMaxMs`.
  *
- * It sleeps between checks and then reads everything that was reported, because waking it for every poll would take CPU
- * time from a busy worker.
+ * The thread sleeps between checks and then reads everything that the main thread has reported. Waking it for every
+ * receive would take CPU time from a busy worker.
  */
 import { type Agent, Agent as HttpAgent, request as httpRequest } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
@@ -27,7 +27,7 @@ export interface LeaseTimes {
   readonly blockedMaxMs: number;
 }
 
-/** Leases that were granted together. */
+/** The leases of the messages that one receive returned. */
 export interface ThreadBatch extends LeaseTimes {
   readonly id: number;
   readonly queue: string;
@@ -100,7 +100,10 @@ interface Lease extends LeaseRef {
 const ENTRIES_MAX = 1_000;
 const PART_BYTES = 8;
 const NONE = Buffer.alloc(0);
-/** The main thread should have renewed a lease that has less than this fraction left. */
+/**
+ * This thread renews a lease once less than this fraction of it is left. The main thread should have renewed the lease
+ * by then.
+ */
 const LEFT_MIN = 0.4;
 /** How long each node may take to respond while the process is waiting to exit. */
 const EXIT_REQUEST_TIMEOUT_MS = 1_500;
@@ -109,8 +112,8 @@ const PROBE_PAUSE_MS = 5_000;
 /** The sleep between checks, unless a short lease requires more frequent ones. */
 const SLEEP_MS = 100;
 /**
- * The interval between checks while a request is in flight. The response needs the event loop, so the thread uses a
- * timer then.
+ * The interval between checks while a request is in flight. The thread then waits on a timer and does not block,
+ * because the event loop must run to receive the response.
  */
 const BUSY_INTERVAL_MS = 10;
 

@@ -21,7 +21,7 @@ import type { FromThread, LeaseRef, Release, ThreadData, ToThread } from "./rene
 import { batchIdAfter, SharedRing } from "./shared-ring.ts";
 import { ThreadTime } from "./thread-time.ts";
 
-/** Ended leases are reported after this delay, so that one message covers many of them. */
+/** Ended leases are reported to the thread after this delay, so that one report covers many leases. */
 const REPORT_DELAY_MS = 200;
 /** How long a thread without leases is kept alive. */
 const IDLE_MS = 10_000;
@@ -46,7 +46,7 @@ interface Thread {
   readonly wakeFlag: Int32Array;
 }
 
-/** The exit callbacks of all clients. They share one listener, because Node warns of a leak at the eleventh. */
+/** The exit callbacks of all clients. They share one listener, because Node.js warns of a leak above ten listeners. */
 const atExit = new Set<() => void>();
 
 function runExitCallbacks(): void {
@@ -71,7 +71,7 @@ export class RenewalThread {
   #isReportScheduled = false;
   #addressesDueMs = Number.NEGATIVE_INFINITY;
 
-  /** `urls` returns the nodes' stream URLs in order of preference. `authorization` is the HTTP header value. */
+  /** `urls` returns the nodes' WebSocket URLs in order of preference. `authorization` is the HTTP header value. */
   constructor(timers: Timers, urls: () => readonly string[], authorization: string | undefined) {
     this.#authorization = authorization;
     this.#timers = timers;
@@ -223,7 +223,7 @@ export class RenewalThread {
     this.#thread?.port.postMessage(message);
   }
 
-  /** Returns the nodes' HTTP base URLs, which share their ports with the stream endpoints. */
+  /** Returns the nodes' HTTP base URLs. A node serves HTTP and WebSockets on the same port. */
   #addresses(): string[] {
     return this.#urls().map((url) => url.slice(0, -STREAM_PATH.length).replace(/^ws/, "http"));
   }
@@ -280,8 +280,8 @@ export class RenewalThread {
 }
 
 /**
- * Builds the releases for process exit. Unstarted messages are not counted as received. Started ones count as failed
- * and get the default retry delay.
+ * Builds the releases for process exit. A message whose handler has not started is not counted as received. A message
+ * whose handler has started counts as failed and gets the default retry delay.
  */
 function releasesOf(batch: LeaseBatch): Release[] {
   const held = batch.held();

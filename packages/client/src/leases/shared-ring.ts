@@ -1,11 +1,12 @@
 /**
- * A ring buffer in shared memory through which the main thread passes new leases to the renewal thread. Posting a
- * message for every poll would cost a busy worker more than all its other lease handling.
+ * A ring buffer in shared memory through which the main thread passes new leases to the renewal thread. Calling
+ * `postMessage` for every receive would cost a busy worker more than all its other lease handling.
  *
- * A record starts with six 32-bit integers: the record length, the batch id, and the lengths of the queue name, the
- * receipts' common head, their individual parts and their common tail. Three 64-bit floats follow: the lease expiry,
- * the renewal length and `blockedMaxMs`. Then come the four byte strings. A record length of 0 tells the reader to wrap
- * to the start. The reader is in renewal-thread-main.ts.
+ * One record describes the leases of one receive. It starts with six 32-bit integers: the record length, the batch id,
+ * and the lengths of four byte strings. Three 64-bit floats follow: the lease expiry, the renewal length and
+ * `blockedMaxMs`. Then come the byte strings: the queue name, the prefix that all receipts share (`head`), their
+ * individual parts, and their shared suffix (`tail`). A record length of 0 tells the reader to wrap to the start. The
+ * reader is in renewal-thread-main.ts.
  */
 import type { HotReceiptRun } from "@kqueuey/contract";
 import type { LeaseTimes } from "./renewal-thread-main.ts";

@@ -1,11 +1,16 @@
 /**
- * Converts between the client's clock and the clock that all threads share, which stops while the machine is suspended.
+ * Converts lease deadlines between the client's clock and `process.hrtime`, the clock that the main thread shares with
+ * the lease renewal thread. The client's clock counts the time during which the machine was suspended, and the shared
+ * clock does not.
  */
 import type { Timers } from "../api/transport.ts";
 
 /** The tolerance for the two clocks not being read at the same instant. */
 const TOLERANCE_MS = 250;
-/** The thread reports a renewal within seconds of sending it, so only a few suspensions can lie in between. */
+/**
+ * How many suspensions are remembered. The renewal thread reports a renewal within seconds of sending it, so only a few
+ * suspensions can occur in between.
+ */
 const SUSPENSIONS_MAX = 16;
 
 interface Suspension {

@@ -1,6 +1,6 @@
 /**
  * Splits the input of `sendBatch` into chunks and sends them, with a limited number in flight. An async source is read
- * no faster than its chunks complete. If the source pauses, the partial chunk is sent after the linger time.
+ * no faster than its chunks complete. If the source yields nothing for `lingerMs`, the partial chunk is sent.
  */
 
 import { KQueueyError } from "@kqueuey/contract";

@@ -120,7 +120,10 @@ function bodyOf({ body, data }: BodyMessage | DataMessage<unknown>): string | Ui
   throw invalidValue("a message's body", body, expected, "INVALID_MESSAGE");
 }
 
-/** JavaScript callers can pass values that the types forbid. */
+/**
+ * Throws unless the input is an object that can be a new message. JavaScript callers can pass values that the types
+ * forbid.
+ */
 function checkIsObject(input: unknown): void {
   if (isRecord(input) && !isPromiseLike(input)) {
     if (!("receiptHandle" in input)) return;
@@ -132,7 +135,10 @@ function checkIsObject(input: unknown): void {
   throw invalidValue("a message", input, expected, "INVALID_MESSAGE");
 }
 
-/** Checked here because the server would reject the whole batch for one such message. */
+/**
+ * Checks the rules of FIFO queues. The client does so because the server would reject the whole batch for one invalid
+ * message.
+ */
 function checkFifo({ groupId, delayMs = 0 }: MessageOptions, queue: QueueTraits): void {
   if (groupId === undefined) throw missingGroupError(queue);
   if (delayMs === 0) return;

@@ -33,8 +33,8 @@ import { ChunkedSender, type ChunkedSenderDeps } from "./chunked-sender.ts";
 import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./outgoing-message.ts";
 
 /**
- * The default linger time. Waiting for the batch in flight is faster than alternating half-size batches, each with its
- * own WAL write.
+ * The default time for which a partial batch waits for the batch in flight. Waiting is faster than sending two
+ * alternating half-size batches, because each batch costs a WAL write.
  */
 const LINGER_MS = 20;
 /** How often queued sends are checked for timeouts while a batch with a longer timeout is in flight. */
@@ -219,7 +219,8 @@ export class Sender {
   }
 
   /**
-   * Applies the default timeout to sends in a batch that runs longer because another send in it has a longer timeout.
+   * A batch is retried until the longest timeout among its sends. This rejects the sends with the default timeout on
+   * time, even though their batch continues.
    */
   #enforceBatchTimeout(entries: readonly SendEntry[], batchMs: number): () => void {
     if (!entries.some(({ hasOwnTimeout }) => hasOwnTimeout)) return noop;
@@ -232,7 +233,7 @@ export class Sender {
     });
   }
 
-  /** Applies the default timeout to sends that are queued behind such a batch. */
+  /** Rejects queued sends with the default timeout on time while they wait behind a batch that has a longer timeout. */
   #enforceQueuedTimeout(batchMs: number): () => void {
     const { timers, timeoutMs } = this.#rpc;
     if (batchMs <= timeoutMs) return noop;
