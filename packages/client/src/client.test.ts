@@ -121,7 +121,7 @@ test("tombstone returns one outcome per receipt, in order", async () => {
   expect(await queue.tombstone([])).toEqual([]);
 });
 
-test("batches that exceed one request are split", async () => {
+test("a sendBatch or tombstone call with more entries than fit into one request is split, and all entries succeed", async () => {
   const { client, queue } = await start();
   const result = await queue.sendBatch(Array.from({ length: 2_500 }, (_, i) => `${i}`));
   expect(result).toEqual({ sent: 2_500, failures: [], ids: undefined });

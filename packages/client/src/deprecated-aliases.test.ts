@@ -47,7 +47,7 @@ test("a peeked message has its last error as both lastError and lastFailure", as
   ]);
 });
 
-test("lostAnswers injects the same faults as lostResponses, which takes precedence", async () => {
+test("the deprecated lostAnswers injects the same faults as lostResponses, and is ignored if both are set", async () => {
   const historyWith = async (rates: Omit<TestFaults, "seed">): Promise<readonly string[]> => {
     const { kq, jobs } = await start({ seed: 1, lateFrames: 0, deadLeaders: 0, ...rates });
     for (let i = 0; i < 30; i++) await jobs.send(`${i}`);

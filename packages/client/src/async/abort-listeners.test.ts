@@ -23,7 +23,7 @@ test("subscribers to one signal share a listener, which is removed with the last
   expect(called).toEqual([0, 1, 7]);
 });
 
-test("a subscriber that an earlier one unsubscribes during the abort is not called", () => {
+test("a subscriber is not called if an earlier subscriber unsubscribes it during the abort", () => {
   const abort = new AbortController();
   const called: string[] = [];
   let endSecond = (): void => undefined;

@@ -2,9 +2,9 @@
 import { expect, test } from "vitest";
 import { ArrivalRate } from "./arrival-rate.ts";
 
-function isSparseAfter(count: number, gapMs: number, of = 1): boolean {
+function isSparseAfter(count: number, gapMs: number, itemsPerArrival = 1): boolean {
   const arrivals = new ArrivalRate();
-  for (let at = 0; at < count; at++) arrivals.record(of, at * gapMs);
+  for (let at = 0; at < count; at++) arrivals.record(itemsPerArrival, at * gapMs);
   return arrivals.isSparse;
 }
 
@@ -14,7 +14,7 @@ test("hundreds of arrivals per second are sparse, and thousands are dense", () =
   expect(isSparseAfter(1_000, 2, 10)).toBe(false);
 });
 
-test("a burst is recognised quickly, and a pause ends it", () => {
+test("a burst of 30 arrivals counts as dense, and one long pause makes arrivals sparse again", () => {
   const arrivals = new ArrivalRate();
   for (let at = 0; at < 30; at++) arrivals.record(1, 1_000);
   expect(arrivals.isSparse).toBe(false);

@@ -28,7 +28,7 @@ function batcher(changes: Partial<BatcherConfig> = {}) {
   };
 }
 
-test("the callers of a completed batch share the next batch with entries that were waiting", async () => {
+test("entries that are added right after a batch completes join the entries that were already waiting", async () => {
   const { batches, add } = batcher();
   add("a1");
   add("b1");

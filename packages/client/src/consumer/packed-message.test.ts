@@ -47,13 +47,13 @@ describe("packed responses", () => {
     });
   });
 
-  test("the receipts of all messages in order form the original run", () => {
+  test("encoding the receipts of all messages in order reproduces the response's receipt run", () => {
     const response = packed(3);
     const runs = receiptRunsOf(unpackMessages(response));
     expect(runs).toEqual([response.receipts]);
   });
 
-  test("receipts in any order and from several responses form one run per sequence", () => {
+  test("receipts from several responses are encoded as one run for each stretch from the same response", () => {
     const [first, second, third] = unpackMessages(packed(3));
     const [other] = unpackMessages(packed(9));
     if (!first || !second || !third || !other) throw new Error("messages are missing");
@@ -65,7 +65,7 @@ describe("packed responses", () => {
     ]);
   });
 
-  test("no runs are built if a receipt is a string handle", () => {
+  test("receipts are not encoded as runs if any of them is a string handle", () => {
     expect(receiptRunsOf(["handle", ...unpackMessages(packed(3))])).toBeUndefined();
   });
 });

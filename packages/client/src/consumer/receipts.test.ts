@@ -29,19 +29,22 @@ test.each<[string, (message: Message, timeoutMs: number) => Promise<boolean>]>([
   ["ack", (message, timeoutMs) => message.ack({ timeoutMs })],
   ["release", (message, timeoutMs) => message.release({ timeoutMs })],
   ["extend", (message, timeoutMs) => message.extend(60_000, { timeoutMs })],
-])("%s keeps its own timeout next to calls with other timeouts", async (_, act) => {
-  const { cluster, messages, ended, note } = await start(3);
-  cluster.elect(undefined);
-  const [long, short, standard] = messages;
-  if (long !== undefined) note("long", act(long, 120_000));
-  if (short !== undefined) note("short", act(short, 5_000));
-  if (standard !== undefined) note("default", standard.ack());
-  await cluster.advance(60_000);
-  expect(ended).toEqual(["short DEADLINE_EXCEEDED 5000", "default UNAVAILABLE 30000"]);
-  cluster.elect(1);
-  await cluster.advance(5_000);
-  expect(ended.at(-1)).toMatch(/^long true /);
-});
+])(
+  "during an outage, each %s call waits for its own timeout, whatever the timeouts of concurrent calls",
+  async (_, act) => {
+    const { cluster, messages, ended, note } = await start(3);
+    cluster.elect(undefined);
+    const [long, short, standard] = messages;
+    if (long !== undefined) note("long", act(long, 120_000));
+    if (short !== undefined) note("short", act(short, 5_000));
+    if (standard !== undefined) note("default", standard.ack());
+    await cluster.advance(60_000);
+    expect(ended).toEqual(["short DEADLINE_EXCEEDED 5000", "default UNAVAILABLE 30000"]);
+    cluster.elect(1);
+    await cluster.advance(5_000);
+    expect(ended.at(-1)).toMatch(/^long true /);
+  },
+);
 
 test("acknowledgements that are queued during an outage fail within the default timeout", async () => {
   const { cluster, jobs, messages, ended, note } = await start(20);

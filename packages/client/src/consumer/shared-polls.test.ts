@@ -82,7 +82,7 @@ test("a receive that is queued behind other calls still ends at its own waitMs",
   await Promise.all(long);
 });
 
-test("the share of a cancelled receive goes to other callers or back to the queue", async () => {
+test("messages that arrive for a cancelled receive go to other callers or back to the queue", async () => {
   const { cluster, queue } = await start();
   const abort = new AbortController();
   const code = queue

@@ -59,7 +59,7 @@ test("a renewal thread that has crashed is no longer reported as connected", asy
   expect(thread.isConnected).toBe(false);
 });
 
-test("a lease that was renewed before a suspension is not lengthened by the suspension", async () => {
+test("a lease that was renewed just before the machine was suspended for an hour counts as expired afterwards", async () => {
   let suspendedMs = 0;
   const server = createServer((request, response) => {
     if (request.url?.endsWith("/Extend") === true) suspendedMs = 3_600_000;

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { ThreadTime } from "./thread-time.ts";
 
-test("a time that was computed before a suspension is not shifted by it", () => {
+test("a deadline that was computed before a suspension is converted with the clock offset from before that suspension", () => {
   let sharedMs = 50_000;
   let suspendedMs = 0;
   const time = new ThreadTime({ nowMs: () => sharedMs - 49_000 + suspendedMs }, () => sharedMs);

@@ -36,7 +36,7 @@ describe("send", () => {
     expect(new Set(all.map(({ messageId }) => messageId)).size).toBe(50);
   });
 
-  test("a lone send leaves immediately, and later sends linger while a batch is in flight", async () => {
+  test("a single send is sent immediately, and later sends wait for lingerMs while a batch is in flight", async () => {
     const { cluster, queue, sends, rules } = await start({ batch: { lingerMs: 5 } });
     await queue.send("alone");
     expect(sends()).toBe(1);
@@ -251,7 +251,7 @@ test("in an outage, each send fails within the client's timeout, however many ar
   expect(ended).toEqual(["a", "b", "c"]);
 });
 
-test("close() waits for the resend of a batch from which a FIFO queue rejected one message", async () => {
+test("close() waits until the other messages are resent after a FIFO queue rejected one message of a batch", async () => {
   const { cluster, client, rules } = await start();
   await client.createQueue("q.fifo");
   let sends = 0;

@@ -197,7 +197,7 @@ export class Sender {
         // A response must have a result for every message. If it does not, no caller may be left waiting forever.
         const error = new KQueueyError(
           "INTERNAL",
-          "the node's response has no result for some messages",
+          "the node's response has no result for some messages: this is a bug, please report it",
         );
         for (const entry of live) entry.reject(error);
       },
