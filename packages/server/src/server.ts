@@ -55,7 +55,7 @@ import type { Transport } from "./transport/transport.ts";
 /** Options of `startServer`. */
 export interface StartOptions {
   readonly config: ServerConfig;
-  /** True if the node joins an existing cluster, in which `joinCluster` has registered it. */
+  /** True if the node joins an existing cluster. `joinCluster` must already have registered it there. */
   readonly joins?: boolean;
   /** If the logger has `isBlocked`, the node reports a condition while its log output is not being consumed. */
   readonly logger: Logger & Partial<Pick<RootLogger, "isBlocked">>;

@@ -1,8 +1,8 @@
 /**
  * Admission control for large request bodies. From its arrival until its response, a large message takes several times
  * its size in memory, because it is read, decoded and copied into the Raft log. Only a bounded number of bytes is
- * therefore admitted at a time. Other connections are simply not read, which costs no memory, and a request that waits
- * too long is told to retry.
+ * therefore admitted at a time. The connections of waiting requests are not read, which costs no memory, and a request
+ * that waits too long is told to retry.
  */
 
 /** Releases a permit. Further calls do nothing. */
@@ -63,8 +63,8 @@ export class BodySemaphore {
   }
 
   #grantWaiting(): void {
-    // Avoid recursion: a disconnected client releases its permit inside the callback, and thousands of them would
-    // overflow the stack.
+    // Avoid recursion. A disconnected client releases its permit inside the callback, which calls this method again.
+    // Thousands of such clients would overflow the stack.
     if (this.#isGranting) return;
     this.#isGranting = true;
     try {

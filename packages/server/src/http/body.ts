@@ -167,7 +167,7 @@ class BodyReader {
   }
 
   #settle(result: BodyResult): void {
-    // Resolving a promise twice is harmless, but the runtime reports each further attempt.
+    // Resolving a promise twice is harmless, but Node tracks each further attempt, so avoid it.
     if (this.#isSettled) return;
     this.#isSettled = true;
     clearTimeout(this.#stallTimer);

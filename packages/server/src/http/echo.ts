@@ -1,4 +1,6 @@
-/** Bounds the client input that an error response repeats. */
+/**
+ * Truncates client input before it is quoted in an error response, so that a huge input cannot cause a huge response.
+ */
 
 const ECHO_CHARACTERS_MAX = 1_024;
 

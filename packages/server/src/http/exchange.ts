@@ -4,7 +4,7 @@
  */
 import type { CallSignal } from "../broker/call-signal.ts";
 
-/** The part of a request's underlying connection that handlers may use. Several requests can share one. */
+/** The part of a request's underlying connection that handlers may use. Several requests can share one connection. */
 export interface Connection {
   /** Whether the connection has already closed, in which case no "close" event will follow. */
   readonly destroyed: boolean;
@@ -53,7 +53,10 @@ export interface PlainResponse {
 
 /** Tracks a response that carries leased messages. The listener calls exactly one of `written` and `undelivered`. */
 export interface DeliveryHooks {
-  /** Called right before writing. If it returns false, the listener writes `stale` instead. */
+  /**
+   * Whether enough lease time is left to send the messages. Called right before writing. If it returns false, the
+   * listener writes `stale`, a response without messages, instead.
+   */
   stillFresh(): boolean;
   readonly stale: PlainResponse;
   /** Called when the response has been handed to the socket. */

@@ -14,7 +14,7 @@ export interface RequestCredentials {
   /** The request's method and path. */
   readonly operation: string;
   readonly isEncrypted?: boolean;
-  /** Omitted if the connection has already been counted against the key's limit. */
+  /** Omitted if the connection has already been counted against the access key's connection limit. */
   readonly connection?: Connection | undefined;
 }
 

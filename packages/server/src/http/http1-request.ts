@@ -1,7 +1,8 @@
 /**
- * An HTTP/1.1 request that ignores upgrade offers other than WebSocket. Some clients, such as Java's, offer HTTP/2 with
- * every request. A server may ignore the offer (RFC 9110, section 7.8), but once Node's server has an upgrade listener,
- * it takes every offer. Node decides by reading the request's `upgrade` property, so this class overrides it.
+ * An HTTP/1.1 request class that ignores upgrade offers other than WebSocket. Some clients, such as Java's, offer
+ * HTTP/2 with every request. A server may ignore the offer (RFC 9110, section 7.8), but once Node's server has an
+ * upgrade listener, it treats every offer as an upgrade. Node decides by reading the request's `upgrade` property, so
+ * this class overrides that property.
  */
 import { IncomingMessage } from "node:http";
 

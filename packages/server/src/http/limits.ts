@@ -1,12 +1,15 @@
 /** The limits of the HTTP listener. Every resource that an unauthenticated client can consume is bounded here. */
 export interface HttpLimits {
-  /** The maximum number of open connections. Further ones are closed immediately. */
+  /** The maximum number of open connections. Further connections are closed immediately. */
   readonly connectionsMax: number;
   /** The maximum size of one request body. 8 MiB holds a 1 MiB message with every character escaped. */
   readonly bodyBytesMax: number;
   /** The maximum total size of the bodies being read or handled. Beyond it, new bodies are rejected as "busy". */
   readonly bodyBytesInFlightMax: number;
-  /** The maximum total size of large bodies, counted from their first byte until their response. Further ones wait. */
+  /**
+   * The maximum total size of large bodies (over 64 KiB), counted from their first byte until their response. Further
+   * large bodies wait.
+   */
   readonly largeBodyBytesMax: number;
   /** How long a large body waits before it is rejected as "busy". */
   readonly largeBodyWaitMs: number;

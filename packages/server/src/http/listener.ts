@@ -1,10 +1,10 @@
 /**
  * The HTTP listener on the client port. It serves SQS, the native API over Connect and gRPC, the health endpoints and
- * the stream's WebSocket upgrade. It converts between Node's HTTP objects and plain values, and bounds what an
- * unauthenticated client can consume: connections, header bytes, body bytes and time.
+ * WebSocket upgrades. It converts between Node's HTTP objects and plain values, and bounds what an unauthenticated
+ * client can consume: connections, header bytes, body bytes and time.
  *
- * During a graceful shutdown it accepts no new connections, closes idle ones and sends "Connection: close" with each
- * response. Connections that remain after the grace period are destroyed.
+ * During a graceful shutdown it accepts no new connections, closes idle connections and sends "Connection: close" with
+ * each response. Connections that remain after the grace period are destroyed.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createHttp2Server, type Http2Server, type Http2Session } from "node:http2";
@@ -94,10 +94,10 @@ class HttpListener implements Listener {
   /** The only server that listens on the port. */
   readonly #http1: Server;
   readonly #http2: Http2Server;
-  /** Does not listen itself: it is handed raw connections and emits the decrypted ones. */
+  /** The TLS server does not listen itself. It is handed raw connections and emits decrypted connections. */
   readonly #tls: TlsServer | undefined;
   readonly #sockets = new Set<Socket>();
-  /** Connections that have not sent a byte yet, and so belong to no server. */
+  /** Connections that have not sent a byte yet, so their protocol is unknown and no protocol server owns them. */
   readonly #silent = new Set<Socket>();
   readonly #pending = new PendingConnections();
   readonly #sessions = new Set<Http2Session>();
@@ -228,8 +228,8 @@ class HttpListener implements Listener {
       .on("tlsClientError", () => undefined);
     const isStrict = this.#tls !== undefined && this.#options.allowsPlaintext !== true;
     const mixed = this.#tls === undefined ? plaintext : { ...plaintext, tls: startTls };
-    // In TLS-only mode, any bytes go to the TLS server. A connection that sends nothing, such as a TCP health check,
-    // stays with protocol detection.
+    // In TLS-only mode, a connection goes to the TLS server whatever its first bytes are. Detection still waits for
+    // those bytes, so a connection that sends nothing, such as a TCP health check, never starts a handshake.
     const outer = isStrict ? { ...mixed, http1: startTls, http2: startTls } : mixed;
     server.on("connection", (socket: Socket) => {
       this.#sockets.add(socket);

@@ -67,7 +67,7 @@ export class Origins {
     const addresses = String(reported)
       .split(",")
       .map((each) => each.trim());
-    // Entries before that one may be forged.
+    // Search from the end, because the client can forge every entry before the last untrusted address.
     const last = addresses.findLast((each) => isIP(each) === 0 || !this.#trusts(each));
     return last === undefined || isIP(last) === 0 ? remoteAddress : last;
   }

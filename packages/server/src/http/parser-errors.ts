@@ -30,8 +30,8 @@ export function handleParserErrors(server: Server, limits: HttpLimits): void {
 }
 
 /**
- * Sends the error after the responses to earlier pipelined requests. Those requests are executed, so an error in place
- * of their responses would be misleading.
+ * Sends the error after the responses to earlier pipelined requests. The server does execute those requests, so an
+ * error in place of their responses would mislead the client.
  */
 function rejectAfterPending(socket: Socket, [status, message]: ErrorResponse): void {
   const pending = currentResponse(socket);

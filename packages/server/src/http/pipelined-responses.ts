@@ -1,6 +1,7 @@
 /**
  * Closes the responses of pipelined HTTP/1.1 requests when their connection closes. Node notifies only the response
- * that currently owns the socket. The queued ones would otherwise wait, and hold their resources, forever.
+ * that currently owns the socket. The responses queued behind it would otherwise wait, and hold their resources,
+ * forever.
  */
 import { ServerResponse } from "node:http";
 import type { Socket } from "node:net";

@@ -1,7 +1,8 @@
 /**
  * Detects the protocol of a new connection from its first bytes, so that HTTP/1.1, HTTP/2 and TLS can share one port.
- * gRPC uses plaintext HTTP/2 with prior knowledge (RFC 9113, section 3.3), which starts with "PRI"; no HTTP/1.1 method
- * that we serve does. The bytes are pushed back before the socket is passed to its server.
+ * gRPC uses plaintext HTTP/2 with prior knowledge (RFC 9113, section 3.3), which starts with "PRI". No supported
+ * HTTP/1.1 method starts with those letters. The bytes that were read are pushed back before the socket is passed to
+ * its server.
  */
 import type { Socket } from "node:net";
 import { isTlsStart } from "../host/tls-start.ts";

@@ -1,6 +1,6 @@
 /** A strict, bounded decoder for query strings and form bodies. Unlike `URLSearchParams`, it rejects invalid UTF-8. */
 
-/** The largest valid request, an SQS batch of 1,000 messages with ten attributes each, has about 35,000. */
+/** The largest valid request, an SQS batch of 1,000 messages with ten attributes each, has about 35,000 parameters. */
 const PARAMETERS_MAX = 65_536;
 
 type CreateError = (message: string) => Error;

@@ -1,4 +1,7 @@
-/** Writes a plain response, and reports to its handler whether the client can have received it. */
+/**
+ * Writes an HTTP response. If the response carries leased messages, it also reports whether the response reached the
+ * socket, so that undelivered messages can return to their queue.
+ */
 
 import type { Duplex } from "node:stream";
 import type { PlainResponse } from "./exchange.ts";
@@ -12,7 +15,10 @@ export interface RespondOptions {
   readonly writeTimeoutMs: number;
 }
 
-/** Writes `result`, or its replacement if it has become stale. */
+/**
+ * Writes `result`. If the leases of its messages have nearly expired, writes the empty replacement
+ * (`deliveryHooks.stale`) instead.
+ */
 export function respond(
   response: NodeResponse,
   result: PlainResponse,
@@ -26,7 +32,8 @@ export function respond(
   if (deliveryHooks === undefined) {
     write(response, result, options);
   } else if (isQueued(response)) {
-    // Responses to earlier pipelined requests go first, and this one may become stale in the meantime.
+    // Responses to earlier pipelined requests go first. This response's leases may expire in the meantime, so check
+    // them only when it gets the socket.
     whenSocketAssigned(response, () => respond(response, result, options));
   } else if (deliveryHooks.stillFresh()) {
     trackDelivery(response, deliveryHooks);

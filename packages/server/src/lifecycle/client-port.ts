@@ -1,6 +1,7 @@
 /**
- * The node's client port, which serves the SQS API, the native API with its stream, the admin and health endpoints and
- * the console. Its connection limit depends on the configuration and on the process's file descriptor limit.
+ * The node's client port, which serves the SQS API, the native API (including its WebSocket stream), the admin and
+ * health endpoints and the web console. Its connection limit depends on the configuration and on the process's file
+ * descriptor limit.
  */
 import { randomUUID } from "node:crypto";
 import { STREAM_PATH } from "@kqueuey/contract";

@@ -1,6 +1,7 @@
 /**
- * Drives the engine from the event loop. All events of one loop iteration (frames, disk completions, requests, ticks)
- * are handled in a single engine run, so a burst of requests becomes one Raft log entry and one disk write.
+ * Runs the node's engine (its Raft replicas and their storage) from Node's event loop. All events of one loop iteration
+ * (peer frames, disk completions, requests, timer ticks) are handled in a single engine run, so a burst of requests
+ * becomes one Raft log entry and one disk write.
  */
 import type { Clock } from "@kqueuey/base";
 import { threadTime } from "../host/thread-time.ts";
@@ -9,7 +10,8 @@ import { threadTime } from "../host/thread-time.ts";
 const TICK_MS = 10;
 
 /**
- * Maximum age of the thread CPU time sample used as a baseline. Sampling on every tick adds about 8 % to idle CPU use.
+ * How often the thread's CPU time is sampled as a baseline for measuring long iterations. Sampling on every tick would
+ * add about 8 % to idle CPU use.
  */
 const CPU_SAMPLE_INTERVAL_MS = 50;
 /** Iterations shorter than this are not recorded. */

@@ -16,8 +16,8 @@ const MIB = 1_048_576;
 /** A peer frame holds one Raft entry (at most 8 MiB) or one response, plus encoding overhead. */
 const FRAME_BYTES_MAX = 16 * MIB;
 /**
- * Send buffer limits of a peer connection: one for urgent frames, and one for large frames that the sender can hold
- * back.
+ * The send buffer limits of a peer connection. The first applies to urgent frames, and the second to large frames that
+ * the sender can postpone.
  */
 const PROMPT_BYTES_MAX = 64 * MIB;
 const DEFERRABLE_BYTES_MAX = 32 * MIB;
@@ -46,7 +46,7 @@ export function peersOf(members: readonly MemberAddress[], self: number): readon
 
 /**
  * Decides whether to admit a connecting node. A node that is told it was removed stops permanently, so that verdict is
- * given only once the removal is committed. An entry that exists only in this node's log could still be truncated.
+ * given only once the removal is committed. An uncommitted removal entry could still be truncated from this node's log.
  */
 export function admitPeer(engine: NodeEngine, from: NodeId, admission: Incarnation): Admission {
   const verdict = engine.addressBook.checkPeer(from, admission);
@@ -87,7 +87,7 @@ export function createPeerPort(config: ServerConfig, deps: PeerPortDeps): Transp
       },
       onPeerDown: (peer, channel) => {
         engine.onPeerDown(peer, channel);
-        // Only the peer's inbound connection may have closed, while the outbound one is still up.
+        // The event may concern only the peer's inbound connection. Log it only if the outbound connection is down.
         if (channel === "main" && !transport.isUp(peer)) log.down(peer);
       },
       onSilent: (peer, channel) => {

@@ -1,8 +1,12 @@
 /**
- * The graceful shutdown sequence of a node. `/readyz` fails from the start, but the client port stays open until load
- * balancers have noticed. Meanwhile leadership is transferred and calls are served by the new leader. Then the port
- * closes and in-flight requests finish. The whole sequence fits in one timeout, after which the host may kill the
- * process. It ends early if there is no quorum to complete the remaining calls.
+ * The graceful shutdown sequence of a node:
+ *
+ * 1. `/readyz` starts to fail, but the client port stays open until load balancers have noticed.
+ * 2. Meanwhile leadership is transferred, and calls are forwarded to the new leader.
+ * 3. The port closes, and in-flight requests finish.
+ *
+ * The whole sequence has one time limit, because the process manager may kill the process afterwards. The sequence ends
+ * early if there is no quorum to complete the remaining calls.
  */
 
 /** The timeouts of a graceful shutdown. */
@@ -57,7 +61,8 @@ export async function drainNode(node: ShutdownSteps, times: ShutdownOptions): Pr
   });
   let quorumAtMs = performance.now();
   await until(() => {
-    // Repeated, because a request that was still being read may have become a long poll since.
+    // End long polls repeatedly, because a request that was still being read may have become a long poll in the
+    // meantime.
     node.endPolls();
     const nowMs = performance.now();
     if (node.hasQuorum()) quorumAtMs = nowMs;

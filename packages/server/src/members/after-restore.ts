@@ -31,8 +31,8 @@ export async function clearRestoredMemberRecords(deps: {
   const { directory, logger, settings } = deps;
   const path = join(directory, MARKER_FILE);
   if (readSmallFile(path) === undefined) return;
-  // List the records as soon as they are loaded. A node that starts late soon receives records about the new nodes,
-  // which must be kept.
+  // List the old records as soon as the state is loaded. A node that starts late soon replicates records about the new
+  // cluster's nodes, and those records must not be deleted.
   while (!deps.isLoaded()) {
     if (deps.isStopping()) return;
     await pause(POLL_INTERVAL_MS);

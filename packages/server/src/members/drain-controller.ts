@@ -33,8 +33,8 @@ export class DrainController {
   }
 
   /**
-   * If this node is a drained leader, transfers leadership to the most up-to-date voter that is not drained, since a
-   * drained one would transfer it back. The node stays leader while there is no such voter. Call it periodically.
+   * If this node is a drained leader, transfers leadership to the most up-to-date voter that is not drained. (A drained
+   * voter would transfer it away again.) The node stays leader while there is no such voter. Call it periodically.
    */
   check(): void {
     if (!this.isDrained || this.#engine.replica(CATALOGUE)?.isLeader !== true) return;

@@ -1,6 +1,6 @@
 /**
- * Invitations authorize new nodes to join. Each is a replicated setting, so every node knows it and it can be redeemed
- * only once, even across leader changes. Only a digest of its secret is stored.
+ * Invitations authorize new nodes to join the cluster. Each invitation is a replicated setting, so every node knows it
+ * and it can be redeemed only once, even across leader changes. Only a digest of the invitation's secret is stored.
  */
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
@@ -11,7 +11,10 @@ import { decodeToken, encodeToken } from "./join-token.ts";
 /** The prefix of the settings that hold invitations, followed by the invitation id. */
 export const INVITATIONS = "invitations/";
 const SECRET_BYTES = 24;
-/** Invitations are deleted this long after they expire. Until then, a late node gets a specific error. */
+/**
+ * Invitations are deleted this long after they expire. Until then, a node that presents the token is told that it has
+ * expired, rather than that it is unknown.
+ */
 const RETENTION_MS = 7 * 86_400_000;
 
 /** An invitation as it is stored, in JSON. */
@@ -95,7 +98,8 @@ export class Invitations {
     if (wallMs() > invitation.endsMs) throw denied("the invitation has expired");
     const taken = { ...invitation, takenBy };
     if (await settings.put(INVITATIONS + id, JSON.stringify(taken), { from: text })) return taken;
-    // It was redeemed concurrently, possibly by the same directory retrying after a lost response.
+    // The invitation was redeemed concurrently, possibly by the same directory retrying after a lost response. Check it
+    // again.
     return this.redeem(token, takenBy);
   }
 

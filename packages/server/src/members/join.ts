@@ -1,7 +1,7 @@
 /**
- * The joining node's side of joining a running cluster: before it starts, it presents its token and receives its node
- * id and the member list. The response is stored in the data directory as `joined.json`. From then on that file
- * determines the node's identity, and the join flags are ignored.
+ * The joining node's side of joining a running cluster. Before the node starts, it presents its join token and receives
+ * its node id and the member list. The response is stored in the data directory as `joined.json`. From then on that
+ * file determines the node's identity, and the join flags are ignored.
  */
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
@@ -122,7 +122,8 @@ async function requestJoin(
     if (result.kind === "welcome") return result.welcome;
     if (result.kind === "rejected") throw joinFailed(url, result.why);
     tried.add(url);
-    // Only the leader admits nodes, and the others redirect to it. It may be down by the time it is contacted.
+    // Only the leader admits nodes, and other nodes redirect to it. Keep the configured URLs as well, because the
+    // leader may be down by the time it is contacted.
     const { leader, why } = result;
     candidates = leader === undefined ? urls : [leader, ...urls];
     if (performance.now() > untilMs) {

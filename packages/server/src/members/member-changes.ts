@@ -6,7 +6,7 @@ import type { NodeEngine } from "@kqueuey/replica";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 
 const POLL_INTERVAL_MS = 10;
-/** How long to wait, since another change or an election may be in progress. */
+/** How long to wait for a change, which may be delayed by another membership change or by an election. */
 const WAIT_MS_MAX = 10_000;
 const RETRYABLE_REASONS: ReadonlySet<string> = new Set([
   "in-progress",

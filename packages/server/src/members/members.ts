@@ -81,15 +81,18 @@ export class Members {
   readonly #deps: MembersDeps;
   readonly #changes: MemberChanges;
   readonly #invitations: Invitations;
-  /** The last node id reserved here. The invitation that records it is replicated a moment later. */
+  /**
+   * The last node id that this object reserved. It is remembered here because the invitation that records the id takes
+   * a moment to replicate.
+   */
   #reservedId = 0;
-  /** Serialises drains, because concurrent ones would each rely on the other's node to keep serving. */
+  /** Serialises drains. Two concurrent drains would each count on the other node to keep serving clients. */
   readonly #drains = new SerialQueue();
-  /** Serialises joins, because concurrent ones would each find the same address unused. */
+  /** Serialises joins. Two concurrent joins with the same peer address would each find that address unused. */
   readonly #joins = new SerialQueue();
   /**
-   * The addresses of nodes that joined through this leader. The engine lists a new member only shortly after the
-   * change.
+   * The addresses of nodes that joined through this leader. They are kept here because the engine lists a new member
+   * only a short while after the membership change.
    */
   readonly #introduced = new Map<NodeId, string>();
 
@@ -287,7 +290,10 @@ export class Members {
     );
   }
 
-  /** Deletes the drain and zone settings of a removed node. If the leader fails first, the caller's retry does it. */
+  /**
+   * Deletes the drain and zone settings of a removed node. If the leader fails before that, the caller's retry deletes
+   * them.
+   */
   async #clearSettings(id: number): Promise<void> {
     const { settings } = this.#deps;
     await settings.delete(DRAINED + id);
@@ -303,8 +309,8 @@ export class Members {
   }
 
   /**
-   * Applies a change that removes `id`. The removal marker is written first, so a node that has applied the change
-   * never treats the removed node as merely unknown.
+   * Applies a membership change that removes node `id`. The setting that marks the node as removed is written first, so
+   * a member that has applied the change never mistakes the removed node for an unknown one.
    */
   async #applyRemoval(id: number, change: MembershipChange): Promise<void> {
     const { settings } = this.#deps;

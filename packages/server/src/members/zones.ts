@@ -1,6 +1,7 @@
 /**
- * Records each node's zone (its failure domain: a machine, rack or data centre) in the replicated settings. Every node
- * registers its own zone. This needs feature level 2, because older versions would list the setting as a queue.
+ * Records each node's zone (its failure domain: a machine, rack or data centre) in the replicated settings, and warns
+ * if one zone holds too many voters. Every node registers its own zone. Registration waits until the cluster has been
+ * upgraded to feature level 2, because nodes of older versions would list the setting as a queue.
  */
 import type { NodeEngine } from "@kqueuey/replica";
 import { CATALOGUE } from "../broker/queue-directory.ts";

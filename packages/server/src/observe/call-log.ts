@@ -1,8 +1,8 @@
 /**
- * Logs individual calls with their correlation id: `call` on the node that received the request, and `call.served` on
- * the leader that it was forwarded to. Server-side failures and slow calls are logged, and at the `debug` level every
- * call. A cluster in trouble can fail thousands of calls per second, so the lines are rate-limited and the rest are
- * only counted.
+ * Logs individual calls with their request id. The node that received the request logs `call`, and the leader that it
+ * was forwarded to logs `call.served`. Server-side failures and slow calls are logged; at the `debug` level every call
+ * is. A failing cluster can fail thousands of calls per second, so the lines are rate-limited, and calls beyond the
+ * limit are only counted.
  */
 import { isErrorCode } from "@kqueuey/contract";
 import type { ServedCall } from "@kqueuey/replica";

@@ -1,7 +1,8 @@
 /**
- * Tracks node conditions: non-fatal problems such as a full disk or rejected connections. A condition is logged once
- * when it begins and once when it ends, however often it recurs in between. While it is active, `/readyz` and `kqueuey
- * cluster status` show its name. docs/operate/troubleshooting.md says what to do about each.
+ * Tracks node conditions: non-fatal problems such as a full disk or rejected connections. A condition is logged when it
+ * begins, every ten minutes while it lasts, and when it ends, however often it recurs in between. While a condition is
+ * active, `/readyz` and `kqueuey cluster status` show its name. docs/operate/troubleshooting.md says what to do about
+ * each condition.
  */
 import type { LogFields, Logger } from "./log.ts";
 
@@ -95,7 +96,10 @@ export class Conditions {
     known.lastMs = this.#monotonicMs();
   }
 
-  /** Ends quiet conditions and logs reminders. Call it about once a second. */
+  /**
+   * Ends recurring conditions that have stopped occurring, and logs reminders for the other conditions. Call it about
+   * once a second.
+   */
   tick(): void {
     const nowMs = this.#monotonicMs();
     for (const [name, condition] of this.#active) {

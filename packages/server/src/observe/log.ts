@@ -1,6 +1,7 @@
 /**
- * The structured logger: one line per event. A line has a level, a constant dotted event name that can be searched for,
- * and fields. Values never go into the name. Writes never block, and `flush` writes the remaining lines before exit.
+ * The structured logger, which writes one line per event. A line has a level, a constant dotted event name that
+ * operators can search for, and fields. Variable values go into the fields, never into the name. Writes never block,
+ * and `flush` writes the remaining lines before exit.
  */
 import type { DestinationStream, Logger as PinoLogger } from "pino";
 import { pino, stdSerializers, stdTimeFunctions } from "pino";

@@ -2,7 +2,10 @@
 import type { PeerRejection } from "../transport/transport.ts";
 import type { Logger } from "./log.ts";
 
-/** The number of distinct rejections remembered per peer. A DNS name may resolve to each of the nodes in turn. */
+/**
+ * The number of distinct rejections remembered per peer. There can be several, because a peer's DNS name may resolve to
+ * a different node each time.
+ */
 const REJECTIONS_MAX = 64;
 
 /** Deduplicates and logs the events of the peer transport. */

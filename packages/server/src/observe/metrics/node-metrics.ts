@@ -128,7 +128,8 @@ async function readLoads(
   { engine }: MetricSources,
   machine: Pick<QueueMachine, "loads" | "queueIds">,
 ): Promise<readonly QueueLoad[]> {
-  // A queue recreated between two batches would be reported twice, so new queues wait for the next scrape.
+  // Queues are read in batches. A queue that is deleted and recreated between two batches would be reported twice, so
+  // queues created during this scrape are skipped.
   const newest = machine.queueIds().at(-1) ?? 0;
   const loads: QueueLoad[] = [];
   const sums = { available: 0, inFlight: 0, delayed: 0 };
