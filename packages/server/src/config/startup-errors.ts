@@ -29,7 +29,7 @@ export function startupError(rejection: OpenRejection, config: ServerConfig): KQ
       return configInvalid(`${where}: ${describeNewer(rejection)}`);
     case "damaged-identity":
       return configInvalid(
-        `${where} has a corrupt identity file (${rejection.message}): move the directory away; the node then restarts empty and is readmitted`,
+        `${where} has a corrupt identity file (${rejection.message}): move the directory away and start the node again; it then starts empty and the cluster readmits it`,
       );
     case "disk":
       return configInvalid(`${where} cannot be opened: ${rejection.failure.message}`);

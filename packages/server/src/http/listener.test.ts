@@ -166,7 +166,7 @@ describe("listener requests", () => {
     expect((await fetch(`${base}/kqueuey.v1.Nothing/There`, { method: "POST" })).status).toBe(404);
   });
 
-  test("a handler that throws causes a 500 and a report, and the listener keeps serving", async () => {
+  test("a handler that throws causes a 500 and a call to onFailure, and the listener keeps serving", async () => {
     const { base, failures } = await start(
       plain(async (request) => {
         if (request.path === "/bad") throw new Error("boom");
@@ -414,7 +414,7 @@ describe("delivery tracking on HTTP/1.1", () => {
     expect(outcomes).toEqual(["written"]);
   });
 
-  test("a stale response is replaced and reported as undelivered", async () => {
+  test("a response whose leases have nearly expired is replaced and reported as undelivered", async () => {
     const { outcomes, value } = recordingHooks(false);
     const { base } = await start(plain(async () => ({ ...text("fresh"), deliveryHooks: value })));
     expect(await (await fetch(base)).text()).toBe("stale");
@@ -584,7 +584,7 @@ describe("listener shutdown", () => {
     expect(await hanging).toBe("");
   });
 
-  test("listening on an address in use fails with a clear error", async () => {
+  test("listening on an address in use fails with an error that names --client-listen", async () => {
     const { port } = await start({});
     const second = createListener({ host: "127.0.0.1", port }, { requests: [], upgrades: [] });
     await expect(second.listen()).rejects.toMatchObject({

@@ -401,7 +401,7 @@ function listenError(host: string, port: number, error: Error): KQueueyError {
     code === "EADDRINUSE"
       ? "is already in use: stop the process that listens on it, or choose another address with --client-listen"
       : code === "EADDRNOTAVAIL"
-        ? "is not an address of this machine"
+        ? "is not an address of this machine: choose another address with --client-listen"
         : `cannot be listened on: ${error.message}`;
   return new KQueueyError("CONFIG_INVALID", `The client address ${host}:${port} ${reason}.`, {
     details: { host, port },

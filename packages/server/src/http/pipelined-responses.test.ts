@@ -73,7 +73,7 @@ test("pipelined responses are sent in order and reported as written", async () =
   expect(outcomes).toEqual(["written", "written", "written"]);
 });
 
-test("a response that becomes stale while it is queued is replaced and reported as undelivered", async () => {
+test("a response whose leases nearly expire while it waits behind another response is replaced and reported as undelivered", async () => {
   const { port, calls } = await start();
   const outcomes: string[] = [];
   const socket = net.connect(port, "127.0.0.1", () => socket.write(REQUEST.repeat(2)));

@@ -93,7 +93,8 @@ export class MemberChanges {
     return new Promise((resolve, reject) => {
       this.#engine.schedule(() => {
         const raft = this.#engine.replica(CATALOGUE)?.raft;
-        if (raft === undefined) reject(new KQueueyError("UNAVAILABLE", "this node is starting"));
+        if (raft === undefined)
+          reject(new KQueueyError("UNAVAILABLE", "this node is starting: try again"));
         else resolve(action(raft));
       });
     });

@@ -197,7 +197,10 @@ export class Members {
     }
     if (taken !== undefined && taken !== id && taken !== invitation.replaces) {
       const why = `node ${taken} already uses the peer address ${peerAddress}`;
-      throw new KQueueyError("INVALID_ARGUMENT", `${why}: give this one its own --peer-listen`);
+      throw new KQueueyError(
+        "INVALID_ARGUMENT",
+        `${why}: give the joining node its own --peer-listen`,
+      );
     }
     engine.addressBook.introduce({ id, address: peerAddress });
     this.#introduced.set(id, peerAddress);
@@ -234,7 +237,7 @@ export class Members {
     const serving = this.#serving();
     if (serving.length === 1 && serving[0]?.id === id && others.some(({ healthy }) => healthy)) {
       const why = `the other nodes are drained, so no node would serve clients without node ${id}`;
-      throw new KQueueyError("UNSAFE", `${why}: undo the drain of one first`);
+      throw new KQueueyError("UNSAFE", `${why}: first undo the drain of another node`);
     }
     const does = `removes node ${id} permanently: its id is never reused`;
     const mayFailAfter = Math.floor((voters - 1) / 2);

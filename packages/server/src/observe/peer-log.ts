@@ -73,7 +73,7 @@ function explainRejection(
     case "wrong-cluster":
       return `${address} belongs to a different cluster than ${dialler}: correct --peers or --cluster-id`;
     case "wrong-protocol":
-      return `node ${found} at ${address} does not support the peer protocol version of ${dialler}`;
+      return `node ${found} at ${address} does not support the peer protocol version of ${dialler}: upgrade the node that runs the older version`;
     case "welcome":
       return "";
   }

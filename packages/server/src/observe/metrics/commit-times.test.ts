@@ -7,7 +7,7 @@ function at(ms: number): MonotonicMs {
   return monotonic(ms);
 }
 
-test("an entry is timed from the iteration that appended it to the one that applied it", () => {
+test("commit latency is measured from the engine iteration that appended an entry to the iteration that applied it", () => {
   const log = { isLeader: true, last: 7, applied: 7 };
   const commits = new CommitTimes({
     isLeader: () => log.isLeader,
