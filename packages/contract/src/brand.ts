@@ -1,4 +1,7 @@
-/** Nominal types. This duplicates the base package, because this published package must not depend on it. */
+/**
+ * Nominal (branded) types. The base package has the same definition, but this package is published and cannot import
+ * it.
+ */
 declare const brand: unique symbol;
 
 /** `T` tagged with a name that the type checker distinguishes from every other brand. It has no run-time cost. */

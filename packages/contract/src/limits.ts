@@ -11,7 +11,9 @@ export interface Range {
 
 /** The valid range of each request parameter. Times are in ms and sizes in bytes. */
 export interface Limits {
-  /** Messages in a send; receipt handles in a tombstone, extension or release. */
+  /**
+   * Maximum and minimum number of messages in a send, or of receipt handles in an acknowledge, extend or release call.
+   */
   readonly batchEntries: Range;
   /** Total size of the bodies and attributes in one send. */
   readonly batchBytes: Range;

@@ -20,7 +20,9 @@ export interface PackedBodies {
   readonly lengths: Uint32Array;
 }
 
-/** Receipts from one packed response: a shared head and tail, and one part per receipt. */
+/**
+ * Receipt handles from one packed response. Each handle consists of the shared head, its own part and the shared tail.
+ */
 export interface HotReceiptRun {
   readonly head: Uint8Array;
   /** `RECEIPT_PART_BYTES` for each receipt. */
@@ -28,7 +30,7 @@ export interface HotReceiptRun {
   readonly tail: Uint8Array;
 }
 
-/** The deliveries of one grant in columnar form. Element i of each column belongs to message i. */
+/** The deliveries of one receive in columnar form. Element i of each column belongs to message i. */
 export interface HotPackedMessages {
   readonly bodies: PackedBodies;
   /** `MESSAGE_ID_BYTES` each. */
