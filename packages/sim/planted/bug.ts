@@ -25,7 +25,9 @@ export interface PlantedBug {
    * `run`, `nemesis` or `scenario` for the checks that those perform themselves.
    */
   readonly caughtBy: readonly string[];
-  /** The bug must be caught within this many seeds, which is about three times the measured number. */
+  /**
+   * The bug must be caught within this many seeds, which is about three times as many as it took when last measured.
+   */
   readonly seedsMax: number;
   /** Whether the bug is on the short list that runs with the regular tests. */
   readonly gate?: boolean;

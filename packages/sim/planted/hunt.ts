@@ -1,6 +1,7 @@
 /**
- * Searches for planted bugs. For each bug it builds a bundle and runs seeds until a checker catches it. It then runs
- * the same plans on the unmodified code, which must pass all of them.
+ * Verifies that the checkers catch planted bugs. For each bug, it builds a simulator bundle that contains the bug and
+ * runs seeds until a checker reports a violation. It then runs the same plans on the unmodified code, which must pass
+ * all of them.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -69,7 +70,8 @@ class Hunt {
   readonly #options: HuntOptions;
   readonly #baselineBundle: Promise<string>;
   /**
-   * Idle threads with the unmodified bundle. They are reused because a thread is slow until V8 has compiled the code.
+   * Idle threads that run the unmodified bundle. They are reused because a new thread is slow until V8 has compiled the
+   * code.
    */
   readonly #baselineThreads: TrialThread[] = [];
   /** The trials that the unmodified code has already passed. */
@@ -150,7 +152,7 @@ function isExpected(bug: PlantedBug, violations: readonly Violation[]): boolean 
   return violations.some(({ checker }) => bug.caughtBy.includes(checker));
 }
 
-/** Attributes the catch to an expected checker in preference to those that only saw its consequences. */
+/** Attributes the catch to one of the bug's expected checkers, even if other checkers also reported violations. */
 function outcomeOf(bug: PlantedBug, seen: FailedTrial): Outcome {
   const seed = seen.at + 1;
   for (const name of bug.caughtBy) {

@@ -1,5 +1,6 @@
 /**
- * The names of the scripted scenarios. They are separate from the scenarios because only the bundle contains that code.
+ * The names of the scripted scenarios. They have their own file so that the catalogue of planted bugs can refer to a
+ * scenario without importing its code, which runs only inside the simulator bundle.
  */
 
 /** The name by which a planted bug refers to a scenario. */

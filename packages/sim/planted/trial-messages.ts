@@ -1,4 +1,6 @@
-/** The messages exchanged with the worker thread: a trial and its result. */
+/**
+ * The messages exchanged with the worker thread that tests a planted bug: a trial (one simulation run) and its result.
+ */
 import type { Violation } from "../src/checkers/checker.ts";
 import type { Plan } from "../src/plan.ts";
 import type { ScenarioName } from "./scenario-name.ts";

@@ -1,4 +1,7 @@
-/** Runs the trials of one bundle on a worker thread. A run that hangs is reported as a violation. */
+/**
+ * Runs trials (single simulation runs) of one simulator bundle on a worker thread. A run that hangs is reported as a
+ * violation.
+ */
 import { pathToFileURL } from "node:url";
 import { Worker } from "node:worker_threads";
 import type { Trial, Verdict } from "./trial-messages.ts";

@@ -62,7 +62,9 @@ export function withFifoQueues(plan: Plan, fifo: Partial<FifoPlan> = {}): Plan {
   return withLoad(plan, { queues });
 }
 
-/** Adds message groups to all queues, with thresholds that soon make some of them noisy. */
+/**
+ * Adds message groups to all queues, with fairness thresholds so low that some groups soon count as noisy neighbours.
+ */
 export function withGroups(plan: Plan, fair: Partial<FairPlan> = {}): Plan {
   const fairness = { inFlightMin: 2, inFlightPercent: 25 };
   const defaults = { groups: 6, loud: 6_000, ungrouped: 1_000, fairness };

@@ -20,12 +20,14 @@ export const corruptWalMiddle: Scenario = (cluster) => {
   if (!corruptWal(cluster, victim)) return NO_VIOLATIONS;
   cluster.start(victim);
   world.runUntil(() => statusOf(cluster, victim) !== undefined, 3_000);
-  // Whether the other nodes would notice later is a separate property.
+  // The node must enter probation by itself. Whether its peers would notice the loss later is a separate property.
   const isReported = statusOf(cluster, victim)?.probation !== false;
   return isReported ? NO_VIOLATIONS : [silentTruncation(victim)];
 };
 
-/** Flips a bit in a write group in the middle of the newest segment. */
+/**
+ * Flips a bit in the middle of the newest WAL segment that holds more than eight blocks. Returns false if none does.
+ */
 function corruptWal(cluster: SimCluster, id: NodeId): boolean {
   const disk = cluster.disk(id);
   const segments = disk.files().filter(({ path }) => path.endsWith(".seg"));

@@ -1,4 +1,7 @@
-/** Scenario: a stopped follower's checkpoint is corrupted, and the node then loses power during its startup. */
+/**
+ * Scenario: a stopped follower's checkpoint is corrupted, and the node then loses power during its startup. After the
+ * next start it must either have all its entries or be on probation (not voting until it is readmitted).
+ */
 import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import type { SimCluster } from "../../src/cluster/cluster.ts";
@@ -6,7 +9,7 @@ import type { DiskImage } from "../../src/disk/disk.ts";
 import type { Scenario } from "../../src/run.ts";
 import { followersOf, NO_VIOLATIONS, statusOf } from "./operations.ts";
 
-/** The scenario tries a power loss before each of this many effects of the startup. */
+/** The startup is repeated this many times, each time with the power loss one effect (I/O operation) later. */
 const EFFECTS = 90;
 
 /** Reports a node that loses entries without entering probation. */
@@ -49,7 +52,7 @@ function startTwice(
   cluster.start(id);
   cluster.crashAtEffect(id, effect, "power");
   cluster.world.runUntil(() => !cluster.isUp(id), 200);
-  // A startup with fewer effects has finished by now.
+  // If the startup had too few effects to trigger the power loss, it has finished by now. Cut the power anyway.
   cluster.crash(id, "power");
   cluster.start(id);
   cluster.world.runUntil(() => statusOf(cluster, id) !== undefined, 1_000);

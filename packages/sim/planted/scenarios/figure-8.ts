@@ -12,7 +12,10 @@ import {
   statusOf,
 } from "./operations.ts";
 
-/** Together these exceed one frame, so they are replicated separately from the next leader's first entry. */
+/**
+ * Together these entries exceed one network frame, so they are replicated separately from the next leader's first
+ * entry.
+ */
 const FILLER = { entries: 4, bytes: 100_000 } as const;
 
 /** Sets up the partitions and elections of figure 8. It needs five nodes. */

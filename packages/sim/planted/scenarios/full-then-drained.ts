@@ -1,6 +1,6 @@
 /**
- * Scenario: all disks fill up and the queue is then drained. Space must be reclaimed although no sends could be
- * written.
+ * Scenario: all disks fill up and the queue is then drained. The nodes must reclaim the space and accept sends again,
+ * although too little is written to the log to trigger a regular checkpoint.
  */
 import type { Violation } from "../../src/checkers/checker.ts";
 import { CorruptibleCluster } from "../../test/harness/corruptible-cluster.ts";

@@ -48,7 +48,7 @@ export const crashThenPowerLoss: Scenario = (cluster) => {
   return NO_VIOLATIONS;
 };
 
-/** Starts the node and reports a violation if it enters probation. */
+/** Starts the node and reports a violation unless it comes up without probation. */
 function startAndCheck(cluster: SimCluster, id: NodeId): Violation[] {
   cluster.start(id);
   cluster.world.runUntil(() => statusOf(cluster, id) !== undefined, 3_000);

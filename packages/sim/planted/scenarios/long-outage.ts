@@ -1,4 +1,7 @@
-/** Scenario: all nodes are down for a while, and one wall clock is set wrong in the meantime. */
+/**
+ * Scenario: all nodes are down for 30 seconds, and one node's wall clock jumps ahead by an hour in the meantime.
+ * Cluster time (the replicated clock that expires leases and delays) must advance by the true length of the outage.
+ */
 import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import { GROUP, type SimCluster } from "../../src/cluster/cluster.ts";

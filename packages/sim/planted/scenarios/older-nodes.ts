@@ -1,6 +1,6 @@
 /**
- * Scenario: a rolling upgrade of nodes that run an older version, while an operator keeps requesting the next feature
- * level.
+ * Scenario: a rolling upgrade, during which an operator keeps requesting the next feature level (the cluster-wide
+ * version that enables new formats). The level must rise only after the last node has been upgraded.
  */
 import { ByteWriter, type NodeId, nodeId, Prng } from "@kqueuey/base";
 import { encodeRaiseLevel, NO_REQUEST_ID } from "@kqueuey/queue";
@@ -17,7 +17,10 @@ export function olderOf(seed: number): readonly NodeId[] {
   return [1, 2, 3].map(nodeId).filter((id) => id === (seed % 3) + 1 || random.chance(1, 2));
 }
 
-/** Runs the upgrade in a separate cluster, because one that starts with only new nodes has the newest level at once. */
+/**
+ * Runs the upgrade in a separate cluster. The given cluster started with only new nodes, so it is already at the newest
+ * feature level.
+ */
 export function olderNodes(on: SimCluster): readonly Violation[] {
   const seed = on.random.nextU32();
   const cluster = new SimCluster({ seed, nodes: 3, checkpointEveryBytes: 16 * 1024 });

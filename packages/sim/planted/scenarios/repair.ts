@@ -1,4 +1,7 @@
-/** Scenarios in which corrupt messages travel between nodes. Each creates its own cluster with targeted corruption. */
+/**
+ * Scenarios in which replication or repair from a peer could spread a corrupt or wrong message body. Each scenario
+ * creates its own cluster and corrupts specific bodies.
+ */
 import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import { CorruptibleCluster } from "../../test/harness/corruptible-cluster.ts";
@@ -39,8 +42,8 @@ const SLOW_READ_MS = 400;
 const LEASE_MS = 500;
 
 /**
- * A node requests the repair of one message and restarts before the response arrives. It then requests another message,
- * and must not accept the late response for it.
+ * A node asks a peer for an intact copy of one message body and restarts before the response arrives. It then asks for
+ * the body of a second message, and must not mistake the late response for that body.
  */
 export function lateRepairResponse(): readonly Violation[] {
   const fixture = new CorruptibleCluster({

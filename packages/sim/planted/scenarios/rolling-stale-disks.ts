@@ -1,4 +1,7 @@
-/** Scenario: each follower in sequence restarts on a stale disk image, as soon as the previous one reports ready. */
+/**
+ * Scenario: the followers restart one after another on outdated images of their disks, each as soon as the previous one
+ * reports ready. No acknowledged message may be lost.
+ */
 import type { Violation } from "../../src/checkers/checker.ts";
 import { SimCluster } from "../../src/cluster/cluster.ts";
 import { SendCounter } from "../../test/harness/send-counter.ts";

@@ -6,7 +6,7 @@ import type { Violation } from "../../src/checkers/checker.ts";
 import { idOf, ScriptedCluster } from "../../test/harness/scripted-cluster.ts";
 import { NO_VIOLATIONS, violationOf } from "./operations.ts";
 
-/** After this time, only the store for late retries still remembers the first request. */
+/** After this time, the first request has left the in-memory request table and is known only from the archive. */
 const LATE_MS = 240_000;
 
 /** Reports a send that is mistaken for a retry of a different one. */

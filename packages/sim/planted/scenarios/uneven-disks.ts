@@ -1,6 +1,6 @@
 /**
- * Scenario: the disks of both followers fill up, and in a second cluster only the leader's. Draining the queue must be
- * enough to recover.
+ * Scenario: only some disks fill up. In one cluster they are the disks of both followers, and in a second cluster only
+ * the leader's. Each cluster must recover once the queue is drained.
  */
 import type { Violation } from "../../src/checkers/checker.ts";
 import { UnevenDisks } from "../../test/harness/uneven-disks.ts";

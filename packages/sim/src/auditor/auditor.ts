@@ -101,7 +101,7 @@ export class Auditor {
   readonly #indexes: AuditedIndex[] = [];
   readonly #requests = new RequestTable();
   readonly #deleted = new Set<number>();
-  /** The number of queues that have had each name. */
+  /** How many queues have been created under each name so far. */
   readonly #generations = new Map<string, number>();
   #isInitialised = false;
   #level = 1;

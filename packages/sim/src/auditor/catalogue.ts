@@ -1,5 +1,6 @@
 /**
- * The auditor's model of the queue catalogue in Raft group 0. A name is reserved, active, deleting, then free again.
+ * The auditor's model of the queue catalogue, which Raft group 0 keeps to map queue names to ids. A name passes through
+ * the states reserved, active and deleting, and is then free again.
  */
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 

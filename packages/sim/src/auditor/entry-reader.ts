@@ -1,4 +1,7 @@
-/** Decodes the commands of a log entry into plain objects. The decoder is independent of the state machine's own. */
+/**
+ * Decodes the commands of a Raft log entry into plain objects for the auditor (the reference model). It shares no code
+ * with the state machine's decoder, so that a bug in that decoder shows up as a difference.
+ */
 import { ByteReader, decodeUtf8, toHex } from "@kqueuey/base";
 import { countedKeyOf, requestKeyOf } from "../workload/request-ids.ts";
 
@@ -34,7 +37,7 @@ export interface DeadLetterPolicy {
 
 /** A message sent to a standard queue. */
 export interface AuditedSend {
-  /** The key of the message group, or "" if it has none. */
+  /** The hash of the message group id in hex, or "" if the message has no group. */
   readonly group: string;
   /** Undefined means that the queue's default delay applies. */
   readonly delayMs: number | undefined;
@@ -46,7 +49,7 @@ export interface AuditedSend {
 
 /** A message sent to a FIFO queue. */
 export interface AuditedFifoSend {
-  /** The key of the message group. The deduplication id below is also a key. */
+  /** The hash of the message group id in hex. `deduplicationId` is hashed in the same way. */
   readonly group: string;
   readonly deduplicationId: string;
   readonly body: string;
@@ -55,7 +58,7 @@ export interface AuditedFifoSend {
   readonly offset: number;
 }
 
-/** A reference to a lease in a command that settles it. */
+/** A reference to a lease in a command that acknowledges, extends, releases, undoes or fails it. */
 export interface AuditedLease {
   readonly sequence: number;
   readonly token: number;
@@ -105,7 +108,7 @@ interface AuditedReceive {
   readonly inFlightMax: number;
   readonly maxBytes: number;
   readonly leaseMs: number | undefined;
-  /** The key of the FIFO receive attempt id. */
+  /** The hash of the FIFO receive attempt id in hex. */
   readonly attempt: string | undefined;
 }
 

@@ -1,6 +1,7 @@
 /**
- * The reference implementation of fairness between the message groups of a standard queue. Every receive recomputes the
- * noisy groups and the delivery order from all messages of the queue.
+ * The reference implementation of fair queues. In a standard queue, a message group with a large share of the in-flight
+ * messages is "noisy", and its messages are delivered last. Every receive recomputes the noisy groups and the delivery
+ * order from all messages of the queue.
  */
 import type { FairnessCounts } from "../history/event.ts";
 import { type Grant, isRedelivered, type Message, type Queue, setState } from "./model.ts";
@@ -12,7 +13,9 @@ const DEFAULT_FAIRNESS = { inFlightMin: 30, inFlightPercent: 10 } as const;
 /** The candidates of one receive and the grants that it made. */
 export interface Choice {
   readonly noisy: ReadonlySet<string>;
-  /** The messages that were ready when the receive began, in delivery order, without those due for dead-lettering. */
+  /**
+   * The messages that were ready when the receive began, in delivery order, except those that must be dead-lettered.
+   */
   readonly ready: readonly Message[];
   readonly grants: readonly Grant[];
 }

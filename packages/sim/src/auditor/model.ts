@@ -1,5 +1,6 @@
 /**
- * The auditor's model of queues, messages and grants. Records are kept for the whole run, even after a message is gone.
+ * The auditor's model of queues, messages and grants (deliveries of a message under a lease). Records are kept for the
+ * whole run, even after a message has left its queue, so that the checkers can inspect them at the end.
  */
 import { Heap } from "@kqueuey/base";
 import type { FairnessCounts, MessageId } from "../history/event.ts";
@@ -15,7 +16,7 @@ export type Fate = "tombstoned" | "expired" | "purged" | "deleted" | "dead-lette
 /** The reason why a lease ended. */
 export type LeaseEnd = "deadline" | "released" | "undelivered" | Fate;
 
-/** One grant of one message. */
+/** One delivery of a message under a lease. */
 export interface Grant {
   readonly message: Message;
   readonly token: number;
@@ -26,7 +27,7 @@ export interface Grant {
   readonly failure: string;
   /** Cluster time. */
   readonly grantedAt: number;
-  /** Cluster time before which the message was not allowed to be granted, as of this grant. */
+  /** Cluster time at which the message's delay ended. The grant must not be earlier. */
   readonly notBefore: number;
   /** The original deadline, followed by the deadline of each extension. */
   readonly deadlines: number[];
@@ -35,7 +36,7 @@ export interface Grant {
   end: LeaseEnd | undefined;
 }
 
-/** One stay of a message in one queue. A message that moves gets a new record with the same id. */
+/** The record of a message while it is in one queue. A message that moves gets a new record with the same id. */
 export interface Message {
   readonly id: MessageId;
   readonly body: string;
@@ -58,7 +59,7 @@ export interface Message {
   readonly countOnArrival: number;
   /** The last processing error reported for the message, or "" if there was none. */
   failure: string;
-  /** Cluster time before which it must not be granted for the first time. */
+  /** Cluster time before which the message must not be delivered for the first time. */
   delayedUntil: number;
   state: MessageState;
   /** Cluster time at which the current delay or lease expires. */
@@ -67,7 +68,7 @@ export interface Message {
   token: number;
   count: number;
   grant: Grant | undefined;
-  /** A retried FIFO receive attempt was given this lease again, so it can no longer be undone as undelivered. */
+  /** True if a retried FIFO receive attempt returned this lease again. The grant can then no longer be undone. */
   isRegranted: boolean;
   fate: Fate | undefined;
   /** Index of the log entry that removed the message from the queue. */
@@ -142,8 +143,8 @@ export class Queue {
   /** The grant with fencing token n is at position n - 1, because tokens have no gaps. */
   readonly grants: Grant[] = [];
   /**
-   * Ready messages that were never received. Both heaps may hold stale items, which are dropped when they reach the
-   * top.
+   * Ready messages that were never received. This heap and `redelivered` may hold stale items, which are dropped when
+   * they reach the top.
    */
   readonly fresh: Heap<Message> = new Heap(bySequence);
   readonly redelivered: Heap<Message> = new Heap(bySequence);

@@ -13,7 +13,7 @@ const REMEMBERED_MAX = 10;
 /** The default rate of a task, in messages per second. */
 const DEFAULT_RATE = 10_000;
 const STEP_MS = 100;
-/** The longest pause that a task may compensate for by moving faster. */
+/** A task that was paused may catch up by moving faster, but only by this many ms worth of messages. */
 const SAVED_MS_MAX = 200;
 const DURATION_MS_MAX = 36 * 3_600_000;
 

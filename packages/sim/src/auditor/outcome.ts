@@ -1,4 +1,6 @@
-/** The outcome of a command according to the auditor. */
+/**
+ * The outcome of a command according to the auditor (the reference model), against which client responses are checked.
+ */
 import type { MessageId, Settled } from "../history/event.ts";
 import type { Grant } from "./model.ts";
 

@@ -1,12 +1,13 @@
 /**
- * The auditor's model of request deduplication. A standalone request id is remembered for 60 to 120 seconds of cluster
- * time, in two generations. A session request is remembered while it is close to the session's highest sequence number.
+ * The auditor's model of request deduplication, which lets a retry return the outcome of the first attempt. A
+ * standalone request id is kept for 60 to 120 seconds of cluster time, in two maps that rotate every 60 seconds. A
+ * request within a session is kept while its sequence number is among the session's latest 64.
  */
 import type { AuditedCommand, Counted } from "./entry-reader.ts";
 import type { AuditedOutcome } from "./outcome.ts";
 
 const WINDOW_MS = 60_000;
-/** How far behind a session's highest sequence number outcomes are kept. */
+/** The number of sequence numbers, up to a session's highest, for which outcomes are kept. */
 const SESSION_WINDOW = 64;
 
 interface Session {

@@ -1,6 +1,6 @@
 /**
- * The reference implementation of a queue: sending, granting, settling, dead-lettering and expiry. It is written for
- * clarity, with plain objects in maps, and shares no code with the real state machine.
+ * The reference implementation of a queue: sending, receiving, acknowledging and other lease operations, dead-lettering
+ * and expiry. It is written for clarity, with plain objects in maps, and shares no code with the real state machine.
  */
 import { assert, Heap } from "@kqueuey/base";
 import type { MessageId, Settled } from "../history/event.ts";
@@ -273,7 +273,8 @@ export class Rules {
       endLease(message, "undelivered", at.now);
       return "ok";
     }
-    // If the lease has already expired, the message becomes ready again, which requeues its group in the rotation.
+    // The lease has already expired. Leave the ready state first, so that the message's group moves to the back of the
+    // FIFO rotation.
     if (message.state === "ready") setState(message, "gone");
     this.#requeue(message, "undelivered", at);
     return "ok";
@@ -292,7 +293,10 @@ export class Rules {
     return target !== undefined && isSameKind(target, queue) ? policy : undefined;
   }
 
-  /** In a FIFO queue, an exhausted message is dead-lettered only when a receive finds it at the head of its group. */
+  /**
+   * Whether a message that has used up its receives is dead-lettered now. In a FIFO queue, that happens only when a
+   * receive finds the message at the head of its group.
+   */
   #deadLettersImmediately(message: Message): boolean {
     return message.queue.fifo === undefined && this.isExhausted(message);
   }
@@ -345,7 +349,7 @@ export class Rules {
 
   /**
    * Processes due expirations: leases and delays in (time, queue, sequence) order, then retention in (queue, sequence)
-   * order. Returns the number of steps that remain for this entry.
+   * order. Returns how many of this entry's `TIME_STEPS_MAX` steps are left for move tasks.
    */
   advanceTime(at: Moment): number {
     let steps = TIME_STEPS_MAX;

@@ -1,6 +1,6 @@
 /**
- * A campaign runs many plans in parallel on worker threads, reports failures as they occur, and finally shrinks the
- * first failure of each kind.
+ * A campaign runs many plans (descriptions of one simulation run each) in parallel on worker threads. It reports
+ * failures as they occur, and at the end shrinks the first failure of each kind to a minimal plan.
  */
 import type { Plan } from "../plan.ts";
 import { planOf } from "../plan.ts";
@@ -42,7 +42,7 @@ export interface CampaignResult {
   readonly shrunk: readonly Shrunk[];
 }
 
-/** A run that uses this much time is considered hung. A normal run takes about a second. */
+/** A run that uses this much CPU time is considered hung. A normal run takes about a second. */
 const JOB_LIMIT_MS = 120_000;
 const SHOW_EVERY_MS = 1_000;
 

@@ -1,4 +1,4 @@
-/** The messages exchanged with worker threads: a job and its outcome. */
+/** The messages exchanged with the simulator's worker threads: a job (one plan to run) and its outcome. */
 import type { Violation } from "../checkers/checker.ts";
 import type { Plan } from "../plan.ts";
 

@@ -6,7 +6,7 @@ import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { type Plan, planOf } from "../plan.ts";
 import { decodePlan, PlanError } from "./plan-file.ts";
 
-/** The dictionary plan always has this fault phase length, regardless of the encoded plan's. */
+/** The plan that serves as the dictionary always has a fault phase of this length, whatever the encoded plan has. */
 const FAULTY_MS = 8_000;
 const CODE = /^(\d+):([A-Za-z0-9_-]+)$/;
 

@@ -1,4 +1,7 @@
-/** Reads and writes plans as JSON. A plan must have the current shape, or it would not reproduce the original run. */
+/**
+ * Reads and writes simulation plans as JSON. A plan that lacks fields of the current version is rejected, because it
+ * would not reproduce the original run.
+ */
 import { type Plan, planOf } from "../plan.ts";
 
 /** A plan that is malformed or was written by an incompatible version of the simulator. */
@@ -34,7 +37,7 @@ export function decodePlan(value: unknown): Plan {
       throw new PlanError("each item of plan.faults must have a kind and an atMs");
     }
   }
-  // Decoder: the shape was validated against a sample plan above.
+  // The cast is safe because the shape was validated against a sample plan above.
   const plan = value as Plan;
   // Plans recorded before move tasks existed have no `movers`.
   return { ...plan, workload: { ...plan.workload, movers: plan.workload.movers ?? 0 } };

@@ -19,8 +19,8 @@ export interface PoolOptions {
 
 const HEAP_MB_MAX = 2_048;
 /**
- * Each run recreates all objects of a cluster, which makes V8 recompile heavily inlined functions. That takes a quarter
- * of the time, and less with a smaller inlining budget.
+ * Each run recreates all objects of a cluster, which makes V8 recompile heavily inlined functions. Recompiling takes a
+ * quarter of the run time with the default flags, and less with a smaller inlining budget.
  */
 const V8_FLAGS = ["--max-inlined-bytecode-size-cumulative=300", "--no-flush-bytecode"];
 
