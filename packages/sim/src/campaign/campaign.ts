@@ -49,15 +49,15 @@ const SHOW_EVERY_MS = 1_000;
 /** Runs trials on a worker pool and collects their results. */
 export class Campaign {
   readonly #options: CampaignOptions;
-  readonly #ports: CampaignPorts;
+  readonly #deps: CampaignPorts;
   readonly #failures: Failure[] = [];
   readonly #began: number = performance.now();
   readonly #processorBefore: NodeJS.CpuUsage = process.cpuUsage();
   #tally: Tally = NO_TALLY;
 
-  constructor(options: CampaignOptions, ports: CampaignPorts) {
+  constructor(options: CampaignOptions, deps: CampaignPorts) {
     this.#options = options;
-    this.#ports = ports;
+    this.#deps = deps;
   }
 
   /** Runs all trials. `total` is their number, if known, and is used to estimate the remaining time. */
@@ -92,14 +92,14 @@ export class Campaign {
       const trial = next.value;
       const outcome = await pool.run({ plan: trial.plan, twice, trace });
       this.#count(outcome);
-      if (trace) for (const line of outcome.trace) this.#ports.print(line);
+      if (trace) for (const line of outcome.trace) this.#deps.print(line);
       if (outcome.violations.length > 0) this.#fail({ ...trial, violations: outcome.violations });
     }
   }
 
   #fail(failure: Failure): void {
     this.#failures.push(failure);
-    for (const line of describeFailure(failure, this.#ports.commit)) this.#ports.print(line);
+    for (const line of describeFailure(failure, this.#deps.commit)) this.#deps.print(line);
   }
 
   #count(outcome: Outcome): void {
@@ -125,7 +125,7 @@ export class Campaign {
     const byTime = forMs === undefined ? undefined : forMs - elapsedMs;
     const left = Math.min(byCount ?? byTime ?? Number.NaN, byTime ?? byCount ?? Number.NaN);
     const known = Number.isFinite(left) ? Math.max(0, left) : undefined;
-    this.#ports.showProgress(describeProgress(this.#tally, elapsedMs, known));
+    this.#deps.showProgress(describeProgress(this.#tally, elapsedMs, known));
   }
 
   /** Shrinks one failure per checker and property, because failures that share both usually share a cause. */
@@ -140,8 +140,8 @@ export class Campaign {
     }
     const shrunk: Shrunk[] = [];
     for (const failure of kinds.values()) {
-      this.#ports.showProgress(`shrinking ${failure.name}`);
-      const { print, folder } = this.#ports;
+      this.#deps.showProgress(`shrinking ${failure.name}`);
+      const { print, folder } = this.#deps;
       shrunk.push(await shrinkFailure(failure, pool, { shrinkMs, twice, print, folder }));
     }
     return shrunk;
