@@ -5,18 +5,19 @@ import type { Brand } from "./brand.ts";
 /** Identifies a cluster node: 1 … 65,535. It is set by configuration and never reused for another machine's data. */
 export type NodeId = Brand<number, "NodeId">;
 /**
- * Counts a node's admissions: 0 during probation, otherwise at least 1. A wiped node rejoins with a new incarnation.
+ * Counts how often a node has been admitted to the cluster. It is 0 during probation (while a node that may have lost
+ * data is not allowed to vote), and otherwise at least 1. A wiped node rejoins with a new incarnation.
  */
 export type Incarnation = Brand<number, "Incarnation">;
-/** A Raft group of the cluster: 0 … 65,535. Group 0 holds the catalogue. */
+/** A Raft group of the cluster: 0 … 65,535. Group 0 holds the catalogue of queues. */
 export type GroupId = Brand<number, "GroupId">;
 /** A Raft term, 0 … 2^53 - 1; 0 is before the first election. */
 export type Term = Brand<number, "Term">;
 /** A position in a group's log, from 1; 0 is before the first entry. */
 export type LogIndex = Brand<number, "LogIndex">;
 /**
- * Cluster time in ms, advanced by the monotonic clocks of successive leaders and recorded in the Raft log. It has no
- * epoch.
+ * Cluster time in ms, advanced by the monotonic clocks of successive leaders and recorded in the Raft log. It is
+ * unrelated to Unix time, so only differences are meaningful.
  */
 export type ClusterTimeMs = Brand<number, "ClusterTimeMs">;
 /** Wall-clock time in ms since 1970 UTC. It is for display only, never for deadlines. */

@@ -1,7 +1,13 @@
-/** Ports for the host's clocks and checksum function. The disk and network ports are declared in their own layers. */
+/**
+ * The interfaces (ports) through which the code reads the host's clocks and computes checksums, so that tests and the
+ * simulator can replace them. The disk and network ports are declared in their own layers.
+ */
 import type { MonotonicMs, WallTimeMs } from "./ids.ts";
 
-/** The host's wall clock and monotonic clock. Only ring 3 reads them, and passes the values to the inner rings. */
+/**
+ * The host's wall clock and monotonic clock. Only the outermost, I/O layer reads them. It passes the values to the
+ * deterministic code.
+ */
 export interface Clock {
   /** Wall-clock ms since 1970 UTC; may jump. */
   nowMs(): WallTimeMs;

@@ -4,7 +4,7 @@
  */
 import { assert } from "./assert.ts";
 
-/** The port through which rings 1 and 2 obtain random numbers. */
+/** The interface through which deterministic code obtains random numbers, so that a simulation can seed them. */
 export interface Random {
   /** A uniformly drawn integer in 0 … 2^32 - 1. */
   nextU32(): number;

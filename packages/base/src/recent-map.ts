@@ -3,7 +3,8 @@ export class RecentMap<K, V> {
   readonly #entriesMax: number;
   readonly #entries = new Map<K, V>();
   /**
-   * An iterator positioned before the oldest entry. It is reused because a new one would rescan all deleted entries.
+   * An iterator positioned before the oldest entry. It is reused because a new iterator would rescan all deleted
+   * entries.
    */
   #oldest = this.#entries.keys();
   /** Number of existing entries that were set again since `#oldest` last advanced. */

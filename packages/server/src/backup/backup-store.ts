@@ -1,6 +1,6 @@
 /**
- * The storage interface of a backup repository, implemented for directories and S3 buckets. Files are written
- * atomically.
+ * The storage interface of a backup repository (a location that holds many incremental backups), implemented for
+ * directories and S3 buckets. Files are written atomically.
  */
 
 /** One entry of a folder listing. */

@@ -1,5 +1,7 @@
 /**
- * Writes the chunk files of one backup. Parts that the repository does not have yet are packed into files of a few MiB.
+ * Writes the data of one incremental backup. The snapshot arrives split into parts of about 16 KiB (see `chunker.ts`).
+ * Parts that the backup repository does not have yet are packed into chunk files of a few MiB. The result is a recipe:
+ * the list of all parts, in order, with the location of each.
  */
 import { createHash } from "node:crypto";
 import { ByteWriter } from "@kqueuey/base";
@@ -64,7 +66,10 @@ export class ChunkWriter {
     return { pieces: this.#chunkFiles, parts: new PartList(this.#parts.take()) };
   }
 
-  /** Called when the source stream fails. It indexes the files written so far, so that the next attempt reuses them. */
+  /**
+   * Called when the source stream fails. Adds the chunk files written so far to the index of known parts, so that the
+   * next attempt reuses them.
+   */
   async stop(): Promise<void> {
     await Promise.all(this.#writes);
     const recipe = { pieces: this.#chunkFiles, parts: new PartList(this.#parts.take()) };

@@ -1,8 +1,10 @@
 /**
- * Content-defined chunking for incremental backups: it splits a snapshot into parts that stay identical from one backup
- * to the next. Messages and index pages are stored as records that start with a length and a checksum. Finished records
- * disappear and new ones are appended, so offsets shift. A part boundary is therefore chosen by a record's own
- * checksum, not by its position.
+ * Content-defined chunking for incremental backups: splits a snapshot into parts that stay identical from one backup to
+ * the next.
+ *
+ * Messages and index pages are stored as records that start with a length and a checksum. Between backups, the records
+ * of acknowledged messages disappear and new records are appended, so offsets shift. A part boundary is therefore
+ * chosen by a record's own checksum, not by its position.
  */
 import { ByteReader } from "@kqueuey/base";
 import type { SnapshotChunkLocation } from "@kqueuey/storage";

@@ -1,6 +1,6 @@
 /**
- * Tests that wrong clocks, on the node or in the repository, neither hide the newest backup nor cause a wrong one to be
- * pruned.
+ * Tests that a wrong clock, on the node or in the backup repository, neither hides the newest backup nor causes a
+ * backup to be pruned too early.
  */
 import { beforeEach, expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";

@@ -1,7 +1,8 @@
 /**
  * Encodes the deduplication keys of standard queues in a backup. Keys are valid for 24 hours, but the replicated state
- * holds only those of the last few minutes. The older, archived generations are appended after the snapshot chunks,
- * where older versions ignore them:
+ * holds only those of the last few minutes. Older keys are archived outside that state in generations, each of which
+ * covers one time interval. A backup appends these generations after the snapshot chunks, where older versions of
+ * KQueuey ignore them:
  *
  *     per chunk of records: length u32 · CRC-32 of the rest · cluster time before the generation's first record u48 ·
  *     cluster time after its last record u48 · the records
@@ -19,8 +20,8 @@ const TIMES_BYTES = 12;
 const END = new Uint8Array(KEYS_HEAD_BYTES);
 
 /**
- * Returns the key generations that ended by cluster time `knownAt`. Later keys may belong to messages that the backup
- * lacks.
+ * Returns the archived generations of deduplication keys that ended by cluster time `knownAt`. Later keys may belong to
+ * messages that the backup lacks.
  */
 export function keysKnownAt(
   generations: Iterable<ArchivedGeneration>,

@@ -1,6 +1,6 @@
 /**
- * An index of the parts that a backup repository already stores, by digest. An incremental backup references them
- * instead of writing them again.
+ * An index, by digest, of the parts (content-defined pieces of a snapshot, see `chunker.ts`) that a backup repository
+ * already stores. An incremental backup references these parts instead of writing them again.
  */
 import { ByteReader, equalBytes } from "@kqueuey/base";
 import type { ChunkFile, Part, Recipe } from "./repository-format.ts";
@@ -19,9 +19,10 @@ export class KnownParts {
   readonly #rows = new Map<number, number>();
 
   /**
-   * Adds the parts of a recipe. `isStored` says whether the repository has a chunk file in full. Files that are less
-   * than half used are skipped, so their live parts are rewritten and the files are pruned with the backups that need
-   * them.
+   * Adds the parts of a backup's recipe. `isStored` says whether the repository has a chunk file in full.
+   *
+   * A chunk file is skipped if the recipe uses less than half of it. The next backup then writes those parts again, and
+   * the mostly unused file is pruned together with the older backups.
    */
   add(recipe: Recipe, isStored: (piece: ChunkFile) => boolean): void {
     const first = this.#recipes.length * ROWS_MAX;

@@ -49,7 +49,8 @@ export async function pruneBackups(
 }
 
 /**
- * Selects the backups to remove. Either clock may have been wrong, so a backup is removed only if it is old by both.
+ * Selects the backups to remove. The node's clock or the store's clock may have been wrong, so a backup is removed only
+ * if it is old according to both clocks.
  */
 function selectExpired(
   own: readonly DatedBackup[],

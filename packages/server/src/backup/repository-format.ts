@@ -1,5 +1,6 @@
 /**
- * The metadata files of a backup repository: the format marker, and each backup's summary, chunk list and recipe.
+ * Reads and writes the metadata files of a backup repository: the format marker and, for each backup, a summary, the
+ * list of chunk files that hold its data, and a recipe that says how to reassemble the backup from those files.
  * `backup-store.ts` describes the layout.
  */
 import { createHash } from "node:crypto";
@@ -18,7 +19,10 @@ export interface BackupSummary {
   readonly id: string;
   readonly madeAt: string;
   readonly clusterId: string;
-  /** The node that was backed up. Its next backup shares the most data with this one. */
+  /**
+   * The node that was backed up. The next backup prefers the same node, because it will then share the most data with
+   * this backup.
+   */
   readonly node: number;
   readonly queues: number;
   readonly messages: number;

@@ -1,8 +1,10 @@
 /**
  * A lock in the backup repository, so that pruning never deletes data that a running backup needs. Each operation first
- * writes its own lock file and then checks for others, which works across machines. A backup waits for a running prune,
- * which is short. A prune that finds a running backup leaves the chunk files to the next prune. A lock that is not
- * renewed expires by the store's clock, and its owner finds the file removed if it ever resumes.
+ * writes its own lock file and then checks for other lock files, which works across machines.
+ *
+ * A backup waits for a running prune, because a prune is short. A prune that finds a running backup leaves the chunk
+ * files to the next prune. A lock that is not renewed expires according to the store's clock, and another operation
+ * removes its file. If the owner resumes later, it notices that the file is missing and stops.
  */
 import { randomBytes } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
@@ -43,7 +45,10 @@ export class RepositoryLock {
     return this.#store.write(`running/${this.#name}`, Buffer.from(`${this.#name}\n`));
   }
 
-  /** Renews the lock, but throws if its file was removed, because rewriting it would hide that it had expired. */
+  /**
+   * Renews the lock. Throws if the lock file was removed, because writing it again would hide that the lock had
+   * expired.
+   */
   async #renew(): Promise<void> {
     await this.hasOthers();
     await this.#write();

@@ -1,6 +1,6 @@
 /**
- * Reads a backup repository: lists and finds backups, reassembles one into the single-file format, and verifies them
- * all.
+ * Reads a backup repository: lists and finds backups, reassembles a backup into the single-file format, and verifies
+ * all backups.
  */
 import { RecentMap } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -55,8 +55,8 @@ export async function findBackup(
 }
 
 /**
- * Returns the newest of one cluster's backups. If the two clocks disagree, the backup with the higher Raft log index
- * wins.
+ * Returns the newest of one cluster's backups. If the node's clock and the store's clock select different backups, the
+ * backup with the higher Raft log index wins.
  */
 export async function newestOf(
   store: BackupStore,

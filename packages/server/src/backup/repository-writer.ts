@@ -1,4 +1,7 @@
-/** Writes an incremental backup to a repository, reusing the parts that the previous backup already stored. */
+/**
+ * Writes an incremental backup to a backup repository. Data that the previous backup already stored is referenced
+ * instead of being written again.
+ */
 import { randomBytes } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
 import { type BackupHead, BackupReader, encodeBackupHead } from "./backup-file.ts";

@@ -30,7 +30,8 @@ export async function restoreBackup(
   progress: (bytes: number, head: BackupHead) => void,
 ): Promise<BackupHead> {
   const { storageDirectory } = config;
-  // Without the lock, a concurrent restore would mistake this one's files for an interrupted attempt and delete them.
+  // Without the lock, a concurrent restore would mistake the files of this restore for an interrupted attempt and
+  // delete them.
   const unlock = await lockDirectory(storageDirectory);
   try {
     const why = "the restore target must be an empty directory";

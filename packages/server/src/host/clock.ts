@@ -1,10 +1,10 @@
 /**
  * The host's clocks: the wall clock, which may be wrong or jump, and a monotonic clock that also counts suspended time.
  *
- * Linux stops the monotonic clock while the machine is suspended, so leases and delays would be late by, say, a
- * laptop's whole night. The system uptime keeps running. This clock therefore reads the uptime once a second, and
- * whenever the wall clock has diverged from the monotonic clock, and adds the time that was missed. To the engine, a
- * suspended machine then looks like a paused process.
+ * Linux stops the monotonic clock while the machine is suspended. If a laptop sleeps for a night, leases and delays
+ * would expire that much later. The system uptime keeps running during a suspension. This clock therefore reads the
+ * uptime once a second, and whenever the wall clock has diverged from the monotonic clock, and adds the time that was
+ * missed. To the engine, a suspended machine then looks like a paused process.
  */
 import { readFileSync } from "node:fs";
 import { type Clock, type MonotonicMs, monotonic, type WallTimeMs, wallTime } from "@kqueuey/base";
@@ -101,8 +101,8 @@ export class HostClock implements Clock {
 }
 
 /**
- * Reads the uptime from the file only. If the file is briefly unreadable, `os.uptime()` falls back to the host's uptime
- * instead of the container's, and all leases would expire as if the machine had been suspended for days.
+ * Reads the uptime directly from `file`. `os.uptime()` is unsuitable: if the file is briefly unreadable, it returns the
+ * host's uptime instead of the container's. All leases would then expire as if the machine had been suspended for days.
  */
 export function readUptimeMs(file: string = "/proc/uptime"): number | undefined {
   try {

@@ -1,12 +1,13 @@
 /**
  * Ensures that only one process uses a data directory. Node has no `flock`, so each process first creates its own lock
- * file and then checks for others. Of any two, the later one sees the earlier one, and a process that finds a live
- * holder withdraws. The file of a live holder is never removed, so two processes never hold the lock at once.
+ * file and then checks for other lock files. If two processes compete, the later process always sees the file of the
+ * earlier process. A process that finds a live holder removes its own file. The file of a live holder is never removed,
+ * so two processes never hold the lock at once.
  *
  * A dead holder (including after `kill -9`) is detected by its process id together with its start time, so a reused id
  * does not count. Process ids from another container are meaningless here, so such a holder counts as alive while it
  * keeps touching its file, whatever its clock shows. A holder is notified if its file disappears. A lock file records
- * the directory that it was created for, so one that came with a copied directory is recognised.
+ * the directory that it was created for, so a lock file that was copied along with a directory is recognised.
  */
 import { randomInt, randomUUID } from "node:crypto";
 import fs from "node:fs/promises";
@@ -175,7 +176,10 @@ async function isRunning(found: Holder): Promise<boolean> {
   return started === found.started;
 }
 
-/** Watches whether the file is still being touched. A lock from an earlier boot is also checked here, and is not. */
+/**
+ * Returns whether the lock file's modification time changes within `STALE_AFTER_MS`. A lock from an earlier boot is
+ * also checked this way, and is found to be stale.
+ */
 async function isRefreshed(lock: string): Promise<boolean> {
   const before = await changedMs(lock);
   for (let waitedMs = 0; waitedMs < STALE_AFTER_MS; waitedMs += POLL_INTERVAL_MS) {

@@ -25,8 +25,9 @@ import { FreeSpace } from "./free-space.ts";
 import { threadPoolSize } from "./thread-pool.ts";
 
 /**
- * `allocate` writes and syncs zeroes in steps of this size. One large sync would delay other writes, and so would one
- * large write, which a kernel without preemption copies in one go (4 MiB were seen to occupy a core for 7 ms).
+ * `allocate` writes and syncs zeroes in steps of this size, because one large sync would delay other writes. One large
+ * write would delay them too: a kernel without preemption copies it without interruption (4 MiB were measured to occupy
+ * a core for 7 ms).
  */
 const FILL_BYTES = 512 * 1024;
 const FILL_CHUNK = new Uint8Array(256 * 1024);
