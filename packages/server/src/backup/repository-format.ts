@@ -105,10 +105,16 @@ export async function openRepository(store: BackupStore, create: boolean): Promi
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
     if (format === FORMAT) return;
-    throw new KQueueyError("INVALID_ARGUMENT", `${store.where}: ${MARKER_FILE} is corrupt`);
+    throw new KQueueyError(
+      "INVALID_ARGUMENT",
+      `${store.where}: ${MARKER_FILE} is corrupt: replace it with the file of the same name from an intact backup repository`,
+    );
   }
   if (!create)
-    throw new KQueueyError("INVALID_ARGUMENT", `${store.where} is not a backup repository`);
+    throw new KQueueyError(
+      "INVALID_ARGUMENT",
+      `${store.where} is not a backup repository: it has no ${MARKER_FILE}, so check the location`,
+    );
   if (!(await store.isEmpty())) {
     const text = `${store.where} is neither empty nor a backup repository: choose an empty directory for backups`;
     throw new KQueueyError("INVALID_ARGUMENT", text);

@@ -142,7 +142,7 @@ test("a stalled prune does not remove chunk files of a backup made in the meanti
   expect([whole.length, damaged]).toEqual([2, []]);
 });
 
-test("a buffered part does not reference the memory that it came from", async () => {
+test("ChunkWriter copies a buffered part, so the caller may overwrite its buffer", async () => {
   const writer = new ChunkWriter(store, new KnownParts());
   const memory = Buffer.from("one and much else");
   await writer.add(memory.subarray(0, 3));
