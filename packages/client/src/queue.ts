@@ -1,4 +1,7 @@
-/** The handle of one queue, which combines its sender, receiver, receipt batches and workers. */
+/**
+ * The object that `client.queue(name)` returns. It validates each call's options and delegates to the queue's sender,
+ * receiver, receipt batcher and workers.
+ */
 
 import { isFifoQueueName, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { QueueDescription } from "./api/client-types.ts";
@@ -51,7 +54,7 @@ import { DeadLetters } from "./worker/dead-letters.ts";
 import { type Iteration, iterateMessages } from "./worker/message-iterator.ts";
 import { LAST_POLL_MS, QueueWorker, type WorkerDeps } from "./worker/worker.ts";
 
-/** How long a worker's tombstones may be deferred so that they can share a batch. */
+/** How long a worker's acknowledgements (tombstones) may be deferred so that they can share a batch. */
 const TOMBSTONE_DEFER_MS = 10;
 const { receiveMessages, receiveBytes } = RELAXED_LIMITS;
 const SEND_BATCH: RulesOf<SendBatchOptions> = {
@@ -97,7 +100,10 @@ const MESSAGE_OPTIONS = [
 /** What the queue handles of one client share. */
 export interface QueueDeps {
   readonly batch: BatcherConfig;
-  /** Undefined with a custom transport, whose cluster another thread may not be able to reach. */
+  /**
+   * The thread that renews leases while the event loop is blocked. Undefined with a custom transport, whose cluster
+   * another thread may not be able to reach.
+   */
   readonly renewalThread: RenewalThread | undefined;
   /** Returns a number in [0, 1). */
   random(): number;
@@ -136,8 +142,8 @@ export class ClientQueue implements Queue {
     this.#workers = workers;
     this.#tracing = tracing;
     this.#sender = new Sender(name, rpc, ids, batch);
-    // Do not defer tombstones on a FIFO queue, where the group's next message waits for them, or under a test's virtual
-    // clock.
+    // Do not defer acknowledgements on a FIFO queue, where the group's next message must wait for them. Do not defer
+    // them with a custom transport either, because a test's virtual clock may never advance.
     const isFifo = isFifoQueueName(name);
     const mayDefer = renewalThread !== undefined && !isFifo;
     this.#receipts = new Receipts(name, rpc, ids, mayDefer ? TOMBSTONE_DEFER_MS : 0);
@@ -259,20 +265,24 @@ export class ClientQueue implements Queue {
         preparing = Promise.all([preparing, messages.catch(noop)]).then(noop);
         return messages;
       },
-      // Also wait for messages that are still being prepared and have not reached the worker yet.
+      // Also wait for messages that are still being validated and have not reached the worker yet.
       drained: async () => void (await Promise.all([receiver.drained(), preparing])),
     };
     return { ...others, receiver: preparingReceiver };
   }
 
-  /** Flushes pending requests, and releases messages that iterations prefetched or that cancelled polls received. */
+  /**
+   * Flushes pending requests. Also releases the messages that `messages()` loops prefetched or that cancelled polls
+   * received.
+   */
   async drain(): Promise<void> {
     for (const iteration of this.#iterations) iteration.shutDown();
     if (!this.#receiver.isDrained) {
       const { timers } = this.#deps;
       const whenDrained = (resolve: () => void): void =>
         void this.#receiver.drained().then(resolve);
-      // If no node confirms the cancellation in time, such messages are redelivered when their leases expire.
+      // If no node confirms the cancellation in time, any messages that the poll received are redelivered when their
+      // leases expire.
       await withDeadline<void>(timers, { timeoutMs: LAST_POLL_MS }, whenDrained).catch(noop);
     }
     await Promise.all([this.#sender.idle(), this.#receipts.idle()]);

@@ -1,8 +1,8 @@
 /**
- * One stream connection to one node: the handshake, pipelined calls and a ping-based liveness check.
+ * One WebSocket connection to one node: the handshake, pipelined calls and a ping-based liveness check.
  *
- * The states are connecting (until the welcome frame), ready and closed. When a connection closes, its calls in flight
- * fail with OUTCOME_UNKNOWN, and `RpcClient` retries them with the same request id on any node.
+ * The states are connecting (until the node's welcome frame arrives), ready and closed. When a connection closes, its
+ * calls in flight fail with OUTCOME_UNKNOWN, and `RpcClient` retries them with the same request id on any node.
  */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
@@ -90,12 +90,13 @@ export class Connection {
   #lastReceivedMs: number;
   #lastCheckMs = 0;
   /**
-   * When a stall of this process began. It is set until the next liveness check, while old frames are still being read.
+   * When the latest stall of this process began. It stays set until the next liveness check, because frames that
+   * arrived during the stall are still being read.
    */
   #stalledSinceMs: number | undefined;
   #pingSentMs: number | undefined;
   #roundTripMs = 0;
-  /** The following fields are set by the welcome frame. */
+  /** This field and the following ones are set from the node's welcome frame. */
   nodeId = 0;
   clusterId = "";
   leaderUrl: string | undefined;
@@ -136,7 +137,10 @@ export class Connection {
     return this.#calls.size;
   }
 
-  /** Estimates the age of a response that arrives now: the last ping's round trip, or the length of a recent stall. */
+  /**
+   * Estimates how long ago the node sent a response that is read now. That is the last ping's round-trip time or, if
+   * this process has just stalled, the length of the stall.
+   */
   get responseAgeMs(): number {
     const nowMs = this.#transport.timers.nowMs();
     const sinceMs = this.#stalledSinceMs ?? this.#lastCheckMs;
@@ -304,7 +308,8 @@ export class Connection {
     const hasStalled = nowMs - this.#lastCheckMs > CHECK_INTERVAL_MS * 2;
     this.#stalledSinceMs = hasStalled ? this.#lastCheckMs : undefined;
     if (this.#isDrained(nowMs)) {
-      // Do not wait for the node to close the connection. It may stay up after all, which a reconnect will show.
+      // Do not wait for the node to close the connection. If the node does not shut down after all, the pool reconnects
+      // to it.
       this.#close("the node announced that it is shutting down");
       return;
     }

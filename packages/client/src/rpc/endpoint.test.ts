@@ -1,4 +1,4 @@
-/** Tests the conversion of endpoints to stream URLs. */
+/** Tests the conversion of configured endpoints to WebSocket URLs. */
 import { describe, expect, test } from "vitest";
 import { streamUrl, streamUrls } from "./endpoint.ts";
 

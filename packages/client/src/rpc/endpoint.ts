@@ -10,8 +10,8 @@ const SCHEMES: Readonly<Record<string, string>> = {
 const DEFAULT_PORT = 9_324;
 
 /**
- * Returns the stream URL of an endpoint (`http://host:9324`, `https://host`, `host:9324` or `host`), or undefined if
- * the endpoint is invalid. Equivalent endpoints yield the same URL.
+ * Returns the WebSocket ("stream") URL of an endpoint (`http://host:9324`, `https://host`, `host:9324` or `host`), or
+ * undefined if the endpoint is invalid. Equivalent endpoints yield the same URL.
  */
 export function streamUrl(endpoint: string): string | undefined {
   const trimmed = endpoint.trim();
@@ -38,7 +38,7 @@ export function checkEndpoints(endpoints: unknown): readonly string[] {
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 
-/** Returns the distinct stream URLs of a client's endpoints. Throws INVALID_ARGUMENT. */
+/** Returns the distinct WebSocket URLs of a client's endpoints. Throws INVALID_ARGUMENT. */
 export function streamUrls(endpoints: readonly string[]): string[] {
   if (endpoints.length === 0) {
     throw new KQueueyError("INVALID_ARGUMENT", "endpoints is empty; name at least one node");

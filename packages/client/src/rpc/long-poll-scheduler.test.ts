@@ -1,4 +1,4 @@
-/** Tests the rotation of long polls when a client has more of them than permits. */
+/** Tests that long polls take turns when a client has more of them than it may run concurrently. */
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import type { Queue } from "../api/types.ts";

@@ -1,6 +1,7 @@
 /**
- * Limits the number of concurrent long polls and rotates their permits. While polls are waiting for a permit, the
- * oldest holders yield theirs and queue again, so that every queue is polled regularly however many there are.
+ * Limits the number of concurrent long polls of one client. Each poll in flight holds a permit. While other polls are
+ * waiting for a permit, the oldest polls are cancelled and queue for a permit again. Every queue is therefore polled
+ * regularly, however many queues there are.
  */
 
 import type { Timers } from "../api/transport.ts";
@@ -16,7 +17,10 @@ const ROTATE_INTERVAL_MS = 250;
 
 /** A long poll that holds a permit. */
 export interface LongPoll {
-  /** Yields the permit and queues for a new one. Returns false if the poll must keep its permit for now. */
+  /**
+   * Cancels the poll's request, returns its permit and queues for a new permit. Returns false if the poll must keep its
+   * permit for now.
+   */
   yieldPermit(): boolean;
 }
 
@@ -33,7 +37,7 @@ export class LongPollScheduler {
     this.#timers = timers;
   }
 
-  /** Works like `Semaphore.acquire`. */
+  /** Calls `run` when `poll` gets a permit. Returns a function that cancels the wait. */
   acquire(run: () => void, poll: LongPoll): () => void {
     const endWait = this.#semaphore.acquire(() => {
       this.#since.set(poll, this.#timers.nowMs());
@@ -70,7 +74,7 @@ export class LongPollScheduler {
 
   #rotate(): void {
     const nowMs = this.#timers.nowMs();
-    // A poll that yields joins the queue, so rotate only as many as were waiting beforehand.
+    // A poll that gives up its permit joins the wait queue, so rotate only as many polls as were waiting beforehand.
     let wanted = this.#semaphore.waiting;
     for (const [poll, sinceMs] of this.#since) {
       if (wanted === 0 || nowMs - sinceMs < HOLD_MIN_MS) return;

@@ -1,6 +1,7 @@
 /**
- * The connection pool: one connection per known node, opened on first use and reopened with backoff. A call goes to its
- * queue's leader if a node has named one, and otherwise to any node, which forwards it.
+ * The connection pool: one connection per known node, opened on first use and reopened with backoff. A call goes to the
+ * leader if the pool knows it from an earlier response. Otherwise the call goes to any node, which forwards it to the
+ * leader.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Transport } from "../api/transport.ts";
@@ -17,7 +18,7 @@ const LEADERS_MAX = 10_000;
 
 /** The settings of a connection pool. */
 export interface PoolConfig {
-  /** The stream URLs of the configured endpoints. */
+  /** The WebSocket URLs of the configured endpoints. */
   readonly urls: readonly string[];
   readonly clientName: string;
   readonly clusterId: string | undefined;
@@ -90,7 +91,10 @@ export class Pool {
     return Math.max(this.#featureLevel, ...levels);
   }
 
-  /** Returns UNAUTHENTICATED if waiting is pointless: some nodes rejected the access key and no other is reachable. */
+  /**
+   * Returns UNAUTHENTICATED if waiting for a connection is pointless, because some nodes rejected the access key and no
+   * other node is reachable.
+   */
   authenticationError(): KQueueyError | undefined {
     const nodes = [...this.#nodes.values()].filter(({ sameAs }) => sameAs === undefined);
     if (!nodes.some(({ requiresAccessKey }) => requiresAccessKey)) return undefined;
@@ -129,7 +133,7 @@ export class Pool {
     }
   }
 
-  /** Drops the cached leader after that node reported that it does not lead and knows no leader. */
+  /** Drops the cached leader after that node reported that it is not the leader and knows of no leader. */
   forgetLeader(queue: string, connection: Connection): void {
     const url = this.#leaderOfQueue.get(queue);
     if (url !== undefined && this.#find(url)?.connection === connection) {
@@ -138,7 +142,7 @@ export class Pool {
     if (this.#find(this.#leader)?.connection === connection) this.#leader = undefined;
   }
 
-  /** Returns the nodes' stream URLs, with the leader first and unreachable nodes last. */
+  /** Returns the nodes' WebSocket URLs, with the leader first and unreachable nodes last. */
   urls(): string[] {
     const leader = this.#find(this.#leader);
     const rank = (node: Node): number => {
@@ -192,8 +196,8 @@ export class Pool {
   }
 
   /**
-   * Evicts one discovered node that is unreachable, since members get replaced over time. Returns false if there is
-   * none.
+   * Removes one unreachable node that was discovered rather than configured, because it has probably been replaced.
+   * Returns false if there is no such node.
    */
   #evictUnreachable(): boolean {
     for (const node of this.#nodes.values()) {

@@ -1,5 +1,6 @@
 /**
- * Generates request ids. Each mutating call gets a unique id and keeps it across retries, which makes them idempotent.
+ * Generates request ids. Each mutating call gets a unique id and keeps it across retries, so the cluster can recognise
+ * a retry and does not execute the call twice.
  */
 import type { Transport } from "../api/transport.ts";
 

@@ -1,9 +1,10 @@
 /**
- * Executes RPC calls: waits for a permit and a connection, retries transient errors and enforces the timeout.
+ * Executes RPC calls. Each call waits for a permit (which limits the calls in flight) and for a connection. It is then
+ * retried on transient errors until its timeout.
  *
  * A retry repeats the request id, so the cluster recognises a call whose response was lost and does not execute it
- * twice. The cluster remembers ids only for a limited window. Once most of that window has passed, a lost response is
- * reported to the caller as OUTCOME_UNKNOWN.
+ * twice. The cluster remembers request ids only for a limited window. Once most of that window has passed, a lost
+ * response is reported to the caller as OUTCOME_UNKNOWN.
  */
 
 import {
@@ -52,7 +53,7 @@ export interface Call<A> {
   readonly permitTimeoutMs?: number | undefined;
   /** Called each time the call gets a permit. The next `write` must encode a new request. */
   begin?(): void;
-  /** Whether the call may yield its permit to other calls now and start again later. */
+  /** Whether the call may be cancelled now and started again later, so that another call can use its permit. */
   mayYieldPermit?(): boolean;
   write(writer: WireWriter): void;
   /** Decodes the response, whose payload is `bytes` from `start` on. */
@@ -148,7 +149,7 @@ interface PermitSource {
 
 interface RunningOptions<A> {
   readonly timeoutMs: number;
-  /** Whether the timeout runs per permit instead of for the whole call. */
+  /** Whether the timeout restarts each time that the call gets a permit, instead of covering the whole call. */
   readonly isTimedPerPermit: boolean;
   readonly signal: AbortSignal | undefined;
   readonly permits: PermitSource;
@@ -312,7 +313,8 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
   #attempt(avoid: Connection | undefined): void {
     if (this.#ended) return;
     if (this.#options.signal?.aborted === true) {
-      // Another call with the same signal was aborted first, and its permit passed to this one.
+      // The signal is shared. Its abort cancelled another call first, and that call's permit passed to this call before
+      // this call was notified.
       this.#onAbort();
       return;
     }
@@ -419,7 +421,8 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     }
     options.stuck?.delete(this);
     options.onEnd();
-    // Maps and sets that held this object keep it alive until a full garbage collection, so drop its messages now.
+    // Maps and sets that held this object keep it alive until a full garbage collection. Drop the call's payload now,
+    // so that it can be collected earlier.
     this.#call = NO_CALL;
     this.#options = NO_OPTIONS;
     return options;

@@ -1,5 +1,6 @@
 /**
- * Tracks calls that are waiting for the cluster, and reports the reason to `onWaiting` once one has waited a second.
+ * Tracks calls that are waiting for a connection, a leader or their next retry. Once a call has waited for a second,
+ * the reason is reported to the user's `onWaiting` callback.
  */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { Timers, Transport } from "../api/transport.ts";
@@ -15,7 +16,10 @@ export interface StuckCall {
   waitReason(): KQueueyError;
 }
 
-/** The waiting calls of one client. It also keeps the transport informed of their number. */
+/**
+ * The waiting calls of one client. Changes in their number are also reported to the transport, for test clusters with a
+ * virtual clock.
+ */
 export class StuckCalls {
   readonly #timers: Timers;
   readonly #transport: Transport;

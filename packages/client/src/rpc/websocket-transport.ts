@@ -88,7 +88,7 @@ class WriteCoalescer {
   }
 }
 
-/** A failed write is followed by a `close` event, which reports the error. */
+/** Ignores a failed write, because a `close` event follows and reports the error. */
 function ignoreError(): void {}
 
 function describe(error: Error): string {

@@ -13,7 +13,10 @@ export function timeoutError(timeoutMs: number): KQueueyError {
   });
 }
 
-/** Returns the time until the latest deadline in a batch. It is at least 1 ms, so that the call can report a cause. */
+/**
+ * Returns the time until the latest deadline in a batch. The result is at least 1 ms, so that an overdue batch is still
+ * attempted and fails with the real cause.
+ */
 export function timeLeft(entries: readonly { readonly endsMs: number }[], nowMs: number): number {
   const endsMs = entries.reduce((latest, entry) => Math.max(latest, entry.endsMs), nowMs);
   return Math.max(1, Math.ceil(endsMs - nowMs));

@@ -1,7 +1,7 @@
 /**
- * The virtual clock that an in-memory cluster shares with its clients and their workers. It advances when a test moves
- * it, and automatically only while calls are waiting for the cluster, for example for an election, a retry or a delayed
- * response.
+ * The virtual clock that an in-memory cluster shares with its clients and their workers. A test advances the clock
+ * explicitly. The clock also advances by itself while a call is waiting for the cluster, for example for an election, a
+ * retry or a delayed response.
  */
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { MemoryCluster } from "@kqueuey/server/testing";
@@ -28,7 +28,7 @@ export class ClusterTime implements Timers {
   /** Time does not advance automatically beyond this point. */
   #endMs = Number.POSITIVE_INFINITY;
 
-  /** `isNeeded` returns whether a call is waiting for something that only the passage of time brings. */
+  /** `isNeeded` returns whether a call is blocked until the clock advances. */
   constructor(cluster: MemoryCluster, isNeeded: () => boolean) {
     this.#cluster = cluster;
     this.#isNeeded = isNeeded;

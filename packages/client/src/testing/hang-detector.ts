@@ -1,6 +1,6 @@
 /**
- * Warns when a test appears to hang because it waits for something that requires the virtual clock to advance. Test
- * runners time out after five seconds without explaining that.
+ * Warns when a test appears to hang because it waits for something that requires the virtual clock to advance. Without
+ * the warning, the test runner would time out after five seconds and give no reason.
  */
 import type { Timers } from "../api/transport.ts";
 

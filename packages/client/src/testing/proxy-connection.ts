@@ -1,6 +1,7 @@
 /**
- * One client connection to a node of `createTestCluster`. It is a proxy in front of the shared engine: it applies the
- * test's verdict to each request, and replaces the engine's identity and leader with those of the scripted cluster.
+ * One client connection to a node of `createTestCluster`. The connection is a proxy in front of the one queue engine
+ * that all nodes share. It asks the test's `intercept` callback whether to execute, drop or fail each request (the
+ * verdict). In responses, it replaces the engine's node id and leader with those that the test has set.
  */
 import { create, type DescMessage, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
@@ -69,7 +70,7 @@ export class ProxyConnection implements StreamSocket {
   readonly #writer = new WireWriter();
   /** The frame ids of the calls that the engine is executing. */
   readonly #inFlight = new Set<number>();
-  /** The frame ids of the calls whose verdict is "lose". */
+  /** The frame ids of the calls whose response must be lost (the verdict "lose"). */
   readonly #losing = new Set<number>();
   /** The traffic in both directions that is held up while the node is paused. */
   #backlog: (() => void)[] = [];

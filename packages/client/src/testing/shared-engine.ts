@@ -1,8 +1,9 @@
 /**
  * The engine behind the nodes of `createTestCluster`: a single-node in-memory cluster that holds all queues.
  *
- * The engine has its own virtual clock, which follows the clients' clock. It catches up before every incoming frame, so
- * a request always sees the current time, and whenever `catchUp` is called, so that long polls end.
+ * The engine has its own virtual clock, which follows the clients' clock. `catchUp` advances it to the clients' time.
+ * That happens before every incoming frame, so that a request sees the current time, and also as time passes, so that
+ * long polls end.
  */
 import { MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
 import type { SocketEvents, StreamSocket, Timers } from "../api/transport.ts";

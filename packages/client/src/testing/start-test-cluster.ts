@@ -258,7 +258,9 @@ function clientUrl(node: number): string {
   return `http://node-${node}.kqueuey.test:9324`;
 }
 
-/** Validates the start time. The cluster boots a few seconds before it, so it must not be close to the epoch. */
+/**
+ * Validates the start time. The cluster starts a few seconds before that time, so it must not be close to 1970-01-01.
+ */
 function checkNow(now: unknown): number {
   const ms = now instanceof Date ? now.getTime() : Number.NaN;
   if (ms >= DAY_MS) return ms;

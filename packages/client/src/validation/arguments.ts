@@ -17,7 +17,10 @@ import { warnUnknownOptions } from "./unknown-options.ts";
 export type Rule = (value: unknown) => string | undefined;
 /** Rules by option name. An omitted or undefined option is valid. */
 export type Rules = Readonly<Record<string, Rule>>;
-/** Requires a rule for every option of a type, so that unknown options can be detected. */
+/**
+ * The rules for all options of a type. The type forces a rule for every option, so any option without a rule is
+ * unknown.
+ */
 export type RulesOf<Options> = { readonly [Name in keyof Required<Options>]: Rule };
 /** The rule for an option that is validated where it is used. */
 export const checkedLater: Rule = () => undefined;
@@ -80,8 +83,8 @@ export function checkOptions(call: string, options: unknown, rules: Rules): void
 }
 
 /**
- * Throws if `options` has an option that belongs elsewhere. Ignoring it silently would hide the mistake until
- * production.
+ * Throws if `options` has an option that belongs in another argument, such as `delayMs` in the call options of `send`.
+ * Ignoring the option would hide the mistake until production.
  */
 export function rejectMisplacedOptions(
   options: object,
@@ -162,8 +165,8 @@ export const RELEASE_RULES: RulesOf<CallOptions & { delayMs: number }> = {
 };
 
 /**
- * Validates the argument of `sendBatch`. A string or byte array is iterable, but is rejected because it is meant as one
- * message.
+ * Validates the argument of `sendBatch`. A string or byte array is iterable, but it is rejected because the caller must
+ * have meant a single message.
  */
 export function checkMessageCollection(messages: unknown): void {
   const isIterable =

@@ -33,7 +33,10 @@ export class InvalidDataError extends KQueueyError {
 /** The parsed data of a body, or the error that prevented parsing or validating it. */
 export type ParsedData = { readonly value: unknown } | { readonly dataError: KQueueyError };
 
-/** A placeholder for a message that failed validation, which keeps the indexes of the other messages in a batch. */
+/**
+ * A placeholder for a message that failed validation. It stays in the batch, so that the other messages keep their
+ * indexes.
+ */
 export class InvalidMessage {
   readonly error: unknown;
 
@@ -99,7 +102,7 @@ export class DataSchema {
   }
 }
 
-/** Accepts functions too, because some libraries' schemas are callable. */
+/** Whether the value is a Standard Schema. Functions are accepted too, because some libraries' schemas are callable. */
 function isSchema(value: unknown): value is StandardSchema {
   const isHolder = typeof value === "function" || (typeof value === "object" && value !== null);
   if (!isHolder || !("~standard" in value)) return false;

@@ -1,6 +1,7 @@
 /**
  * Warns about unknown options. TypeScript catches most of them, but in JavaScript a misspelled option would be ignored
- * silently. Each is reported once and not rejected, because some programs pass objects with extra properties.
+ * silently. An unknown option causes one warning and no error, because some programs pass objects with extra
+ * properties.
  */
 
 /** The maximum number of such warnings per process. */

@@ -49,9 +49,9 @@ export class ActiveHandler implements HandlerContext {
 }
 
 /**
- * The running handlers, in an array indexed by each message's `handlerIndex`. A `Map` with this much churn keeps
- * allocating new tables, and an old table keeps all later ones and their messages alive through young-generation
- * garbage collections.
+ * The running handlers, in an array indexed by each message's `handlerIndex`. A `Map` would be slower. With this many
+ * insertions and deletions, V8 keeps replacing the map's table. Each replaced table refers to the next, so one old
+ * table keeps many finished messages alive through young-generation garbage collections.
  */
 export class ActiveHandlers {
   readonly #all: ActiveHandler[] = [];

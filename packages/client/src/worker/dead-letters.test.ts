@@ -1,4 +1,7 @@
-/** Tests dead-lettering by a worker, on current clusters and on clusters without final releases. */
+/**
+ * Tests dead-lettering by a worker: on current clusters, which move the message atomically, and on older clusters,
+ * where the client sends a copy and deletes the original.
+ */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
   beginFrame,

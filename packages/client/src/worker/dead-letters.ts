@@ -1,9 +1,10 @@
 /**
- * Dead-letters a message at a handler's request. The cluster normally moves the message atomically, with its reason.
+ * Moves a message to the dead-letter queue at a handler's request. Normally the client sends a "final" release, and the
+ * cluster moves the message atomically, together with the reason.
  *
- * A cluster created by version 0.1.0 cannot do that until `kqueuey cluster upgrade` has been run. There the client
- * sends a copy with the reason to the dead-letter queue and then deletes the original. The copy's deduplication key is
- * derived from the message id, so retries store it only once.
+ * A cluster created by version 0.1.0 does not support final releases until `kqueuey cluster upgrade` has been run. On
+ * such a cluster the client sends a copy with the reason to the dead-letter queue and then deletes the original. The
+ * copy's deduplication key is derived from the message id, so retries store the copy only once.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { DeadLetterPolicy, QueueDescription } from "../api/client-types.ts";
@@ -18,7 +19,7 @@ const FINAL_LEVEL = 2;
 const REASON_MAX = 1_024;
 const NO_REASON = "no reason given";
 const ATTRIBUTES_MAX = 10;
-/** How long the cached dead-letter policy is used: for last-attempt checks, and before dead-lettering a message. */
+/** How long the cached dead-letter policy may be used: one minute in `isLastAttempt`, and five seconds in `prepare`. */
 const POLICY_MAX_AGE_MS = 60_000;
 const POLICY_FRESH_AGE_MS = 5_000;
 
@@ -70,8 +71,8 @@ export class DeadLetters {
   }
 
   /**
-   * Whether the message will be dead-lettered if this attempt fails. It returns false until the policy is known. The
-   * policy is fetched when a message is redelivered.
+   * Whether the message will be dead-lettered if this attempt fails. Returns false until the dead-letter policy is
+   * known. The policy is first fetched when the worker sees a redelivered message.
    */
   isLastAttempt({ receiveCount }: DeliveredMessage): boolean {
     // This check is only a precaution, so a stale policy is acceptable.
@@ -94,7 +95,9 @@ export class DeadLetters {
       await this.#deps.send(deadLetter.queue, copyOf(message, reason));
       return "copied";
     }
-    // If the dead-letter queue was deleted, a final release redelivers the message at once, which would loop forever.
+    // If the dead-letter queue was deleted, a final release redelivers the message at once, and the handler would fail
+    // again in an endless loop. So when a message comes back with the same reason, check that the dead-letter queue
+    // exists.
     const wasRedelivered = message.receiveCount > 1 && message.lastError === finalReason(reason);
     if (wasRedelivered) await this.#checkExists(deadLetter.queue);
     return "final";
@@ -120,7 +123,8 @@ export class DeadLetters {
         this.#policy = attributes.deadLetter;
       },
       (error: unknown) => {
-        // The next dead letter refetches at once, and the next last-attempt check a little later.
+        // Backdate the fetch time, so that `prepare` fetches the policy again at once and `isLastAttempt` does so after
+        // five seconds.
         this.#fetchedMs = nowMs - POLICY_MAX_AGE_MS + POLICY_FRESH_AGE_MS;
         throw error;
       },

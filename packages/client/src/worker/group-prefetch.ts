@@ -1,10 +1,11 @@
 /**
- * Sizes the polls of a worker on a FIFO queue.
+ * Decides how many messages each poll requests when a worker consumes a FIFO queue.
  *
- * The cluster withholds groups that already have messages in flight, so every response has at least one message that
- * can start. The others may belong to the same group and must wait for it. Free handlers need distinct groups, so the
- * worker runs several polls concurrently, and each requests only as many messages per group as are needed to hide the
- * round trip.
+ * Within a message group only the first message (the head) can run, and the others are blocked behind it. The cluster
+ * withholds groups that already have messages in flight, so every response contains at least one head, but the other
+ * messages may all belong to the same group. Each free handler needs a different group, so the worker runs several
+ * polls concurrently. Each poll requests only as many messages per group (the depth) as are needed to hide the round
+ * trip.
  */
 
 /** The maximum number of concurrent polls while messages keep arriving. */
@@ -12,12 +13,13 @@ export const GROUP_POLLS_MAX = 10;
 /** The most messages per group that are worth prefetching. Beyond this, few round trips are left to save. */
 const DEPTH_MAX = 20;
 /**
- * The maximum number of messages that may wait behind their group's head. No other worker could receive them anyway.
+ * The maximum number of messages that may be blocked behind the first message of their group. The limit is generous
+ * because no other worker could receive those messages anyway.
  */
 const BLOCKED_MAX = 1_000;
 /**
- * Handlers that average longer than this get one message per poll, because another worker may be free for the group's
- * next one.
+ * If handlers take longer than this on average, each poll requests one message. Another worker may be free to process
+ * the group's next message.
  */
 const SLOW_MS = 100;
 /** The weight of the newest sample in the moving average. */

@@ -1,9 +1,9 @@
 /**
  * Keeps the messages of each FIFO group in order within a worker.
  *
- * One response may contain several messages of a group. Only the first, the head, may run, and the next one becomes the
- * head when it has been deleted. If a message leaves its group in any other way, all messages behind it are removed
- * too, and the cluster redelivers them after it, in order.
+ * One response may contain several messages of a group. Only the first message, the head, may run. The next message
+ * becomes the head when the head has been deleted. If a message is released or loses its lease, all later messages of
+ * its group are removed too, so that the cluster redelivers them in order.
  */
 
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
@@ -57,7 +57,10 @@ export class GroupSequencer {
     return next;
   }
 
-  /** Removes a message and all messages behind it, and returns the latter. Returns none for an untracked message. */
+  /**
+   * Removes a message and all later messages of its group, and returns the later messages. Returns an empty array if
+   * the message is not tracked.
+   */
   remove(message: Leased): readonly DeliveredMessage[] {
     const position = this.#positions.get(message);
     if (position === undefined) return [];

@@ -1,6 +1,6 @@
 /**
- * Tests how a worker treats unusual handlers and callbacks: foreign promises, aborts, invalid results and manual
- * settlement.
+ * Tests how a worker treats unusual handlers and callbacks: promises from another realm, aborted handlers, callbacks
+ * that return invalid values, and handlers that acknowledge or release their own message.
  */
 import { runInNewContext } from "node:vm";
 import { KQueueyError } from "@kqueuey/contract";

@@ -1,9 +1,9 @@
 /**
  * The polling side of a worker: decides when to poll and how many messages to request.
  *
- * Under load, one poll at a time fetches everything that fits. While messages arrive one at a time, a few polls run
- * concurrently. The next message then finds a poll waiting at the leader and is delivered by the same write that stores
- * it.
+ * Under load, one poll at a time requests as many messages as the worker has capacity for. While messages arrive one at
+ * a time, a few polls run concurrently, so that a poll is always waiting at the leader. The leader can then store and
+ * lease a new message in a single write.
  */
 
 import { RELAXED_LIMITS } from "@kqueuey/contract";
@@ -110,10 +110,10 @@ export class Poller {
     const waiting = worker.waiting();
     const capacity = concurrency + worker.prefetchTuner.count;
     const held = worker.running() + waiting + this.#requested;
-    // A small poll costs as much as a large one, so wait until half of the prefetched messages are used up.
+    // A small poll costs as much as a large poll, so wait until half of the prefetched messages are used up.
     const plenty = waiting > (capacity - concurrency) / 2;
     if (held >= capacity || plenty) return 0;
-    // This scans every held message, so it is checked last.
+    // `hasLastAttempt` scans every held message, so it is checked last.
     const avoidsPrefetch = worker.hasLastAttempt();
     if (avoidsPrefetch && (held >= concurrency || waiting > 0)) return 0;
     return Math.ceil(((avoidsPrefetch ? concurrency : capacity) - held) / freePolls);

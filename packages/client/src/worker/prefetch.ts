@@ -34,7 +34,7 @@ export class PrefetchTuner {
     const passedMs = nowMs - this.#sinceMs;
     if (this.#isFixed || passedMs < 1) return;
     const wanted = Math.ceil(((done - this.#done) * PREFETCH_WINDOW_MS) / passedMs);
-    // At most double the count, because a few fast handlers say little about the next ones.
+    // At most double the count in one step, because a few fast handlers do not prove that later handlers will be fast.
     this.#count = Math.max(this.#minimum, Math.min(wanted, 2 * this.#count, PREFETCH_MAX));
     this.#done = done;
     this.#sinceMs = nowMs;

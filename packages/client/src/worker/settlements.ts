@@ -1,4 +1,7 @@
-/** Settles the messages that a worker is done with, by tombstone or release, and reports the outcomes. */
+/**
+ * Settles the messages that a worker has finished with, and reports the outcomes. To settle a message is to acknowledge
+ * (tombstone) it or to release it back to the queue.
+ */
 import { KQueueyError } from "@kqueuey/contract";
 import type { ReceiptOutcome } from "../api/types.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
@@ -25,7 +28,7 @@ class Settlement implements ReceiptEntry {
   readonly ms: number;
   readonly failure: string | undefined;
   readonly isFinal: true | undefined;
-  /** For a tombstone: the handler was not aborted, so it assumed that it still held the lease. */
+  /** For a tombstone: true if the handler was not aborted, and so assumed that it still held the lease. */
   readonly expectsLease: boolean;
   readonly #owner: Settlements;
 
@@ -125,7 +128,10 @@ export class Settlements {
   }
 }
 
-/** Creates the error for finished work that will be repeated. Only the application can judge the consequences. */
+/**
+ * Creates the error for a handler that finished too late, so that its message will be processed again. The worker
+ * reports this because only the application knows whether that is harmful.
+ */
 function lateError({ id: messageId }: DeliveredMessage): KQueueyError {
   const text =
     "the handler returned after its lease had expired, so the message will be redelivered";

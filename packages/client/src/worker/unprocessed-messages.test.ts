@@ -48,7 +48,7 @@ test("a worker that stops after a failover releases unprocessed messages without
     stopTimeoutMs: 0,
   });
   await kq.until(() => worker.stats().waiting === 2);
-  // Make sure that the next leader's term starts later than the grants.
+  // Make sure that the next leader's term starts later than the time at which the messages were leased.
   await kq.advance("1s");
   await client.createQueue("later");
   await kq.killLeader();
@@ -130,7 +130,7 @@ test("no handler starts a message whose lease expired while the process was stal
   });
   await cluster.advance(5_000);
   await near.queue("jobs").send("x");
-  // The message has been granted, and the response is in transit.
+  // The node has leased the message, and the response is in transit.
   cluster.jump(40_000);
   await cluster.advance(5_000);
   expect(counts).toEqual([2]);

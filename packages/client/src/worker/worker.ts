@@ -29,8 +29,8 @@ import { Settlements } from "./settlements.ts";
 import { settingsOf, type WorkerSettings } from "./worker-settings.ts";
 
 /**
- * How long a redelivered message is held while its earlier handler still runs. An immediate release would bring it
- * straight back.
+ * How long a redelivered message is held before it is released, if an earlier handler for the same message is still
+ * running. After an immediate release, this worker would receive the message again at once.
  */
 const HOLD_MS = 1_000;
 /** Handlers are aborted this long before the stop timeout, or a tenth of the timeout before it if that is less. */
@@ -74,7 +74,7 @@ export class QueueWorker implements Worker {
   /** Set for FIFO queues only. */
   readonly #groups: GroupSequencer | undefined;
   readonly #groupPrefetch = new GroupPrefetch();
-  /** The messages that are held back, each with the function that cancels its timer. */
+  /** The redelivered messages that are waiting for `HOLD_MS` to pass, each with the function that cancels its timer. */
   readonly #heldBack = new Map<DeliveredMessage, () => void>();
   #completed = 0;
   #failed = 0;
@@ -176,9 +176,11 @@ export class QueueWorker implements Worker {
       return;
     }
     const nowMs = this.#deps.timers.nowMs();
-    // An aborted handler may still be running when its message is redelivered. The two must not run concurrently.
+    // An aborted handler may still be running when its message is redelivered. A second handler must not start for the
+    // same message.
     const overdue = new Set([...this.#overdue].map(({ message }) => message.id));
-    // Append all messages first, so that removing one also removes those behind it in its group.
+    // Append all messages to their groups first, so that releasing a message also releases the later messages of its
+    // group.
     const groups = this.#groups;
     const heads = groups && new Set(messages.filter((message) => groups.append(message)));
     if (heads !== undefined)
@@ -223,8 +225,8 @@ export class QueueWorker implements Worker {
   }
 
   /**
-   * Releases a message after a short delay, for another worker to take. It is not processed, so the receive is not
-   * counted.
+   * Releases a message after a short delay, so that another worker can take it. No handler starts for the message, so
+   * the receive is not counted.
    */
   #holdBack(message: DeliveredMessage): void {
     const ms = Math.min(HOLD_MS, message.remainingMs() / 2);
@@ -236,8 +238,8 @@ export class QueueWorker implements Worker {
   }
 
   /**
-   * Whether a held message is on its last attempt. Prefetching then stops, so that a poison message that crashes the
-   * process takes few other messages with it.
+   * Whether any held message will be dead-lettered if its current attempt fails. Prefetching then stops. If that
+   * message crashes the process, few other messages have their receive counts raised with it.
    */
   #hasLastAttempt(): boolean {
     const { deadLetters } = this.#deps;
@@ -266,7 +268,10 @@ export class QueueWorker implements Worker {
     });
   }
 
-  /** FIFO only. If the message was deleted, starts the next one in its group. Otherwise releases those behind it. */
+  /**
+   * FIFO queues only. If the message was deleted, starts the next message of its group. Otherwise releases the later
+   * messages of the group.
+   */
   #advanceGroup(message: DeliveredMessage, isDeleted: boolean): void {
     if (this.#groups === undefined) return;
     const next = isDeleted ? this.#groups.advanceGroup(message) : undefined;
@@ -286,7 +291,10 @@ export class QueueWorker implements Worker {
     for (const blocked of this.#groups?.remove(message) ?? []) this.#releaseUnprocessed(blocked);
   }
 
-  /** Loops instead of recursing, because synchronous handlers would otherwise overflow the stack. */
+  /**
+   * Starts handlers for waiting messages, up to the concurrency limit. This loops and does not recurse, because
+   * synchronous handlers would otherwise overflow the stack.
+   */
   #startHandlers(): void {
     if (this.#starting) return;
     this.#starting = true;
@@ -358,13 +366,14 @@ export class QueueWorker implements Worker {
   #handlerThrew(running: ActiveHandler, error: unknown): void {
     const { message, abortReason } = running;
     const isInterrupted = this.#isInterrupted(running, error);
-    // An aborted handler either has not failed or has already been reported.
+    // Do not count or report an aborted handler. Either the worker is stopping, or the timeout or lost lease has
+    // already been reported.
     if (abortReason === undefined && !isInterrupted) {
       this.#failed += 1;
       this.#report(error, message);
     }
     if (isInterrupted && !message.settled) this.#release(message, 0, INTERRUPTED);
-    // A message whose lease is lost may belong to another worker, so it is left to expire.
+    // A message whose lease is lost may already belong to another worker, so it is not released.
     else if (!message.settled && abortReason?.code !== "RECEIPT_STALE") {
       const reason = this.#deadLetterReason(message, error);
       if (reason !== undefined) {
@@ -391,7 +400,10 @@ export class QueueWorker implements Worker {
     return dataError?.message;
   }
 
-  /** The handler counts as running until the message is settled, so its lease is renewed and `stop` waits for it. */
+  /**
+   * Dead-letters the handler's message. The handler counts as running until that is requested, so the lease is still
+   * renewed and `stop` waits for it.
+   */
   #deadLetter(running: ActiveHandler, reason: string, cause: unknown): void {
     running.cancelTimeout?.();
     const { message } = running;
