@@ -88,7 +88,7 @@ describe("lost responses", () => {
     expect(await acked).toBe(true);
   });
 
-  test("a call is not retried after the request id window, and fails with OUTCOME_UNKNOWN", async () => {
+  test("a call whose response was lost fails with OUTCOME_UNKNOWN once the cluster may have forgotten its request id", async () => {
     const { cluster, queue, requests, rules } = await start({ timeoutMs: 600_000 });
     rules.verdict = once("lose");
     const code = codeOf(queue.send("x"));
@@ -111,7 +111,7 @@ describe("lost responses", () => {
 });
 
 describe("leader routing", () => {
-  test("calls go to the leader, and follow it after one forwarded call", async () => {
+  test("calls go to the leader, and switch to a new leader after the old leader has forwarded one call", async () => {
     const { cluster, queue, requests } = await start();
     await queue.send("a");
     expect(requests.at(-1)?.nodeId).toBe(1);
@@ -378,7 +378,7 @@ describe("onWaiting", () => {
   });
 });
 
-test("aborting a shared signal sends none of the calls that were queued for a permit", async () => {
+test("calls that are queued behind maxCallsInFlight are never sent once their shared signal is aborted", async () => {
   const { cluster, client, requests, rules } = await start({ maxCallsInFlight: 1 });
   rules.verdict = () => "ignore";
   const abort = new AbortController();

@@ -40,7 +40,7 @@ test("hundreds of idle workers on one client report no errors and each gets its 
   await Promise.all(workers.map((worker) => worker.stop()));
 });
 
-test("a receive whose permit is rotated still waits for its full waitMs", async () => {
+test("a long poll that is interrupted to let other polls run still waits for its full waitMs", async () => {
   const { cluster, queues } = await start(".fifo");
   const ended: string[] = [];
   for (const queue of queues) {
@@ -52,7 +52,7 @@ test("a receive whose permit is rotated still waits for its full waitMs", async 
   expect(ended).toEqual(queues.map(() => "nothing"));
 });
 
-test("a receive that is waiting for a permit fails when its timeoutMs elapses", async () => {
+test("a receive that is queued behind the limit of concurrent long polls fails when its timeoutMs elapses", async () => {
   const { cluster, queues } = await start(".fifo");
   const outcomes = queues.map((queue, at) =>
     outcome(queue.receive(at < 529 ? { waitMs: 5_000 } : { waitMs: 5_000, timeoutMs: 500 })),

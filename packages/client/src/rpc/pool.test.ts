@@ -6,7 +6,7 @@ import { createTestCluster, startTestCluster } from "../testing/index.ts";
 import { streamUrl } from "./endpoint.ts";
 import { Pool } from "./pool.ts";
 
-test("a node with two names has one connection, also after it restarts", async () => {
+test("a node that is configured under two host names gets one connection, even after it restarts", async () => {
   const cluster = createTestCluster({ time: "manual" });
   const { transport } = cluster;
   const [endpoint = ""] = cluster.endpoints;

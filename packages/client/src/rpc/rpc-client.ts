@@ -271,7 +271,8 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     try {
       response = this.#call.read(bytes, start, this.#timing(connection));
     } catch (cause) {
-      const message = "the node's response could not be decoded";
+      const message =
+        "the node's response could not be decoded: check that the client and the server are compatible versions";
       this.fail(new KQueueyError("INTERNAL", message, { cause }));
       return;
     }

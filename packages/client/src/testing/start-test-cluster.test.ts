@@ -47,7 +47,7 @@ test("a single-node cluster keeps its messages across a crash", async () => {
   await kq.stop();
 });
 
-test("a long poll ends by a message or by advancing time, and time moves only as far as requested", async () => {
+test("a long poll ends when a message arrives or its wait time passes, and the clock advances only as far as requested", async () => {
   const kq = await startTestCluster({ now: new Date("2026-01-01T00:00:00Z") });
   const client = kq.client();
   await client.createQueue("q");
@@ -114,7 +114,7 @@ test("calls to a stopped cluster fail with an error that says so", async () => {
   await client.close();
 });
 
-test("the cluster works while fake timers are installed", async () => {
+test("the test cluster delivers messages and fails over while fake timers are installed", async () => {
   vi.useFakeTimers();
   try {
     const kq = await startTestCluster({ nodes: 3 });
@@ -147,7 +147,7 @@ test("invalid options are rejected with an error that names them", async () => {
   await kq.stop();
 });
 
-test("the AWS SDK works against the cluster without a network", async () => {
+test("the AWS SDK sends, receives and deletes messages on the test cluster without a network", async () => {
   const kq = await startTestCluster({ nodes: 3 });
   const sqs = new SQSClient(kq.sqs);
   const { QueueUrl } = await sqs.send(new CreateQueueCommand({ QueueName: "orders" }));

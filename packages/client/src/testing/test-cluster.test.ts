@@ -20,7 +20,7 @@ test("a FIFO queue withholds a group while one of its messages is in flight", as
   expect(await queue.receive()).toMatchObject([{ text: "b" }]);
 });
 
-test("on the real clock, a long poll gets a delayed message, and an empty one ends", async () => {
+test("on the real clock, a long poll receives a delayed message, and a long poll on an empty queue returns nothing", async () => {
   const { queue } = await start({});
   await queue.send({ body: "later", delayMs: 50 });
   expect(await queue.receive({ waitMs: 20_000 })).toMatchObject([{ text: "later" }]);
@@ -48,7 +48,7 @@ test("intercept sees the node, method, queue and request id of each request", as
   ]);
 });
 
-test("the verdict lose closes the connection of a long poll that has no response yet", async () => {
+test("when intercept returns lose for a waiting long poll, its connection closes at once and the client retries", async () => {
   let receives = 0;
   const { cluster, queue } = await start({
     time: "manual",

@@ -55,7 +55,7 @@ function older(transport: Transport): Transport {
   };
 }
 
-test("a DeadLetter skips the retries, keeps its reason and can be redriven", async () => {
+test("a message whose handler throws DeadLetter skips its retries, keeps the reason and can be redriven", async () => {
   const { kq, client, jobs, dead } = await start();
   const { messageId } = await jobs.send({ body: "x", attributes: { colour: "red" } });
   const errors: unknown[] = [];
@@ -140,7 +140,7 @@ test("on an older cluster, the dead letter is a copy with reason, source and att
   await kq.stop();
 });
 
-test("a message that is redelivered after its copy was stored yields only one dead letter", async () => {
+test("on an older cluster, a message that is redelivered after its dead-letter copy was stored is not copied twice", async () => {
   const { kq, client, jobs, dead } = await start({ isOld: true });
   await jobs.send("x");
   const receipts: string[] = [];

@@ -24,7 +24,7 @@ function pollSizes(polls: GroupPrefetch, load: Partial<WorkerLoad>): number[] {
   return all;
 }
 
-test("polls grow when groups turn out to be deep, and shrink when they are shallow", () => {
+test("polls request more messages when responses hold many messages per group, and fewer when they hold one per group", () => {
   const polls = new GroupPrefetch();
   const [before = 0] = pollSizes(polls, {});
   polls.recordResponse(before, before, before);

@@ -84,9 +84,9 @@ export class GroupPrefetch {
     const capacity = isPrefetchFixed
       ? prefetch
       : Math.max(prefetch, Math.min(DEPTH_MAX * concurrency, BLOCKED_MAX));
-    const taken = blocked + requested - polls + Math.max(0, heads + polls - concurrency);
+    const usedCapacity = blocked + requested - polls + Math.max(0, heads + polls - concurrency);
     // A free handler still gets a message when blocked messages use up the whole prefetch capacity.
-    const freeCapacity = Math.max(0, capacity - taken);
+    const freeCapacity = Math.max(0, capacity - usedCapacity);
     if (!hasFreeHandler && freeCapacity === 0) return 0;
     const groups = Math.max(1, (concurrency + prefetch - expected) / freePolls);
     const fits = Math.floor(freeCapacity / freePolls) + (hasFreeHandler ? 1 : 0);

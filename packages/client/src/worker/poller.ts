@@ -72,8 +72,8 @@ export class Poller {
 
   /** Starts polls for the worker's free capacity. */
   fill(): void {
-    const most = this.#pollsMax;
-    while (this.#polls < most && this.#pollOnce(most - this.#polls)) {}
+    const pollsMax = this.#pollsMax;
+    while (this.#polls < pollsMax && this.#pollOnce(pollsMax - this.#polls)) {}
   }
 
   /** Backs off after a failed poll. Returns true if the error should be reported. */
@@ -111,8 +111,8 @@ export class Poller {
     const capacity = concurrency + worker.prefetchTuner.count;
     const held = worker.running() + waiting + this.#requested;
     // A small poll costs as much as a large poll, so wait until half of the prefetched messages are used up.
-    const plenty = waiting > (capacity - concurrency) / 2;
-    if (held >= capacity || plenty) return 0;
+    const hasEnoughWaiting = waiting > (capacity - concurrency) / 2;
+    if (held >= capacity || hasEnoughWaiting) return 0;
     // `hasLastAttempt` scans every held message, so it is checked last.
     const avoidsPrefetch = worker.hasLastAttempt();
     if (avoidsPrefetch && (held >= concurrency || waiting > 0)) return 0;

@@ -5,7 +5,7 @@ import type { Message } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster, startTestCluster } from "../testing/index.ts";
 
-test("repeated deployments dead-letter nothing, because unprocessed messages are not counted", async () => {
+test("workers that are restarted repeatedly dead-letter nothing, because releasing unstarted messages does not count as a receive", async () => {
   const kq = await startTestCluster({ nodes: 3 });
   const client = kq.client();
   await client.createQueue("dead");
@@ -78,7 +78,7 @@ test("leaving a messages() loop releases prefetched messages without counting th
   await kq.stop();
 });
 
-test("messages granted to a stopping worker's last poll are released before the client closes", async () => {
+test("messages that a stopping worker's last poll receives are released before the client closes", async () => {
   const cluster = createTestCluster({ time: "manual" });
   const { endpoints, transport } = cluster;
   const far = withLatency(transport);
@@ -96,7 +96,7 @@ test("messages granted to a stopping worker's last poll are released before the 
   expect(left.map(({ receiveCount }) => receiveCount)).toEqual([1, 1, 1]);
 });
 
-test("messages granted to a loop's last poll are released before the client closes", async () => {
+test("messages that the last poll of a messages() loop receives are released before the client closes", async () => {
   const cluster = createTestCluster({ time: "manual" });
   const { endpoints, transport } = cluster;
   const near = createClient({ endpoints, transport });
@@ -154,7 +154,7 @@ function withLatency(transport: Transport): Transport {
   };
 }
 
-test("a message that is held back behind its timed-out handler uses up no attempts", async () => {
+test("a message that is redelivered while its timed-out handler still runs is released without using up attempts", async () => {
   const kq = await startTestCluster();
   const client = kq.client();
   await client.createQueue("dead");

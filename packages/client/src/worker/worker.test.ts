@@ -38,7 +38,7 @@ function gate() {
 }
 
 describe("Queue.work", () => {
-  test("a worker handles every message once and tombstones them in batches", async () => {
+  test("a worker handles every message once and acknowledges the messages in batches", async () => {
     const { cluster, client, queue, count } = await start();
     await queue.sendBatch(Array.from({ length: 500 }, (_, i) => `${i}`));
     const seen = new Set<string>();
@@ -258,7 +258,7 @@ describe("Queue.work", () => {
     await worker.stop();
   });
 
-  test("a worker does not settle a message that its handler has acknowledged or released", async () => {
+  test("a worker does not acknowledge a message that its handler has already acknowledged or released", async () => {
     const { cluster, client, queue, count } = await start();
     await queue.sendBatch(["ack", "release"]);
     const worker = queue.work(async (message) => {
@@ -293,7 +293,7 @@ describe("Queue.work", () => {
     expect(await client.describeQueue("q")).toMatchObject({ available: 0, inFlight: 0 });
   });
 
-  test("a handler that ignores its timeout has failed, and its message does not run twice at once", async () => {
+  test("a handler that ignores its timeout counts as failed, and no second handler starts for its message until it ends", async () => {
     const { cluster, client, queue } = await start();
     await queue.send("x");
     const { started, handler } = gate();
