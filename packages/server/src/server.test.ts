@@ -15,7 +15,8 @@ test("startup fails instead of hanging if the directory lock is lost while the e
     vi.restoreAllMocks();
     fs.rmSync(storageDirectory, { recursive: true, force: true });
   });
-  // From here on the disk never responds, and another process empties the directory.
+  // Once the engine creates its first directory, the disk stops responding, and another process empties the storage
+  // directory, including the lock file.
   vi.spyOn(fs, "mkdir").mockImplementation(() => {
     for (const name of fs.readdirSync(storageDirectory)) {
       fs.rmSync(path.join(storageDirectory, name), { recursive: true });

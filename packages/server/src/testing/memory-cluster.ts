@@ -1,8 +1,8 @@
 /**
- * An in-process cluster of one or more nodes on the real engine, for testing everything that is built on a broker.
- * Files are kept in memory, frames are delivered immediately, and time advances only when the test advances it, so
- * tests are fast and deterministic. While time is frozen, a follower's replica stays stale, because it learns of a
- * commit only with the leader's next heartbeat.
+ * An in-process cluster of one or more nodes that runs the real engine, for testing the APIs and clients above it.
+ * Files are kept in memory, peer frames are delivered immediately, and time advances only when the test advances it, so
+ * tests are fast and deterministic. While time is frozen, a follower's replica stays stale, because the follower learns
+ * of a commit only with the leader's next heartbeat.
  */
 import {
   assert,
@@ -44,7 +44,10 @@ const ELECTION_MS = 2_000;
 /** One heartbeat interval. */
 const FIRST_STEP_MS = 100;
 const ELECTION_MS_MAX = 60_000;
-/** The maximum number of steps in one time jump. Stepping keeps most of the events on the way in their proper order. */
+/**
+ * The maximum number of steps into which one `advance` is divided. Advancing in steps keeps most intermediate events in
+ * their proper order.
+ */
 const STEPS_MAX = 500;
 /** The longest step for a cluster of several nodes. After a longer silence, followers would start an election. */
 const MULTI_NODE_STEP_MS_MAX = 200;

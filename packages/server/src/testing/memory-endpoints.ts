@@ -1,4 +1,7 @@
-/** The client endpoints of an in-memory cluster: each node's stream and SQS API, with optional fault injection. */
+/**
+ * The client endpoints of an in-memory cluster, without sockets: each node's WebSocket stream protocol and SQS API,
+ * with optional fault injection.
+ */
 import { randomUUID } from "node:crypto";
 import { createSqsApi } from "../api/sqs/sqs-api.ts";
 import type { Broker } from "../broker/broker.ts";

@@ -35,7 +35,8 @@ export function testEngineConfig(
     store: { cacheBytesMax: 16 * MIB },
     walSegmentBytes: 16 * MIB,
     walSyncMode: () => "fdatasync",
-    // Longer than any test advances time, because a call is timed from the engine's last iteration before the jump.
+    // Longer than any jump in a test's time. A call is timed from the engine's last iteration before the jump, so it
+    // would otherwise time out at once.
     requestTimeoutMs: 1_000_000_000,
     callsMax: 100_000,
     clientUrl: () => "",

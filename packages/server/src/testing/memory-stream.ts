@@ -1,6 +1,7 @@
 /**
- * A node's stream without a socket. Frames go to the same `StreamConnection` that serves WebSockets in production. As
- * on a network, each frame is copied and is delivered asynchronously.
+ * Serves the native API's WebSocket stream protocol in memory, without a socket. Frames go to the same
+ * `StreamConnection` that serves WebSockets in production. As on a network, each frame is copied and is delivered
+ * asynchronously.
  */
 import { WireWriter } from "@kqueuey/contract";
 import { createStreamCalls } from "../api/rpc/stream-calls.ts";

@@ -1,4 +1,4 @@
-/** A manual clock with timers. Time advances only when it is told to. */
+/** The simulated clock and timers of an in-memory cluster. Time advances only when `moveTo` is called. */
 import { assert, Heap } from "@kqueuey/base";
 
 interface Timer {

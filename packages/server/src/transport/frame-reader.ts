@@ -51,7 +51,10 @@ export class FrameReader {
   }
 }
 
-/** Allocates a buffer that the caller fills completely before it is read. Small ones are cheaper on V8's own heap. */
+/**
+ * Allocates a buffer that the caller must fill completely before reading it. Small buffers are cheaper on V8's own
+ * heap, even zero-filled.
+ */
 function uninitialized(length: number): Uint8Array {
   if (length < UNINITIALIZED_MIN) return new Uint8Array(length);
   return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);

@@ -29,7 +29,10 @@ export interface Hello {
   readonly to: NodeId;
   readonly incarnation: Incarnation;
   readonly channel: Channel;
-  /** Random per process. It distinguishes a reconnecting process from another one with the same node id. */
+  /**
+   * A random number per process. It distinguishes a reconnecting process from a different process with the same node
+   * id.
+   */
   readonly nonce: number;
 }
 

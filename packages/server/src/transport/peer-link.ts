@@ -1,14 +1,15 @@
 /**
- * The outbound connection to one peer on one channel. It dials, performs the handshake, sends frames and reconnects
- * after a failure. Frames are written only after the handshake.
+ * The outbound connection to one peer on one channel (`main` or `bulk`). It dials, performs the handshake, sends frames
+ * and reconnects after a failure. Frames are written only after the handshake.
  *
- * TCP detects a dead peer late or never, and after a long outage backs off for up to two minutes. A link whose peer is
- * silent is therefore dropped (`dropIfSilent`), and an unanswered dial is soon joined by a parallel one; the first to
- * connect wins. Each attempt resolves the host name again.
+ * TCP detects a dead peer late or never, and after a long outage it backs off for up to two minutes. The link therefore
+ * drops a connection whose peer is silent (`dropIfSilent`). If a connection attempt gets no answer, the link soon
+ * starts another in parallel and uses the first that connects. Each attempt resolves the host name again.
  *
- * A link that stays up never loses a frame. Large, deferrable frames wait behind the others, up to a
- * limit at which `send` returns false. Their producers keep urgent frames few. If those pile up anyway, the
- * peer is not reading, and the link is closed so that everything waiting on them is notified.
+ * A link that stays up never loses a frame. Frames are either urgent or deferrable. Deferrable frames are large; they
+ * wait behind urgent frames, and `send` returns false when too many are waiting. Senders produce few urgent frames, so
+ * a backlog of urgent frames means that the peer is not reading. The link is then closed, which notifies every
+ * component that waits for those frames.
  */
 import { lookup } from "node:dns";
 import type { LookupFunction, Socket } from "node:net";
@@ -30,8 +31,8 @@ const BACKOFF_MAX_MS = 300;
 /** The backoff after a rejected handshake, which usually needs an operator to fix. */
 const BACKOFF_REJECTED_MS = 1_000;
 /**
- * Deferrable frames are written only while the socket buffers less than this, so urgent frames never wait behind much
- * data.
+ * Deferrable frames are written only while the socket buffers fewer bytes than this, so urgent frames never wait behind
+ * much data.
  */
 const DEFERRABLE_BEHIND_BYTES = 512 * 1_024;
 
@@ -46,7 +47,9 @@ export interface PeerLinkOptions {
   readonly promptBytesMax: number;
   /** The limit on queued deferrable frames. Beyond it, `send` rejects them. */
   readonly deferrableBytesMax: number;
-  /** Called for each connection, because the incarnation may have changed. */
+  /**
+   * Creates the handshake message. It is called for each connection, because this node's incarnation may have changed.
+   */
   hello(): Hello;
   onUp(): void;
   /** Called when an established connection is lost. */
@@ -117,9 +120,9 @@ export class PeerLink {
   }
 
   /**
-   * Drops the connection, which is then redialled, if the peer has been silent since `sinceMs`. `heardMs` is when the
-   * peer last sent data on its own connection, and is used if it sends no keepalives. Returns true if the connection
-   * was dropped.
+   * Drops the connection, which is then redialled, if the peer has been silent since `sinceMs`. Returns true if it was
+   * dropped. A peer of an older version sends no keepalives; for such a peer `heardMs`, the time of the last data on
+   * its inbound connection, is used instead.
    */
   dropIfSilent(sinceMs: number, heardMs: number): boolean {
     const state = this.#state;

@@ -122,7 +122,7 @@ export class OptionalTlsSockets implements PeerSockets {
     }
     const socket = this.#tls.dial(dial);
     const onHandshakeClosed = (hadError: boolean): void => {
-      // An attempt that this node abandoned for a faster one says nothing about the peer.
+      // An attempt that this node abandoned for a faster attempt does not show that the peer lacks TLS.
       if (hadError) this.#plaintextPeers.add(to);
     };
     socket.once("connect", () => socket.once("close", onHandshakeClosed));

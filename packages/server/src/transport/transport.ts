@@ -1,6 +1,7 @@
 /**
- * The peer transport: frames between nodes over TCP, with one connection per pair of nodes, direction and channel. This
- * file has the accepting side, which verifies the handshake and then reads frames. `PeerLink` is the dialling side.
+ * The peer transport, which carries frames between nodes over TCP or TLS. Each pair of nodes has one connection per
+ * direction and channel; the `bulk` channel keeps large transfers from delaying the `main` channel. This file has the
+ * accepting side, which verifies the handshake and then reads frames. `PeerLink` is the dialling side.
  */
 import type { Server, Socket } from "node:net";
 import type { Incarnation, NodeId } from "@kqueuey/base";
@@ -46,7 +47,7 @@ export interface TransportOptions {
   readonly deferrableBytesMax: number;
   /** A connection whose peer is silent for this long is dropped and redialled. Nodes send something twice a second. */
   readonly silentAfterMs: number;
-  /** Random per process. */
+  /** A random number that identifies this process. See `Hello.nonce`. */
   readonly nonce: number;
   incarnation(): Incarnation;
   /** Decides whether a connecting node is a member. By default, exactly the nodes in `peers` are. */
@@ -73,7 +74,7 @@ export interface TransportEvents {
   /** A connection was dropped because the peer went silent. */
   onSilent(peer: NodeId, channel: Channel): void;
   onRejected(rejection: PeerRejection): void;
-  /** Accepting a connection failed, for example for lack of file descriptors. Later ones may succeed. */
+  /** Accepting a connection failed, for example for lack of file descriptors. Later connections may still succeed. */
   onAcceptError?(error: Error): void;
 }
 
@@ -94,8 +95,8 @@ export class Transport implements Net {
   readonly #incoming = new Map<string, Incoming>();
   readonly #pendingHandshakes = new Set<Socket>();
   /**
-   * All sockets that the server has open, including those still in the TLS handshake. Closing the server waits for
-   * each.
+   * All sockets that the server has open, including those still in the TLS handshake. `close` destroys them, because
+   * closing the server would otherwise wait for each.
    */
   readonly #accepted = new Set<Socket>();
   #keepaliveTimer: NodeJS.Timeout | undefined;
@@ -328,7 +329,8 @@ export class Transport implements Net {
     const before = this.#incoming.get(at);
     this.#incoming.set(at, incoming);
     if (before !== undefined) {
-      // Frames in flight on the old connection are lost. Report that now, because its close event would come too late.
+      // Frames in flight on the old connection are lost. Report the loss now, before the new connection delivers
+      // frames; the old socket's close event would come too late.
       before.socket.destroy();
       this.#events.onPeerDown(hello.from, hello.channel);
     }

@@ -1,6 +1,6 @@
 /**
- * Access control checks that throw on failure. `authorization.test.ts` runs them on the real server, and
- * `mutants.test.ts` runs them with a guard removed and expects them to fail.
+ * Access control checks that throw on failure. `authorization.test.ts` runs them on the real server. `mutants.test.ts`
+ * runs them on a server with one security check disabled, and expects them to fail.
  */
 import assert from "node:assert/strict";
 import type { JsonObject } from "@bufbuild/protobuf";
@@ -243,7 +243,8 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
   },
 
   "joining the cluster requires a valid token": async ({ node }) => {
-    // Not over HTTP, because a node that a mutant admitted would remain a cluster member.
+    // Redeem the token directly instead of over HTTP. A node that a mutated server admitted would stay a cluster member
+    // and affect later checks.
     const { settings } = node.cluster.node;
     const invitations = new Invitations({ clusterId: "test", settings, wallMs: Date.now });
     const endsMs = Date.now() + 60_000;

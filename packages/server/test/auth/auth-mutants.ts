@@ -1,6 +1,6 @@
 /**
- * Bundles the checks in `access-checks.ts` with a server whose guards can be disabled one at a time, for mutation
- * testing.
+ * Mutation testing of access control. Bundles the checks in `access-checks.ts` with a copy of the server in which each
+ * security check ("guard") can be disabled at run time, one at a time.
  */
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";

@@ -100,8 +100,8 @@ function right(action: string): string {
 }
 
 /**
- * The test keys: for each action, one with only that right and one with all other rights. Every key can see `source`,
- * whose dead-letter queue is `q`.
+ * The test access keys. For each action there is a key with only that right and a key with all other rights. Every key
+ * can see the queue `source`, whose dead-letter queue is `q`.
  */
 export const RIGHTS: Readonly<Record<string, readonly string[]>> = {
   ...Object.fromEntries(

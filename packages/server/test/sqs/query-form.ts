@@ -1,6 +1,6 @@
 /**
- * Converts the input of a JSON protocol call to Query protocol parameters, so that a test can make the same call in
- * both.
+ * Converts the input of an SQS JSON protocol call to Query protocol parameters, so that a test can make the same call
+ * in both protocols.
  */
 
 /** The Query protocol's names for list items, and below for map entries and their keys. */

@@ -1,4 +1,7 @@
-/** All rows of the SQS conformance table, in the order of docs/api/sqs.md. */
+/**
+ * All rows of the SQS conformance table, which compares KQueuey's behaviour with Amazon SQS. The order is that of
+ * docs/api/sqs.md.
+ */
 import type { Behaviour } from "./behaviour.ts";
 import { FIFO } from "./fifo.ts";
 import { MESSAGES } from "./messages.ts";
