@@ -19,7 +19,8 @@ export function handleVoteResponse(core: RaftCore, message: VoteResponse): void 
 }
 
 /**
- * Starts the election of a leadership transfer. It skips the pre-vote, and voters ignore the leader's recent activity.
+ * Starts the election for a leadership transfer. The election skips the pre-vote, and voters may grant their vote even
+ * though they heard from the leader recently.
  */
 export function handleTimeoutNow(core: RaftCore): void {
   campaign(core, true);

@@ -20,7 +20,10 @@ export interface RaftConfig {
   readonly uncommittedBytesMax: number;
   /** Maximum bytes of durable, applied entries that stay cached for slightly lagging followers. */
   readonly tailBytesMax: number;
-  /** A follower with entries left to write or apply drops appends while it holds more than this in memory. */
+  /**
+   * A follower that still has entries to write or apply drops new appends while its entries in memory exceed this many
+   * bytes.
+   */
   readonly backlogBytesMax: number;
   /** Maximum entry bytes in one storage read for a follower that is behind the cached tail. */
   readonly readBytesMax: number;

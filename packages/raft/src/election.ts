@@ -144,7 +144,10 @@ function resolveElection(core: RaftCore, votes: Votes): void {
   }
 }
 
-/** A vote counts only for the incarnation that cast it, which excludes votes cast before a disk was wiped. */
+/**
+ * A vote counts only if the voter's incarnation is the one in the membership. This excludes votes that a node cast
+ * before its disk was wiped.
+ */
 function countVotes(core: RaftCore, votes: Votes): VoteResult {
   const sets = voterSets(core.memberships.latest.membership);
   return jointVote(sets, (member: Member) => {

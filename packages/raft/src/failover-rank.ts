@@ -1,4 +1,7 @@
-/** The order in which followers campaign when they all see the leader's connection close. It avoids split votes. */
+/**
+ * Ranks the followers for failover. When the leader's connections close, all followers notice at the same time. They
+ * campaign one after another in the order of their rank, which avoids split votes.
+ */
 import type { NodeId } from "@kqueuey/base";
 import { voterSets } from "./quorum/joint.ts";
 import { isPromotable, type RaftCore } from "./state.ts";

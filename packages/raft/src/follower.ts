@@ -42,7 +42,10 @@ export function handleHeartbeat(core: RaftCore, message: Heartbeat): void {
   });
 }
 
-/** Adopts the incarnation that the leader assigned to this boot. It is persisted before any message carries it. */
+/**
+ * Adopts the incarnation that the leader assigned to this process start. The incarnation is persisted before any
+ * message carries it.
+ */
 export function handleReadmit(core: RaftCore, message: Readmit): void {
   recordLeaderContact(core);
   if (message.boot !== core.boot || message.incarnation <= core.incarnation) return;
@@ -89,9 +92,9 @@ function reject(core: RaftCore, message: AppendRequest): void {
 }
 
 /**
- * Returns true if the follower should drop appends because it holds too many entries in memory. This applies only while
- * it has entries to write or apply. Any other entries are released only after they are committed or replaced, and the
- * leader may need this follower's acknowledgement for that.
+ * Returns true if the follower should drop appends because it holds too many entries in memory. The limit applies only
+ * while the follower has entries to write or apply, since that work frees memory. Otherwise the entries in memory are
+ * uncommitted, and the leader may need further acknowledgements from this follower to commit or replace them.
  */
 function isBacklogFull({ log, unstable, config, applied, commit }: RaftCore): boolean {
   const isBehind = unstable.durableTo < log.lastIndex || applied < commit;

@@ -56,7 +56,7 @@ export function handleAppendRejected(
   if (progress !== undefined) recordRejected(core, { lead, progress }, message);
 }
 
-/** Handles a heartbeat response, which confirms a read round and resumes stalled replication. */
+/** Handles a heartbeat response, which confirms leadership for pending reads and resumes stalled replication. */
 export function handleHeartbeatResponse(
   core: RaftCore,
   lead: LeaderState,
@@ -100,7 +100,8 @@ export function tickLeader(core: RaftCore, lead: LeaderState): void {
     lead.heartbeatDueMs = core.nowMs + config.heartbeatMs;
     broadcastHeartbeats(core, lead);
   }
-  // The peer that a read round waits for may have been removed, so no further response may arrive.
+  // Pending reads may be waiting for a peer that has since been removed. No response would complete them, so check
+  // here.
   finishReads(core, lead);
   advanceMembership(core, lead);
 }
@@ -154,7 +155,8 @@ export function transferToBestSuccessor(
   reason: StepDownReason,
 ): TransferResult {
   if (lead.transfer !== undefined) return { ok: false, reason: "transferring" };
-  // Unless the followers have committed entries that are not yet durable here, their disks are just as slow.
+  // A transfer helps only if the followers' disks are faster. The evidence is that they have committed entries that are
+  // not yet durable on this node.
   if (reason === "slow-disk" && core.commit <= core.unstable.durableTo)
     return { ok: false, reason: "no-target" };
   const best = bestSuccessor(core, lead);
@@ -243,7 +245,7 @@ function promoteJoining(core: RaftCore, lead: LeaderState): void {
 function hasCaughtUp(core: RaftCore, lead: LeaderState, id: NodeId): boolean {
   const progress = lead.tracker.get(id);
   if (progress?.state.kind !== "replicate" || !isActive(core, progress)) return false;
-  // Its responses no longer count, so as a voter it would only raise the quorum size.
+  // The leader ignores a suspect peer's responses, so as a voter the peer would only raise the quorum size.
   if (progress.suspicion !== undefined) return false;
   if (progress.match < lead.firstIndex) return false;
   return progress.match + core.config.promotionLagEntriesMax >= core.log.lastIndex;

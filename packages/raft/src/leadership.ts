@@ -56,7 +56,7 @@ export function membershipIsCommitted(core: RaftCore): boolean {
   return core.memberships.latest.index <= core.commit;
 }
 
-/** Sends a heartbeat to every peer. It carries the number of the latest read round. */
+/** Sends a heartbeat to every peer. Each heartbeat carries the number of the latest ReadIndex round. */
 export function broadcastHeartbeats(core: RaftCore, lead: LeaderState): void {
   for (const progress of lead.tracker.peers) {
     send(core, {

@@ -90,8 +90,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns true if every term after `since` and up to `upTo` has an entry in this log. The leader of each such term
-   * then had all the preceding entries.
+   * Returns true if every term after `since` and up to `upTo` has an entry in this log. If so, the leader of each of
+   * those terms had all the entries that precede its own.
    */
   hasEveryTermAfter(since: number, upTo: number): boolean {
     let missing = upTo;

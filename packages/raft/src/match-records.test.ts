@@ -1,4 +1,7 @@
-/** Tests how match records detect stale and amnesiac nodes, and what an uncommitted match vector proves. */
+/**
+ * Tests the detection of nodes that restarted from an old disk copy or lost acknowledged entries ("amnesiac" nodes). It
+ * relies on match vectors: log entries that record the index that each member has acknowledged.
+ */
 import { incarnation, logIndex, nodeId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { MatchRecords, provenMatches } from "./match-records.ts";

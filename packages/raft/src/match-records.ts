@@ -1,8 +1,10 @@
 /**
- * Detects nodes that lost acknowledged entries. The leader writes a match vector into its time entries, recording the
- * index that each member acknowledged and in which boot (process start). A node that restarts with a shorter log is
- * running on a stale copy of its disk and must not vote. A record counts only as far as the entries it covers are known
- * to be committed, so a later truncation cannot make a healthy node look stale.
+ * Detects nodes that lost acknowledged entries. The leader regularly writes a match vector into the Raft log. The
+ * vector has one record per member, with the index that the member acknowledged and the boot (process start) in which
+ * it did so. A node that later restarts with a shorter log is running on a stale copy of its disk and must not vote.
+ *
+ * A record counts only up to the index that is known to be committed. Uncommitted entries may legitimately be
+ * truncated, which would make a healthy node look stale.
  */
 import { logIndex, type NodeId } from "@kqueuey/base";
 import { jointIndex, type VoterSets } from "./quorum/joint.ts";
@@ -59,7 +61,10 @@ export class MatchRecords {
     this.merge(initial);
   }
 
-  /** Merges a proven vector. Within one incarnation, the boot and the match index only increase. */
+  /**
+   * Merges a vector that `provenMatches` has capped. Within one incarnation, the boot and the match index only
+   * increase.
+   */
   merge(vector: readonly RecordedMatch[]): void {
     for (const record of vector) {
       const known = this.#records.get(record.node);

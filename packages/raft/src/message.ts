@@ -35,7 +35,9 @@ export interface VoteRequest {
   readonly term: Term;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
-  /** True if the leader requested this election, so voters ignore the leader's recent activity. */
+  /**
+   * True if the leader requested this election. Voters may then vote even though they heard from the leader recently.
+   */
   readonly transfer: boolean;
   readonly identity: Identity;
 }
@@ -95,7 +97,9 @@ export interface Heartbeat {
   readonly to: NodeId;
   readonly term: Term;
   readonly commit: LogIndex;
-  /** The latest read round that the leader needs confirmed, or 0 if there is none. */
+  /**
+   * The number of the latest ReadIndex round (see read-index.ts), or 0 if there has been none. The response echoes it.
+   */
   readonly round: number;
 }
 

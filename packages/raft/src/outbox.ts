@@ -40,7 +40,10 @@ export class Outbox {
     this.sendSnapshots = [];
   }
 
-  /** Drops pending reads and snapshots for followers on step-down, so they cannot interfere with the new leader's. */
+  /**
+   * Drops the pending storage reads and snapshot requests for followers. A leader does this when it steps down, so that
+   * its transfers cannot interfere with those of the new leader.
+   */
   dropFollowerRequests(): void {
     this.readEntries = [];
     this.sendSnapshots = [];

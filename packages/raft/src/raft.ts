@@ -62,7 +62,10 @@ import {
 import { statusOf } from "./status.ts";
 import type { Entry, MembershipAt, RaftInitial, RecordedMatch, SnapshotMeta } from "./types.ts";
 
-/** A higher term from a peer must be corrupt: reaching it takes 8,900 years at one election per millisecond. */
+/**
+ * A term above this limit in a peer's message must be corrupt: reaching it takes 8,900 years at one election per
+ * millisecond.
+ */
 const TERM_MAX = 2 ** 48;
 /** A match record stores the boot number in 48 bits. A node with a higher boot number gets no record. */
 const RECORDED_BOOT_MAX = 2 ** 48 - 1;
@@ -121,7 +124,7 @@ export class Raft {
     const rank = failoverRank(core, id);
     if (rank === undefined) return;
     core.leader = 0;
-    // This node cannot campaign during an installation, but it has cleared the leader so that it can vote.
+    // This node cannot campaign while it installs a snapshot. It has cleared the leader, so it can still vote.
     if (core.installing !== undefined) return;
     const dueMs = core.nowMs + (rank * core.config.heartbeatMs) / 2;
     core.electionDueMs = Math.min(core.electionDueMs, dueMs);
@@ -141,7 +144,10 @@ export class Raft {
     return lead === undefined ? NOT_LEADER : readIndex(lead, context);
   }
 
-  /** Leader only: transfers leadership to voter `to` once it has the whole log. It aborts after an election timeout. */
+  /**
+   * Leader only: transfers leadership to voter `to` once that voter has the whole log. The transfer is aborted after an
+   * election timeout.
+   */
   transferLeadership(to: NodeId): TransferResult {
     const lead = this.#leaderState();
     return lead === undefined ? NOT_LEADER : transferLeadership(this.#core, lead, to);
@@ -234,9 +240,10 @@ export class Raft {
   }
 
   /**
-   * Returns the match vector for the next time entry, or an empty list unless this node is the leader. It has a record
-   * for the leader and for each admitted member that has ever acknowledged an entry. A member that has not responded to
-   * this leader keeps its previous record, because a restarting node reads only the newest vector.
+   * Returns the match vector (the index that each member has acknowledged) for the driver to write into the log, or an
+   * empty list if this node is not the leader. The vector has a record for the leader and for each admitted member that
+   * has ever acknowledged an entry. A member that has not responded to this leader keeps its previous record, because a
+   * restarting node reads only the newest vector.
    */
   matchVector(): readonly RecordedMatch[] {
     const core = this.#core;
@@ -262,9 +269,9 @@ export class Raft {
   }
 
   /**
-   * Records the match vector of a durable entry as far as it is proven, even if the entry is not committed. This cannot
-   * wait, because a node on a stale disk may request or cast a vote before the entry is applied. Call it again when the
-   * entry is applied, since the vector may prove more by then.
+   * Records the match vector of a durable entry, capped at the index that is known to be committed. The entry itself
+   * need not be committed: a node on a stale disk may request or cast a vote before the entry is applied. Call this
+   * method again when the entry is applied, because the cap may be higher by then.
    */
   recordMatchVector(entry: Pick<Entry, "index" | "term">, vector: readonly RecordedMatch[]): void {
     this.#core.records.merge(provenRecords(vector, entry, this.#core));

@@ -1,8 +1,10 @@
 /**
  * The ReadIndex protocol for linearizable reads (dissertation §6.4). The leader records its commit index, confirms its
  * leadership with a round of heartbeats, and serves the read once that index is applied. Reads that arrive during a
- * round share the next one. Leader leases are not used, because a node that restarts and forgets its promise not to
- * vote would allow stale reads.
+ * round share the next round.
+ *
+ * Leader leases are not used. They rely on followers not voting for a while, and a follower that restarts forgets that
+ * obligation, which would allow stale reads.
  */
 import { assert, type LogIndex, logIndex } from "@kqueuey/base";
 import type { ReadState } from "./ready.ts";

@@ -44,8 +44,9 @@ export function acceptIdentity(
     }
     return true;
   }
-  // The same boot with another incarnation is a delayed message from before its admission. With the same
-  // incarnation, a match record has since discredited this boot, and only readmission can restore it.
+  // The same boot with another incarnation is a delayed message from before the node's admission, and is ignored. If
+  // the incarnation is also the same, a match record has since shown that this boot lost entries, so the node becomes
+  // suspect and must be readmitted.
   const isSameAdmission = identity.incarnation === progress.incarnation;
   if (identity.boot === progress.boot && !isSameAdmission) return false;
   // A delayed message from the previous boot. Boot numbers are random, so a restored disk cannot reuse it.
@@ -64,13 +65,14 @@ export function proposeReadmission(core: RaftCore, lead: LeaderState): boolean {
   for (const progress of lead.tracker.peers) {
     const { suspicion } = progress;
     if (suspicion === undefined || progress.leaving) continue;
-    // A single delayed message proves nothing: a healthy process clears the suspicion within this time.
+    // A single delayed message proves nothing. Wait, because a response from a healthy process clears the suspicion.
     if (core.nowMs - suspicion.sinceMs < core.config.electionTimeoutMinMs) continue;
-    // It may be silent, though. Delayed messages arrive in a burst, while an amnesiac responds to every heartbeat.
+    // A healthy process may also be unreachable for that long, so require the suspect responses to be spread over time.
+    // Delayed messages arrive in a burst, whereas a node that lost its state responds to every heartbeat.
     if (suspicion.lastMs - suspicion.sinceMs < core.config.heartbeatMs / 2) continue;
     const next = readmitMember(membership, progress.id, suspicion.incarnation);
-    // The entry takes effect before it commits. Without a quorum, it would stop a node that is trusted again from
-    // voting.
+    // The membership entry takes effect before it commits. Without a reachable quorum it could not commit, and it would
+    // still prevent the node from voting if the suspicion turned out to be wrong.
     if (next === undefined || !hasReachableQuorum(core, lead, next)) continue;
     const { index } = appendMembership(core, lead, next);
     lead.admissions.set(progress.id, {
@@ -83,7 +85,10 @@ export function proposeReadmission(core: RaftCore, lead: LeaderState): boolean {
   return false;
 }
 
-/** Prepares the admission of a new member. Its boot number is unknown, so the first boot that responds gets it. */
+/**
+ * Prepares the admission of a new member. Its boot number is unknown, so the incarnation goes to the first boot that
+ * responds.
+ */
 export function expectNewMember(core: RaftCore, lead: LeaderState, id: NodeId): void {
   const { index, membership } = core.memberships.latest;
   const known = membership.members.find((candidate) => candidate.id === id);

@@ -1,4 +1,7 @@
-/** Builds the parts of a `Ready`, the next write and the next committed range, and trims the entry cache. */
+/**
+ * Builds two parts of a `Ready`: the next write and the next range of committed entries. It also evicts entries that
+ * are no longer needed from the log's cache.
+ */
 import { logIndex } from "@kqueuey/base";
 import type { CommittedRange, Ready } from "./ready.ts";
 import { hardStateOf, type RaftCore } from "./state.ts";
@@ -25,7 +28,8 @@ export function takeWrite(core: RaftCore): Pick<Ready, "writeId" | "hardState" |
   const upTo = unstable.submittedTo + entries.length;
   const current = hardStateToSave(core, upTo);
   const before = unstable.submittedHardState;
-  // The commit hint is saved only with other writes. If corruption left it too high, the first write corrects it.
+  // A changed commit index is saved only along with other writes. If corruption left the saved index too high, the
+  // first write corrects it.
   const hasChanged = !sameHardState(current, before) || current.commit !== before.commit;
   const hardState = hasChanged ? current : undefined;
   const writeId = unstable.submit(upTo, hardState ?? before, core.nowMs);

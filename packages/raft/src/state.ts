@@ -1,6 +1,6 @@
 /**
- * The mutable state of one node in one group, on which the package's other modules operate, and its election timer.
- * Only raft.ts holds an instance, and none of it is exported from the package.
+ * The mutable Raft state of one node in one group, and the functions that manage its election timer. The package's
+ * other modules operate on this state. Only raft.ts holds an instance, and the package does not export it.
  */
 import {
   assert,
@@ -127,9 +127,10 @@ export interface RaftCore {
 }
 
 /**
- * Returns the part of the match vector in `entry` that is proven, whether or not the entry is committed. Even a
- * committed vector needs this check. A leader that lacked the entry may have overwritten entries that the vector covers
- * before a later leader committed it, so a healthy node may have restarted with a shorter log.
+ * Returns the match vector in `entry`, capped at the index that is known to be committed. The cap is needed even if the
+ * entry itself is committed. A leader that lacked the entry may have overwritten, on a healthy node, some entries that
+ * the vector covers, and a later leader may have committed the entry after all. That healthy node may then have
+ * restarted with a shorter log than the vector records.
  */
 export function provenRecords(
   vector: readonly RecordedMatch[],
@@ -139,7 +140,8 @@ export function provenRecords(
   return provenMatches(vector, {
     voters: voterSets(memberships.at(entry.index).membership),
     isFromVectorTerm: (at) => log.termAt(at) === entry.term,
-    // The commit index proves nothing if the entry was replaced here, or if a later leader may have lacked it.
+    // The commit index cannot be used if the entry was replaced in this log, or if a later leader may have lacked the
+    // entry.
     committed:
       log.matches(entry.index, entry.term) && log.hasEveryTermAfter(entry.term, term) ? commit : 0,
   });

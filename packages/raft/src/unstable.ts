@@ -22,7 +22,7 @@ export function sameHardState(a: HardState, b: HardState): boolean {
   return a.term === b.term && a.vote === b.vote && a.incarnation === b.incarnation;
 }
 
-/** The latency of a write that completed longer ago than this no longer describes the disk. */
+/** The latency of the last write is ignored once that write is older than this. */
 const RECENT_MS = 10_000;
 
 /** The writes in flight and the durable prefix of the log. */

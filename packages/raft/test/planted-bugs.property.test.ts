@@ -1,4 +1,4 @@
-/** Checks that the random schedules are strong enough to detect deliberately planted safety bugs. */
+/** Injects known safety bugs into Raft and checks that the random fault schedules of schedule.ts detect them. */
 import { describe, expect, test, vi } from "vitest";
 import { MatchRecords } from "../src/match-records.ts";
 import { Unstable } from "../src/unstable.ts";

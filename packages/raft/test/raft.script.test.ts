@@ -1,4 +1,7 @@
-/** Runs the scripts in testdata/ and compares their output with the transcripts. `REWRITE=1` updates them. */
+/**
+ * Runs the Raft scenario scripts in testdata/ and compares each command's output with the expected output in the
+ * script. `REWRITE=1` updates the expected output.
+ */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import process from "node:process";
 import { runScript } from "@kqueuey/base/testing";

@@ -333,7 +333,10 @@ export class Schedule {
     node.start(this.#nowMs);
   }
 
-  /** Returns true if `victim` may lose its state, which only a minority of the voters of any membership may at once. */
+  /**
+   * Returns true if `victim` may lose its state now. In every membership, only a minority of the voters may be without
+   * their state at the same time.
+   */
   #mayLoseState(victim: SimNode): boolean {
     let voters = IDS;
     let stateLosses = 0;
@@ -400,7 +403,10 @@ export class Schedule {
     this.#restart(victim);
   }
 
-  /** Runs fault-free rounds. Copies become stale only when the group commits, which is rare during faults. */
+  /**
+   * Runs the group without faults for a while. Disk copies become stale only when the group commits, which is rare
+   * during faults.
+   */
   #runWithoutFaults(): void {
     for (let round = 0; round < FAULT_FREE_ROUNDS; round++) {
       const leader = this.#leaders()?.[0];

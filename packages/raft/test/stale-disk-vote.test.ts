@@ -1,4 +1,7 @@
-/** Tests that a restarted node uses the newest match vector in its log before it has applied any entry. */
+/**
+ * Tests that a restarted node ignores the vote of a peer that was restored from an old disk copy, even before the node
+ * has applied any entry. It relies on the newest match vector (each member's acknowledged index) in its log.
+ */
 import {
   decodeUtf8,
   incarnation,

@@ -1,4 +1,7 @@
-/** Determines which stale disk copies a group must detect when they are restored. See `docs/guarantees.md`. */
+/**
+ * Determines which old disk copies the random fault schedules may restore. Raft guarantees to detect a restored copy
+ * only if a majority of the other voters has recorded that the node was further ahead. See `docs/guarantees.md`.
+ */
 import { must, type NodeId } from "@kqueuey/base";
 import {
   decodeMembership,

@@ -7,7 +7,7 @@ import type { MemberChange, MembershipChange } from "../results.ts";
 import type { Member, MemberRole, Membership } from "../types.ts";
 
 const INCARNATION_MAX = 0xffff_ffff;
-/** The match vector has one record per member and must fit into a single log entry. */
+/** The match vector (see match-records.ts) has one record per member and must fit into a single log entry. */
 const MEMBERS_MAX = 64;
 
 /** The new membership, or the reason why the change is invalid. */

@@ -1,6 +1,6 @@
 /**
  * Tracks the membership entries in the Raft log. A membership takes effect as soon as it is appended, even if it is not
- * committed (paper §6), so truncating the log can restore an earlier one.
+ * committed (paper §6), so truncating the log can restore an earlier membership.
  */
 import { assert, must } from "@kqueuey/base";
 import type { MembershipAt } from "../types.ts";

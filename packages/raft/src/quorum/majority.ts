@@ -1,6 +1,6 @@
 /**
- * Majority calculations over one set of voters. An empty set agrees to everything, so a joint quorum is always the
- * minimum of two majorities.
+ * Majority calculations over one set of voters. An empty set counts as agreeing to everything, so joint.ts can always
+ * combine two sets, even when the group is not in joint consensus.
  */
 import type { Member } from "../types.ts";
 

@@ -1,6 +1,6 @@
 /**
- * Flow control for one follower: tracks the appends that were sent but not yet acknowledged. Each contains at least one
- * entry, so `windowEntriesMax` bounds their number.
+ * Flow control for one follower: tracks the appends that were sent but not yet acknowledged. Each append contains at
+ * least one entry, so `windowEntriesMax` also bounds the number of appends.
  */
 import { must } from "@kqueuey/base";
 

@@ -20,7 +20,10 @@ export interface Probe {
 export interface Replicate {
   readonly kind: "replicate";
   readonly inflights: Inflights;
-  /** `match` at the last heartbeat response, if appends were in flight. If it is unchanged, one may be lost. */
+  /**
+   * The value of `match` at the last heartbeat response, if appends were in flight. If `match` is the same at the next
+   * response, an append may have been lost.
+   */
   waitingAt: number | undefined;
 }
 
@@ -34,7 +37,10 @@ export interface Snapshotting {
 /** How the leader currently replicates to a follower. */
 export type ProgressState = Probe | Replicate | Snapshotting;
 
-/** Describes a follower whose responses are being ignored, with the times of the first and the latest one. */
+/**
+ * Describes a follower whose responses the leader ignores because it may have lost its state. The times are those of
+ * the first and the latest ignored response.
+ */
 export interface Suspicion {
   readonly sinceMs: number;
   readonly lastMs: number;
@@ -65,12 +71,15 @@ export interface Progress {
   boot: number;
   /** The follower's previous boot number, or 0. Delayed messages from that boot are ignored. */
   previousBoot: number;
-  /** The latest read round that the follower confirmed. */
+  /** The latest ReadIndex round that the follower confirmed. */
   round: number;
   /** True while entries for the follower are being read from storage. */
   reading: boolean;
   suspicion: Suspicion | undefined;
-  /** True if the follower was removed by an uncommitted entry. Replication continues so that it learns of this. */
+  /**
+   * True if an uncommitted entry removes the follower. Replication continues so that the follower learns of its
+   * removal.
+   */
   leaving: boolean;
 }
 
