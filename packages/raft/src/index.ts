@@ -3,6 +3,13 @@
  * no randomness of its own and does no I/O: the driver reports events to it, and it returns the resulting work in a
  * `Ready`.
  *
+ * In addition to standard Raft, the package detects nodes that lost their state. It uses these terms:
+ *
+ * - Boot: one start of a node's process, identified by an increasing boot number.
+ * - Incarnation: a number that identifies one lifetime of a node's data. A node that lost its data gets a higher one.
+ * - Probation: the state of a node that has no incarnation. It receives entries but does not count towards a quorum.
+ * - Match vector: the index that each member has acknowledged. The leader regularly writes one into the log.
+ *
  * The driver must do the following, in this order:
  *
  * 1. **Start.** Recover the log, make what was read durable, and construct `Raft` from it (`RaftInitial`). Before that,

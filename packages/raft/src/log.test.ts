@@ -89,7 +89,7 @@ describe("RaftLog", () => {
     expect(log.tailFirst).toBe(101);
   });
 
-  test("hasTermsAfter detects a term that has no entry in the log", () => {
+  test("hasEveryTermAfter returns false if a term has no entry in the log", () => {
     const log = logOf(1, 1, 2, 3, 5);
     expect([1, 2, 3, 4, 5].map((upTo) => log.hasEveryTermAfter(1, upTo))).toEqual([
       true,

@@ -19,16 +19,32 @@ describe("MatchRecords", () => {
   const records = new MatchRecords([record(2, 100, 50)]);
 
   test.each<[string, Identity, string]>([
-    ["the recorded boot is trusted", identity(2, 100, 10), "trusted"],
-    ["a later boot with all acknowledged entries is trusted", identity(2, 101, 50), "trusted"],
+    ["a node that reports its recorded boot number is trusted", identity(2, 100, 10), "trusted"],
     [
-      "a later boot with fewer entries than acknowledged is amnesiac",
+      "a node that restarted with all its acknowledged entries is trusted",
+      identity(2, 101, 50),
+      "trusted",
+    ],
+    [
+      "a node that restarted with fewer entries than it acknowledged is classified as amnesiac",
       identity(2, 101, 49),
       "amnesiac",
     ],
-    ["an earlier boot is stale", identity(2, 99, 80), "stale"],
-    ["an earlier incarnation is stale", identity(1, 200, 80), "stale"],
-    ["an incarnation newer than the record is trusted", identity(3, 1, 0), "trusted"],
+    [
+      "a node that reports an earlier boot number than recorded is classified as stale",
+      identity(2, 99, 80),
+      "stale",
+    ],
+    [
+      "a node that reports an earlier incarnation than recorded is classified as stale",
+      identity(1, 200, 80),
+      "stale",
+    ],
+    [
+      "a node that reports a newer incarnation than recorded is trusted",
+      identity(3, 1, 0),
+      "trusted",
+    ],
   ])("%s", (_, sender, verdict) => {
     expect(records.checkIdentity(nodeId(3), sender)).toBe(verdict);
   });
@@ -71,17 +87,17 @@ describe("provenMatches", () => {
     return provenMatches(vector, known).map(({ match }) => match);
   };
 
-  test("an uncommitted vector is capped at the index that a quorum had", () => {
+  test("the indexes of an uncommitted match vector are capped at the index that a quorum had", () => {
     expect(proven([88, 88, 3], 1)).toEqual([88, 88, 3]);
     expect(proven([100, 60, 3], 60)).toEqual([60, 60, 3]);
   });
 
-  test("an uncommitted vector proves nothing about earlier terms or other incarnations", () => {
+  test("an uncommitted match vector is ignored if its quorum index is from an earlier term or its incarnations are not the members'", () => {
     expect(proven([100, 60, 3], 61)).toEqual([]);
     expect(proven([88, 88, 88], 1, { admission: 2 })).toEqual([]);
   });
 
-  test("an uncommitted vector proves matches up to the known commit index", () => {
+  test("the indexes of an uncommitted match vector count up to the known commit index", () => {
     expect(proven([60, 60, 90], 60, { committed: 80 })).toEqual([60, 60, 80]);
     expect(proven([100, 60, 3], 61, { committed: 70 })).toEqual([70, 60, 3]);
   });

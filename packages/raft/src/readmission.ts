@@ -1,5 +1,6 @@
 /**
- * Readmits a node that lost its state. A member is a pair (node id, incarnation), and its votes and acknowledgements
+ * Readmits a node that lost its state. A member is a pair (node id, incarnation), where the incarnation numbers one
+ * lifetime of the node's data, and a boot is one start of its process. A member's votes and acknowledgements
  * belong to that incarnation. The leader ignores responses from any other incarnation, and from a node that restarted
  * with fewer entries than it had acknowledged. It then readmits the node in these steps:
  *

@@ -139,7 +139,7 @@ test("a restarted node ignores the vote of a stale disk copy, even if the leader
   expect(status).toMatchObject({ role: "pre-candidate", amnesiacs: [OLD] });
 });
 
-test("a restarted node ignores the vote of a stale disk copy, even if the copy has as many entries as the others had", () => {
+test("a restarted node ignores the vote of a stale disk copy, even if the copy is longer than the other members' recorded logs", () => {
   const status = receiveVoteFromStaleCopy(recoveredStateAfterLag(), { boot: 2, endsAt: 3 });
   expect(status).toMatchObject({ role: "pre-candidate", amnesiacs: [OLD] });
 });
