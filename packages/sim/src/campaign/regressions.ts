@@ -27,7 +27,10 @@ export function readRegressions(): Regression[] {
   return list.map(decode);
 }
 
-/** Each seed records which queue types existed when it was found, so that it still generates the same plan. */
+/**
+ * Each entry records which queue types the simulator had when the failure was found, so that its seed still generates
+ * the same plan.
+ */
 function sizeOf(
   faultyMs: number,
   has: { readonly fifo: boolean; readonly fair: boolean },

@@ -1,4 +1,4 @@
-/** Executes one job of a campaign, including the optional determinism check. */
+/** Runs one plan for a campaign. On request it runs the plan twice and compares the traces, to check determinism. */
 import type { Violation } from "../checkers/checker.ts";
 import { execute, type RunResult } from "../run.ts";
 import { failedOutcome, type Job, type Outcome } from "./job.ts";

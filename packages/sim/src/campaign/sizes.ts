@@ -1,7 +1,7 @@
 /**
- * Chooses the size of each run in a campaign. Most violations need only a few faults close together, so a run of half
- * the length with about a hundred messages finds them at half the cost. Occasional long or busy runs cover bugs that
- * need time or volume.
+ * Chooses the size of each run in a campaign. Most violations need only a few faults close together, so most runs have
+ * about four seconds of faults and a hundred messages, which costs half as much as a full-length run. Occasional long
+ * or busy runs cover bugs that need time or volume.
  */
 import { type Plan, planOf } from "../plan.ts";
 import { stream } from "../random-streams.ts";

@@ -1,6 +1,6 @@
 /**
- * Bundles the simulator into one file for the worker threads. A file-by-file TypeScript loader sets the name of every
- * function each time it is created, which costs a large share of a run's time.
+ * Bundles the simulator into one file for the worker threads. Without the bundle they would use the TypeScript loader,
+ * whose output sets the `name` of every closure each time one is created. That takes a large share of a run's time.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";

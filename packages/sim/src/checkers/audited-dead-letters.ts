@@ -1,6 +1,6 @@
 /**
- * Checks dead-lettering against the model: a message is dead-lettered once, leaves one queue and enters the other in
- * the same entry, and is delivered from the dead-letter queue only after that entry.
+ * Checks dead-lettering against the auditor's reference model. A message is dead-lettered once, leaves one queue and
+ * enters the other in the same log entry, and is delivered from the dead-letter queue only after that entry.
  */
 
 import type { Auditor } from "../auditor/auditor.ts";

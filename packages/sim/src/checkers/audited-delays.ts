@@ -1,4 +1,7 @@
-/** Checks delays against the model, including the queue's default delay. */
+/**
+ * Checks against the auditor's reference model that delayed messages become available on time. Unlike `delays.ts`, this
+ * also covers the queue's default delay.
+ */
 import type { Auditor } from "../auditor/auditor.ts";
 import { messagesOf } from "../history/messages.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";

@@ -1,6 +1,7 @@
 /**
- * Checks move tasks. A task moves the messages that were present when it started, oldest first and each once, no faster
- * than its rate and without long pauses. After every entry, its state on every replica must match the model.
+ * Checks move (redrive) tasks. A task moves the messages that were present when it started, oldest first and each once,
+ * no faster than its rate and without long pauses. After every log entry, the task's state on every replica must match
+ * the auditor's reference model.
  */
 import { type NodeId, toHex } from "@kqueuey/base";
 import { type QueueMachine, queueId } from "@kqueuey/queue";

@@ -30,7 +30,10 @@ export const HISTORY_CHECKS: readonly HistoryCheck[] = [
   attributeLinearizability,
 ];
 
-/** Returns all violations. `drained` means that consumers emptied all queues, so an undelivered message was lost. */
+/**
+ * Returns all violations. `drained` means that consumers emptied all queues, so that any acknowledged message without a
+ * delivery counts as lost.
+ */
 export function checkHistory(
   history: History,
   end: { readonly drained: boolean } = { drained: true },

@@ -1,7 +1,8 @@
 /**
- * Checks that cluster time never runs ahead of true time by more than clock drift, regardless of failovers, pauses and
- * wall clocks. Otherwise leases would expire early without their holders knowing. It must not fall behind permanently
- * either, even across an outage of all nodes, or timeouts and delays would fire late.
+ * Checks cluster time, the replicated clock that leaders stamp on log entries. It must never run ahead of true time by
+ * more than clock drift, despite failovers, pauses and wrong wall clocks. Otherwise leases would expire early without
+ * their holders knowing. It must not fall behind permanently either, even across an outage of all nodes, or timeouts
+ * and delays would fire late.
  */
 import type { NodeId } from "@kqueuey/base";
 import { readEntryHeader } from "@kqueuey/queue";
@@ -15,7 +16,7 @@ const DRIFT = 0.001;
 const TOLERANCE_MS = 250;
 /** How far cluster time may lag after the cluster has healed. */
 const BEHIND_MS = 1_500;
-/** A new cluster has persisted its time within this period after its first entry. */
+/** A new cluster has persisted its cluster time at the latest this long after its first entry. */
 const KNOWN_AFTER_MS = 4_000;
 /** A gap between entries of this length may have been an outage of all nodes. */
 const SILENCE_MS = 200;
@@ -35,7 +36,7 @@ export class ClusterTime implements Checker {
   /** When the first entry of the run was applied. */
   #beganMs: number | undefined;
 
-  /** `isKept` is true if no fault touches the wall clocks or disks, which carry cluster time across an outage. */
+  /** `keepsTime` is true if no fault touches the wall clocks or disks, which carry cluster time across an outage. */
   constructor(keepsTime: boolean) {
     this.#keepsTime = keepsTime;
   }
@@ -68,7 +69,10 @@ export class ClusterTime implements Checker {
     if (known === undefined || ms > known.ms) this.#offset = { ms, atMs: this.#nowMs };
   }
 
-  /** An outage that begins before the time was first persisted cannot be compensated for. */
+  /**
+   * Disables the check for lagging time if an outage began before cluster time was first persisted, because the nodes
+   * cannot measure such an outage.
+   */
   #detectOutage(): void {
     this.#beganMs ??= this.#nowMs;
     const lastMs = this.#last?.atMs ?? this.#nowMs;

@@ -1,4 +1,7 @@
-/** Checks that the counters of every queue match the model, on every replica and after every entry. */
+/**
+ * Checks that the message counts of every queue match the auditor's reference model, on every replica and after every
+ * log entry.
+ */
 import type { NodeId } from "@kqueuey/base";
 import { type QueueMachine, queueId } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";

@@ -8,7 +8,7 @@ import { messagesOf, type SendRecord } from "../history/messages.ts";
 import type { HistoryCheck } from "./history-checker.ts";
 
 const WINDOW_MS = 300_000;
-/** Cluster time runs ahead of the clients' clock only by clock drift. */
+/** The tolerance for clock drift, by which cluster time may run ahead of the clients' clock. */
 const SLACK_MS = 1_000;
 
 /** A message stored under a deduplication id, with bounds on when it was stored by the clients' clock. */

@@ -14,7 +14,7 @@ export const delays: HistoryCheck = {
   check: (history: History, report) => {
     for (const message of messagesOf(history).values()) {
       const [first] = message.deliveries;
-      // The queue's default delay can change, so `audited-delays` checks that one.
+      // Only per-message delays are checked here. The queue's default can change, so `audited-delays` checks it.
       const requested = message.sends.map((send) => send.message.delayMs ?? 0);
       if (first === undefined || requested.length === 0) continue;
       const delayMs = Math.min(...requested);

@@ -1,4 +1,7 @@
-/** Joins the responses of FIFO receives with the model's record of each message, for the FIFO checkers. */
+/**
+ * Pairs each message that a client received from a FIFO queue with its record in the auditor's reference model, for the
+ * FIFO checkers.
+ */
 
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Grant, Message } from "../auditor/model.ts";

@@ -1,6 +1,6 @@
 /**
- * Checks FIFO order: a message is delivered only when every earlier message of its group is gone (tombstoned, expired,
- * purged, dead-lettered or moved) or precedes it in the same response.
+ * Checks FIFO order: a message is delivered only when every earlier message of its group is gone (acknowledged,
+ * expired, purged, dead-lettered or moved) or precedes it in the same response.
  */
 
 import type { Auditor } from "../auditor/auditor.ts";

@@ -1,7 +1,7 @@
 /**
- * Checks that no message of a FIFO group is delivered while an earlier one is leased to another receive. It uses the
- * leases that clients observed, and the model only for their end times. A requeued message may be redelivered while a
- * later message from the same response is still leased.
+ * Checks that no message of a FIFO group is delivered while an earlier message of the group is leased to another
+ * receive. It uses the leases that clients observed, and the reference model only for their end times. The reverse is
+ * allowed: a requeued message may be redelivered while a later message from the same response is still leased.
  */
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";

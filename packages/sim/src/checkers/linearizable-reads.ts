@@ -1,6 +1,7 @@
 /**
- * Checks that reads of counters, attributes and queue names are linearizable, using log indexes. A response must equal
- * the state after some entry between the highest index applied anywhere at invocation and the highest at completion.
+ * Checks that reads of counters, attributes and queue names are linearizable, using log indexes. Take the highest index
+ * that any node had applied when the read was invoked (the floor) and when it completed (the ceiling). The response
+ * must equal the reference model's state at some index in that range.
  */
 
 import type { Auditor } from "../auditor/auditor.ts";

@@ -1,6 +1,7 @@
 /**
  * Checks that a consumer never receives a lease that has already expired by the leader's clock. A follower that
- * forwards a response knows cluster time only to within its link delay, so its responses get a grace period.
+ * forwards a response knows the leader's time only to within the network delay, so responses from followers get a grace
+ * period.
  */
 import { messagesOf } from "../history/messages.ts";
 import type { HistoryCheck } from "./history-checker.ts";

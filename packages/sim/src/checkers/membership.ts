@@ -1,7 +1,8 @@
 /**
  * Checks commits and membership changes. A committed entry is durable on a majority of voters, and on both majorities
- * during joint consensus; learners and other incarnations do not count. A membership change starts only after the
- * previous one is committed, and consecutive quorums overlap.
+ * during joint consensus. Learners do not count, and neither does a node whose incarnation (a number that changes when
+ * it loses its state) differs from the membership's. A membership change starts only after the previous change is
+ * committed, and consecutive quorums overlap.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Entry, Membership as Group, Member, RaftStatus } from "@kqueuey/raft";

@@ -1,7 +1,7 @@
 /**
- * Checks that every acknowledged message ends in exactly one state: available, delayed, in flight, tombstoned, expired,
- * purged (or deleted with its queue) or dead-lettered. The live bodies on each replica must also be exactly those of
- * the model's live messages.
+ * Checks that every successfully sent message ends in exactly one state: available, delayed, in flight, deleted by a
+ * consumer, expired, purged (or deleted with its queue) or dead-lettered. Each replica must also retain exactly the
+ * bodies of the messages that are still queued in the reference model.
  */
 
 import type { Auditor } from "../auditor/auditor.ts";

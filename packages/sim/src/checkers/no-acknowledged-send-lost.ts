@@ -13,7 +13,7 @@ export const noAcknowledgedSendLost: HistoryCheck = {
   onlyWhenDrained: true,
   check: (history, report) => {
     const excused = queuesThatLoseMessages(history);
-    // A move task may have moved any message into such a queue.
+    // A move task may have moved any message into a queue that is allowed to lose messages, so nothing can be checked.
     if (excused.size > 0 && mayHaveMoved(history)) return;
     const messages = [...messagesOf(history).values()];
     // A FIFO duplicate is not stored, so look for the message id that its response returned.
@@ -32,7 +32,8 @@ export const noAcknowledgedSendLost: HistoryCheck = {
 
 /**
  * Returns the queues that were purged or deleted or have a short retention, and the queues that dead-letter into them.
- * A dead letter may never have been observed, because the responses to all its receives can be lost.
+ * The latter are included because a message can be dead-lettered without any client seeing it, if the responses to all
+ * its receives are lost.
  */
 function queuesThatLoseMessages(history: History): Set<string> {
   const span = (history.events.at(-1)?.atMs ?? 0) - (history.events[0]?.atMs ?? 0);

@@ -1,7 +1,7 @@
 /**
- * Checks that a message is not redelivered before its deadline, unless its holder may have released it. The check uses
- * cluster time where the history has it. Otherwise it uses the clients' clock, on which a grant lies between the
- * invocation and the completion of the receive.
+ * Checks that a message is not redelivered before its lease expires, unless the consumer may have released it. The
+ * check uses cluster time where the history has it. Otherwise it uses the clients' clock, on which the lease began at
+ * some time between the invocation and the completion of the receive.
  */
 import {
   type Delivery,

@@ -1,6 +1,7 @@
 /**
- * Checks that a node with lost or stale state is not trusted. While it is in probation it does not campaign, vote or
- * lead, and it rejoins with a new incarnation. Also checks that no node votes twice in a term.
+ * Checks that a node with lost or stale state is not trusted. Such a node is in probation: it does not campaign, vote
+ * or lead. It leaves probation only with a new incarnation, a number that distinguishes it from its former self in the
+ * membership. Also checks that no node votes twice in a term.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "./checker.ts";
@@ -50,7 +51,8 @@ export class Probation implements StatusCheck {
     const hasOldDisk =
       process !== known.process && (term < known.term || status.bootLastIndex < known.durable);
     if (!hasOldDisk) this.#checkVote(known, { id, process, status });
-    // A new process that uses an earlier incarnation was started on an old disk, and cannot detect that.
+    // If a new process has a different incarnation, it was started on an old disk image. It cannot know the
+    // incarnations that were used since.
     const isOldDisk = process !== known.process && incarnation !== known.incarnation;
     if (known.isInProbation && !probation && incarnation <= known.highest && !isOldDisk) {
       this.#violations.report(

@@ -1,7 +1,8 @@
 /**
- * Checks fairness in standard queues. A receive returns messages of noisy groups only when no other message is ready,
- * and each class is in normal queue order; the responses are compared with the model's ready messages. After every
- * entry, the fairness counters of every replica must also match the model.
+ * Checks fair queues. A message group is noisy if it has a large share of a standard queue's in-flight messages, and
+ * quiet otherwise. A receive returns messages of noisy groups only when no other message is ready, and within each
+ * class it keeps the normal queue order. Responses are compared with the reference model's ready messages. After every
+ * log entry, the fairness counters of every replica must also match the model.
  */
 import type { NodeId } from "@kqueuey/base";
 import { type QueueMachine, queueId } from "@kqueuey/queue";

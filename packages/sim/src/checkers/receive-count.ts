@@ -1,6 +1,6 @@
 /**
- * Checks from the history that a message's receive count increases with every delivered grant. The check is skipped if
- * a move task may have reset the count.
+ * Checks from the history that a message's receive count increases with every new lease that reaches a consumer. The
+ * check is skipped if a move task may have reset the count.
  */
 import { grantsOf, type MessageHistory, queuesOf } from "../history/messages.ts";
 import { type HistoryCheck, unlessMoved } from "./history-checker.ts";

@@ -1,6 +1,7 @@
 /**
- * Checks that every client response matches the auditor's outcome for the same request id. For example, a receipt
- * reported as stale was stale, a grant is the one in the log, and its body is the one that was sent.
+ * Checks that every client response matches the outcome of the same request in the auditor's reference model. For
+ * example, a receipt reported as stale really was stale, and a delivered message has the body, fencing token and
+ * deadline that the log gives it.
  */
 import type { Auditor, Execution } from "../auditor/auditor.ts";
 import type { AuditedOutcome } from "../auditor/outcome.ts";

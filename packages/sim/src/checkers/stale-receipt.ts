@@ -1,6 +1,6 @@
 /**
- * Checks fencing: the tokens of a message only increase, a receipt is invalid once a later one has been issued, and a
- * forged receipt is never valid.
+ * Checks fencing. The fencing token of a message increases with each delivery, a receipt is invalid once a later
+ * receipt has been issued for the message, and a forged receipt is never valid.
  */
 import type { MessageHistory } from "../history/messages.ts";
 import { eachMessage, type HistoryCheck } from "./history-checker.ts";

@@ -1,7 +1,7 @@
 /**
- * Checks that replicas at the same index have the same state. It compares the running hash at every index, and the hash
- * of the full state periodically and at the end. The full hash detects differences that no transition shows, such as a
- * page that was restored incorrectly.
+ * Checks that replicas at the same log index have the same state. It compares the running hash of state changes at
+ * every index, and the hash of the full state periodically and at the end. The full hash detects differences that did
+ * not come from applying an entry, such as state that was restored incorrectly from a checkpoint.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";

@@ -22,7 +22,8 @@ export interface StatusCheck {
   readonly violations: readonly Violation[];
   /**
    * Checks one sample. `others` samples the other nodes, or returns their final status if they are down. It also
-   * includes each node's last admitted process, whose acknowledgements may still count after the disk was lost.
+   * includes each node's last process from before a probation, because the leader may still count that process's
+   * acknowledgements after the node has lost its disk.
    */
   checkSample(sample: StatusSample, others: () => readonly StatusSample[]): void;
   applied?(node: { readonly id: NodeId }, entry: Entry): void;
@@ -32,7 +33,10 @@ const STEPS_BETWEEN_SAMPLES = 16;
 
 interface Watched {
   view: NodeView;
-  /** The last earlier process that was admitted. After a lost disk, several processes may exit before readmission. */
+  /**
+   * The node's most recent earlier process that was a member and not in probation. It need not be the previous process,
+   * because several may exit between a disk loss and readmission.
+   */
   former: NodeView | undefined;
   role: NodeView["replica"]["role"];
   index: number;

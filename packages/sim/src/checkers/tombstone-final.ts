@@ -1,4 +1,7 @@
-/** Checks from the history that a message is never delivered again after a successful tombstone. */
+/**
+ * Checks from the history that a message is never delivered again after a successful tombstone (a consumer's
+ * acknowledgement, which deletes the message).
+ */
 import { eachMessage, type HistoryCheck } from "./history-checker.ts";
 
 /** Reports a grant that follows a successful tombstone. */

@@ -119,7 +119,7 @@ describe("SimCluster under load", () => {
     };
     expect(cluster.world.runUntil(() => pages().length > 0, 120_000)).toBe(true);
     cluster.crash(victim, "process");
-    // Corrupt the first record of every page file. At least one holds data that no later checkpoint rewrote.
+    // Corrupt the first record of every checkpoint page file. At least one of these records is still in use.
     for (const path of pages()) cluster.disk(victim).overwrite(path, 16, new Uint8Array(64));
     let exits = 0;
     cluster.onFatalExit = ({ node }) => {

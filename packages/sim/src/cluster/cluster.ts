@@ -273,7 +273,7 @@ export class SimCluster {
     return best?.id;
   }
 
-  /** Runs until a node is leader and has applied the cluster's secret. */
+  /** Runs until a node is leader and has applied the entry that initialises the cluster (and sets its secret). */
   awaitLeader(limitMs: number): NodeId {
     const ready = (): boolean => {
       const id = this.leader();
@@ -356,7 +356,7 @@ export class SimCluster {
     if (this.onFatalExit?.(exit) !== true) this.fatalExits.push(exit);
   }
 
-  /** A power loss is silent: no peer sees its connection close. */
+  /** Ends the node's process. After a power loss, its peers do not see their connections close. */
   #end(node: SimNode, kind: CrashKind): void {
     node.lastMembership = this.membershipOf(node.id);
     node.process?.end();

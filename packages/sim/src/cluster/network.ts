@@ -3,7 +3,8 @@
  * lossy. Frames on a link arrive in order unless a fault reorders them.
  *
  * Each pair of nodes also has a TCP-like connection. A send without a connection fails, and a broken connection loses
- * its in-flight frames and notifies both ends. A cut link notifies neither end, because it looks like an idle one.
+ * its in-flight frames and notifies both ends. Cutting a link notifies neither end, because a cut link looks like an
+ * idle link.
  */
 import { must, type NodeId } from "@kqueuey/base";
 import type { Channel } from "@kqueuey/replica";
@@ -59,7 +60,7 @@ interface Connection {
   readonly a: NodeId;
   readonly b: NodeId;
   up: boolean;
-  /** Counts how often the connection has broken. Frames from an earlier epoch are dropped. */
+  /** Counts how often the connection has broken. Frames that were sent before the latest break are dropped. */
   epoch: number;
   /** Whether a connection attempt is already scheduled. */
   dialling: boolean;

@@ -38,8 +38,8 @@ export interface ProcessHost {
 }
 
 /**
- * The client endpoint of a node's engine. Responses of a crashed process are dropped, and those of a paused one are
- * held.
+ * The client endpoint of a node's engine. The responses of a crashed process are dropped. The responses of a paused
+ * process are held until it resumes.
  */
 export interface EngineEndpoint {
   call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): number;
@@ -53,7 +53,7 @@ type State =
   | { readonly kind: "running" }
   /** The process is suspended. `late` holds clock readings from before the pause, which it uses when it resumes. */
   | { readonly kind: "paused"; readonly late: Readings | undefined }
-  /** The process has passed its last effect, and anything that it still emits is ignored. */
+  /** The process has crashed or exited, and anything that it still emits is ignored. */
   | { readonly kind: "ended" };
 
 interface Readings {

@@ -28,7 +28,10 @@ export interface DiskFaults {
   capacityBytes: number;
   /** The next write is misdirected to another location and reported as successful. */
   misdirectedWrite: boolean;
-  /** Fsyncs succeed without making anything durable. This is not survivable; only tests that must fail use it. */
+  /**
+   * Fsyncs succeed without making anything durable. No storage engine can survive this, so it is only used to prove
+   * that tests detect data loss.
+   */
   ignoreSync: boolean;
 }
 

@@ -169,7 +169,7 @@ export class SimulatedFile {
     }
   }
 
-  /** Simulates a power loss, which a random subset of the unsynced sectors survives. */
+  /** Simulates a power loss. A random subset of the unsynced sectors survives. */
   losePower(random: Prng): void {
     const survival = drawSurvival(random);
     const unsynced = [...new Set([...this.#dirty, ...this.#abandoned])].sort((a, b) => a - b);

@@ -87,7 +87,10 @@ export class DiskProcess implements Disk {
     return this.#requests.size;
   }
 
-  /** Returns the paths of leaked handles: the file was removed, or it already has a writer and a reader. */
+  /**
+   * Returns the paths of leaked handles. A handle counts as leaked if its file was removed, or if the file has more
+   * than `USERS_MAX` open handles.
+   */
   leftOpen(): string[] {
     const named = new Set<SimulatedNode>();
     for (const [, node] of this.#names.walk()) named.add(node);

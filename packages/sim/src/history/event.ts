@@ -1,7 +1,7 @@
 /**
- * The events of a client history, as plain data. Every call has an invocation and, if it finished, a completion. The
- * format serves both simulated and real clients, so fields that only the simulator can know are optional. Each body is
- * sent only once and therefore identifies its message.
+ * The events of a client history (the record of all client calls that the checkers examine), as plain data. Every call
+ * has an invocation and, if it finished, a completion. The format serves both simulated and real clients, so fields
+ * that only the simulator can know are optional. Each body is sent only once and therefore identifies its message.
  */
 
 /** Identifies a message across the cluster. A message keeps its id when it is dead-lettered. */
@@ -24,7 +24,7 @@ export interface NewMessage {
   readonly deduplicationId?: string;
 }
 
-/** A receipt that a client presents to settle a lease. */
+/** A receipt that a client presents to acknowledge a message or to change its lease. */
 export interface PresentedReceipt {
   /** The body that was delivered with the receipt, or "" for a forged receipt. */
   readonly body: string;

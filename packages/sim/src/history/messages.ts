@@ -32,7 +32,7 @@ export interface Delivery extends GrantedMessage {
   readonly isFromLeader: boolean;
 }
 
-/** One use of a receipt in a settle call. */
+/** One use of a receipt to acknowledge a message or to change its lease. */
 export interface ReceiptUse {
   readonly queue: string;
   readonly action: SettleAction;

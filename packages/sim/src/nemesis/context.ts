@@ -105,7 +105,7 @@ export class NemesisContext {
 
   /**
    * Whether the leader counts the node as a caught-up member, or the node is not a member at all. The node's own status
-   * is not sufficient, because a wiped node has also lost the membership.
+   * is not sufficient, because a node with a wiped disk no longer knows the membership.
    */
   isAdmitted(id: NodeId): boolean {
     const own = this.cluster.replica(id)?.raft.status();

@@ -1,6 +1,7 @@
 /**
- * Chooses where to corrupt a disk. The last two write groups of the WAL are spared, because corruption of the final
- * write before a crash is indistinguishable from a torn write, and the guarantees exclude it.
+ * Chooses where to corrupt a disk, and corrupts it. The last two write groups (batches of records written together) of
+ * the WAL are spared. Corruption of the final write before a crash is indistinguishable from a torn write, so the
+ * guarantees exclude it.
  */
 import { Prng } from "@kqueuey/base";
 import { decodeHeader, groupBytes, HEADER_BYTES } from "@kqueuey/storage";

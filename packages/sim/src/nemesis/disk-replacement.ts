@@ -53,7 +53,8 @@ export class DiskReplacer {
   }
 
   /**
-   * Replaces each disk as soon as all nodes report ready, which tests that readiness implies being counted as a voter.
+   * Replaces the nodes' disks one after another, each as soon as all nodes report ready. This tests that a node reports
+   * ready only once it counts as a voter again.
    */
   replaceInSequence(fault: RollingDiskReplacement): boolean {
     const { cluster, budget } = this.#context;
@@ -94,9 +95,10 @@ export class DiskReplacer {
   }
 
   /**
-   * Whether the cluster can detect the image as stale. A majority that excludes the node must know of newer data, so
-   * that every quorum contains such a witness. The same must hold for the voters in the image, which the restored node
-   * will contact. Until then, the image is indistinguishable from the current disk.
+   * Whether the cluster can detect the image as stale. A majority of the voters, not counting the node itself, must
+   * know that the node once had newer data, so that every quorum contains such a witness. This must hold for the
+   * current voters and for the voters in the image, which the restored node will contact. Otherwise the image is
+   * indistinguishable from the current disk.
    */
   #isDetectablyStale(id: NodeId, old: Image): boolean {
     const leader = this.#context.leaderStatus();

@@ -21,7 +21,10 @@ import type { RecoveryTracker } from "./recovery-tracker.ts";
 
 const NEVER: Chance = { of: 0, outOf: 1 };
 const UNLIMITED = Number.MAX_SAFE_INTEGER;
-/** After this many ms, a misdirected write is no longer the last write before a crash. */
+/**
+ * The node keeps running this much longer, so that the misdirected write is not its last write before the restart.
+ * Corruption of the last write would be indistinguishable from a torn write.
+ */
 const MISDIRECTED_WRITE_MS = 250;
 
 /** Cuts a node's power and erases its disk or one directory. */
@@ -128,7 +131,10 @@ export function slowReads(context: NemesisContext, fault: SlowReads): boolean {
   return true;
 }
 
-/** The location of the boot counter in the directory's identity file, and its average increment per start. */
+/**
+ * The location of the boot counter (which grows with every start) in the node's identity file, and its average
+ * increment per start.
+ */
 const META_PATH = "node.meta";
 const BOOT_AT = 24;
 const BOOT_STEP = 2 ** 31;

@@ -7,10 +7,13 @@ import { stream } from "../random-streams.ts";
 import type { RunSize } from "./draw.ts";
 import type { Fault } from "./fault.ts";
 
-/** A startup rarely makes more requests than the largest bound, and its first requests matter most. */
+/**
+ * Upper bounds for the number of disk and network requests before a startup crash. Most are small, because the first
+ * requests of a startup matter most. A startup rarely exceeds the largest bound.
+ */
 const EFFECTS_MAX = [12, 40, 120, 300];
 const CRASHES_MAX = 4;
-/** For how long after a disk fault the resulting restarts may be crashed, in ms. */
+/** For how long after a disk fault ends the node's startups may still be crashed, in ms. */
 const RESTART_WINDOW_MS = 1_500;
 const OUTAGES_MS = [300, 3_000, 20_000, 90_000];
 
