@@ -273,7 +273,7 @@ export class Rules {
       endLease(message, "undelivered", at.now);
       return "ok";
     }
-    // The lease has already expired. Leave the ready state first, so that the message's group moves to the back of the
+    // A message whose lease has expired leaves the ready state first, so that the message's group moves to the back of the
     // FIFO rotation.
     if (message.state === "ready") setState(message, "gone");
     this.#requeue(message, "undelivered", at);

@@ -42,7 +42,7 @@ const MINUTE_MS = 60_000;
 
 /** The text printed by `--help`. */
 export const HELP: string = `Simulates whole clusters under virtual time: one run per seed,
-ith fault injection and checkers.
+with fault injection and checkers.
 
   npm run sim                              run 20 fresh seeds
   npm run sim -- --seeds 2000              run 2,000 fresh seeds

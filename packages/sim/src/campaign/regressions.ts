@@ -46,12 +46,16 @@ function decode(value: unknown, at: number): Regression {
   const text = (key: string): string => {
     const found = entry.get(key);
     if (typeof found === "string" && found !== "") return found;
-    throw new PlanError(`regression ${at + 1}: ${key} is missing`);
+    throw new PlanError(
+      `entry ${at + 1} of seeds/regressions.json needs a non-empty string "${key}"`,
+    );
   };
   const number = (key: string): number => {
     const found = entry.get(key);
     if (typeof found === "number" && found >= 0) return found;
-    throw new PlanError(`regression ${at + 1}: ${key} is missing`);
+    throw new PlanError(
+      `entry ${at + 1} of seeds/regressions.json needs a non-negative number "${key}"`,
+    );
   };
   const stored = entry.get("plan");
   const plan =
