@@ -22,7 +22,7 @@ export interface Trial {
 }
 
 /** The output callbacks and environment of a campaign. */
-export interface CampaignPorts {
+export interface CampaignDeps {
   /** Prints a line of output. */
   print(line: string): void;
   /** Shows a progress line, which the next call may overwrite. */
@@ -49,13 +49,13 @@ const SHOW_EVERY_MS = 1_000;
 /** Runs trials on a worker pool and collects their results. */
 export class Campaign {
   readonly #options: CampaignOptions;
-  readonly #deps: CampaignPorts;
+  readonly #deps: CampaignDeps;
   readonly #failures: Failure[] = [];
   readonly #began: number = performance.now();
   readonly #processorBefore: NodeJS.CpuUsage = process.cpuUsage();
   #tally: Tally = NO_TALLY;
 
-  constructor(options: CampaignOptions, deps: CampaignPorts) {
+  constructor(options: CampaignOptions, deps: CampaignDeps) {
     this.#options = options;
     this.#deps = deps;
   }
