@@ -36,7 +36,10 @@ export class BodyCounts {
   }
 }
 
-/** The tags that identify each kind of state transition in the chain hash. All replicas must use the same numbers. */
+/**
+ * The tags that identify each kind of state transition in the chain hash, the running hash that replicas compare to
+ * detect divergence. All replicas must use the same numbers.
+ */
 export const STEP = {
   entry: 1,
   send: 2,
@@ -76,7 +79,9 @@ export class Core {
   retentionDue: number = Number.POSITIVE_INFINITY;
   /** The number of messages in all queues. */
   stored = 0;
-  /** The number for the next page, request chunk or FIFO chunk unit. */
+  /**
+   * The number for the next checkpoint unit that holds a message page, a chunk of request ids or a chunk of FIFO state.
+   */
   nextUnit = 1;
   readonly queues: Map<number, QueueState> = new Map();
   /** The ids of all queues, ascending. */

@@ -3,11 +3,11 @@
  * is pure: it uses no clock, randomness, I/O or promises.
  *
  * The code that drives a `QueueMachine` must:
- * - apply entries in index order, and call `skip` for entries that hold no commands of this machine;
- * - drain the added bodies, the released bodies and the woken queues after each apply;
+ * - apply Raft log entries in index order, and call `skip` for entries that hold no commands of this machine;
+ * - after each apply, drain the lists of added bodies, released bodies and queues whose long polls should wake;
  * - propose a time entry (an entry without commands) when `nextDue()` is near or `pending()` is true;
- * - call `sweep` when idle;
- * - pass the `readMatchVector` result of each entry to Raft.
+ * - call `sweep` when idle, which frees the memory of purged messages;
+ * - pass each entry's `readMatchVector` result (the members' match indexes, as the leader recorded them) to Raft.
  */
 
 export type { CatalogueEntry, Creation } from "./catalogue/catalogue.ts";

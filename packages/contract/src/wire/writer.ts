@@ -38,7 +38,10 @@ export class WireWriter {
     return this.#at - this.#start;
   }
 
-  /** Returns the written frame, to be passed to a socket. The writer does not touch it again unless it is passed to `giveBack`. */
+  /**
+   * Returns the written frame, to be passed to a socket. The writer does not reuse the frame's memory until the caller
+   * passes the frame to `giveBack`.
+   */
   take(): Uint8Array {
     const taken = this.#bytes.subarray(this.#start, this.#at);
     this.#start = this.#at;
@@ -51,7 +54,7 @@ export class WireWriter {
     return taken;
   }
 
-  /** Returns a frame from `take` that is no longer in use. A large frame's buffer is reused for later frames. */
+  /** Recycles a frame from `take` that the caller no longer uses. A large frame's buffer is reused for later frames. */
   giveBack(frame: Uint8Array): void {
     const bytes = frame.buffer.byteLength;
     if (frame.byteOffset > 0 || bytes <= SLAB_BYTES || bytes + this.#spareBytes > SPARE_BYTES_MAX)
@@ -117,7 +120,7 @@ export class WireWriter {
     }
   }
 
-  /** 0 … 2^53 - 1. */
+  /** Writes a varint from 0 to 2^53 - 1. */
   varint(value: number): void {
     this.reserve(8);
     let rest = value;
@@ -268,7 +271,7 @@ function powerOfTwo(bytes: number): number {
   return size;
 }
 
-/** Bytes of a varint for 0 … 2^35 - 1. */
+/** Returns the encoded length in bytes of a varint from 0 to 2^35 - 1. */
 function varintLength(value: number): number {
   if (value < 0x80) return 1;
   if (value < 0x4000) return 2;

@@ -47,7 +47,7 @@ export interface CatalogueEntry {
   readonly creation: Creation | undefined;
 }
 
-/** A mutable catalogue entry. Each one is a checkpoint unit. */
+/** A mutable catalogue entry. Each entry is stored as its own checkpoint unit. */
 export class CatalogueRecord extends TrackedUnit implements CatalogueEntry {
   readonly name: string;
   readonly queueId: QueueId;

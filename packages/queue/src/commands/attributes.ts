@@ -20,8 +20,8 @@ import { durationMs, durationWord } from "./duration.ts";
 export interface DeadLetter {
   readonly queueId: QueueId;
   /**
-   * The Raft group of the dead-letter queue. Within one Raft group a message moves in a single apply; between groups it
-   * moves through the outbox.
+   * The Raft group of the dead-letter queue. Within one Raft group, a message moves in a single apply. Between Raft
+   * groups, it first waits in the source queue's outbox (its list of messages to transfer).
    */
   readonly group: GroupId;
   /** The number of receives after which a message is dead-lettered: 1 to 1,000. */

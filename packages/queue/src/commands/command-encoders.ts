@@ -200,7 +200,7 @@ export function encodeTombstone(writer: ByteWriter, command: LeasesCommand): voi
   encodeLeases(writer, COMMAND.tombstone, command);
 }
 
-/** Appends an `undelivered`, which undoes a grant that never reached a consumer and restores the receive counts. */
+/** Appends an `undelivered`, which undoes leases that never reached a consumer and restores the receive counts. */
 export function encodeUndelivered(writer: ByteWriter, command: LeasesCommand): void {
   encodeLeases(writer, COMMAND.undelivered, command);
 }
@@ -311,7 +311,10 @@ export function encodeOpenSession(
   end(writer, begin(writer, COMMAND.openSession, command.requestId, 0));
 }
 
-/** Appends an `initCluster`, with which the first leader sets the 32-byte cluster secret. Later ones have no effect. */
+/**
+ * Appends an `initCluster`, with which the first leader sets the 32-byte cluster secret. Any later `initCluster` has no
+ * effect.
+ */
 export function encodeInitCluster(
   writer: ByteWriter,
   command: { readonly requestId: RequestId; readonly secret: Uint8Array },
@@ -322,7 +325,7 @@ export function encodeInitCluster(
   end(writer, start);
 }
 
-/** Appends an `accept`. */
+/** Appends an `accept`, which stores a message that a queue in another Raft group has dead-lettered or moved. */
 export function encodeAccept(writer: ByteWriter, command: AcceptCommand): void {
   const start = begin(writer, COMMAND.accept, command.requestId, command.queueId);
   writer.u48(command.sourceQueue);
@@ -337,7 +340,9 @@ export function encodeAccept(writer: ByteWriter, command: AcceptCommand): void {
   end(writer, start);
 }
 
-/** Appends a `dropOutbox`. */
+/**
+ * Appends a `dropOutbox`, which ends the transfer of messages to another Raft group on the side of the source queue.
+ */
 export function encodeDropOutbox(writer: ByteWriter, command: DropOutboxCommand): void {
   const start = begin(writer, COMMAND.dropOutbox, command.requestId, command.queueId);
   writer.u53(command.throughSequence);

@@ -140,7 +140,7 @@ function walkFields(kind: CommandKind, reader: ByteReader): number {
       decodeAttributes(reader);
       decodeTexts(reader);
       decodeTexts(reader);
-      // The expected texts of a conditional update may follow.
+      // A conditional update ends with a third text map, which holds the expected values.
       if (reader.remaining > 0) decodeTexts(reader);
       return 1;
     case "initCluster":

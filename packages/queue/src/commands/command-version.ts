@@ -35,7 +35,7 @@ export function commandVersion(command: Uint8Array): number {
   switch (kind) {
     case COMMAND.receive:
       return command.length > fields + RECEIVE_BYTES ? 2 : 1;
-    // The revive bit is the same for all leases of a command, so checking the first lease is enough.
+    // All leases of a command have the same `EXTEND_REVIVES` bit, so checking the first lease is enough.
     case COMMAND.extend:
       return (command[fields + LEASE_MS_HIGH_BYTE] ?? 0) >= 0x80 ? 2 : 1;
     case COMMAND.accept: {

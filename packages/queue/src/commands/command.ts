@@ -50,7 +50,7 @@ export const SENDS: ReadonlySet<CommandKind> = new Set(["send", "sendGrouped", "
 
 /** A u32 sentinel in place of a duration: use the queue's default. */
 export const QUEUE_DEFAULT = 0xffff_ffff;
-/** A flag in the duration of an extension: the extension may revive an expired lease. */
+/** A flag in the duration of an extension: the extension also applies to a lease that has already expired. */
 export const EXTEND_REVIVES = 0x8000_0000;
 /** A u32 sentinel in place of a failed message's delay: dead-letter it now if the queue has a dead-letter queue. */
 export const DEAD_LETTER_NOW = 0xffff_ffff;
@@ -72,7 +72,10 @@ export type RequestId =
   | { readonly kind: "none" }
   /** A 16-byte hash of (principal, action, queue, request id), kept for the deduplication window. */
   | { readonly kind: "hash"; readonly hash: Uint8Array }
-  /** A per-session counter from 1. It is recognised without a time limit while it is within 64 of the highest. */
+  /**
+   * A session id and a counter that starts at 1. A retry is recognised without a time limit, as long as its counter is
+   * within 64 of the session's highest counter.
+   */
   | { readonly kind: "session"; readonly session: SessionId; readonly sequence: number };
 
 /** The request id of a command that is never deduplicated. */
@@ -140,9 +143,12 @@ export interface ReceiveCommand extends QueueCommand {
   readonly limit: number;
   /** The maximum total size of the body records, each rounded up by at most 1/8. The first message may exceed it. */
   readonly maxBytes: number;
-  /** 0 to 43,200,000. Defaults to the queue's timeout when applied. 0 issues tokens but leaves the messages visible. */
+  /**
+   * 0 to 43,200,000. Defaults to the queue's timeout at the time the command is applied. With 0, the messages get
+   * fencing tokens but stay visible.
+   */
   readonly visibilityTimeoutMs?: number | undefined;
-  /** The maximum number of in-flight messages in the queue, including this grant. Unlimited if absent. */
+  /** The maximum number of in-flight messages in the queue, including those of this receive. Unlimited if absent. */
   readonly inFlightMax?: number | undefined;
   /** For FIFO queues, a 16-byte hash of the receive request attempt id. */
   readonly attemptKey?: Uint8Array | undefined;
@@ -172,7 +178,7 @@ export interface TimedLeasesCommand extends QueueCommand {
 /** Creates a queue in its Raft group, under an id that the catalogue has reserved. */
 export interface CreateQueueCommand extends QueueCommand {
   readonly name: string;
-  /** The catalogue's placement generation. */
+  /** The catalogue's version number for the assignment of this queue to a Raft group. It starts at 1. */
   readonly placement: number;
   readonly attributes: QueueAttributes;
   readonly extra: Texts;
@@ -208,7 +214,10 @@ export interface ReserveQueueCommand {
   readonly tags: Texts;
 }
 
-/** Stores one message from the outbox of a queue in another Raft group. */
+/**
+ * Stores one message that a queue in another Raft group has dead-lettered or moved. Until then, the message waits in
+ * that queue's outbox (its list of messages to transfer).
+ */
 export interface AcceptCommand extends QueueCommand {
   readonly sourceQueue: QueueId;
   /** The message's number in the source's outbox, from 1. Messages are accepted in this order. */
@@ -270,7 +279,7 @@ export interface PackedSendCommand {
   readonly sender: string;
 }
 
-/** The receipts of one grant in the form that `packReceipts` produces. */
+/** The receipts from one receive, in the form that `packReceipts` produces. */
 export interface LeaseRun {
   readonly grantFirst: FencingToken;
   readonly parts: Uint8Array;

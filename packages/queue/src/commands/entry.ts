@@ -1,10 +1,11 @@
 /**
- * The payload of a Raft log entry: a batch of commands from many clients with one timestamp.
+ * The payload of a Raft log entry: a batch of commands from many clients with one timestamp. An entry may end with a
+ * match vector, which records how much of the log each member had stored when the leader wrote the entry.
  *
  *     u8 version (the highest that any of the commands requires, at least 1)
- *     u8 flags (bit 0: a match vector follows the commands; bit 1: the wide deduplication window applies)
+ *     u8 flags (bit 0: a match vector follows the commands; bit 1: the larger limit on stored request ids applies)
  *     u48 cluster time · u48 wall time · u16 command count
- *     the commands · [u8 member count · for each member (u16 node, u32 incarnation, u48 boot, u48 match)]
+ *     the commands · [u8 member count · for each member (u16 node, u32 incarnation, u48 boot count, u48 match index)]
  *
  * An entry without commands is a time entry: it only advances cluster time.
  */
@@ -29,15 +30,15 @@ export const ENTRY_HEADER_BYTES = 16;
 /** Entry flag: a match vector follows the commands. */
 export const FLAG_MATCH_VECTOR = 1;
 /**
- * Entry flag: the request ledger uses its larger size limit. Older versions ignore the flag and use the smaller limit,
- * so the leader does not set it while any member runs such a version.
+ * Entry flag: the request ledger (the table of recent request ids) uses its larger size limit. Older versions ignore
+ * the flag and use the smaller limit, so the leader does not set the flag while any member runs such a version.
  */
 export const FLAG_WIDE_WINDOW = 2;
 const MATCH_BYTES = 18;
 
 /**
- * The leader's match index for one member when it wrote the entry. Raft rejects a member that returns with a shorter
- * log.
+ * The leader's match index for one member at the time it wrote the entry. Raft uses it to detect a member that restarts
+ * with a shorter log than it had acknowledged.
  */
 export interface Match {
   readonly node: NodeId;
@@ -124,8 +125,8 @@ export class EntryBuilder {
     this.#length = ENTRY_HEADER_BYTES;
     this.#commands = 0;
     this.#operations = 0;
-    // Hand over a well-filled buffer without copying. Copy from a mostly empty one, which the entry would otherwise
-    // pin.
+    // If the buffer is at least three quarters full, return it without copying. Otherwise copy the entry, so that it
+    // does not keep a mostly empty buffer alive.
     if (length * 4 < bytes.length * 3) return bytes.slice(0, length);
     this.#bytes = new Uint8Array(bytes.length);
     return bytes.subarray(0, length);

@@ -73,9 +73,14 @@ export interface GrantedOutcome {
   readonly kind: "granted";
   readonly queueId: QueueId;
   readonly replayed: boolean;
-  /** The first fencing token of the grant, or 0 if it is empty. A receipt's MAC covers this and `grantCount`. */
+  /**
+   * The first fencing token that the receive issued, or 0 if it leased no messages. A receipt's MAC covers this token
+   * and `grantCount`.
+   */
   readonly grantFirst: number;
-  /** The size of the original grant. For a replayed outcome it may be larger than `count`. */
+  /**
+   * The number of messages that the receive originally leased. For a replayed outcome it may be larger than `count`.
+   */
   readonly grantCount: number;
   /** The number of messages in this outcome. */
   readonly count: number;
@@ -95,7 +100,10 @@ export interface GrantedOutcome {
   readonly receiveCounts: Uint32Array;
   /** The times of the first receive, in wall-clock ms. */
   readonly firstReceived: Float64Array;
-  /** With `originSequences`, the source of a moved message's id; 0 for other messages. Undefined if none was moved. */
+  /**
+   * For a message that was moved here, the queue and sequence number from which its id is derived; 0 for other
+   * messages. Undefined if no message was moved.
+   */
   readonly originQueues: Float64Array | undefined;
   readonly originSequences: Float64Array | undefined;
   /** The queue that most recently dead-lettered the message, or 0. */
@@ -127,8 +135,8 @@ export interface ReservedOutcome {
   readonly group: GroupId;
   readonly placement: number;
   /**
-   * "reserved" means that the caller should continue the creation, whichever call began it. Otherwise the name is
-   * taken.
+   * "reserved" means that the caller should continue creating the queue, even if another call reserved the name. Any
+   * other state means that the name is already taken.
    */
   readonly state: CatalogueState;
   /** True if this call created the catalogue entry. */

@@ -1,4 +1,7 @@
-/** Encodes and verifies receipt handles: the authenticated strings with which a consumer settles a lease. */
+/**
+ * Encodes and verifies receipt handles: the authenticated strings with which a consumer acknowledges, extends or
+ * releases a message. All handles of one grant (the leases that one receive creates) share one MAC.
+ */
 import type { GroupId } from "@kqueuey/base";
 import { groupId } from "@kqueuey/base";
 import type { FencingToken, QueueId, Sequence } from "../ids.ts";

@@ -1,9 +1,10 @@
 /**
- * The storage format of the request archive: retry records in immutable chunks, grouped by ledger generation. A record
- * has one of two forms:
+ * The storage format of the request archive, which keeps the outcomes of past commands so that late retries are
+ * recognised. The records are stored in immutable chunks and grouped by generation (about one minute of requests). A
+ * record has one of two forms:
  *
  *     12 bytes of hash · u8 0 · varints: queue, first sequence, count   for a send
- *     12 bytes of hash · u8 length · the command's retry record         for other commands
+ *     12 bytes of hash · u8 length · the command's encoded outcome      for other commands
  */
 import { ByteReader, ByteWriter, must } from "@kqueuey/base";
 import { COMMAND } from "../commands/command.ts";
@@ -14,7 +15,10 @@ import { ARCHIVED_HASH_BYTES as HASH_BYTES } from "./request-hash.ts";
 const SEND_BYTES = 15;
 const OUTCOME_BYTES_MAX = 255;
 
-/** The archived records of one ledger generation. They are equal on all replicas, which persist and exchange them. */
+/**
+ * The archived records of one generation (about one minute of requests). The records are identical on all replicas,
+ * which store them on disk and fetch missing generations from each other.
+ */
 export interface ArchivedGeneration {
   /** `calls` holds request ids, kept for the retry window. `keys` holds deduplication keys, kept for a day. */
   readonly of: "calls" | "keys";
@@ -46,8 +50,8 @@ export class IndexedRecords {
   }
 
   /**
-   * Adds a chunk of whole records. Returns false and adds nothing if it is malformed. When full, drops the chunk
-   * silently.
+   * Adds a chunk of whole records. Returns false and adds nothing if the chunk is malformed. If the index is full,
+   * drops the chunk and returns true.
    */
   add(records: Uint8Array): boolean {
     if (records.length > CHUNK_BYTES) return false;

@@ -97,7 +97,7 @@ test("an hour whose index is full gets a second index", () => {
   keys.add(minute(MINUTE_MS, 1, 2));
   keys.add(minute(2 * MINUTE_MS, 2, 3));
   expect([0, 1, 2].map((n) => keys.find(hashOf(n)) !== undefined)).toEqual([true, true, true]);
-  // A duplicate generation is recognised in either of the two.
+  // A duplicate generation is recognised in either of the hour's two indexes.
   keys.add({ ...minute(0, 0, 1), chunks: many });
   expect([...keys.generations()]).toHaveLength(3);
 });

@@ -10,7 +10,10 @@ export const KEY_WINDOW_MS = 86_400_000;
 /** Above this size the oldest hour is evicted early. It is enough for eight million keys. */
 export const KEY_BYTES_MAX: number = 256 * 1024 * 1024;
 const HOUR_MS = 3_600_000;
-/** An hour holds the generations that started in it, and the last of them may accept keys for one more minute. */
+/**
+ * How long an hour's index is kept after the hour starts. A generation that starts at the end of the hour may accept
+ * keys for one more minute, and those keys must also be kept for a day.
+ */
 const HOUR_KEPT_MS = HOUR_MS + IDEMPOTENCY_WINDOW_MS + KEY_WINDOW_MS;
 
 interface Hour {

@@ -12,8 +12,8 @@ export const CHUNKS_MAX = 1_023;
 const POSITION_MASK = 0x3ff_ffff;
 const TABLES = 64;
 /**
- * The initial size of the first table. Later tables are up to half as large again, so that they grow at different
- * times.
+ * The initial size of the first table. Later tables start with up to 1.5 times this size, so that the tables grow at
+ * different times.
  */
 const SLOTS_MIN = 32;
 
@@ -85,7 +85,7 @@ export class RecordIndex {
     return true;
   }
 
-  /** Grows by half instead of doubling, to limit the memory of free slots. */
+  /** Grows the table by 50 % instead of doubling it, to limit the memory of free slots. */
   #grow(table: Table): void {
     const old = table.slots;
     const slots = new Uint32Array(Math.ceil(old.length * 1.5));

@@ -1,4 +1,7 @@
-/** Tests that a retried command gets its original outcome, first from the request ledger and later from the archive. */
+/**
+ * Tests that a retried command gets its original outcome: first from the request ledger (the replicated table of recent
+ * request ids), and later from the archive of older request ids.
+ */
 import { ByteReader } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { encodeCommand, type TestCommand } from "../../test/commands.ts";

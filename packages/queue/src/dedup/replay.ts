@@ -1,4 +1,7 @@
-/** Rebuilds the outcome of a retried command from the record that its first execution left in the request ledger. */
+/**
+ * Makes retries idempotent: rebuilds the outcome of a retried command from its retry record, the encoded outcome that
+ * the first execution stored under the request id (see request-ledger.ts).
+ */
 import type { GroupId } from "@kqueuey/base";
 import { ByteReader } from "@kqueuey/base";
 import type { CommandKind } from "../commands/command.ts";
@@ -12,7 +15,10 @@ import { hasToken } from "../operations/granting.ts";
 import { grantedOutcome } from "../operations/receive.ts";
 import { STATE } from "../pages/page.ts";
 
-/** Gives the call the outcome of its first execution. A receive gets only the messages still leased under its grant. */
+/**
+ * Gives the call the outcome of its first execution. A retried receive gets only those of its messages whose leases are
+ * still in force.
+ */
 export function replay(core: Core, call: Call, record: Uint8Array): void {
   const reader = new ByteReader(record);
   if (!matchesCall(reader, call)) {

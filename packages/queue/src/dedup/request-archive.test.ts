@@ -1,4 +1,7 @@
-/** Tests the request archive: its capacity, its eviction, incremental archiving and restoring generations. */
+/**
+ * Tests the request archive, which keeps older request ids in generations of one minute: its capacity, eviction,
+ * incremental archiving, and restoring generations from disk or from peers.
+ */
 import { ByteWriter, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { COMMAND } from "../commands/command.ts";

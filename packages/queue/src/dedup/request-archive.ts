@@ -1,14 +1,14 @@
 /**
- * The request archive, which recognises late retries: request ids for five more minutes, and the deduplication keys of
- * standard queues for a day.
+ * The request archive, which recognises late retries. It keeps request ids for five more minutes, and the deduplication
+ * keys of standard queues for a day.
  *
- * The request ledger is replicated state and drops a request id after one to two minutes. Each generation of the ledger
- * is copied here before that happens. The archive is not replicated state and is never read while a command is applied.
- * Instead the leader consults it before proposing, so a late retry never enters the Raft log and cannot make replicas
- * diverge.
+ * The request ledger (request-ledger.ts) is replicated state. It stores request ids in generations of up to one minute
+ * and drops each generation after one to two minutes. Each generation is copied here before that happens. The archive
+ * is not replicated state and is never read while a command is applied. Instead the leader consults it before
+ * proposing, so a late retry never enters the Raft log and cannot make replicas diverge.
  *
- * Only commands that must not run twice are archived. Repeating a receive or most settle commands is harmless, and a
- * FIFO queue tracks its own deduplication ids. Every replica archives the same records from the same generations.
+ * Only commands that must not run twice are archived. Repeating a receive, acknowledgement, extension or release is
+ * harmless, and a FIFO queue tracks its own deduplication ids. Every replica archives the same records.
  */
 import { ByteReader, type ByteWriter } from "@kqueuey/base";
 import { COMMAND } from "../commands/command.ts";

@@ -6,8 +6,8 @@
 /** The request archive keeps only this many leading bytes of a hash. */
 export const ARCHIVED_HASH_BYTES = 12;
 /**
- * The last four bytes ("key!") of a deduplication key's hash. One in four billion other hashes ends so too, which is
- * harmless.
+ * The last four bytes ("key!") of a deduplication key's hash. One in four billion request id hashes has the same ending
+ * by chance. That is harmless: such a request id is just kept for longer.
  */
 const KEY_MARK = Uint8Array.of(0x6b, 0x65, 0x79, 0x21);
 /** The size of the content checksum. */

@@ -1,4 +1,7 @@
-/** Tests the request ledger: generation rotation, size limits, sessions and the loading of its units. */
+/**
+ * Tests the request ledger, the replicated table of recent request ids: its rotation every minute, its size limits,
+ * sessions, and loading it from a checkpoint.
+ */
 import { ByteReader, ByteWriter, must, Prng, toHex } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { COMMAND, REQUEST_HASH, REQUEST_SESSION } from "../commands/command.ts";

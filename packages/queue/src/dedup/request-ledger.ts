@@ -1,12 +1,12 @@
 /**
- * The request ledger: the replicated record of recent request ids, which makes retries idempotent.
+ * The request ledger: the replicated table of recent request ids and their outcomes, which makes retries idempotent.
  *
- * Hashed request ids are stored in two append-only generations. The current one accepts records for 60 s or until it is
- * full. It then becomes the previous one, and the old previous generation is dropped. An id is therefore kept for at
- * least the length of one generation; request-archive.ts keeps commands that must not run twice for longer. Session
- * request ids are stored per session, within a window below its highest sequence number.
+ * Hashed request ids are stored in two append-only tables, called generations. The current generation accepts records
+ * for 60 s or until it is full. It then becomes the previous generation, and the generation before it is dropped. An id
+ * is therefore kept for at least the length of one generation; request-archive.ts keeps commands that must not run
+ * twice for longer. Session request ids are stored per session, for the session's 64 highest sequence numbers.
  *
- * A record is: 16 bytes of hash · u16 length · the command's retry record (see replay.ts).
+ * A record is: 16 bytes of hash · u16 length · the command's retry record (its encoded outcome; see replay.ts).
  */
 import { ByteReader, ByteWriter, must } from "@kqueuey/base";
 import { REQUEST_HASH } from "../commands/command.ts";

@@ -1,8 +1,8 @@
 /**
- * An append-only, chunked log of records that expire after five minutes, with an index by key. Each FIFO queue has two:
- * one maps deduplication ids to the sequence number of the first send, the other maps receive attempt ids to their
- * grants. A record expires exactly five minutes of cluster time after it was written, and its memory is freed with its
- * chunk. A record is:
+ * An append-only, chunked log of records that expire after five minutes, with an index by key. Each FIFO queue has two
+ * such logs. One maps deduplication ids to the sequence number of the first send. The other maps receive attempt ids to
+ * the leases that the receive created. A record expires exactly five minutes of cluster time after it was written, and
+ * its memory is freed with its chunk. A record is:
  *
  *     16 bytes of key · u48 cluster time · u16 length · content
  */
@@ -25,10 +25,10 @@ const RECORD_HEADER_BYTES = 24;
 const CHUNKS_MAX = 0xffff;
 const FIFO_UNIT_VERSION = 1;
 
-/** The content types of a unit of kind `fifo`. */
+/** The content types of a checkpoint unit of kind `fifo`. */
 export const FIFO_UNIT = { groups: 1, deduplications: 2, attempts: 3 } as const;
 
-/** Writes the header of a unit of kind `fifo`. */
+/** Writes the header of a checkpoint unit of kind `fifo`. */
 export function encodeFifoUnit(writer: ByteWriter, content: number, queueId: number): void {
   writer.u8(FIFO_UNIT_VERSION);
   writer.u8(content);
