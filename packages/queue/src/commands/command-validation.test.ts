@@ -203,7 +203,7 @@ describe("validateCommand", () => {
       "a retention period under one second",
       { op: "create", queue: 1, attributes: { retentionMs: 999 } },
     ],
-    ["a reviving extension over 12 hours", revived(43_200_001)],
+    ["an extension of an expired lease by over 12 hours", revived(43_200_001)],
     ["a retry delay over 12 hours", { op: "fail", queue: 1, leases: [[1, 1, 43_200_001]] }],
     [
       "a failure reason over 256 bytes",
@@ -234,7 +234,7 @@ describe("validateCommand", () => {
       { op: "receive", queue: 1, limit: 1_000, visibilityMs: TWELVE_HOURS },
       1_000,
     ],
-    ["a reviving extension of 12 hours", revived(TWELVE_HOURS), 1],
+    ["an extension of an expired lease by 12 hours", revived(TWELVE_HOURS), 1],
     ["a retry delay of 12 hours", { op: "fail", queue: 1, leases: [[1, 1, TWELVE_HOURS]] }, 1],
     [
       "a failure reason of 256 bytes",
@@ -336,7 +336,7 @@ describe("entries", () => {
     expect(readMatchVector(data)).toBeUndefined();
   });
 
-  it("an entry carries a match vector after its commands", () => {
+  it("the members' match indexes round-trip after the commands of an entry, and a truncated entry yields none", () => {
     const matchVector = [
       { node: nodeId(1), incarnation: incarnation(2), boot: 3, match: logIndex(4) },
       {
@@ -354,7 +354,7 @@ describe("entries", () => {
     }
   });
 
-  it("the entry flags indicate a match vector and the wide deduplication window", () => {
+  it("the entry flags record whether match indexes follow and whether the larger deduplication limit applies", () => {
     const member = { node: nodeId(1), incarnation: incarnation(1), boot: 1, match: logIndex(1) };
     const flags = [undefined, [member]].flatMap((matchVector) =>
       [{ hasNarrowWindow: true }, { hasNarrowWindow: false }, {}].map(
@@ -423,7 +423,7 @@ describe("entries", () => {
     ],
     ["a receive with an attempt id", { op: "receive", queue: 1, limit: 1, attempt: "a" }, 2],
     ["a receive with an in-flight limit", { op: "receive", queue: 1, limit: 1, inFlightMax: 1 }, 2],
-    ["a reviving extension", revived(5), 2],
+    ["an extension of an expired lease", revived(5), 2],
     ["the creation of a FIFO queue", { op: "create", queue: 1, attributes: { fifo } }, 2],
     ["an update of FIFO attributes", { op: "set", queue: 1, attributes: { fifo } }, 2],
     [
@@ -433,8 +433,8 @@ describe("entries", () => {
     ],
     ["a purge with an interval", { op: "purge", queue: 1, intervalMs: 60_000 }, 2],
     ["a move task", { op: "startMove", queue: 1, task: 1 }, 2],
-    ["an accepted message", accepted(1), 1],
-    ["an accepted message with a message group", { ...accepted(1), group: "g" }, 2],
+    ["a message transferred from another Raft group", accepted(1), 1],
+    ["a transferred message with a message group", { ...accepted(1), group: "g" }, 2],
     ["a fail command", { op: "fail", queue: 1, leases: [[1, 1]] }, 3],
     ["a raise to feature level 2", { op: "raise", level: 2 }, 3],
   ])("an entry with %s gets the version that the command requires", (_, command, version) => {

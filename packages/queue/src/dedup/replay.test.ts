@@ -189,7 +189,7 @@ describe("a retried receive", () => {
     return { driver, receive, after };
   }
 
-  test("a retried receive returns only the messages that are still leased under its grant", () => {
+  test("a retried receive returns only the messages whose original leases are still in force", () => {
     const { driver, receive, after } = setUp(1, 3);
     const leases = [1, 3, 4].map((each) => [each, each, 0] as const);
     expect(after({ op: "release", queue: 1, leases })).toEqual([false, 6, [1, 3, 4], [6, 7, 8]]);

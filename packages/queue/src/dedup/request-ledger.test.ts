@@ -139,7 +139,7 @@ describe("hashed request ids", () => {
     expect(copy.bytes - copy.archive.bytes).toBe(ledger.bytes);
   });
 
-  test("the window shrinks when the narrow size limit ends a generation early", () => {
+  test("request ids are kept for less than a minute when the smaller size limit forces an early rotation", () => {
     const ledger = setUp();
     // Each record has 64 KiB.
     const outcome = new Uint8Array(65_518);
@@ -171,7 +171,7 @@ describe("hashed request ids", () => {
     expect(generations[1]).toEqual(generations[0]);
   });
 
-  test("a generation ends at exactly 16 MiB under the narrow size limit", () => {
+  test("the ledger rotates at exactly 16 MiB under the smaller size limit", () => {
     const ledger = setUp();
     for (let n = 0; n < 256; n++) ledger.record(hashId(n), new Uint8Array(65_518), AT);
     ledger.record(hashId(256), Uint8Array.of(1), { ...AT, now: 7_000 });
