@@ -1,4 +1,7 @@
-/** Builds the console into site/ and precompresses the files, which nodes serve as they are. */
+/**
+ * Builds the web console into site/ and compresses the files in advance, so that nodes can serve them without
+ * compressing.
+ */
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,4 +1,4 @@
-/** Runs the code snippets of a Markdown page in this process. Their imports are resolved from a table. */
+/** Runs the code snippets of a Markdown page in this process. The test supplies the modules that a snippet imports. */
 import { readFileSync } from "node:fs";
 import ts from "typescript";
 

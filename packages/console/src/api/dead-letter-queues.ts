@@ -1,4 +1,7 @@
-/** Detects dead-letter queues by peeking at a queue's first message, and caches the result for a minute. */
+/**
+ * Detects which queues without consumers are dead-letter queues, so that the console does not report their missing
+ * consumers as a problem. It peeks at each such queue's first message, and caches the result for a minute.
+ */
 import type { QueueStats } from "@kqueuey/contract";
 import { sourceOf } from "../components/dead-letter.ts";
 import { isUnconsumed } from "../health/findings.ts";

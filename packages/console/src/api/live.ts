@@ -16,7 +16,7 @@ export interface Live<T> {
 
 /** The default polling interval, and the delay before a failed call is retried. */
 export const REFRESH_MS = 2_000;
-/** A stream sends at least every ten seconds, so a longer silence means that the node is unreachable. */
+/** A node sends an update at least every ten seconds, so a longer silence means that the node is unreachable. */
 const STREAM_TIMEOUT_MS = 15_000;
 
 type Emit<T> = (value: T) => void;
@@ -57,8 +57,8 @@ export async function consumeStream<Item>(
 ): Promise<void> {
   const ending = new AbortController();
   const onTimeout = (): void => {
-    // The interceptor ignores aborted calls, so set the state here. Other streams count too: without a leader a node
-    // sends no statistics but still sends its status.
+    // The RPC interceptor ignores aborted calls, so the connection state is set here. The node counts as unreachable
+    // only if all streams are silent: without a leader, a node sends no statistics but still sends its status.
     if (performance.now() - lastResponseMs >= STREAM_TIMEOUT_MS) connectionState.set("unreachable");
     ending.abort();
   };

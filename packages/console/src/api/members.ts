@@ -1,4 +1,4 @@
-/** Client for the membership API: plain JSON at `/members`, which only the leader serves. */
+/** The console's client for the membership API: plain JSON at `/members`, which only the leader serves. */
 import { authorizationOf } from "@kqueuey/contract";
 import { sentence } from "../text/format.ts";
 import { accessKey } from "./clients.ts";
@@ -13,7 +13,7 @@ export interface Member {
   readonly behind: number;
 }
 
-/** Whether the cluster's feature level can be raised. */
+/** Whether the cluster's feature level (the version of the replicated features that all nodes use) can be raised. */
 export interface NextLevel {
   /** The next level. Undefined if there is none or it cannot be enabled yet. */
   readonly next: number | undefined;

@@ -54,7 +54,9 @@ export interface ErrorToast {
   readonly type: "rejected";
 }
 
-/** Builds the toast for a failed operation. It has the given title only if the operation certainly had no effect. */
+/**
+ * Builds the toast for a failed operation. The toast has `rejectedTitle` only if the operation certainly had no effect.
+ */
 export function errorToastOf(error: unknown, rejectedTitle: string): ErrorToast {
   const [detail] = ConnectError.from(error).findDetails(ErrorDetailSchema);
   const { kind, message } = problemOf(error);
@@ -63,7 +65,7 @@ export function errorToastOf(error: unknown, rejectedTitle: string): ErrorToast 
   return errorToast(isOutcomeUnknown, rejectedTitle, message);
 }
 
-/** Builds an error toast, whose title says so if the outcome is unknown. */
+/** Builds an error toast. If the operation may have taken effect, the title says that the outcome is unknown. */
 export function errorToast(
   isOutcomeUnknown: boolean,
   rejectedTitle: string,

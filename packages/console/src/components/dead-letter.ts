@@ -1,9 +1,9 @@
-/** Determines the source queue of dead letters. */
+/** Determines which queue a dead-lettered message came from, and where a redrive should move it. */
 import type { PeekedMessage } from "@kqueuey/contract";
 
 /**
  * Returns a dead letter's source queue, or undefined for any other message. The cluster records the source when it
- * dead-letters a message; a copy sent by a worker's handler carries it in an attribute.
+ * dead-letters a message. On older clusters a worker sends a copy instead, which carries the source in an attribute.
  */
 export function sourceOf(message: PeekedMessage): string | undefined {
   return message.deadLetterSource ?? textAttribute(message, "DeadLetterSource");
@@ -16,9 +16,9 @@ export function textAttribute({ attributes }: PeekedMessage, name: string): stri
 }
 
 /**
- * Returns the destination for a redrive, or undefined to move each message to its recorded source. Copies sent by
- * handlers have no recorded source, so they need an explicit destination, which exists only if all messages name the
- * same queue.
+ * Returns the destination for a redrive, or undefined to move each message to the source that the cluster recorded. A
+ * copy that a worker sent has no recorded source, so it needs an explicit destination. That is possible only if all
+ * messages came from the same queue.
  */
 export function redriveDestinationOf(letters: readonly PeekedMessage[]): string | undefined {
   const copies = letters.filter(({ deadLetterSource }) => deadLetterSource === undefined);

@@ -1,4 +1,4 @@
-/** One entry of a description list. */
+/** A labelled value in one of the console's detail panels. */
 import type { ReactNode } from "react";
 
 interface FactProps {

@@ -29,7 +29,7 @@ interface EntryProps extends Pick<MessageListProps, "queue" | "nowMs"> {
   readonly message: PeekedMessage;
 }
 
-/** One list entry. Bodies can be large, so one is rendered only while its entry is expanded. */
+/** One list entry. A body can be large, so it is rendered only while the entry is expanded. */
 function Entry({ queue, message, nowMs }: EntryProps): ReactNode {
   const [isOpen, setOpen] = useState(false);
   return (

@@ -1,4 +1,6 @@
-/** Components for findings and for empty, loading and error states. */
+/**
+ * Components that show health findings (problems with advice) and placeholders for empty, loading and failed content.
+ */
 import type { ReactNode } from "react";
 import type { Problem } from "../api/problem.ts";
 import type { Finding } from "../health/findings.ts";

@@ -1,4 +1,4 @@
-/** The sparkline in each row of the queue table. */
+/** The small chart of a queue's recent depth in each row of the queue table. */
 import type { ReactNode } from "react";
 import { HISTORY_MS, type Point } from "../stats/history.ts";
 

@@ -50,15 +50,15 @@ export function votersAmong(nodes: readonly NodeStatus[]): readonly NodeStatus[]
   return nodes.filter(({ role }) => role !== "learner");
 }
 
-/** A node in probation has lost its data: it is reachable but cannot vote until it is readmitted. */
+/** A node on probation has lost its data. It is reachable but cannot vote until the leader readmits it. */
 function canVote({ healthy, role }: NodeStatus): boolean {
   return healthy && role !== "probation";
 }
 
 /** Returns the reason why the cluster is unavailable, or undefined while it has a leader. */
 export function outageOf({ leader, nodes }: StatusResponse): Finding | undefined {
-  // Trust a healthy leader over the count: it would step down without a quorum, and an unreachable node may be a
-  // learner.
+  // A healthy leader rules out an outage, because a leader steps down when it loses its quorum. Counting nodes is less
+  // reliable, because an unreachable node may be a learner.
   if (nodes.some(({ healthy, role }) => healthy && role === "leader")) return undefined;
   const voters = votersAmong(nodes);
   const able = voters.filter(canVote).length;
@@ -117,8 +117,8 @@ export function isUnconsumed(stats: QueueStats): boolean {
 }
 
 /**
- * Returns notes about paused and unconsumed queues. `deadLetterQueues` are those that are expected to have no
- * consumers.
+ * Returns notes about queues that are paused or have no consumers. The queues in `deadLetterQueues` are expected to
+ * have no consumers, so they get a note about their dead letters instead.
  */
 export function queueFindings(
   queues: readonly QueueStats[],

@@ -1,4 +1,4 @@
-/** The frame around every page. */
+/** The navigation bar and layout that surround every page of the console. */
 import { Toggle } from "@base-ui/react/toggle";
 import { ToggleGroup } from "@base-ui/react/toggle-group";
 import type { ReactNode } from "react";

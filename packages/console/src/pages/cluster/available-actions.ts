@@ -1,4 +1,7 @@
-/** Lists the actions for a member and explains those that are unsafe now. The leader makes the final check. */
+/**
+ * Lists the actions for a cluster member (make leader, drain, remove), and gives the reason for each action that is
+ * unsafe now. This only disables buttons: the leader checks every request again.
+ */
 import type { Member, MemberRequest } from "../../api/members.ts";
 import { quorumOf } from "../../health/findings.ts";
 

@@ -1,4 +1,4 @@
-/** The details on a member's card. */
+/** The details of one node on the cluster page: its state, version, disk, certificate and addresses. */
 import { describeCondition, type NodeStatus } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { Fact } from "../../components/fact.tsx";

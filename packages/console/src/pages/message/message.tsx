@@ -1,4 +1,4 @@
-/** The page of one message. */
+/** The console's page for one message. */
 import { type ReactNode, useCallback } from "react";
 import { usePolling } from "../../api/live.ts";
 import { Link } from "../../components/link.tsx";

@@ -1,4 +1,4 @@
-/** The overview page. */
+/** The console's start page, which summarises the cluster's health and the load on its queues. */
 import type { ListQueueStatsResponse, QueueStats, StatusResponse } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { inspectApi, NO_TIMEOUT } from "../../api/clients.ts";

@@ -1,4 +1,4 @@
-/** The page of one queue. */
+/** The console's page for one queue. */
 import { Tabs } from "@base-ui/react/tabs";
 import { isFifoQueueName, type ListQueueStatsResponse, type QueueStats } from "@kqueuey/contract";
 import { type ReactNode, useCallback } from "react";

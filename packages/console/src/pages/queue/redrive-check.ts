@@ -1,6 +1,6 @@
 /**
- * Checks that all dead letters have the same source before a redrive: the page shows only the first ones, but the
- * redrive moves all.
+ * Checks that all dead letters in a queue have the same source before they are redriven to that source. The page shows
+ * only the first messages, but a redrive moves all of them.
  */
 import { inspectApi } from "../../api/clients.ts";
 import { sourceOf } from "../../components/dead-letter.ts";

@@ -9,12 +9,14 @@ import { plural } from "../../text/format.ts";
 
 interface StatsTabProps {
   readonly description: DescribeQueueResponse;
-  /** This queue's statistics as a list of one, or empty if the node did not list it. */
+  /** This queue's statistics as a list with one element, or an empty list if the node did not report the queue. */
   readonly stats: readonly QueueStats[];
   readonly deadLetterQueues: ReadonlySet<string>;
 }
 
-/** Shows a queue's findings, statistics and noisy groups. */
+/**
+ * Shows a queue's health findings and statistics, and says if some message groups are being deprioritised for fairness.
+ */
 export function StatsTab({ description, stats, deadLetterQueues }: StatsTabProps): ReactNode {
   const { queue, noisyGroups, availableQuiet } = description;
   return (

@@ -60,8 +60,8 @@ export function AttributeFields({
 }
 
 /**
- * Returns the attributes that differ from `now`, or an error message. Unchanged ones are left out so that concurrent
- * edits survive. The cluster validates the rest.
+ * Returns the attributes that differ from the current attributes `now`, or an error message. Unchanged attributes are
+ * left out, so that saving does not undo another user's concurrent edit. The cluster does the remaining validation.
  */
 export function attributesIn(form: FormData, now?: QueueAttributes): NewAttributes | string {
   const times: Partial<Record<Time, number>> = {};

@@ -1,4 +1,7 @@
-/** Streams the visible window of the queue list. The node does the searching and sorting. */
+/**
+ * Streams the statistics of the queues that are currently scrolled into view in the queue list. The node does the
+ * searching and sorting.
+ */
 import type { ListQueueStatsResponse, QueueStats } from "@kqueuey/contract";
 import { useCallback, useRef } from "react";
 import { inspectApi, NO_TIMEOUT } from "../../api/clients.ts";

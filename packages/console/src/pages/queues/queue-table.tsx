@@ -1,4 +1,4 @@
-/** The virtualised table of queues. */
+/** The table of queues. It renders only the rows near the viewport, so it stays fast with thousands of queues. */
 import type { QueueStats } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { Icon } from "../../components/icon.tsx";

@@ -15,7 +15,8 @@ const MARGIN = 20;
 const DEBOUNCE_MS = 80;
 
 /**
- * Returns the rows to render and, debounced, the rows to fetch. Rows have equal height and start at the top of `body`.
+ * Returns the rows to render (`drawn`) and the rows to fetch (`asked`), which follow once scrolling has paused. Rows
+ * have equal height and start at the top of `body`.
  */
 export function useRowWindow(
   body: RefObject<HTMLElement | null>,
