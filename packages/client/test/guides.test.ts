@@ -21,7 +21,7 @@ async function printedBy(page: string, lines: number): Promise<string[]> {
   return printed;
 }
 
-test("the FIFO guide keeps each group in order and deduplicates by key", async () => {
+test("the FIFO guide's example keeps each group in order and deduplicates by key", async () => {
   const printed = await printedBy("guides/fifo.md", 3);
   expect(printed.filter((line) => line.startsWith("account-7"))).toEqual([
     "account-7 open",
@@ -38,6 +38,6 @@ test("the migration guide's worker processes its message", async () => {
   }
 });
 
-test("the idempotency guide stores a repeated send only once", async () => {
+test("the idempotency guide's example stores a repeated send only once", async () => {
   expect(await printedBy("guides/effects-once.md", 1)).toEqual(["true"]);
 });

@@ -22,7 +22,10 @@ export async function runSnippet(code: string, modules: Modules): Promise<void> 
   });
   const load = (name: string): object => {
     const found = modules[name];
-    if (found === undefined) throw new Error(`the snippet imports ${name}: add it to the table`);
+    if (found === undefined)
+      throw new Error(
+        `the snippet imports ${name}: add it to the modules that are passed to runSnippet`,
+      );
     return found;
   };
   // Wrap the code in an async function, so that its top-level `await` works.

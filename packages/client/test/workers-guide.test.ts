@@ -6,7 +6,7 @@ import { runSnippet, snippetsOf } from "./run-snippet.ts";
 
 const page = new URL("../../../docs/guides/workers.md", import.meta.url);
 
-test("the workers guide ships a valid order and dead-letters an empty one", async () => {
+test("the example worker in the workers guide processes a valid order and dead-letters an empty order", async () => {
   const kq = await startTestCluster();
   const modules = { "@kqueuey/client": { ...client, createClient: () => kq.client() } };
   const printed: unknown[][] = [];

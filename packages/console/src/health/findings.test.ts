@@ -43,7 +43,7 @@ describe("clusterFindings", () => {
     ]);
   });
 
-  test("nodes in probation do not count toward the quorum", () => {
+  test("nodes that have lost their data and are on probation do not count toward the quorum", () => {
     const empty = { role: "probation" };
     expect(titles(undefined, [{}, empty, { healthy: false }])[0]).toBe(
       "critical: Quorum lost, queues unavailable: only 1 of 3 nodes can vote",

@@ -11,7 +11,7 @@ function gapsOf(queue: string, ...moments: readonly number[]): number {
   return times.filter((atMs, index) => isGap(times[index - 1] ?? atMs, atMs)).length;
 }
 
-test("an idle queue has a continuous history, and an unobserved one has a gap", () => {
+test("an idle queue has a continuous history, and a queue that was not sampled for a minute has a gap", () => {
   // A node sends an unchanged update every ten seconds, and each arrives slightly late.
   expect(gapsOf("quiet", 0, 10_012, 20_031, 32_040)).toBe(0);
   expect(gapsOf("unseen", 0, 60_000)).toBe(1);

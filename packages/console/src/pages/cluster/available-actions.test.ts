@@ -20,7 +20,7 @@ test("all actions are enabled while all nodes are healthy", () => {
   expect(offered(leader, voter, third)).toEqual(["Drain", "Remove …"]);
 });
 
-test("an action that would cost the quorum or needs an unreachable node is disabled", () => {
+test("an action is disabled if it would break the quorum or make an unreachable node the leader", () => {
   const unreachable = { ...third, healthy: false };
   expect(offered(voter, leader, unreachable)).toEqual(["Make leader", "Drain", "(Remove …)"]);
   expect(offered(unreachable, leader, voter)).toEqual(["(Make leader)", "Drain", "Remove …"]);
