@@ -16,12 +16,14 @@ function checkPort(port: number, flag: string): Promise<void> {
   return new Promise((resolve, reject) => {
     const server = createServer();
     server.once("error", (error: NodeJS.ErrnoException) => {
-      const why =
-        error.code === "EADDRINUSE" ? "is in use by another process" : `: ${error.message}`;
+      const problem =
+        error.code === "EADDRINUSE"
+          ? "is in use by another process; stop that process, or choose"
+          : `cannot be used: ${error.message}; choose`;
       reject(
         new KQueueyError(
           "CONFIG_INVALID",
-          `port ${port} of ${DEV_HOST} ${why}; stop that process, or choose other ports with ${flag}`,
+          `port ${port} of ${DEV_HOST} ${problem} other ports with ${flag}`,
           { details: { port } },
         ),
       );
