@@ -15,7 +15,7 @@ async function run(handler: RequestListener, ...words: string[]) {
   const stopped = await startHttpNode(() => undefined);
   stopped.close();
   const ended = await setUp().run(...words, "--endpoint", `${stopped.url},${node.url}`);
-  return { ...ended, asked: requests };
+  return { ...ended, requests };
 }
 
 /** The response of a proxy whose upstream node timed out. */
@@ -34,7 +34,7 @@ test.each([
   ["secure", loseResponse, ["cluster", "secure"], "accessKeysFile"],
 ])("%s is not retried after a lost response, and prints recovery advice", async (...row) => {
   const [, handler, words, advice] = row;
-  const { code, err, asked: requests } = await run(handler, ...words);
+  const { code, err, requests } = await run(handler, ...words);
   expect(requests).toHaveLength(1);
   expect(code).toBe(4);
   expect(err).toContain("kqueuey: OUTCOME_UNKNOWN: ");

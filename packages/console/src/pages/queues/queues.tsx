@@ -15,8 +15,8 @@ export function Queues(): ReactNode {
   const shown = useStore(view);
   const [isCreating, setCreating] = useState(false);
   const body = useRef<HTMLDivElement>(null);
-  const { drawn, asked } = useRowWindow(body, ROW_HEIGHT);
-  const { value: list, problem } = useQueueList(useDeferredValue(shown), asked);
+  const { drawn, fetched } = useRowWindow(body, ROW_HEIGHT);
+  const { value: list, problem } = useQueueList(useDeferredValue(shown), fetched);
   const create = (
     <button type="button" className="button button--main" onClick={() => setCreating(true)}>
       <Icon name="plus" />

@@ -15,15 +15,15 @@ const MARGIN = 20;
 const DEBOUNCE_MS = 80;
 
 /**
- * Returns the rows to render (`drawn`) and the rows to fetch (`asked`), which follow once scrolling has paused. Rows
+ * Returns the rows to render (`drawn`) and the rows to fetch (`fetched`), which follow once scrolling has paused. Rows
  * have equal height and start at the top of `body`.
  */
 export function useRowWindow(
   body: RefObject<HTMLElement | null>,
   rowHeight: number,
-): { readonly drawn: RowWindow; readonly asked: RowWindow } {
+): { readonly drawn: RowWindow; readonly fetched: RowWindow } {
   const [drawn, setDrawn] = useState(() => windowAt(0, innerHeight, rowHeight));
-  const [asked, setAsked] = useState(drawn);
+  const [fetched, setFetched] = useState(drawn);
   useEffect(() => {
     const update = (): void => {
       const top = body.current?.getBoundingClientRect().top ?? 0;
@@ -39,10 +39,10 @@ export function useRowWindow(
     };
   }, [body, rowHeight]);
   useEffect(() => {
-    const timer = setTimeout(() => setAsked(drawn), DEBOUNCE_MS);
+    const timer = setTimeout(() => setFetched(drawn), DEBOUNCE_MS);
     return () => clearTimeout(timer);
   }, [drawn]);
-  return { drawn, asked };
+  return { drawn, fetched };
 }
 
 /** Returns the window for a table whose first `above` pixels are scrolled out of the viewport. */
