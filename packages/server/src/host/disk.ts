@@ -444,8 +444,8 @@ function statAll(
 }
 
 /**
- * Creates a directory and its parents. Node's `recursive` option reports ENOENT on a full disk, which would be fatal to
- * the node.
+ * Creates a directory and its parents. It avoids Node's `recursive` option, which reports ENOENT instead of ENOSPC on a
+ * full disk. The node would treat that error as fatal.
  */
 function makeFolder(full: string, done: fs.NoParamCallback): void {
   const mode = 0o750;

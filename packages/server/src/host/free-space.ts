@@ -1,7 +1,7 @@
 /**
  * Reads the free space of a file system. Block counts are in units of the fragment size (statvfs(3)), but Node 20
- * exposes only the preferred I/O size. The two are equal on most disks, but the latter is up to 256 times larger on
- * FUSE, virtiofs and similar file systems.
+ * exposes only the preferred I/O size. The two sizes are equal on most disks, but the preferred I/O size is up to 256
+ * times larger on FUSE, virtiofs and similar file systems.
  */
 import { execFile } from "node:child_process";
 import fs from "node:fs";

@@ -12,11 +12,11 @@ export interface NodeInfo {
   /** The free bytes of the disk that holds the data directory. `diskBytes` is its total size. */
   readonly diskFreeBytes?: number | undefined;
   readonly diskBytes?: number | undefined;
-  /** The wall-clock time at which the node's first certificate expires. */
+  /** The wall-clock time at which the earliest of the node's certificates expires. */
   readonly certificateEndsAtMs?: number | undefined;
 }
 
-/** Disks fill slowly. The metrics endpoint gives up-to-date values. */
+/** How long a disk reading is cached. Disks fill slowly, and the metrics endpoint gives up-to-date values. */
 const DISK_REFRESH_MS = 10_000;
 
 /** Serialises this node's information, with a cached disk reading. */

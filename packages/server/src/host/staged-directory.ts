@@ -1,8 +1,10 @@
 /**
- * Builds a data directory atomically, for restore and salvage. The files are written to a staging folder inside it and
- * moved into place once all are complete, with the identity file last. Until then the directory has a `groups` folder
- * but no identity, which no version starts on. This matters because a node that started empty could help to elect a
- * leader that lacks the restored data.
+ * Builds a data directory atomically, for restore and salvage. The files are written to a staging folder inside the
+ * data directory and moved into place once all are complete, with the identity file (`node.meta`) last.
+ *
+ * Until then, an empty `groups` folder acts as a guard: every version of KQueuey refuses to start on a directory that
+ * has this folder but no identity file. Without the guard, a node could start empty and help to elect a leader that
+ * lacks the restored data.
  */
 import fs from "node:fs";
 import path from "node:path";

@@ -9,7 +9,7 @@ import { FreeSpace } from "./free-space.ts";
 
 const NAME = "start-reserve";
 const BYTES_MAX = 1_048_576;
-/** A start writes less than this many bytes. */
+/** The smallest useful ballast file. Starting a node writes less than this many bytes. */
 const BYTES_MIN = 131_072;
 const RETRY_MS = 10_000;
 

@@ -29,9 +29,9 @@ const BLOCK = new Uint8Array(4096);
 const CLEARLY_FASTER = 0.7;
 
 /**
- * Writes `ROUNDS` blocks in each mode and picks one. O_DSYNC, which needs one request instead of two, is preferred
- * unless `fdatasync` is clearly faster. Only on Linux are O_DSYNC writes fully durable, so other platforms always use
- * `fdatasync`, for which Node does a full flush.
+ * Writes `ROUNDS` blocks in each sync mode and picks a mode. O_DSYNC, which needs one request instead of two, is
+ * preferred unless `fdatasync` is clearly faster. Only on Linux are O_DSYNC writes fully durable, so other platforms
+ * always use `fdatasync`, for which Node does a full flush.
  */
 export function measureSyncMode(
   ports: SyncMeasuringPorts,
@@ -137,7 +137,10 @@ function choose(measured: readonly ModeSamples[]): SyncMeasurement {
   return { mode: prefersSecond ? second.mode : first.mode, rounds };
 }
 
-/** Returns each round's time relative to the other mode's adjacent round, which ran under the same disk conditions. */
+/**
+ * Returns the latency of each write divided by that of the other mode's adjacent write, which ran under the same disk
+ * conditions.
+ */
 function ratiosOf(sample: ModeSamples, other: ModeSamples): number[] {
   return sample.rounds.map((ms, at) => ms / (other.rounds[at] ?? ms));
 }

@@ -1,6 +1,7 @@
 /**
  * The size of libuv's thread pool, which runs file I/O, DNS lookups and compression. It has four threads unless the
- * environment overrides that. The write-ahead log must always find a free one.
+ * environment overrides that. The size is needed to limit background I/O, so that the write-ahead log always finds a
+ * free thread.
  */
 
 const DEFAULT_THREADS = 4;

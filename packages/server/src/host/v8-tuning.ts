@@ -2,9 +2,9 @@
  * Tunes V8's garbage collector and compiler for a process that only runs a node.
  *
  * Heap growth: a node's heap is small (about 20 MiB), while frames and entries pass through off-heap memory at the rate
- * of the traffic. By default, every few MiB of that trigger a full mark of the heap. With 1 KiB bodies, this happens
- * several times a second and takes up to a third of the CPU time. Letting the total grow to five times the heap removes
- * most of that cost. Beyond 64 MiB of off-heap memory, the collector runs anyway.
+ * of the traffic. By default, every few MiB of off-heap allocation trigger a full mark of the heap. With 1 KiB bodies,
+ * this happens several times a second and takes up to a third of the CPU time. Letting the total grow to five times the
+ * heap removes most of that cost. Beyond 64 MiB of off-heap memory, the collector runs anyway.
  *
  * Compilation: a node runs the same few hundred functions for its whole life, but with batched traffic each is called
  * rarely, so by default some are still unoptimised after 25 s of full load. A smaller interrupt budget optimises them
@@ -12,8 +12,8 @@
  * inlining budget cuts the main thread's CPU time by a tenth.
  *
  * Pretenuring is disabled. V8 treats an allocation site as long-lived when nearly all its objects survive one
- * collection, as happens in a second when all calls wait for the disk, and is slow to revert that. Until it does, the
- * messages of every call, and everything they reference, are freed only by full collections.
+ * collection, which happens whenever all calls wait for a slow disk. V8 is slow to revert that decision. Until it does,
+ * the messages of every call, and everything they reference, are freed only by full collections.
  */
 import { setFlagsFromString } from "node:v8";
 

@@ -1,4 +1,7 @@
-/** Tests encoding, decoding and offset lookup of the block table in body segments. */
+/**
+ * Tests encoding, decoding and offset lookup of the block table, which lists the byte ranges of a Raft log entry that
+ * one block of a body segment file contains.
+ */
 import { crc32 } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { BlockTable, decodeBlockTable, encodeBlockTable } from "./body-block.ts";

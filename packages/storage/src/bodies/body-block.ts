@@ -1,11 +1,12 @@
 /**
- * The block format of body segments. A block holds what remains of one entry after it has left the Raft log.
+ * The block format of body segments. A body segment is a file that keeps the message bodies of entries that are no
+ * longer in the Raft log. It holds one block per entry, with the byte ranges of the entry that are still needed.
  *
  *     block length u32 | CRC-32 of the table u32 | table | the bytes of the ranges, concatenated
  *     table: entry index u53 | range count u32 | for each range: offset in the entry's data u32, length u32
  *
- * Body records carry their own checksums. Ranges ascend and are not adjacent, and each record lies inside one range. A
- * snapshot stores a whole entry as one range; compaction stores only the live records.
+ * Each message body is a record with its own checksum. Ranges ascend and are not adjacent, and each record lies inside
+ * one range. A snapshot stores a whole entry as one range; compaction stores only the records that are still needed.
  */
 import { assert, ByteReader, ByteWriter, type Crc32 } from "@kqueuey/base";
 

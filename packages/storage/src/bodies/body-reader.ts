@@ -1,7 +1,8 @@
 /**
- * Reads message bodies from the entry cache or from their segments. Neighbouring entries are read together, and
- * sequential access triggers read-ahead. Entries are read whole and verified against the checksum in the entry map
- * before any body is returned. Corrupt entries are repaired first.
+ * Reads message bodies, which are stored inside Raft log entries, from the in-memory entry cache or from segment files.
+ * Neighbouring entries are read together, and sequential access triggers read-ahead. An entry is read whole and
+ * verified against its checksum in the entry map (the index of entry locations) before any of its bodies is returned.
+ * Corrupt entries are repaired first.
  */
 import { assert, type Crc32, type LogIndex, must } from "@kqueuey/base";
 import type { BodyRepairer } from "../repair/body-repair.ts";
@@ -19,7 +20,7 @@ import { RUN_BYTES_MAX, RunCache, SegmentRun } from "./run-cache.ts";
 import { IN_MEMORY } from "./segment-ledger.ts";
 import type { SegmentSource } from "./segment-source.ts";
 
-/** Missing ranges closer together than this are merged into one read. */
+/** Ranges to read that are closer together than this are merged into one read. */
 const MERGE_GAP = 16 * 1024;
 /** Maximum number of concurrent disk reads per request. */
 const READS_MAX = 8;
@@ -56,7 +57,7 @@ interface Request {
 export class BodyReader {
   readonly #deps: BodyReaderDeps;
   readonly #recent = new RunCache();
-  /** In-flight requests by number, oldest first. */
+  /** In-flight requests by sequence number, oldest first. */
   readonly #active = new Map<number, Request>();
   #lastNumber = 0;
 
@@ -64,7 +65,7 @@ export class BodyReader {
     this.#deps = deps;
   }
 
-  /** The number of the latest request, for use with `isPast`. */
+  /** The sequence number of the latest read request, for use with `isPast`. */
   get lastNumber(): number {
     return this.#lastNumber;
   }
@@ -75,7 +76,10 @@ export class BodyReader {
     return true;
   }
 
-  /** Offsets of the entry's bodies that in-flight requests are waiting for. Those bodies may have died since. */
+  /**
+   * Offsets of the entry's bodies that in-flight requests are waiting for. The state machine may have released those
+   * bodies since the requests started.
+   */
   wantedOf(entry: LogIndex): readonly number[] {
     const offsets: number[] = [];
     for (const { refs, pending } of this.#active.values()) {
@@ -97,7 +101,10 @@ export class BodyReader {
     for (const request of this.#active.values()) request.runs = [];
   }
 
-  /** Reads the records in order, with `LOST_BODY` for lost ones. Completes synchronously if all are in memory. */
+  /**
+   * Reads the body records in order, returning `LOST_BODY` for each body that cannot be repaired. Completes
+   * synchronously if all records are in memory.
+   */
   read(refs: readonly BodyRef[], done: StoreDone<readonly Uint8Array[]>): void {
     const pending: number[] = [];
     const records: (Uint8Array | undefined)[] = [];
@@ -125,7 +132,10 @@ export class BodyReader {
     return term === cache.ownTerm || framing.verify(record, crc32) ? record : undefined;
   }
 
-  /** Takes the records that are in memory, reads the missing ones, and then repairs the corrupt ones. */
+  /**
+   * Continues a request: takes the records that are in memory, reads the others from disk, and then repairs the entries
+   * that turn out to be corrupt.
+   */
   #advance(number: number, request: Request): void {
     const bytesAt: ReadLookup = (location) => this.#inMemory(request, location);
     const stillPending: number[] = [];
@@ -153,7 +163,10 @@ export class BodyReader {
     else this.#finish(number, request);
   }
 
-  /** After a repair attempt, returns the record that repair holds in memory, or `LOST_BODY`. */
+  /**
+   * After a repair attempt, returns the record if the repairer holds it in memory, and otherwise `LOST_BODY`. Returns
+   * undefined if no repair was attempted yet.
+   */
   #heldOrLost(request: Request, ref: BodyRef): Uint8Array | undefined {
     if (!request.repaired.has(ref.entry)) return undefined;
     return this.#deps.repairer.heldRecord(ref) ?? LOST_BODY;
@@ -249,7 +262,7 @@ export class BodyReader {
   }
 }
 
-/** Sorts the ranges and merges nearby ones, up to the maximum size of a run. */
+/** Sorts the ranges and merges nearby ranges into reads of at most `RUN_BYTES_MAX`. */
 function mergeMissing(missing: readonly Missing[]): Missing[] {
   const sorted = [...missing].sort((a, b) => a.segment - b.segment || a.start - b.start);
   const merged: Missing[] = [];

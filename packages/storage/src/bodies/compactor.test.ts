@@ -109,7 +109,7 @@ function filled(harness: Harness, count: number, apart: number, bytes = 100): Bo
   ).flat();
 }
 
-/** Kills about a third of the bodies and returns the rest. */
+/** Releases about a third of the bodies and returns the rest. */
 function killSome(harness: Harness, refs: readonly BodyRef[], random: Prng): BodyRef[] {
   return refs.filter((ref) => {
     const dies = random.chance(1, 3);

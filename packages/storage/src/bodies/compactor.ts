@@ -1,13 +1,15 @@
 /**
- * Compaction: copies the live bodies of a sparse segment into a body segment, so that the source can be reclaimed.
+ * Compaction frees disk space. It copies the live (still needed) message bodies out of a segment that is mostly garbage
+ * into a body segment, a file that holds only message bodies. The source segment can then be reclaimed.
  *
- * This order makes it crash-safe:
- * 1. The copies and their file name are fsynced.
- * 2. The entry map is pointed at the copies, so that readers use them.
- * 3. A manifest that references the copies becomes durable.
+ * This order makes compaction crash-safe:
+ * 1. The copies and their directory entry are fsynced.
+ * 2. The entry map (the index of entry locations) is pointed at the copies, so that readers use them.
+ * 3. A checkpoint manifest that references the copies becomes durable.
  * 4. The source is reclaimed once it has no readers.
  *
- * The store performs the last two steps. It is notified of every move and keeps the source until the next manifest.
+ * The group's store performs the last two steps. It is notified of every move and keeps the source until the next
+ * manifest.
  */
 import { assert, type Crc32, type GroupId, type LogIndex, logIndex, must } from "@kqueuey/base";
 import type { Disk } from "../io/disk.ts";
@@ -44,7 +46,10 @@ export interface CompactorDeps {
   readonly group: GroupId;
   readonly framing: BodyFraming;
   readonly reserve: SpaceReserve;
-  /** Free space that compaction must leave for a manifest. Without that manifest no segment can be reclaimed. */
+  /**
+   * Free space that compaction must leave for the next checkpoint manifest. Without that manifest no segment can be
+   * reclaimed.
+   */
   readonly minFreeBytes: number;
   readonly map: EntryMap;
   readonly source: SegmentSource;
@@ -52,7 +57,7 @@ export interface CompactorDeps {
   readonly folder: string;
   /** A body segment is closed once it reaches this size. */
   readonly segmentBytesMax: number;
-  /** The number of the latest body read, and whether all reads up to a given number have completed. */
+  /** The sequence number of the latest body read, and whether all reads up to a given number have completed. */
   readonly lastRead: () => number;
   readonly readsPast: (number: number) => boolean;
   /** The sequence number of the first manifest that is certain to reflect the current entry map. */
@@ -90,7 +95,7 @@ interface Task {
   entries: BodyEntry[];
   readonly done: (failure: StoreFailure | undefined) => void;
   phase: Phase;
-  /** Reads up to this number may need a record that was already dead when its entry was copied. */
+  /** Body reads up to this sequence number may need a record that was already released when its entry was copied. */
   lastRead: number;
   /** Corrupt entries whose repair has been attempted. Their intact records are copied and the rest are lost. */
   readonly repaired: Set<number>;
@@ -124,7 +129,9 @@ export class Compactor {
     return this.#target === undefined ? undefined : bodySegmentRef(this.#target.number);
   }
 
-  /** Starts compacting `segment`, whose entries must have left the log. No other compaction may be running. */
+  /**
+   * Starts compacting `segment`, whose entries must no longer be in the Raft log. No other compaction may be running.
+   */
   begin(segment: SegmentRef, done: (failure: StoreFailure | undefined) => void): void {
     assert(this.#task === undefined, "one compaction at a time");
     const chunks = this.#deps.map.chunkNumbers().reverse();
@@ -160,7 +167,10 @@ export class Compactor {
     this.#target = undefined;
   }
 
-  /** Closes the target once nothing references it, even if it is not full, because an open target is never removed. */
+  /**
+   * Closes the target body segment once nothing references it, even if it is not full, because an open target is never
+   * removed.
+   */
   #closeUnusedTarget(): void {
     const { writing } = this;
     if (writing === undefined || this.#deps.map.ledger.bodyEntries(writing) > 0) return;
@@ -222,7 +232,9 @@ export class Compactor {
     return length;
   }
 
-  /** Repairs the corrupt entries, which may move them, and then retries the rest of the run. */
+  /**
+   * Repairs the corrupt entries and then retries the run. Entries that the repair moved to another segment are skipped.
+   */
   #repair(task: Task, run: readonly BodyEntry[], corrupt: readonly BodyEntry[]): void {
     let open = corrupt.length;
     for (const { index } of corrupt) {
@@ -315,7 +327,8 @@ export class Compactor {
   }
 
   /**
-   * Extracts the records that are intact or repaired. Some may be absent: a snapshot omits its sender's dead bodies.
+   * Extracts the records that are intact or repaired. Some may be absent, because a snapshot omits the bodies that its
+   * sender had already released.
    */
   #extractRecords(
     entry: BodyEntry,

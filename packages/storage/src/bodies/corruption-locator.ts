@@ -1,10 +1,10 @@
 /**
- * Locates the corruption inside an entry whose checksum does not match.
+ * Finds out which message bodies are corrupt in a Raft log entry whose checksum does not match.
  *
- * Each body record stores the CRC of its contents, and the CRCs of parts can be combined into the CRC of the whole. If
- * the entry's checksum matches when the stored CRCs are substituted for the records' actual contents, then only those
- * contents are corrupt. A bad sector then loses just the messages in it. Their neighbours survive, and so does the
- * entry's effect on the state, which does not depend on body contents.
+ * Each body record stores the CRC of its contents, and the CRCs of parts can be combined into the CRC of the whole. The
+ * entry's checksum is recomputed from these stored CRCs instead of the records' actual contents. If it then matches,
+ * only record contents are corrupt. A bad sector therefore loses only the messages in that sector. The other messages
+ * survive, and so does the entry's effect on the state machine, which does not depend on body contents.
  */
 import { type Crc32, must } from "@kqueuey/base";
 import type { OffsetRecord } from "../repair/repaired-body-writer.ts";
@@ -54,7 +54,7 @@ export function findCorruptRecords(
   return crc32(bytes.subarray(at), crc) === location.crc ? corrupt : undefined;
 }
 
-/** Returns all intact records of the data that was read, including dead ones, in ascending order. */
+/** Returns all intact records of the data that was read, including those of released bodies, in ascending order. */
 export function intactRecords(
   deps: VerifyDeps,
   location: Pick<EntryLocation, "segment">,

@@ -10,7 +10,10 @@ const ENTRY_BYTES = 256;
 
 /** A size-limited cache of the log's suffix. */
 export class EntryCache {
-  /** The term that this node leads. Its entries were built here; entries from other leaders may hold corrupt bodies. */
+  /**
+   * The term in which this node is the leader. Entries of that term were built here and need no verification. Entries
+   * from other leaders may hold corrupt bodies.
+   */
   ownTerm: Term | undefined;
   #bytesMax: number;
   #entries: (Entry | undefined)[] = [];
@@ -18,7 +21,9 @@ export class EntryCache {
   #head = 0;
   #bytes = 0;
 
-  /** Uses about `bytesMax` bytes of memory, and more only while the excess is not yet durable. */
+  /**
+   * The cache uses about `bytesMax` bytes of memory. It exceeds the limit only for entries that are not durable yet.
+   */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }

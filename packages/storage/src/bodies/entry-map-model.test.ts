@@ -1,4 +1,7 @@
-/** Model-based test of `EntryMap`, using random operations that include checkpoints, restarts and full disks. */
+/**
+ * Compares `EntryMap`, the index of Raft log entry locations, with a simple model under random operations that include
+ * checkpoints, restarts and full disks.
+ */
 import { Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { type EntryLocation, EntryMap } from "./entry-map.ts";
@@ -11,7 +14,10 @@ interface Row {
   live: number;
 }
 
-/** Entries that died since the last successful checkpoint. The running checkpoint omits the first `left` of them. */
+/**
+ * Entries whose last body was released since the last successful checkpoint. The running checkpoint omits the first
+ * `left` of them.
+ */
 interface Deaths {
   readonly indexes: number[];
   left: number;
@@ -193,7 +199,7 @@ class ModelRun {
       expect([ledger.bodyEntries(ref), ledger.liveBytes(ref)]).toEqual([entries, bytes]);
   }
 
-  /** Kills every body, compacts the whole log and checks that the map is empty. */
+  /** Releases every body, compacts the whole log and checks that the map is empty. */
   end(): void {
     this.apply(this.last);
     this.kill(Number.MAX_SAFE_INTEGER);

@@ -1,4 +1,7 @@
-/** Tests `EntryMap`: lookup, body accounting, dirty chunks, and when entries are removed. */
+/**
+ * Tests `EntryMap`, the index of Raft log entry locations: lookup, counting of live message bodies, tracking of the
+ * chunks that a checkpoint must rewrite, and removal of entries.
+ */
 import { Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { type EntryLocation, EntryMap } from "./entry-map.ts";

@@ -1,13 +1,14 @@
 /**
- * The entry map: an index from each log entry to its location on disk and its number of live bodies. It uses about 23
- * bytes per entry. A body is live from when its entry is applied until the state machine releases it, and then dead.
+ * The entry map: an index from each Raft log entry to its location on disk and its number of live message bodies. It
+ * uses about 23 bytes per entry. A body is live from when its entry is applied until the state machine releases it (for
+ * example when the message is acknowledged). After that the body is dead.
  *
  * An entry stays in the map while either of these holds:
  * - It is *in the log*, where followers can read it whole. This is true of every index above `logBase`.
  * - It *has bodies* that the latest durable checkpoint or the state machine may still reference.
  *
  * An entry is not removed as soon as its last body dies, because the latest checkpoint still references it. The next
- * checkpoint to start marks it as omitted, and the entry is removed once that checkpoint is durable. Everything
+ * checkpoint to start marks the entry as omitted, and the entry is removed once that checkpoint is durable. Everything
  * that a durable checkpoint references therefore exists.
  */
 import { assert, must } from "@kqueuey/base";
@@ -32,7 +33,7 @@ export interface EntryLocation {
   readonly crc: number;
 }
 
-/** An entry with bodies, as snapshots and compaction see it. */
+/** An entry that contains message bodies, with its location and its total and live body counts. */
 export interface BodyEntry {
   readonly index: number;
   readonly location: EntryLocation;
@@ -45,11 +46,14 @@ export class EntryMap {
   readonly ledger: SegmentLedger = new SegmentLedger();
   readonly previous: PreviousLocations<EntryLocation> = new PreviousLocations();
   readonly #chunks = new Map<number, MapChunk>();
-  /** Chunks whose entries with bodies differ from the latest checkpoint. */
+  /** The dirty chunks: those whose entries with bodies have changed since the latest checkpoint. */
   readonly #dirty = new Set<number>();
   /** Entries whose last body died, in the order of the deaths. */
   #dead: number[] = [];
-  /** How many of the dead entries the running checkpoint omits, how many are marked, and how many are released. */
+  /**
+   * Three counts of entries at the start of `#dead`: how many the running checkpoint omits, how many of those are
+   * already marked as omitted, and how many of those are already released.
+   */
   #omittedTarget = 0;
   #omittedCount = 0;
   #releasedCount = 0;
@@ -264,8 +268,9 @@ export class EntryMap {
   }
 
   /**
-   * Encodes the chunk's entries with bodies up to index `upTo`, or returns undefined if there are none. A manifest that
-   * is rewritten for an older state sets `keepOmitted`, because that state still references the omitted entries.
+   * Encodes the chunk's entries with bodies up to index `upTo`, or returns undefined if there are none. The caller sets
+   * `keepOmitted` when it rewrites the entry map of the existing checkpoint, because that checkpoint's state still
+   * references the omitted entries.
    */
   encodeChunk(
     number: number,
@@ -340,7 +345,7 @@ export class EntryMap {
     this.#chunks.delete(chunk.number);
   }
 
-  /** Adds (1) or subtracts (-1) the row's contribution to its segment's usage in the ledger. */
+  /** Adds (1) or subtracts (-1) the row's contribution to the usage totals of its segment. */
   #account(chunk: MapChunk, row: number, sign: 1 | -1): void {
     const total = chunk.total(row);
     if (total === 0) return;

@@ -1,7 +1,7 @@
 /**
- * One chunk of the entry map, covering 1,024 consecutive log indexes. The entries that are present are stored in
- * ascending order in packed columns, 23 bytes per entry. Lookup is direct in a dense chunk, and by binary search
- * otherwise.
+ * One chunk of the entry map (the index from Raft log entries to their disk locations), covering 1,024 consecutive log
+ * indexes. The entries that are present are stored in ascending order in packed columns, 23 bytes per entry. Lookup is
+ * direct in a dense chunk, and by binary search otherwise.
  */
 import { assert, ByteReader, ByteWriter } from "@kqueuey/base";
 
@@ -55,7 +55,7 @@ export class MapChunk {
     return this.#count;
   }
 
-  /** Memory of the columns. */
+  /** The memory that the columns use, in bytes. */
   get bytes(): number {
     return this.#slots.length * 23;
   }

@@ -1,16 +1,22 @@
 /**
- * Remembers other locations of entries that a snapshot may need. Compaction copies an entry without its dead bodies,
- * but a body that died after the latest checkpoint started is still live in that checkpoint, so a snapshot of it must
- * read the old location. Temporary copies that repair writes for corrupt log entries are recorded here too. The
- * locations stay readable until the next manifest is durable.
+ * Remembers where Raft log entries were stored before compaction moved them, because a snapshot may still need the old
+ * copy.
+ *
+ * Compaction copies an entry without the message bodies that the state machine has released. A body that was released
+ * after the latest checkpoint started is still part of that checkpoint, so a snapshot of the checkpoint must read the
+ * body from the old location. Temporary copies that repair writes for corrupt log entries are recorded here too. The
+ * locations stay readable until the next checkpoint manifest is durable.
  */
 /** Previous entry locations, tracked separately for the latest and the running checkpoint. */
 export class PreviousLocations<Location> {
-  /** Locations recorded since the latest durable checkpoint started, and since the running one started. */
+  /** Locations recorded since the latest durable checkpoint started, and since the running checkpoint started. */
   #sinceLatest = new Map<number, Location>();
   #sinceRunning = new Map<number, Location>();
 
-  /** Records that the entry was moved from `location` and left some bodies behind. An earlier record wins. */
+  /**
+   * Records that the entry was moved from `location` and left some bodies behind. If a location is already recorded for
+   * the entry, that earlier location is kept.
+   */
   note(index: number, location: Location): void {
     for (const locations of [this.#sinceLatest, this.#sinceRunning])
       if (!locations.has(index)) locations.set(index, location);
@@ -31,7 +37,7 @@ export class PreviousLocations<Location> {
     this.#sinceRunning = new Map();
   }
 
-  /** Called when that manifest is durable. */
+  /** Called when the manifest that `begin` announced is durable. */
   published(): void {
     this.#sinceLatest = this.#sinceRunning;
     this.#sinceRunning = new Map();

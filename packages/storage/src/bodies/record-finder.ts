@@ -1,6 +1,6 @@
 /**
- * Finds a body record in data that is already in memory, or reports which segment bytes must be read first. It does no
- * I/O: the caller reads the missing bytes and calls again.
+ * Finds the record of one message body in data that is already in memory, or reports which bytes of a segment file must
+ * be read first. It does no I/O: the caller reads the missing bytes and calls again.
  */
 import type { Crc32 } from "@kqueuey/base";
 import type { BodyFraming, BodyRef } from "../store-types.ts";

@@ -1,4 +1,7 @@
-/** Tests eviction, lookup and sequential-read detection of `RunCache`. */
+/**
+ * Tests `RunCache`, the cache of recently read segment ranges ("runs"): eviction, lookup and detection of sequential
+ * reads.
+ */
 import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";

@@ -1,4 +1,4 @@
-/** Tests segment references and the usage accounting of `SegmentLedger`. */
+/** Tests segment references and `SegmentLedger`, which counts the data that is still needed in each segment file. */
 import { expect, test } from "vitest";
 import { bodySegmentRef, isBodySegment, SegmentLedger, segmentNumber } from "./segment-ledger.ts";
 

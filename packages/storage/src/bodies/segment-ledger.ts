@@ -1,4 +1,7 @@
-/** Accounts for the live data in each segment, which decides what is compacted and what can be reclaimed. */
+/**
+ * Counts how much data is still needed in each segment (a WAL file or a file of compacted message bodies). The store
+ * uses these counts to decide which segments to compact and which to reclaim.
+ */
 import { assert } from "@kqueuey/base";
 
 /**

@@ -1,6 +1,7 @@
 /**
- * Reads from any segment that the entry map references: WAL segments and this group's body segments. A segment is
- * pinned while it is being read or a snapshot needs it.
+ * Reads entry data from both kinds of segment file: the node's WAL segments, and this Raft group's body segments, which
+ * hold message bodies that were compacted or came with a snapshot. A segment is pinned (protected from deletion) while
+ * it is being read or a snapshot needs it.
  */
 import { assert, type Crc32, type GroupId, must } from "@kqueuey/base";
 import type { Disk, FileHandle } from "../io/disk.ts";
@@ -52,9 +53,12 @@ export interface SegmentSourceDeps {
 export class SegmentSource {
   readonly #deps: SegmentSourceDeps;
   readonly #bodies = new Map<number, BodySegment>();
-  /** For WAL segments that entries were moved out of, the first manifest that no longer needs them. */
+  /**
+   * For each WAL segment that entries were moved out of, the sequence number of the first manifest that no longer needs
+   * it.
+   */
   readonly #walHeld = new Map<SegmentRef, number>();
-  /** The first manifest that is certain to reflect every move so far. */
+  /** The sequence number of the first manifest that is certain to reflect every move so far. */
   #movedUntil = 0;
   #nextNumber: number;
   #closed = false;
@@ -285,7 +289,7 @@ export class SegmentSource {
     });
   }
 
-  /** Closes unpinned files, least recently used first, until another one may be opened. */
+  /** Closes unpinned files, least recently used first, until fewer than `OPEN_FILES_MAX` are open. */
   #closeIdle(): void {
     let open = 0;
     for (const segment of this.#bodies.values()) if (segment.handle !== undefined) open += 1;

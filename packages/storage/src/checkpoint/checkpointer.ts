@@ -1,16 +1,17 @@
 /**
- * Writes checkpoints incrementally: copies the state machine's units and the entry map into page files, then replaces
- * the manifest.
+ * Writes incremental checkpoints. The state machine supplies its state as units (keyed, separately checksummed pieces).
+ * The changed units and the changed chunks of the entry map (the index of entry locations) are appended to page files.
+ * Then the manifest, the file that lists the checkpoint's contents, is replaced.
  *
- * These steps must become durable in order:
+ * These must become durable in order:
  * 1. The units.
- * 2. The log up to the checkpoint's index. A state ahead of the log could reference bodies that a crash loses.
+ * 2. The Raft log up to the checkpoint's index. A state ahead of the log could reference bodies that a crash loses.
  * 3. The manifest that references the units, under its final name.
  *
- * Only then are older files deleted and the WAL told that the entries are covered.
+ * Only then are older files deleted, and the WAL is notified that the checkpoint covers the entries.
  *
- * A maintenance run has no source and writes only the entry map, at the index of the existing checkpoint. It frees
- * space when bodies have been moved but the state machine has not changed.
+ * A maintenance run writes only the entry map, at the index of the existing checkpoint. It frees space when bodies have
+ * been moved but the state machine has not changed.
  */
 import { assert, type Crc32, type LogIndex, must } from "@kqueuey/base";
 import type { EntryMap } from "../bodies/entry-map.ts";
@@ -31,7 +32,7 @@ import { PageWriter } from "./page-writer.ts";
 import { UnitStream } from "./unit-stream.ts";
 import { UnitDelta } from "./unit-table.ts";
 
-/** Entries that are marked or released in one step. */
+/** The number of dead entries that are marked as omitted, or released, in one step. */
 const ENTRIES_PER_STEP = 2048;
 /** Chunks of the entry map that are written in one step, up to 336 KiB. */
 const CHUNKS_PER_STEP = 16;
@@ -52,7 +53,10 @@ export interface CheckpointerDeps {
   bodySegments(): readonly ManifestFile[];
   /** Called when a new manifest is durable. */
   published(meta: CheckpointMeta): void;
-  /** The number of the latest body read, and whether dead entries may be released after a given read. */
+  /**
+   * The sequence number of the latest body read, and whether dead entries may be released as far as the reads up to a
+   * given number are concerned.
+   */
   lastRead(): number;
   mayReleaseDead(number: number): boolean;
   /** Called on a fatal failure of the store. */
@@ -75,7 +79,7 @@ interface Run {
   phase: Phase;
   merge: { readonly stream: UnitStream } | undefined;
   manifest: ManifestRun | undefined;
-  /** Reads up to this number may still need an entry that the manifest omitted. */
+  /** Body reads up to this sequence number may still need an entry that the manifest omitted. */
   lastRead: number;
 }
 
@@ -92,7 +96,10 @@ export class Checkpointer {
   #busy = false;
   #stopped = false;
   #spent = 0;
-  /** The sequence number of the last manifest started. It is never reused, so later moves wait for the next one. */
+  /**
+   * The sequence number of the last manifest started. The number is never reused, even if that run fails, so an entry
+   * that is moved later always waits for a newer manifest.
+   */
   #begun = 0;
 
   constructor(deps: CheckpointerDeps) {
@@ -168,7 +175,8 @@ export class Checkpointer {
   stop(): void {
     this.#stopped = true;
     const run = this.#run;
-    // A published run has already ended for its source and is only releasing dead entries.
+    // In the release phase, the manifest is durable and `endCheckpoint` was already called, so nothing needs cleaning
+    // up.
     if (run !== undefined && run.phase !== "release") {
       run.source?.endCheckpoint(false);
       run.writer.stop();
@@ -207,7 +215,7 @@ export class Checkpointer {
     };
   }
 
-  /** Runs one disk step and goes to `phase` when it succeeded. */
+  /** Runs one disk operation and moves to `phase` if it succeeds. */
   #step(run: Run, step: (next: StepDone) => void, phase: Phase): void {
     this.#busy = true;
     step((failure) => {

@@ -1,4 +1,7 @@
-/** Tests page file numbering and deletion in `Generation`. */
+/**
+ * Tests how `Generation`, which tracks a group's checkpoint directory, numbers and deletes the page files that hold
+ * checkpoint data.
+ */
 import { groupId, logIndex, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { MemoryDisk } from "../testing/memory-disk.ts";

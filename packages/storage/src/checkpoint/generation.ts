@@ -1,6 +1,6 @@
 /**
- * A generation is the directory that holds a group's state. This module tracks what is durable in it: the latest
- * manifest and the page files that it references. Each installed snapshot starts a new generation.
+ * Tracks the latest durable checkpoint of a Raft group: its manifest, and the page files that hold the checkpoint's
+ * data. These files live in a numbered directory called a generation. Each installed snapshot starts a new generation.
  */
 import type { GroupId } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
@@ -82,7 +82,10 @@ export class Generation {
     }
   }
 
-  /** Returns the existing page files with the live bytes that they would have after the deltas. */
+  /**
+   * Returns the existing page files, each with the number of bytes that would still be referenced after applying the
+   * two deltas.
+   */
   liveWith(machine: UnitDelta, map: UnitDelta): Map<number, { bytes: number; live: number }> {
     const result = new Map<number, { bytes: number; live: number }>();
     for (const [number, file] of this.#pageFiles) result.set(number, { ...file });

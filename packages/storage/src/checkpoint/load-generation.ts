@@ -1,6 +1,7 @@
 /**
- * Loads a generation from its directory: the manifest, page files, entry map and body segments. Loading is all or
- * nothing: a missing or altered file is reported as corruption.
+ * Loads a Raft group's latest checkpoint from its generation (the numbered directory that holds the group's state): the
+ * manifest, page files, entry map and body segments. Loading is all or nothing: a missing or altered file is reported
+ * as corruption.
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import { EntryMap } from "../bodies/entry-map.ts";
@@ -45,7 +46,10 @@ export function loadGeneration(
   deps: LoadDeps,
   which: {
     readonly number: number;
-    /** Keeps the snapshot root file, so that the transfer can resume. */
+    /**
+     * True while a snapshot is being received into this generation. The snapshot's root file is then kept, so that the
+     * transfer can resume.
+     */
     readonly receiving: boolean;
   },
   done: StoreDone<LoadedGeneration>,
@@ -176,7 +180,10 @@ function removeOrphanFiles(
   }
 }
 
-/** Passes each verified unit of a table to `take`, which may reject the unit by returning a reason. */
+/**
+ * Reads and verifies each checkpoint unit in the table and passes it to `take`, which may reject the unit by returning
+ * a reason.
+ */
 export function loadUnits(
   deps: { readonly disk: Disk; readonly crc32: Crc32 },
   from: {

@@ -1,9 +1,12 @@
 /**
- * The manifest is the one file that lists the contents of a checkpoint. It replaces its predecessor by an atomic
- * rename, so there is always exactly one. It is encoded in slices, because a large manifest would block the event loop.
+ * The manifest is the file that lists the contents of a checkpoint: its Raft position, its files, and the location of
+ * each unit (a keyed, separately checksummed piece of the state). It replaces its predecessor by an atomic rename, so
+ * there is always exactly one manifest. It is encoded in slices, because encoding a large manifest at once would block
+ * the event loop.
  *
- * Layout: a file header (file number 0), the head (see `encodeHead`), the two unit counts, 24 bytes per unit (key u53,
- * file u32, position u32, length u32, CRC-32 u32) with the machine units first, and the CRC-32 of everything before it.
+ * Layout: a file header (file number 0), the fixed fields (see `encodeHead`), the numbers of state machine units and of
+ * entry map units, 24 bytes per unit (key u53, file u32, position u32, length u32, CRC-32 u32) with the state machine's
+ * units first, and the CRC-32 of everything before it.
  */
 import {
   ByteReader,

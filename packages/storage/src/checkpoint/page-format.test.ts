@@ -1,4 +1,7 @@
-/** Tests the encoding and verification of unit records in page files. */
+/**
+ * Tests the encoding and verification of the records in a checkpoint's page files. Each record holds one unit, a keyed
+ * piece of the state.
+ */
 import { crc32 } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { checkUnitRecord, encodeUnitRecord } from "./page-format.ts";

@@ -1,5 +1,6 @@
 /**
- * The page file format: a file header followed by one immutable record per unit.
+ * The format of page files, which hold a checkpoint's data. A page file is a file header followed by one immutable
+ * record per unit (a keyed piece of the state machine's state or of the entry map).
  *
  *     record length u32 | CRC-32 of the rest u32 | unit kind u8 | key u53 | the unit's bytes
  */

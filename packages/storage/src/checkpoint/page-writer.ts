@@ -1,6 +1,6 @@
 /**
- * Writes the unit records of one checkpoint to new page files. It issues one write at a time and fsyncs every few MiB,
- * so that no single fsync takes long.
+ * Writes the units (keyed pieces of the state) of one checkpoint to new page files, the data files of a checkpoint. It
+ * issues one write at a time and fsyncs every few MiB, so that no single fsync takes long.
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import type { Disk } from "../io/disk.ts";

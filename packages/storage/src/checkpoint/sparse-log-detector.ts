@@ -1,12 +1,16 @@
 /**
  * Detects when a checkpoint is needed to free WAL space. Checkpoints are normally triggered by the volume of writes.
- * This covers the case where the WAL is mostly dead but nothing is written: after a purge, or on a full disk.
+ * This detector covers the case where most of the WAL is no longer needed but nothing is being written: after a queue
+ * is purged, or on a full disk.
  */
 import type { GroupId } from "@kqueuey/base";
 import type { SegmentLedger } from "../bodies/segment-ledger.ts";
 import type { Wal } from "../wal/types.ts";
 
-/** Delay before triggering. A busy WAL gets checkpoints anyway, and a draining queue should not cause two. */
+/**
+ * Delay before triggering. A busy WAL gets checkpoints anyway, and a queue that is still being drained should not cause
+ * two checkpoints.
+ */
 const DELAY_MS = 5_000;
 
 /** Watches one group's sealed WAL segments for sparse ones that no checkpoint covers yet. */
@@ -21,8 +25,8 @@ export class SparseLogDetector {
   }
 
   /**
-   * Whether a checkpoint at `applied` would free a segment that the last checkpoint, at `covered`, does not. That
-   * checkpoint covers all such segments, so the result does not stay true.
+   * Whether a checkpoint at index `applied` would allow a mostly unused segment to be freed that the last checkpoint,
+   * at index `covered`, does not. The new checkpoint covers all such segments, so the result becomes false afterwards.
    */
   isCheckpointWorthwhile(
     ledger: Pick<SegmentLedger, "liveBytes">,
