@@ -71,7 +71,7 @@ describe("NodeDisk", () => {
     expect(order).toEqual(["logged", "filled"]);
   });
 
-  test("ENOTDIR and ENOTEMPTY are reported as the code exists", async () => {
+  test('ENOTDIR and ENOTEMPTY are both reported with the error code "exists"', async () => {
     fs.writeFileSync(path.join(root, "file"), "");
     fs.mkdirSync(path.join(root, "full", "inner"), { recursive: true });
     const disk = new NodeDisk(root);

@@ -16,7 +16,7 @@ describe("BlockTable", () => {
   test("a block table round-trips, and decoding a prefix reports how many bytes are needed", () => {
     const bytes = encodeBlockTable(77, RANGES, crc32);
     const table = decodeBlockTable(bytes, crc32);
-    if (!(table instanceof BlockTable)) throw new Error("a table");
+    if (!(table instanceof BlockTable)) throw new Error("expected a decoded block table");
     expect(table.index).toBe(77);
     expect(table.ranges).toEqual(RANGES);
     expect(table.blockBytes).toBe(bytes.length + 206);

@@ -213,7 +213,7 @@ describe("reading bodies from disk", () => {
 });
 
 describe("reading cached bodies", () => {
-  test("cached bodies are returned synchronously and verified unless this leader wrote them", () => {
+  test("cached bodies are returned synchronously, and are verified unless this node wrote them as the leader", () => {
     const harness = new Harness();
     const refs = [1, 2].flatMap((at) =>
       harness.fixture.add(1, at * 1_000, [body(at), body(at + 7)]),
@@ -256,7 +256,7 @@ describe("reading corrupt bodies", () => {
     expect(harness.repaired).toEqual([2, 3]);
   });
 
-  test("a body that is still corrupt after repair comes from memory or is reported as lost", () => {
+  test("a body that is still corrupt on disk after repair is served from the repairer's memory or reported as lost", () => {
     const { harness, refs, corrupted } = withCorruptBodies();
     const [first, second] = corrupted;
     if (first === undefined || second === undefined) throw new Error("expected two corrupt bodies");
@@ -270,7 +270,7 @@ describe("reading corrupt bodies", () => {
   test("a body is reported as lost if its entry is missing or not yet on disk", () => {
     const harness = new Harness();
     const [ref] = harness.fixture.add(1, 0);
-    if (ref === undefined) throw new Error("a body");
+    if (ref === undefined) throw new Error("expected a body");
     harness.fixture.map.setLocation(1, { segment: 0, position: 0, length: 9, kind: 1, crc: 0 });
     expect(harness.read([ref, { entry: logIndex(99), offset: 4 }])).toEqual([LOST_BODY, LOST_BODY]);
     expect(harness.repaired).toEqual([1, 99]);
@@ -279,7 +279,7 @@ describe("reading corrupt bodies", () => {
   test("reading from a missing body segment fails the request with corruption", () => {
     const harness = new Harness();
     const [ref] = harness.fixture.add(1, 0);
-    if (ref === undefined) throw new Error("a body");
+    if (ref === undefined) throw new Error("expected a body");
     harness.fixture.source.addBodySegment(7, 1_000);
     const location = { segment: bodySegmentRef(7), position: 16, length: 200, kind: 0, crc: 1 };
     harness.fixture.map.setLocation(1, location);

@@ -188,7 +188,7 @@ describe("compaction", () => {
   });
 
   test.each([1, 4])(
-    "the map points at the copies of %i entries only after fsync and after earlier reads end",
+    "the entry map points at the copies of %i entries only after they are fsynced and earlier reads have completed",
     (count) => {
       const harness = new Harness();
       const refs = filled(harness, count, 50 * KIB);
@@ -334,7 +334,7 @@ describe("compaction of corrupt entries", () => {
     expect(isBodySegment(harness.segmentOf({ entry: logIndex(2), offset: 0 }) ?? 0)).toBe(true);
   });
 
-  test("compaction waits for all repairs of a run before it continues", () => {
+  test("compaction continues only after all corrupt entries of one read have been through repair", () => {
     const { harness, refs } = withCorruptBodies();
     harness.begin(1);
     for (let step = 0; step < 100; step++) {
@@ -345,12 +345,12 @@ describe("compaction of corrupt entries", () => {
     expect(harness.fixture.areIntact(refs).filter((isValid) => !isValid)).toHaveLength(2);
   });
 
-  test("compaction continues when repair has moved every entry of the run", () => {
+  test("compaction continues when repair has moved every entry of one read to another segment", () => {
     const harness = new Harness();
     const [corrupted] = harness.fixture.add(1, 0);
     harness.fixture.last += 5_000;
     const rest = harness.fixture.add(1, 1_000);
-    if (corrupted === undefined) throw new Error("a body");
+    if (corrupted === undefined) throw new Error("expected a body");
     harness.fixture.corrupt(corrupted);
     harness.onRepair = (entry) => {
       const location = harness.fixture.map.locate(entry);
@@ -385,7 +385,7 @@ describe("compaction of corrupt entries", () => {
     expect(allIntact(harness, rest)).toBe(true);
   });
 
-  test("compaction copies records held by repair and keeps the neighbours of a lost record", () => {
+  test("compaction copies records that the repairer holds in memory, and keeps the neighbours of a lost record", () => {
     const { harness, refs, corrupted } = withCorruptBodies();
     const [first, second] = corrupted;
     if (first === undefined || second === undefined) throw new Error("expected two corrupt bodies");

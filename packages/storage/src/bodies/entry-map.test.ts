@@ -47,7 +47,7 @@ describe("EntryMap", () => {
     expect(map.entries).toBe(plain.size);
   });
 
-  test("an entry stays until a checkpoint that started after its last body died is durable", () => {
+  test("an entry is removed only when a checkpoint that started after its last body was released is durable", () => {
     const map = new EntryMap(0);
     map.setLocation(1, location(10));
     map.addBodies(1, 2);
@@ -68,7 +68,7 @@ describe("EntryMap", () => {
     expect(map.bytes).toBe(0);
   });
 
-  test("the ledger counts a relocated entry only in its current segment", () => {
+  test("a relocated entry counts towards the usage of its new segment only", () => {
     const map = new EntryMap(0);
     map.setLocation(1, location(10, 1));
     map.addBodies(1, 2);
@@ -89,7 +89,7 @@ describe("EntryMap", () => {
     expect(map.entries).toBe(2);
   });
 
-  test("an encoded chunk round-trips, omitting gone entries and entries above the index", () => {
+  test("an encoded chunk round-trips without the entries that have no live bodies or are above the checkpoint index", () => {
     const map = new EntryMap(0);
     for (let index = 1; index <= 600; index++) {
       map.setLocation(index, location(index, index % 3 === 0 ? 7 : 1));
@@ -99,7 +99,7 @@ describe("EntryMap", () => {
     map.beginCheckpoint();
     while (!map.markOmitted(100));
     const bytes = map.encodeChunk(0, { upTo: 500, keepOmitted: false });
-    if (bytes === undefined) throw new Error("a chunk");
+    if (bytes === undefined) throw new Error("expected an encoded chunk");
     const again = new EntryMap(0);
     expect(again.loadChunk(0, bytes)).toBe(true);
     for (let index = 1; index <= 600; index++) {
@@ -132,7 +132,7 @@ describe("EntryMap", () => {
     expect(map.move(2, 1, to)).toBe(false);
   });
 
-  test("an entry whose last body died uses eight more bytes until the next checkpoint", () => {
+  test("an entry whose last body was released uses eight more bytes until the next checkpoint", () => {
     const map = new EntryMap(0);
     for (const index of [1, 2, 3]) {
       map.setLocation(index, location(index));
@@ -146,7 +146,7 @@ describe("EntryMap", () => {
     expect(map.bytes).toBe(bytes);
   });
 
-  test("advanceLog removes entries correctly at a chunk boundary", () => {
+  test("advanceLog removes exactly the entries up to the given index at a chunk boundary", () => {
     const map = new EntryMap(0);
     for (let index = 1; index <= 1_030; index++) map.setLocation(index, location(index));
     for (const base of [1_022, 1_023, 1_024]) {
@@ -225,7 +225,7 @@ describe("EntryMap after a restart", () => {
     expect([map.takeDirty(), map.counts(1)]).toEqual([[0], { total: 2, live: 2 }]);
   });
 
-  test("the end of a restore does not kill live entries or entries that will be replayed", () => {
+  test("markUnreportedDead keeps entries that have live bodies or that will be replayed", () => {
     const map = restarted();
     for (const index of [1, 2]) map.addLive(index, 1);
     map.setLocation(3, location(3));
@@ -236,7 +236,7 @@ describe("EntryMap after a restart", () => {
     expect([1, 2, 3].map((index) => map.counts(index).total)).toEqual([1, 1, 1]);
   });
 
-  test("an entry is released once, whether its bodies died or were never reported", () => {
+  test("an entry is removed exactly once, whether its bodies were released or never reported live", () => {
     const map = restarted();
     map.addLive(1, 1);
     map.releaseBodies(1, 1);
@@ -273,7 +273,7 @@ describe("dirty chunks of the entry map", () => {
     expect(written(7, 9_000)).toEqual([]);
   });
 
-  test("a chunk stays dirty after a manifest for an older state kept its gone entries", () => {
+  test("a chunk stays dirty if it is encoded with keepOmitted while it has omitted entries", () => {
     const map = filled();
     map.releaseBodies(1, 1);
     map.beginCheckpoint();

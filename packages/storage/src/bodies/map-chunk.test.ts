@@ -70,7 +70,7 @@ test.each([
   expect([chunk.insert(last), chunk.count, chunk.find(last)]).toEqual([2, 3, 2]);
 });
 
-test("hasGone is false once every gone row is removed or cleared", () => {
+test("hasOmitted is false once every omitted row is removed or unmarked", () => {
   const chunk = chunkOf([1, 2]);
   for (const row of [0, 1]) chunk.setOmitted(row, true);
   chunk.remove(0);
@@ -95,7 +95,7 @@ test("find returns -1 for a gap between slots", () => {
 test("a decoded chunk accepts a new row between existing rows", () => {
   const bytes = chunkOf([5, 9, 12]).encode(CHUNK_ENTRIES - 1, false);
   const chunk = MapChunk.decode(5, bytes ?? new Uint8Array());
-  if (chunk === undefined) throw new Error("a chunk");
+  if (chunk === undefined) throw new Error("expected a decoded chunk");
   const row = chunk.insert(7);
   expect([row, chunk.total(row), chunk.length(row), chunk.count]).toEqual([1, 0, 0, 4]);
   expect([5, 7, 9, 12].map((slot) => chunk.find(slot))).toEqual([0, 1, 2, 3]);
@@ -104,10 +104,10 @@ test("a decoded chunk accepts a new row between existing rows", () => {
 test("a full chunk round-trips, and malformed bytes are rejected", () => {
   const all = chunkOf(Array.from({ length: CHUNK_ENTRIES }, (_, slot) => slot));
   const whole = all.encode(CHUNK_ENTRIES - 1, false);
-  if (whole === undefined) throw new Error("a chunk");
+  if (whole === undefined) throw new Error("expected an encoded chunk");
   expect(MapChunk.decode(5, whole)?.count).toBe(CHUNK_ENTRIES);
   const two = chunkOf([1_022, 1_023]).encode(CHUNK_ENTRIES - 1, false);
-  if (two === undefined) throw new Error("a chunk");
+  if (two === undefined) throw new Error("expected an encoded chunk");
   /** Returns a copy with the 16-bit value at `at` overwritten. */
   const changed = (at: number, value: number): Uint8Array => {
     const bytes = two.slice();

@@ -11,7 +11,7 @@ test("WAL segments and body segments with the same id have distinct references",
   }
 });
 
-test("the ledger lists a segment only while it holds entries with bodies", () => {
+test("SegmentLedger lists a segment only while it holds entries with bodies", () => {
   const ledger = new SegmentLedger();
   const uses = (): unknown => [1, 2].map((ref) => [ledger.bodyEntries(ref), ledger.liveBytes(ref)]);
   ledger.add(1, 0, 0);

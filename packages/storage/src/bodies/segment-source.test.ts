@@ -157,7 +157,7 @@ describe("body segments", () => {
     expect(harness.open).toBe(0);
   });
 
-  test("after close, reads of both body segments and WAL segments fail with closed", () => {
+  test('after close, reads of both body segments and WAL segments fail with the code "closed"', () => {
     const harness = new Harness(1);
     harness.fixture.add(1, 0);
     const inLog = must(harness.fixture.map.locate(harness.fixture.last), "a location in the WAL");
@@ -234,7 +234,7 @@ describe("WAL segments and body segments", () => {
     expect(held).toEqual(["pin 7", "unpin 7"]);
   });
 
-  test("WAL segments are read through the WAL, and a reclaimed one is no longer held", () => {
+  test("WAL segments are read through the WAL, and forgetLogSegment ends the hold on a reclaimed segment", () => {
     const harness = new Harness();
     const { source, fixture } = harness;
     fixture.add(7, 0, [body(1, 100)]);

@@ -134,7 +134,7 @@ export class SegmentSource {
       return;
     }
     const segment = this.#body(ref);
-    assert(segment.pins > 0, "a pinned segment");
+    assert(segment.pins > 0, "only a pinned segment can be unpinned");
     segment.pins -= 1;
   }
 

@@ -38,7 +38,7 @@ describe("SparseLogDetector", () => {
     expect(resultsAt({}, [1_000], { ...few, isFull: true })).toEqual([true]);
   });
 
-  test("a segment that is active, covered, unapplied or half live triggers no checkpoint", () => {
+  test("no checkpoint is triggered by a segment that is active, already checkpointed, not fully applied or at least half live", () => {
     const times = [0, 10_000];
     const none = [false, false];
     expect(resultsAt({ state: "active" }, times)).toEqual(none);
