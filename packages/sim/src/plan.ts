@@ -22,7 +22,10 @@ export interface DiskPlan {
   readonly syncLatencyMs: LatencyMs;
 }
 
-/** Small sizes make checkpoints, compaction and snapshots happen in short runs. */
+/**
+ * The storage size limits of each node. They are small, so that checkpoints, compaction and snapshots happen in short
+ * runs.
+ */
 export interface SizePlan {
   readonly walSegmentBytes: number;
   readonly checkpointEveryBytes: number;

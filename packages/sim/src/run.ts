@@ -1,6 +1,7 @@
 /**
- * Executes one plan. A run has three phases: the workload runs under faults, the healed cluster must finish all pending
- * work, and the checkers report their violations.
+ * Executes one plan, which describes a whole simulation run. A run has three phases. First the workload runs under
+ * faults. Then the faults are healed and the cluster must finish all pending work. Finally the checkers report their
+ * violations.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Checker, Violation } from "./checkers/checker.ts";
@@ -17,16 +18,16 @@ import { Workload } from "./workload/workload.ts";
 export interface RunResult {
   readonly plan: Plan;
   readonly violations: readonly Violation[];
-  /** The number of acknowledged messages. */
+  /** The number of messages whose send the cluster acknowledged. */
   readonly acknowledged: number;
-  /** The number of successful tombstones. */
+  /** The number of messages that consumers deleted (tombstoned). */
   readonly tombstones: number;
   /** The number of faults that were injected. */
   readonly faults: number;
   readonly virtualMs: number;
   /** The number of simulated events. */
   readonly steps: number;
-  /** Identical for identical runs. */
+  /** One line per event. Two runs of the same plan have identical traces. */
   readonly trace: readonly string[];
 }
 
@@ -129,7 +130,8 @@ class Run {
     for (const { node, reason } of cluster.fatalExits) {
       report("no node exits with a fatal error", `node ${node}: ${reason}`);
     }
-    // No plan gives a majority stale disks, so this event is a false alarm that tells operators to stop everything.
+    // No plan gives a majority stale disks, so this log event would be a false alarm, and one that tells operators to
+    // stop the cluster.
     const alarm = cluster.trace.find((line) => line.includes(" raft.entries_lost "));
     if (alarm !== undefined) report("no leader reports the loss of acknowledged entries", alarm);
     const leftOpen = drained ? this.#filesLeftOpen() : "";

@@ -242,7 +242,7 @@ export interface MembershipFault {
 
 /**
  * For `durationMs`, the next processes to start on any node crash during startup, so that recovery runs repeatedly.
- * Each crashes before the next item of `effects`, counted from its first disk or network request.
+ * Each process takes the next number n from `effects` and crashes before its nth disk or network request.
  */
 export interface StartupCrashes {
   readonly kind: "startup-crashes";

@@ -1,6 +1,7 @@
 /**
- * Injects network faults: partitions, flapping and slow links, and packet loss. A cut link drops frames silently,
- * whereas a broken connection notifies both ends. Each injector returns false if the fault was skipped.
+ * Injects network faults: partitions, links that repeatedly go down and up, slow links, and packet loss. A cut link
+ * drops frames silently, whereas a broken connection notifies both ends. Each injector returns false if the fault was
+ * skipped.
  */
 import { type NodeId, Prng } from "@kqueuey/base";
 import type { NemesisContext } from "./context.ts";

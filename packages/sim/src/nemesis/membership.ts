@@ -113,7 +113,7 @@ export class Operator {
   }
 
   /**
-   * Whether the change keeps a quorum: making a stopped node a voter can leave the running nodes in a minority. A
+   * Whether the change keeps a quorum. Making a stopped node a voter can leave the running nodes in a minority. A
    * promoted node votes immediately, and an added node only after it has caught up.
    */
   #keepsQuorum({ members }: Membership, change: readonly MemberChange[]): boolean {
@@ -124,7 +124,10 @@ export class Operator {
     return this.#context.budget.wouldHold([...voters, ...promoted], [...joining, ...added]);
   }
 
-  /** Returns the changes that would restore all expected voters, or undefined while the membership is unsettled. */
+  /**
+   * Returns the changes that would restore all expected voters, or undefined while there is no leader or a membership
+   * change is in progress.
+   */
   #missing(): MemberChange[] | undefined {
     const status = this.#context.leaderStatus();
     if (status === undefined || !status.membershipCommitted) return undefined;

@@ -1,6 +1,6 @@
 /**
- * The nemesis injects the faults of a plan into a cluster at their scheduled times, within the fault budget, and heals
- * them afterwards.
+ * The nemesis is the simulator's fault injector. It injects the faults of a plan into a cluster at their scheduled
+ * times and heals them afterwards. It skips faults that would exceed the fault budget (a minority of the voters).
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "../checkers/checker.ts";
@@ -186,8 +186,9 @@ export class Nemesis {
   }
 
   /**
-   * During an outage, cluster time follows the wall clocks of a majority. A stepped clock therefore counts as a fault
-   * until its node has persisted its new offset from cluster time.
+   * Steps a node's wall clock. After an outage, the nodes derive cluster time from the wall clocks of a majority. A
+   * stepped clock therefore counts as a fault until its node has persisted the new offset between that clock and
+   * cluster time.
    */
   #jumpClock(fault: Extract<Fault, { kind: "clock-jump" }>): boolean {
     const context = this.#context;

@@ -48,7 +48,8 @@ export function stall(context: NemesisContext, fault: Stall): boolean {
   context.log(id, `stalls for ${fault.durationMs} ms before ${fault.before}`);
   if (fault.before === "response") process.stallBeforeResponse(fault.durationMs);
   else process.stallBeforeStep(fault.durationMs);
-  // The next response may come after the hold ends. A node that stalls that late is no worse than a slow node.
+  // If the next response comes late, the stall outlasts the time for which the node counts as faulty. That is
+  // acceptable, because it is no worse than a slow node.
   context.fail(id, fault.durationMs, () => undefined);
   return true;
 }

@@ -1,7 +1,7 @@
 /**
- * Tracks nodes whose disk has lost or corrupted data. Each counts as faulty until the cluster has readmitted it. If a
- * restart does not detect the corruption, or the node rejects its data directory, the simulated operator wipes the
- * disk.
+ * Tracks nodes whose disk has lost or corrupted data. Such a node counts as faulty until the cluster has readmitted it
+ * as a member. If a restart does not detect the corruption, or the node rejects its data directory, the simulated
+ * operator wipes the disk.
  */
 import { must, type NodeId } from "@kqueuey/base";
 import type { Violation } from "../checkers/checker.ts";
@@ -80,8 +80,9 @@ export class RecoveryTracker {
   }
 
   /**
-   * Records the node's incarnation and must be called before the fault. Returns false while the node is starting: its
-   * incarnation is then unknown, so it would appear readmitted as soon as it came up, and the fault must be skipped.
+   * Records the node's incarnation, and must be called before the fault. Returns false while the node is starting, in
+   * which case the caller must skip the fault. The incarnation is unknown at that time, so the node would appear to be
+   * readmitted as soon as it came up.
    */
   recordIncarnation(id: NodeId): boolean {
     const status = this.#context.cluster.replica(id)?.raft.status();
@@ -208,8 +209,9 @@ export class RecoveryTracker {
   }
 
   /**
-   * Whether the node is still starting, is in probation, or has been readmitted by at least some nodes. A new
-   * incarnation proves detection of a stale disk, but corruption must have been reported by the node itself.
+   * Whether the loss counts as detected: the node is still starting, is or was in probation, or was wiped. For a stale
+   * disk, a new incarnation or removal from the membership also counts. Corruption must have been reported by the node
+   * itself.
    */
   #isDetected({ id, incarnation, loss, phase, suspected }: Recovery): boolean {
     const status = this.#context.cluster.replica(id)?.raft.status();

@@ -1,6 +1,6 @@
 /**
- * Summarises a trace: the faults and their effects, up to the first violation. Identical events on several nodes at
- * about the same time are merged into one line, and skipped faults are omitted.
+ * Summarises the event trace of a failed run: the faults and their effects, up to the first violation. Identical events
+ * on several nodes at about the same time are merged into one line, and skipped faults are omitted.
  */
 import { FAULT_PREFIX, VIOLATION_PREFIX } from "./timeline.ts";
 

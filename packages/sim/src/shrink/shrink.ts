@@ -1,6 +1,6 @@
 /**
- * Shrinks a failing plan while it keeps failing in the same way. It removes faults first, then reduces the duration,
- * nodes, clients and environment, until nothing more can be removed or the time is up.
+ * Shrinks a failing plan while it keeps failing in the same way. It removes faults first. It then reduces the duration,
+ * nodes and clients and makes the network, clocks and disks ideal, until nothing more can be removed or the time is up.
  */
 import type { Violation } from "../checkers/checker.ts";
 import type { Plan } from "../plan.ts";

@@ -1,4 +1,7 @@
-/** The ways to simplify a plan other than removing faults. */
+/**
+ * The steps by which shrinking simplifies a failing plan, other than removing faults: less time, fewer nodes, queues
+ * and clients, smaller requests and an ideal environment.
+ */
 import { TRUE_CLOCK } from "../cluster/clocks.ts";
 import { HEALTHY_NETWORK } from "../cluster/network.ts";
 import type { Fault, Victim } from "../nemesis/fault.ts";
@@ -117,7 +120,7 @@ function simplerFifo(plan: Plan): Plan[] {
   return changes(plan, [each({ groups: 1 }), each({ repeatedIds: 0 }), each({ attempts: 0 })]);
 }
 
-/** Reduces fair queues to one group, no loud group, no ungrouped messages or default settings. */
+/** Reduces fair queues to one group, no high-volume ("loud") group, no ungrouped messages or default settings. */
 function simplerFair(plan: Plan): Plan[] {
   const each = (change: (fair: FairPlan) => FairPlan): Partial<WorkloadPlan> => ({
     queues: plan.workload.queues.map((queue) =>

@@ -16,7 +16,10 @@ import { drawFair, drawFairness } from "./fair-plan.ts";
 import { drawFifo } from "./fifo-plan.ts";
 
 const TEMPORARY_QUEUES_MAX = 3;
-/** Marker values for an attribute that has no effect here. Each is written once, so a read identifies its write. */
+/**
+ * Marker values are written to `maximumMessageBytes`, where they have no effect on the workload. Each value is written
+ * once, so a read identifies the write that it saw.
+ */
 const MARK_FROM = 1_000;
 const MARKS_OF_A_CLIENT = 10_000;
 const TIMEOUTS_MS = [100, 300, 1_000, 5_000];

@@ -1,7 +1,7 @@
 /**
- * The transport of simulated clients. It retries a call on random nodes with one request id until it gets a response,
- * passes on only grants that are still fresh, undoes grants that no client takes, and records every call in the
- * history.
+ * The transport of simulated clients. It retries a call on random nodes with the same request id until it gets a
+ * response, and records every call in the history. It passes received messages on only if enough of their lease is
+ * left. If no client takes the messages, it undoes the grant (their delivery), so that they become available again.
  */
 import { ByteWriter, type NodeId, type Prng } from "@kqueuey/base";
 import type { GrantedOutcome } from "@kqueuey/queue";

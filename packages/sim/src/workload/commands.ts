@@ -38,10 +38,10 @@ import { attributeValues, PADDING } from "./response.ts";
 /** The byte limit of a receive, which is larger than any batch. */
 const RECEIVE_BYTES_MAX = 4_000_000;
 
-/** A name in the catalogue. Several queues may have it in succession. */
+/** A name in the queue catalogue. A name can be reused after its queue is deleted. */
 export interface CataloguedName {
   readonly name: string;
-  /** The number of queues that have had the name. */
+  /** Which of the successive queues with this name is meant, starting at 1. */
   readonly generation: number;
 }
 
@@ -65,7 +65,7 @@ export interface HeldReceipt {
   readonly token: number;
 }
 
-/** A receipt with the arguments of the call that settles it. */
+/** A receipt with the arguments of the call that acknowledges its message or changes its lease. */
 export interface PresentedLease extends HeldReceipt {
   /** The duration of an extension, or the delay of a release or a retryable failure. */
   readonly ms?: number;
@@ -193,7 +193,10 @@ export function receiveRequest(
   };
 }
 
-/** Builds a call that settles leases of one queue. A failure without `ms` dead-letters the message. */
+/**
+ * Builds a call that acknowledges, extends, releases, undoes or fails leases of one queue. A failure without `ms`
+ * dead-letters the message.
+ */
 export function settleRequest(
   action: SettleAction,
   queue: KnownQueue,

@@ -1,4 +1,7 @@
-/** The state that the clients of a run share: the plan, the driver, the known queues and the phase of the run. */
+/**
+ * The state that the simulated clients of a run share: the workload plan, the transport, the known queues and the phase
+ * of the run.
+ */
 import type { Prng } from "@kqueuey/base";
 import type { SimCluster } from "../cluster/cluster.ts";
 import type { CallResult, ClientDriver } from "./client-driver.ts";
@@ -11,7 +14,7 @@ export function labelOf({ name, generation }: CataloguedName): string {
   return generation === 1 ? name : `${name}#${generation}`;
 }
 
-/** The number of old receipts that are kept for misuse. */
+/** The number of old receipts that are kept so that workers can present them again. */
 const USED_RECEIPTS_MAX = 64;
 
 /** A deduplication id and the group of the message that was first sent under it. */

@@ -1,4 +1,7 @@
-/** Creates a queue in three idempotent steps, as the broker of a real node does. */
+/**
+ * Creates a queue in three idempotent steps (reserve the name, create the queue, activate the name), as the broker of a
+ * real node does.
+ */
 import type { QueueAttributes, QueueId } from "@kqueuey/queue";
 import { confirmStep, createStep, type NewQueue, reserveStep } from "./commands.ts";
 import type { Client, WorkloadContext } from "./context.ts";

@@ -1,6 +1,6 @@
 /**
- * Generates standard queues with message groups. They use their own random stream and leave the rest of the workload
- * unchanged.
+ * Generates the fair queues of a workload, which are standard queues with message groups. They are drawn from their own
+ * random stream, so the rest of a seed's workload does not depend on them.
  */
 import type { Prng } from "@kqueuey/base";
 import { type FairnessPlan, type FairPlan, plainQueue, type QueuePlan } from "./plan.ts";

@@ -1,4 +1,7 @@
-/** Generates FIFO queues. They use their own random stream and leave the rest of the workload unchanged. */
+/**
+ * Generates the FIFO queues of a workload. They are drawn from their own random stream, so the rest of a seed's
+ * workload does not depend on them.
+ */
 import type { Prng } from "@kqueuey/base";
 import { type FifoPlan, plainQueue, type QueuePlan } from "./plan.ts";
 

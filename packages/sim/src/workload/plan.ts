@@ -18,7 +18,7 @@ export type FairnessPlan = NonNullable<QueueAttributes["fairness"]>;
 
 /** The usage of a standard queue with message groups. Probabilities are out of 10,000. */
 export interface FairPlan {
-  /** The number of message groups besides the loud one. */
+  /** The number of message groups besides the "loud" group, which sends bursts of messages. */
   readonly groups: number;
   /** The probability that a batch belongs to the loud group, during the half of the time when that group is active. */
   readonly loud: number;
@@ -49,7 +49,7 @@ export interface RarePlan {
   /** The probability that a receive from a standard queue limits the in-flight messages to `inFlightMax`. */
   readonly bounded: number;
   readonly inFlightMax: number;
-  /** The probability that a worker lets its lease expire and then tries to revive it. */
+  /** The probability that a worker lets its lease expire and then tries to revive (extend) it. */
   readonly revive: number;
   /** The probability that a temporary queue is a FIFO queue or has message groups. */
   readonly otherKinds: number;
@@ -61,7 +61,7 @@ export interface RarePlan {
 export interface WorkloadRates {
   /** A message has its own delay. */
   readonly delayed: number;
-  /** A worker releases, fails or returns a batch, in some cases with a delay. */
+  /** A worker releases a batch, reports it as failed or returns it as undelivered, in some cases with a delay. */
   readonly release: number;
   /** A worker extends its leases before it finishes. */
   readonly extend: number;

@@ -1,4 +1,7 @@
-/** Generates the use of rare features. It has its own random stream and leaves the rest of the workload unchanged. */
+/**
+ * Generates how often a workload uses rare features, such as in-flight limits and conditional updates. The rates are
+ * drawn from their own random stream, so the rest of a seed's workload does not depend on them.
+ */
 import type { Prng } from "@kqueuey/base";
 import type { RarePlan } from "./plan.ts";
 

@@ -1,4 +1,7 @@
-/** Generates unique request ids for simulated clients, with string keys that can be recomputed from the encoded id. */
+/**
+ * Generates unique request ids for simulated clients. Each id also has a string key, which the auditor can recompute
+ * from a log entry to match the entry with a call in the history.
+ */
 import { toHex } from "@kqueuey/base";
 import type { RequestId, SessionId } from "@kqueuey/queue";
 

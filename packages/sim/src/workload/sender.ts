@@ -13,7 +13,7 @@ import type { FairPlan, FifoPlan } from "./plan.ts";
 const SMALLEST_BODY_BYTES = 16;
 /** The number of deduplication ids per queue that are kept for reuse. */
 const USED_IDS_MAX = 64;
-/** The loud group alternates between active and inactive periods of this length. */
+/** The high-volume ("loud") message group alternates between active and inactive periods of this length. */
 const LOUD_MS = 1_500;
 const DELAYS_MS = [0, 1, 50, 300, 1_000, 2_500];
 

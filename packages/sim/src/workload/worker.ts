@@ -1,6 +1,6 @@
 /**
- * A simulated consumer that receives, processes and tombstones messages. Occasionally it is late, releases messages,
- * extends its leases, abandons a batch, or presents invalid receipts.
+ * A simulated consumer that receives, processes and tombstones (acknowledges) messages. Occasionally it is late,
+ * releases messages, extends its leases, abandons a batch, or presents invalid receipts.
  */
 import { must } from "@kqueuey/base";
 import type { ClientResponse, SettleAction } from "../history/event.ts";
@@ -12,7 +12,10 @@ import type { Client, WorkloadContext } from "./context.ts";
 const DRAIN_LIMIT = 100;
 const DRAIN_WAIT_MS = 500;
 const WORK_MS_MAX = 30;
-/** A lease of 0 ms grants a token and leaves the message visible. An extension by 0 ms releases it. */
+/**
+ * Lease durations. A receive with a lease of 0 ms returns a receipt but leaves the message visible. An extension to 0
+ * ms releases the message.
+ */
 const LEASES_MS = [0, 1, 40, 300, 1_500, 4_000];
 const FAILURES: readonly string[] = ["", "a time-out", "no such order", "ü".repeat(128)];
 const RELEASE_DELAYS_MS = [0, 0, 20, 500, 2_000];
@@ -21,7 +24,7 @@ const FORGED_BODY = "";
 const TRIES_MAX = 3;
 const TRY_AGAIN_MS = [0, 10, 100, 900];
 
-/** Receives and settles messages until the run ends. */
+/** Receives and acknowledges messages until the run ends. */
 export class Worker {
   readonly #context: WorkloadContext;
   readonly #client: Client;
@@ -52,7 +55,7 @@ export class Worker {
     return `a${this.#client.number}-${this.#attempts}`;
   }
 
-  /** `tries` is the number of calls left for this attempt id. Only the last call's messages are processed. */
+  /** `callsLeft` is the number of calls left for this attempt id. Only the last call's messages are processed. */
   #receive(queue: KnownQueue, options: ReceiveOptions, tries: number): void {
     const context = this.#context;
     const { random } = this.#client;
@@ -145,7 +148,7 @@ export class Worker {
     context.later(workMs, () => this.#settle("fail", queue, leases));
   }
 
-  /** Waits until the leases have expired, tries to revive them, and then tombstones the messages. */
+  /** Waits until the leases have expired, tries to extend them anyway, and then tombstones the messages. */
   #revive(queue: KnownQueue, receipts: readonly HeldReceipt[], workMs: number): void {
     const context = this.#context;
     const { random, ids } = this.#client;

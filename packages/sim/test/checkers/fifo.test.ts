@@ -1,4 +1,4 @@
-/** Tests the checkers of FIFO queues. Each must accept a correct run and report a falsified one. */
+/** Tests the checkers of FIFO queues. Each must accept a correct run and report a run with a deliberate violation. */
 import { describe, expect, test } from "vitest";
 import { Auditor } from "../../src/auditor/auditor.ts";
 import type { Checker } from "../../src/checkers/checker.ts";

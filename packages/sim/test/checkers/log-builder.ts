@@ -1,6 +1,7 @@
 /**
- * A builder for handwritten logs. It applies entries to real state machines and notifies checkers as a cluster would.
- * To simulate a faulty replica, the machine can be given a different entry than the checkers.
+ * A builder for handwritten Raft logs, for the tests of the checkers. It applies entries to real state machines and
+ * notifies checkers as a cluster would. To simulate a faulty replica, the machine can be given a different entry than
+ * the checkers.
  */
 import {
   ByteWriter,

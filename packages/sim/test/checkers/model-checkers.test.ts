@@ -1,5 +1,6 @@
 /**
- * Tests the checkers that compare with the auditor's model. Each must accept a correct run and report a falsified one.
+ * Tests the checkers that compare a run with the auditor's reference model. Each must accept a correct run and report a
+ * run with a deliberate violation.
  */
 
 import { groupId, logIndex, term } from "@kqueuey/base";

@@ -1,4 +1,6 @@
-/** Tests the checker of move tasks. It must accept a correct run and report a falsified one. */
+/**
+ * Tests the checker of move (redrive) tasks. It must accept a correct run and report a run with a deliberate violation.
+ */
 import { describe, expect, test } from "vitest";
 import { Auditor } from "../../src/auditor/auditor.ts";
 import { AuditedDeadLetters } from "../../src/checkers/audited-dead-letters.ts";

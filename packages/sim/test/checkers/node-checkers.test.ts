@@ -1,4 +1,7 @@
-/** Tests the checkers that observe nodes. Each must accept a correct run and report a node that breaks its property. */
+/**
+ * Tests the checkers that observe the nodes' Raft state and cluster time. Each must accept a correct run and report a
+ * node that violates its property.
+ */
 import { incarnation, logIndex, nodeId, term } from "@kqueuey/base";
 import { bodyRecordsOf } from "@kqueuey/queue";
 import { type Entry, encodeMembership, type Membership as Group } from "@kqueuey/raft";

@@ -1,4 +1,7 @@
-/** Tests the fairness checker of standard queues. It must accept a correct run and report a falsified one. */
+/**
+ * Tests the checker of fair queues, in which quiet message groups are served before noisy groups (those with many
+ * in-flight messages). It must accept a correct run and report a run with a deliberate violation.
+ */
 import { describe, expect, test } from "vitest";
 import { Auditor } from "../../src/auditor/auditor.ts";
 import { LogMatching } from "../../src/checkers/log-matching.ts";

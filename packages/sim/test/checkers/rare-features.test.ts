@@ -1,4 +1,7 @@
-/** Tests the model and the checkers on rarely used features: revived leases and in-flight limits. */
+/**
+ * Tests the reference model and the checkers on rarely used features: revived leases (extended after they expired) and
+ * in-flight limits.
+ */
 import { describe, expect, test } from "vitest";
 import { Auditor } from "../../src/auditor/auditor.ts";
 import { Counters } from "../../src/checkers/counters.ts";

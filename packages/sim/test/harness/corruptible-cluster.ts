@@ -110,7 +110,7 @@ export class CorruptibleCluster {
     return view.available + view.inFlight + view.delayed;
   }
 
-  /** Flips a bit in the message's body, in every file of the node that holds it and matches `kind`. */
+  /** Flips a bit in the message's body, in every file of the node that holds it and whose path matches `kind`. */
   corruptBody(id: NodeId, name: string, kind = /./): void {
     this.#flipBit(id, { name, kind, at: BODY_BYTES / 2 });
   }
@@ -148,7 +148,8 @@ export class CorruptibleCluster {
   }
 
   stopAll(): void {
-    // An idle WAL confirms its last write, so that later corruption cannot be mistaken for a torn write.
+    // Let the idle WAL record that its last write completed, so that later corruption cannot be mistaken for a torn
+    // write.
     this.cluster.world.runFor(300);
     for (const id of this.cluster.ids) this.cluster.crash(id, "process");
   }

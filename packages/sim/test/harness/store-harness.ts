@@ -1,7 +1,7 @@
 /**
- * Runs one node's store under virtual time with a toy state machine, and checks it against a model after every restart.
- * Everything reported as durable must be present, the state must match the log, and every live body must be readable
- * and intact.
+ * Runs one node's store (its Raft log, checkpoints and message bodies) under virtual time with a toy state machine, and
+ * checks it against a model after every restart. Everything reported as durable must be present, the state must match
+ * the log, and every body that is still referenced must be readable and intact.
  */
 import { crc32 } from "node:zlib";
 import {
@@ -224,7 +224,10 @@ export class StoreHarness {
     this.restarts += 1;
   }
 
-  /** Appends entries without waiting for them to be durable. */
+  /**
+   * Appends entries without waiting for them to be durable. Each entry adds random bodies and removes up to `kills`
+   * live ones.
+   */
   append(count: number, options: { readonly bodyBytesMax: number; readonly kills: number }): void {
     const entries: Entry[] = [];
     for (let at = 0; at < count; at++) entries.push(this.#makeEntry(options));
@@ -238,7 +241,7 @@ export class StoreHarness {
     this.store.append({ hardState, entries }, (result) => {
       if (storage !== this.storage || !result.ok) return;
       const { index, term: ofTerm } = result.value;
-      // The same index and term identify the same entry. A different term means that it was truncated meanwhile.
+      // The same index and term identify the same entry. A different term means that the entry was truncated meanwhile.
       if (this.entries.get(index)?.term === ofTerm) this.durable = Math.max(this.durable, index);
     });
   }
@@ -274,7 +277,7 @@ export class StoreHarness {
     });
   }
 
-  /** Advances time, ticking and pumping the store as its replica would. */
+  /** Advances time, running the store's timers and background work as its replica would. */
   run(durationMs: number): void {
     const end = this.world.nowMs + durationMs;
     while (this.world.nowMs < end) {

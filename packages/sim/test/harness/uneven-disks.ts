@@ -4,7 +4,10 @@ import type { ClusterOptions } from "../../src/cluster/cluster.ts";
 import { CorruptibleCluster } from "./corruptible-cluster.ts";
 
 const SEGMENT_BYTES = 256 * 1024;
-/** Half of the reserve is enough for a checkpoint, but all of it is too small for the backlog. */
+/**
+ * The disk space that each node holds in reserve. Half of it is enough for a checkpoint, but all of it is too small for
+ * the backlog.
+ */
 const RESERVE_BYTES = 240 * 1024;
 /** Each send takes one WAL block, and together they need more than a node has preallocated. */
 const SENDS = 400;

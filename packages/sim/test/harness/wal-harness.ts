@@ -1,7 +1,7 @@
 /**
  * Runs a node's WAL on a simulated disk next to a model, with random appends, truncations, snapshots, reclamation and
  * crashes. After each crash the recovered state must contain everything reported as durable and nothing that was never
- * appended, and must be a prefix of one order across all groups.
+ * appended. It must also equal a prefix of the sequence of appends, taken across all Raft groups.
  */
 import { crc32 } from "node:zlib";
 import {
@@ -65,7 +65,10 @@ class ModelGroup {
   }
 }
 
-/** The atomic units of an append: a crash leaves each one either done or not done. */
+/**
+ * The atomic parts of an append: a crash leaves each part either done or not done. The preface is everything except the
+ * entries, such as the hard state or a truncation.
+ */
 type Step =
   | { readonly kind: "preface"; readonly group: GroupId; readonly request: WalAppend }
   | { readonly kind: "entry"; readonly group: GroupId; readonly entry: Entry };

@@ -1,4 +1,7 @@
-/** Tests that nodes repair corrupt messages from each other, without any node exiting or entering probation. */
+/**
+ * Tests that nodes repair corrupt messages from each other's copies, without any node exiting or entering probation
+ * (losing its vote until it is readmitted).
+ */
 import { must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { CorruptibleCluster } from "../harness/corruptible-cluster.ts";
@@ -92,7 +95,7 @@ test("a message that is corrupt on all nodes blocks nothing, is listed as lost a
   expect(fixture.depth()).toBe(1);
   const lost = must(fixture.cluster.replica(leader), "a leader").lost.list(10);
   expect(lost).toMatchObject([{ queue: "q-5", messageId: expect.any(String) }]);
-  // Discard on every node, so that the next leader knows about it too.
+  // Discard the message on every node, so that the next leader knows about the discard too.
   for (const id of fixture.cluster.ids)
     fixture.cluster.replica(id)?.discardLost(lost, () => undefined);
   fixture.cluster.replica(leader)?.raft.stepDownFor("shutdown");

@@ -1,4 +1,7 @@
-/** Tests that a node with diverged state or an extreme boot counter does not take down the other nodes. */
+/**
+ * Tests that a node with diverged state or an extreme boot counter (a number that grows with every restart) does not
+ * take down the other nodes.
+ */
 import { crc32 } from "node:zlib";
 import { ByteWriter, must } from "@kqueuey/base";
 import { expect, test } from "vitest";

@@ -8,7 +8,7 @@ import { SimCluster } from "../../src/cluster/cluster.ts";
 import type { DiskImage, SimulatedDisk } from "../../src/disk/disk.ts";
 import { SendCounter } from "../harness/send-counter.ts";
 
-/** More than the number of effects in the startup of a node with a corrupt disk. */
+/** More than the number of effects (disk and network requests) in the startup of a node with a corrupt disk. */
 const EFFECTS_MAX = 400;
 
 interface CorruptNode {

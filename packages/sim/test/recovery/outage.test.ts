@@ -1,6 +1,6 @@
 /**
- * Tests that cluster time advances across an outage of all nodes, so that delays and leases expire neither late nor
- * early.
+ * Tests that cluster time (the replicated clock) advances across an outage of all nodes, so that delays and leases
+ * expire neither late nor early.
  */
 import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";

@@ -1,4 +1,7 @@
-/** Tests that a node can undo only a grant that no other node has delivered, however long it stalled. */
+/**
+ * Tests the undoing of a grant (the lease of messages to a receive) whose response never reached the client. However
+ * long a node stalled, its undo must have no effect if another node has delivered the same grant.
+ */
 import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { idOf, ScriptedCluster } from "../harness/scripted-cluster.ts";

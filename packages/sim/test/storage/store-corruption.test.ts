@@ -1,6 +1,7 @@
 /**
  * Tests that the store detects and reports corruption in every kind of file, and never serves corrupt data. Corrupt
- * entry data is repaired from peers. After any other corruption the node restarts empty, in probation.
+ * entry data is repaired from peers. After any other corruption the node restarts empty, in probation (without a vote
+ * until it is readmitted).
  */
 import { assert, logIndex, must, Prng } from "@kqueuey/base";
 import { type BodyRef, LOST_BODY } from "@kqueuey/storage";
@@ -132,7 +133,7 @@ describe("store corruption", () => {
       harness.disk.flipBit(path, random.between(0, bytes - 1), random.between(0, 7));
       if (isCorruptionDetected(harness)) detected += 1;
     }
-    // A page file also holds units that are no longer referenced, where a flipped bit is harmless.
+    // A page file also holds outdated parts of earlier checkpoints, where a flipped bit is harmless.
     expect(detected).toBeGreaterThanOrEqual(pattern.source === "manifest$" ? rounds : rounds / 2);
   });
 
@@ -223,7 +224,7 @@ describe("store corruption", () => {
       const lost = prepared(50);
       for (const path of filesLike(lost, pattern)) lost.disk.loseFile(path);
       const isCurrent = pattern.source === "current$";
-      // Without `current` the store falls back to the first generation, which is the right one here.
+      // Without the `current` file the store falls back to its first state directory, which is the right one here.
       expect(isCorruptionDetected(lost), `lost ${pattern}`).toBe(!isCurrent);
       const cut = prepared(51);
       for (const path of filesLike(cut, pattern)) cut.disk.cutFile(path, 10);

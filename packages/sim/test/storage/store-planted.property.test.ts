@@ -1,6 +1,7 @@
 /**
- * Tests the store's test harness with faults planted below and above the store. Each fault breaks an ordering that the
- * store relies on, and the randomised runs must detect it, or they prove nothing.
+ * Tests that the store's test harness detects faults that are planted in the disk below the store or in the state
+ * machine above it. Each fault breaks an assumption that the store relies on. If the randomised runs missed such a
+ * fault, their passing would prove nothing.
  */
 import { assert, logIndex, Prng } from "@kqueuey/base";
 import type { Disk, FileHandle } from "@kqueuey/storage";

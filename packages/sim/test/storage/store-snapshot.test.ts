@@ -273,7 +273,7 @@ describe("snapshot transfer", () => {
   test("a vote appended during the installation of a snapshot completes and is durable", () => {
     const sender = sendingNode(16, 2);
     const snapshot = offer(sender);
-    // Append the vote after each event of the installation in sequence, until the installation finishes first.
+    // Repeat the installation, each time appending the vote one event later, until the installation finishes first.
     for (let events = 0, isFinished = false; !isFinished; events++) {
       const receiver = new StoreHarness(new Prng(17));
       receiver.start();

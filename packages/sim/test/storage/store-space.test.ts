@@ -1,4 +1,7 @@
-/** Tests the store on a full disk: growth fails, operations that free space proceed, and nothing is corrupted. */
+/**
+ * Tests the store on a full disk: writes that need more space fail, operations that free space proceed, and nothing is
+ * corrupted.
+ */
 import { Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { StoreHarness } from "../harness/store-harness.ts";

@@ -3,7 +3,7 @@ import type { Placements, RecoveredGroup } from "@kqueuey/storage";
 import { describe, expect, test } from "vitest";
 import { WalHarness, type WalRunOptions } from "../harness/wal-harness.ts";
 
-/** Returns the seeds from 1 to `count`, multiplied by KQUEUEY_SEEDS if that is set. */
+/** Returns the seeds from 1 to `count`. If KQUEUEY_SEEDS is set, it multiplies `count`. */
 function seeds(count: number): number[] {
   const times = Number(process.env["KQUEUEY_SEEDS"] ?? 1);
   return Array.from({ length: count * times }, (_, i) => i + 1);
@@ -102,7 +102,7 @@ describe("corruption of confirmed WAL data", () => {
       const segments = harness.wal.segments();
       harness.crash("power");
       const segment = harness.random.pick(segments);
-      // Usually aim at the start of the segment, because segments are not full.
+      // Usually corrupt the start of the segment, because the rest may be unused.
       const reach = harness.random.chance(3, 4) ? 8_192 : segment.bytes;
       const position = harness.random.between(0, reach - 1);
       harness.medium.flipBit(segmentFile(segment.id), position, harness.random.between(0, 7));
@@ -170,7 +170,7 @@ interface DataRange {
   readonly length: number;
 }
 
-/** Where the data of the entries of a group's log lies. */
+/** Returns the WAL locations of the data of a Raft group's entries, except for compacted and empty entries. */
 function dataOfLog(found: RecoveredGroup): DataRange[] {
   const ranges: DataRange[] = [];
   for (const { from, placements } of found.placements) {

@@ -1,6 +1,6 @@
 /**
  * Tests a rolling upgrade with crashes. While any member runs the older version, nothing is written that it cannot
- * read. The feature level rises once all nodes are upgraded.
+ * read. The feature level (the cluster-wide version that enables new formats) rises once all nodes are upgraded.
  */
 import { expect, test } from "vitest";
 import { olderOf, rollingUpgrade } from "../../planted/scenarios/older-nodes.ts";

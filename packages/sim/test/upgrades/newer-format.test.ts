@@ -1,6 +1,6 @@
 /**
- * Tests a rollback to an older version. It must not treat data in a newer format as corrupt, and must leave that data
- * intact for the newer version.
+ * Tests a rollback to an older version. The older version must not treat data in a newer format as corrupt, and must
+ * leave that data intact for the newer version.
  */
 import { must, type NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
@@ -9,7 +9,10 @@ import { SimCluster } from "../../src/cluster/cluster.ts";
 import { plainWorkload } from "../../src/workload/plan.ts";
 import { Workload } from "../../src/workload/workload.ts";
 
-/** A format version that only the mocked newer program knows. It is equivalent to version 2, for pages and entries. */
+/**
+ * A format version of checkpoint pages and log entries that only the mocked newer program knows. Apart from its number,
+ * it is identical to version `KNOWN`.
+ */
 const NEWER = 9;
 const KNOWN = 2;
 const PAGE = 3;

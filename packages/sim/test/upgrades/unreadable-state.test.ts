@@ -1,4 +1,7 @@
-/** Tests intact checkpoints that the program cannot decode: it must exit and leave them for a version that can. */
+/**
+ * Tests a node whose checkpoint is intact but cannot be decoded. The node must exit and leave the checkpoint unchanged
+ * for a version that can decode it.
+ */
 import { QueueMachine } from "@kqueuey/queue";
 import { expect, test, vi } from "vitest";
 import { SimCluster } from "../../src/cluster/cluster.ts";
