@@ -198,7 +198,7 @@ export class Nemesis {
     let polls = 0;
     const poll = (): void => {
       polls = context.cluster.isUp(id) && context.cluster.leader() !== undefined ? polls + 1 : 0;
-      if (polls > ANCHOR_POLLS || context.isFinished) this.#steppedClocks.delete(id);
+      if (polls > CLOCK_OFFSET_POLLS || context.isFinished) this.#steppedClocks.delete(id);
       else context.later(1_000, poll);
     };
     poll();
@@ -208,4 +208,4 @@ export class Nemesis {
 }
 
 /** The number of seconds within which a node persists its clock offset, plus one as a margin. */
-const ANCHOR_POLLS = 2;
+const CLOCK_OFFSET_POLLS = 2;

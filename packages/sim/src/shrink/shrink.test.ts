@@ -21,10 +21,10 @@ describe("minimise", () => {
   const items = Array.from({ length: 40 }, (_, i) => i);
   const cases: readonly { readonly name: string; readonly needed: readonly number[] }[] = [
     { name: "no item", needed: [] },
-    { name: "one", needed: [17] },
+    { name: "one item", needed: [17] },
     { name: "two distant items", needed: [0, 39] },
-    { name: "three", needed: [3, 20, 21] },
-    { name: "all", needed: items },
+    { name: "three items", needed: [3, 20, 21] },
+    { name: "all items", needed: items },
   ];
   test.each(cases)(
     "minimise keeps exactly the items that the failure needs: $name",
@@ -82,7 +82,7 @@ describe("shrink", () => {
   });
 });
 
-test("failures are alike when the same checker reports the same property", () => {
+test("failsLike matches a violation only if both the checker and the property are the same", () => {
   const violation = (checker: string, promise: string): Violation => ({
     checker,
     promise,

@@ -21,7 +21,7 @@ const TEMPORARY_QUEUES_MAX = 3;
  * once, so a read identifies the write that it saw.
  */
 const MARK_FROM = 1_000;
-const MARKS_OF_A_CLIENT = 10_000;
+const MARKS_PER_CLIENT = 10_000;
 const TIMEOUTS_MS = [100, 300, 1_000, 5_000];
 const PURGE_INTERVALS_MS = [100, 1_000, 5_000];
 /** Delays for a FIFO queue, where a change also applies to messages that are already delayed. */
@@ -81,7 +81,7 @@ export class Administrator {
     const { random } = this.#client;
     const { plan, queues } = this.#context;
     this.#marks += 1;
-    const mark = MARK_FROM + this.#client.number * MARKS_OF_A_CLIENT + this.#marks;
+    const mark = MARK_FROM + this.#client.number * MARKS_PER_CLIENT + this.#marks;
     const changes = { maximumMessageBytes: mark };
     if (queue.fair !== undefined && random.chance(1, 3)) {
       return { ...changes, fairness: drawFairness(random) };

@@ -21,8 +21,8 @@ const FAILURES: readonly string[] = ["", "a time-out", "no such order", "ü".rep
 const RELEASE_DELAYS_MS = [0, 0, 20, 500, 2_000];
 const FORGED_BODY = "";
 /** The maximum number of calls with one attempt id, and the possible pauses between them. */
-const TRIES_MAX = 3;
-const TRY_AGAIN_MS = [0, 10, 100, 900];
+const CALLS_PER_ATTEMPT_MAX = 3;
+const RETRY_PAUSES_MS = [0, 10, 100, 900];
 
 /** Receives and acknowledges messages until the run ends. */
 export class Worker {
@@ -46,7 +46,8 @@ export class Worker {
       !context.isWellBehaved &&
       queue.fifo !== undefined &&
       random.chance(queue.fifo.attempts, 10_000);
-    if (isAttempt) this.#receive(queue, { ...options, attempt: this.#nameAttempt() }, TRIES_MAX);
+    if (isAttempt)
+      this.#receive(queue, { ...options, attempt: this.#nameAttempt() }, CALLS_PER_ATTEMPT_MAX);
     else this.#receive(queue, options, 1);
   }
 
@@ -56,14 +57,14 @@ export class Worker {
   }
 
   /** `callsLeft` is the number of calls left for this attempt id. Only the last call's messages are processed. */
-  #receive(queue: KnownQueue, options: ReceiveOptions, tries: number): void {
+  #receive(queue: KnownQueue, options: ReceiveOptions, callsLeft: number): void {
     const context = this.#context;
     const { random } = this.#client;
     const request = receiveRequest(queue, options, this.#client.ids.next());
     context.submit(this.#client, request, (result) => {
-      if (tries > 1 && !context.isWellBehaved && random.chance(2, 3)) {
-        const pauseMs = random.pick(TRY_AGAIN_MS);
-        context.later(pauseMs, () => this.#receive(queue, options, tries - 1));
+      if (callsLeft > 1 && !context.isWellBehaved && random.chance(2, 3)) {
+        const pauseMs = random.pick(RETRY_PAUSES_MS);
+        context.later(pauseMs, () => this.#receive(queue, options, callsLeft - 1));
         return;
       }
       const receipts = receiptsOf(queue, result);

@@ -71,7 +71,7 @@ const CASES: readonly Case[] = [
   },
   {
     check: sentAtMostOnce,
-    about: "a delivery with a different id than the acknowledgement",
+    about: "a delivery whose message id differs from the one that the send returned",
     builder: sentA().receive([20, 30], [{ ...A, token: 1, messageId: 2 }]),
     finds: "a: stored as 2, 1",
   },

@@ -116,7 +116,7 @@ describe("responses checker", () => {
     expect(grantedA(make).end(history)).toEqual([`call 1: ${what}`]);
   });
 
-  test("a stale receipt whose response says ok is reported", () => {
+  test("a successful response to a request with a stale receipt is reported", () => {
     const builder = grantedA(make)
       .apply(2_000, receive())
       .apply(2_100, tombstone(1, 1, 3));

@@ -280,8 +280,12 @@ describe("membership", () => {
 });
 
 describe("cluster-time", () => {
-  const newBuilder = (isKept: boolean): LogBuilder =>
-    new LogBuilder([new ClusterTime(isKept)]).step(1, 1_000).apply(500).step(1, 9_000).apply(600);
+  const newBuilder = (keepsTime: boolean): LogBuilder =>
+    new LogBuilder([new ClusterTime(keepsTime)])
+      .step(1, 1_000)
+      .apply(500)
+      .step(1, 9_000)
+      .apply(600);
 
   test("cluster time that runs ahead is reported, and a lag after a clock or disk fault is accepted", () => {
     expect(newBuilder(false).step(1, 9_500).apply(1_100).end(EMPTY_HISTORY)).toEqual([]);
@@ -304,7 +308,7 @@ describe("cluster-time", () => {
 });
 
 describe("no-disruption", () => {
-  test("six consecutive unnoticed campaigns are accepted, and a seventh is reported", () => {
+  test("a node may campaign in six consecutive terms that no other node enters, and a seventh is reported", () => {
     const campaign = (builder: LogBuilder, terms: readonly number[]): string[] => {
       for (const each of terms) builder.step(1, each, { role: "candidate", term: term(each) });
       return builder.end(EMPTY_HISTORY);

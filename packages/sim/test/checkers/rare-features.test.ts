@@ -22,7 +22,7 @@ function builder(): LogBuilder {
 describe("revived leases", () => {
   const leased = (): LogBuilder => builder().apply(100, receive({ limit: 1 }));
 
-  test("the model counts a revived lease as in flight, like the state machine", () => {
+  test("the model and the state machine both count a message as in flight after its expired lease is extended", () => {
     expect(
       leased()
         .apply(1_200, extend(1, 1, 500))
@@ -30,7 +30,7 @@ describe("revived leases", () => {
     ).toEqual([]);
   });
 
-  test("a replica that fails to revive a lease is reported", () => {
+  test("a replica that fails to extend an expired lease is reported", () => {
     const reported = entryAt(3, 1_200, [extend(1, 1, 500)]);
     const run = leased().applyAt(1, entryAt(3, 1_200, [extend(1, 9, 500)]), reported);
     expect(run.end(NO_HISTORY)[0]).toBe(
@@ -49,7 +49,7 @@ describe("receives with an in-flight limit", () => {
     { requestKey: requestId(1).key },
   );
 
-  test("a receive that is rejected at its in-flight limit is accepted", () => {
+  test("the checkers accept the rejection of a receive when the in-flight limit has been reached", () => {
     expect(
       builder()
         .apply(50, receive({ limit: 1 }))
@@ -58,7 +58,7 @@ describe("receives with an in-flight limit", () => {
     ).toEqual([]);
   });
 
-  test("a receive that is rejected below its in-flight limit is reported", () => {
+  test("the checkers report the rejection of a receive when the in-flight limit has not been reached", () => {
     expect(builder().apply(100, bounded).end(history)).toEqual([
       "call 1: the response was rejected: in-flight-limit, but the log has granted at index 2",
     ]);

@@ -67,7 +67,7 @@ test("the WAL is reclaimed after a purge even if a checkpoint already covered al
   expect(Math.max(...logSegments(fixture))).toBeLessThanOrEqual(SEGMENTS_EMPTY);
 });
 
-test("a leader that sent a snapshot keeps its bodies for a minute in case it is requested again", () => {
+test("a leader that sent a snapshot keeps the snapshot's message bodies for a minute after a purge, then reclaims them", () => {
   const fixture = new CorruptibleCluster({
     walSegmentBytes: SEGMENT_BYTES,
     checkpointEveryBytes: 2_048,

@@ -18,7 +18,7 @@ test.each(SEEDS)(
 );
 
 test.each(SEEDS)(
-  "sends are rejected while a majority still has enough space to drain the queue (seed %i)",
+  "when both followers' disks fill up, sends are rejected early enough that the queue can still be drained (seed %i)",
   (seed) => {
     const disks = new UnevenDisks(seed);
     disks.fill(disks.followers);
@@ -62,7 +62,7 @@ const CASES = Object.entries(MEANWHILE).flatMap(([what, happens]) =>
 );
 
 test.each(CASES)(
-  "a full follower recovers once the backlog is drained (meanwhile: $what; $retainedBytesMax bytes retained; seed $seed)",
+  "a follower with a full disk recovers once the backlog is drained (meanwhile: $what; $retainedBytesMax bytes retained; seed $seed)",
   ({ happens, retainedBytesMax, seed }) => {
     const disks = new UnevenDisks(seed, { retainedBytesMax });
     const [full] = disks.followers;
@@ -76,7 +76,7 @@ test.each(CASES)(
 );
 
 test.each(CASES)(
-  "all nodes recover after a drain when one lagged and the others then filled up (meanwhile: $what; $retainedBytesMax bytes retained; seed $seed)",
+  "all nodes recover after a drain when one follower's disk filled up first and the others later (meanwhile: $what; $retainedBytesMax bytes retained; seed $seed)",
   ({ happens, retainedBytesMax, seed }) => {
     const disks = new UnevenDisks(seed, { retainedBytesMax });
     const { fixture } = disks;
@@ -92,7 +92,7 @@ test.each(CASES)(
 );
 
 test.each(SEEDS)(
-  "the leader stops offering a snapshot of purged messages, so a full follower recovers (seed %i)",
+  "the leader stops offering a snapshot of purged messages, so a follower with a full disk recovers (seed %i)",
   (seed) => {
     const disks = new UnevenDisks(seed, { checkpointEveryBytes: 1_024 });
     const [full] = disks.followers;

@@ -149,7 +149,7 @@ export class StoreHarness {
           segmentBytes: this.#options.segmentBytes ?? 64 * 1024,
           groupBytesMax: 16 * 1024,
         },
-        ...(this.#options.hasPeers === true ? { repairPeers: () => this.#copies() } : {}),
+        ...(this.#options.hasPeers === true ? { repairPeers: () => this.#repairPeers() } : {}),
         onFailure: (failure) => {
           if (failure.code !== "no-space") this.failure ??= failure;
         },
@@ -348,7 +348,7 @@ export class StoreHarness {
     return must(result, "a result");
   }
 
-  #copies(): RepairPeers {
+  #repairPeers(): RepairPeers {
     return {
       serveFrom: () => undefined,
       fetch: ({ target, isValid }, done) => {

@@ -154,7 +154,7 @@ test("every node reports a command that is corrupt on all disks, and restoring o
   expectHealthy(fixture);
 });
 
-test("a leader with corrupt bodies sends a snapshot, and only the body that no node has is lost", () => {
+test("a leader with corrupt bodies sends a snapshot, and only the body that is corrupt on every node is lost", () => {
   const fixture = new CorruptibleCluster({
     cacheBytesMax: 0,
     checkpointEveryBytes: 16 * 1024,

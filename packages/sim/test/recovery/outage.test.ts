@@ -43,7 +43,7 @@ test("a delay that expires during an outage of all nodes has elapsed when they r
   expect(delayedUntil(new ScriptedCluster())).toBeLessThan(OUTAGE_MS + 5_000);
 });
 
-test("an outage right after an election counts, although the new leader's time was not yet persisted", () => {
+test("a delay expires during an outage that begins right after an election, before the new leader has persisted its time", () => {
   const sim = new ScriptedCluster();
   const { cluster } = sim;
   sim.createQueue();
@@ -65,7 +65,7 @@ test("an outage right after an election counts, although the new leader's time w
   expect(cluster.world.nowMs - sentAt).toBeLessThan(OUTAGE_MS + 10_000);
 });
 
-test("a lease that spans a shorter outage expires at its original deadline", () => {
+test("a lease that outlasts an outage of all nodes expires at its original deadline", () => {
   const sim = new ScriptedCluster();
   const { world } = sim.cluster;
   sim.createQueue();

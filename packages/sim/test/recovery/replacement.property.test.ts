@@ -20,7 +20,7 @@ function isMember(cluster: SimCluster, id: NodeId, role?: string): boolean {
   );
 }
 
-function lose(cluster: SimCluster, id: NodeId | undefined, forMs: number): void {
+function cutPowerFor(cluster: SimCluster, id: NodeId | undefined, forMs: number): void {
   if (id === undefined || !cluster.isUp(id)) return;
   cluster.crash(id, "power");
   cluster.world.schedule(forMs, () => {
@@ -33,11 +33,11 @@ const FAULTS: readonly ((
   cluster: SimCluster,
   nodes: { readonly old: NodeId; readonly newcomer: NodeId },
 ) => void)[] = [
-  (cluster) => lose(cluster, cluster.leader(), 700),
+  (cluster) => cutPowerFor(cluster, cluster.leader(), 700),
   (cluster) => {
-    for (const id of cluster.ids) lose(cluster, id, 300);
+    for (const id of cluster.ids) cutPowerFor(cluster, id, 300);
   },
-  (cluster, { newcomer }) => lose(cluster, newcomer, 1_500),
+  (cluster, { newcomer }) => cutPowerFor(cluster, newcomer, 1_500),
   (cluster, { old }) => {
     if (cluster.isUp(old)) return;
     cluster.start(old);

@@ -67,7 +67,7 @@ test("when a majority has stale disks, the leader logs which acknowledged entrie
   );
 });
 
-test("the only node that still has the data logs which peer is unreachable", () => {
+test("when one follower is down and the other is wiped, the remaining node logs which peer is unreachable", () => {
   const cluster = new SimCluster({ seed: 4, nodes: 3 });
   const { world } = cluster;
   cluster.startAll();
@@ -83,7 +83,7 @@ test("the only node that still has the data logs which peer is unreachable", () 
   expect(lines[0]).toContain(`node ${gone} is unreachable`);
 });
 
-test("disk images taken from running nodes at different times elect no leader, and the newest node logs why", () => {
+test("nodes restored from disk images of different times stay unready, and the log names the nodes with stale data", () => {
   const cluster = new SimCluster({ seed: 6, nodes: 3 });
   const { world, ids } = cluster;
   cluster.startAll();

@@ -65,7 +65,7 @@ test("a late retry is stored once when the new leader was rebuilt from an empty 
   expect([sim.receive(node).count, sim.receive(node).count]).toEqual([1, 0]);
 });
 
-test("a deduplication key outlasts the retry window and restarts, even with a different body", () => {
+test("a send with the same deduplication key and another body is deduplicated after eight minutes and a rolling restart", () => {
   const sim = new ScriptedCluster({ checkpointEveryBytes: 256, retainedBytesMax: 256 });
   sim.createQueue();
   sim.send(sim.leader, "order", { id: keyOf("order 7") });
@@ -76,7 +76,7 @@ test("a deduplication key outlasts the retry window and restarts, even with a di
   expect(sim.receive(sim.leader).count).toBe(0);
 });
 
-test("a different request with the same id is stored, whether it comes early or late", () => {
+test("a different request that reuses a request id is stored, both immediately and four minutes later", () => {
   const sim = new ScriptedCluster();
   sim.createQueue();
   sim.send(sim.leader, "first", { id: idOf("order", 1) });

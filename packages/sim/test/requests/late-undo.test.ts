@@ -32,7 +32,7 @@ test("a late undo has no effect if the client received the grant through another
   expect(sim.receive(quick, { id: idOf("other worker") }).count).toBe(0);
 });
 
-test("a late undo has no effect if another leader replayed the grant in between", () => {
+test("a late undo has no effect if a new leader returned the same grant to a retry in the meantime", () => {
   const sim = new ScriptedCluster();
   const { cluster } = sim;
   sim.createQueue();

@@ -121,7 +121,7 @@ describe("store corruption", () => {
 
   test.each([
     ["manifest", /manifest$/],
-    ["page file", /pages-/],
+    ["checkpoint page file", /pages-/],
   ])("a flipped bit in a %s is detected at the next start", (_, pattern) => {
     const random = new Prng(7);
     let detected = 0;
@@ -187,7 +187,7 @@ describe("store corruption", () => {
     expect(harness.repairRequests, "all compacted bodies are intact").toBe(repairRequests);
   });
 
-  test("without peers a corrupt record is lost, but its neighbours are not", () => {
+  test("without peers a corrupt body is reported as lost, and all other bodies stay readable", () => {
     const harness = prepared(90);
     const refs = harness.machine.refs();
     const lost = refs[Math.floor(refs.length / 2)];
@@ -199,7 +199,7 @@ describe("store corruption", () => {
     expect(harness.failure).toBeUndefined();
   });
 
-  test("a body overwritten by a misdirected write group is reported as lost instead of returning the wrong body", () => {
+  test("a body overwritten by a misdirected WAL write is reported as lost, and the wrong body is not returned", () => {
     const harness = new StoreHarness(new Prng(9), { cacheBytesMax: 0 });
     harness.start();
     for (let round = 0; round < 40; round++) {

@@ -79,7 +79,7 @@ describe("StoreHarness with planted faults", () => {
     ).toBe(true);
   });
 
-  test("the same runs pass without a planted fault", () => {
+  test("the harness's random runs pass when no fault is planted", () => {
     for (let seed = 0; seed < 6; seed++) runRandomly(small(seed), 250);
   });
 

@@ -129,7 +129,7 @@ describe("snapshot transfer", () => {
     finish(sender, receiver, installer);
   });
 
-  test("a snapshot replaces the state of a lagging node, and the old generation is deleted", () => {
+  test("a snapshot replaces the state of a lagging node, and the directory of the old state is deleted", () => {
     const sender = sendingNode(3);
     const receiver = new StoreHarness(new Prng(4));
     receiver.start();
@@ -207,7 +207,7 @@ describe("snapshot transfer", () => {
     finish(sender, receiver, installer);
   });
 
-  test("an installation in progress cannot be aborted, and no other can begin", () => {
+  test("once a snapshot is being installed, an abort has no effect and a second installation is rejected", () => {
     const sender = sendingNode(15);
     const snapshot = offer(sender);
     const receiver = new StoreHarness(new Prng(16));
@@ -253,7 +253,7 @@ describe("snapshot transfer", () => {
     finish(sender, receiver, installer);
   });
 
-  test("a node whose log already has the snapshot's last entry rejects it, to keep later acknowledged entries", () => {
+  test("a node whose log already has the snapshot's last entry rejects the snapshot and keeps its later entries", () => {
     const sender = sendingNode(13);
     const snapshot = offer(sender);
     sender.append(3, { bodyBytesMax: 100, kills: 0 });
@@ -368,7 +368,7 @@ describe("snapshot transfer", () => {
     expect(sender.failure).toBeUndefined();
   });
 
-  test("a page corrupted during or after the creation of a snapshot is never sent", () => {
+  test("a checkpoint page corrupted during or after the creation of a snapshot is reported and never sent", () => {
     let isMade = false;
     for (let events = 0; !isMade; events += 3) {
       const sender = sendingNode(20, 1);

@@ -11,7 +11,7 @@ function usedBytes(harness: StoreHarness): number {
 }
 
 describe("store on a full disk", () => {
-  test("a store on a full disk uses its reserve for the checkpoint that frees space", () => {
+  test("a store on a full disk uses its reserved space to write the checkpoint that frees space", () => {
     const harness = new StoreHarness(new Prng(1), { cacheBytesMax: 0 });
     harness.start();
     for (let round = 0; round < 60; round++) {

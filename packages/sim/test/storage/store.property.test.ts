@@ -42,7 +42,7 @@ describe("store under random operations and crashes", () => {
     expect(restarts).toBeGreaterThan(30);
   });
 
-  test("the store reclaims the space of dead bodies", () => {
+  test("the store reclaims the disk space of bodies that are no longer referenced", () => {
     const harness = smallNode(4242);
     runRandomly(harness, 400);
     for (let round = 0; round < 40; round++) {

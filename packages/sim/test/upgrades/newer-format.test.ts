@@ -70,9 +70,9 @@ interface Running {
 
 function begin(): Running {
   const cluster = new SimCluster({ seed: 3, nodes: 3, checkpointEveryBytes: 16 * 1024 });
-  const ends = new Map<NodeId, string>();
+  const exitReasons = new Map<NodeId, string>();
   cluster.onFatalExit = ({ node, reason }) => {
-    ends.set(node, reason);
+    exitReasons.set(node, reason);
     return true;
   };
   cluster.startAll();
@@ -80,16 +80,18 @@ function begin(): Running {
   const workload = new Workload(cluster, plainWorkload(1_000));
   workload.createQueues();
   workload.start();
-  return { cluster, workload, ends };
+  return { cluster, workload, ends: exitReasons };
 }
 
 /** Starts every node twice, as a supervisor would, and expects each to reject the newer format. */
-function expectRejections({ cluster, ends }: Running): void {
+function expectRejections({ cluster, ends: exitReasons }: Running): void {
   for (let round = 0; round < 2; round++) {
-    ends.clear();
+    exitReasons.clear();
     cluster.startAll();
-    expect(cluster.world.runUntil(() => ends.size === cluster.ids.length, 10_000)).toBe(true);
-    for (const reason of ends.values()) expect(reason).toBe("rejected: newer-format");
+    expect(cluster.world.runUntil(() => exitReasons.size === cluster.ids.length, 10_000)).toBe(
+      true,
+    );
+    for (const reason of exitReasons.values()) expect(reason).toBe("rejected: newer-format");
   }
 }
 
