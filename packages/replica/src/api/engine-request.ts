@@ -1,6 +1,6 @@
 /**
- * The requests that an API endpoint sends to a group's leader, and their replies. They are the same for a local and a
- * remote leader.
+ * The requests that an API endpoint sends to the leader of a Raft group, and the leader's replies. The same types are
+ * used whether the leader is this node or a peer.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { ErrorCode } from "@kqueuey/contract";
@@ -53,7 +53,10 @@ export interface ServedCall {
 }
 
 interface Conditional {
-  /** See attribute-precondition.ts. On a mismatch, the leader does nothing and replies with `described`. */
+  /**
+   * Encodes the queue attributes against which the request was validated (see attribute-precondition.ts). If the
+   * leader's attributes differ, it executes nothing and replies with `described`.
+   */
   readonly precondition?: number | undefined;
 }
 
@@ -71,7 +74,7 @@ export interface NotLeader {
   readonly leader: NodeId | 0;
 }
 
-/** The messages of one grant and their body records, in the same order. */
+/** The result of a successful receive: the leased messages (the grant) and their body records, in the same order. */
 export interface Granted {
   readonly kind: "granted";
   /** `entries` and `offsets` are empty if the grant came from another node. */

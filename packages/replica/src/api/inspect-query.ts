@@ -8,7 +8,7 @@ import type {
   Sequence,
 } from "@kqueuey/queue";
 
-/** A query about queues or messages that does not receive any message. */
+/** A read-only query about queues or messages. Unlike a receive, it leases no message. */
 export type InspectQuery =
   | {
       readonly kind: "peek";
@@ -37,7 +37,7 @@ export type InspectQuery =
       readonly limit: number;
     };
 
-/** The sort keys of the queue statistics. Their positions are the wire codes. */
+/** The sort keys of the queue statistics. A key is encoded on the wire as its position in this list. */
 export const QUEUE_STATS_SORTS = [
   "name",
   "available",
@@ -88,7 +88,7 @@ export type InspectResult =
       readonly blocker: InspectedMessage["view"] | undefined;
       /** The number of receives waiting on the queue. */
       readonly waiting: number;
-      /** The time since this leader got the queue's last receive, or undefined if it got none. */
+      /** The time since the last receive request for the queue reached this leader, or undefined if none has. */
       readonly lastReceiveAgoMs: number | undefined;
     }
   | {

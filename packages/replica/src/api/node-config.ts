@@ -20,7 +20,10 @@ export interface NodeConfig {
   readonly groups: readonly GroupId[];
   /** Overrides the features that this node advertises, for tests of mixed-version clusters. */
   readonly features?: readonly string[];
-  /** Allows bootstrapping from an empty directory when a majority is empty and the other nodes do not respond. */
+  /**
+   * Allows this node to create a new cluster when its directory and those of a majority are empty, even though the
+   * remaining nodes do not respond.
+   */
   readonly bootstrap: boolean;
   readonly raft: Partial<Omit<RaftConfig, "id">>;
   readonly limits: ReplicaLimits;
@@ -34,7 +37,10 @@ export interface NodeConfig {
   readonly callsMax: number;
   /** Returns the client URL that this node advertises to its peers. */
   clientUrl(): string;
-  /** Returns the names of this node's current conditions, for its peers to display. They must not contain commas. */
+  /**
+   * Returns the names of this node's current conditions (problems such as `disk.full`), for its peers to display. The
+   * names must not contain commas.
+   */
   conditions?(): readonly string[];
   /** Returns opaque node information for operators. It must be short, because it is sent twice a second. */
   nodeInfo?(): string;

@@ -1,4 +1,7 @@
-/** The limits of a replica, and the callbacks through which it performs its effects. */
+/**
+ * The limits of a replica (one node's copy of a Raft group), and the callbacks through which it sends messages, reads
+ * bodies and notifies the node engine.
+ */
 import type { ClusterTimeMs, LogIndex, NewerFormat, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { Entry, RaftMessage, SoftState } from "@kqueuey/raft";
@@ -23,12 +26,14 @@ export interface ReplicaLimits {
 
 /** The collaborators and callbacks that the node engine supplies to a replica. */
 export interface ReplicaDeps extends DedupSyncDeps {
-  /** Reads the bodies for a response, waiting while the response budget is exhausted. */
+  /** Reads the message bodies for a response. The read waits while the memory budget for responses is exhausted. */
   readonly readResponseBodies: BudgetedRead;
   readonly paused: PausedQueues;
-  /** Returns bodies to the response budget. */
+  /** Releases the memory that these body records occupied in the response budget. */
   released(records: readonly Uint8Array[]): void;
-  /** Sends a Raft message with the leader's cluster time or with a follower's catch-up estimate. */
+  /**
+   * Sends a Raft message. A leader attaches its cluster time, and a follower may attach its own estimate of that time.
+   */
   sendRaft(
     message: RaftMessage,
     clusterTime: ClusterTimeMs | undefined,
@@ -40,7 +45,7 @@ export interface ReplicaDeps extends DedupSyncDeps {
    * Schedules `task` for the engine's next run. I/O completions use it so that they never run replica code directly.
    */
   later(task: () => void): void;
-  /** Replaces the stored clock anchor. `done` receives true if the write is durable. */
+  /** Replaces the stored clock anchor (see clock-anchor.ts). `done` receives true if the write is durable. */
   saveAnchor(anchor: ClockAnchor, done: (ok: boolean) => void): void;
   /** Reports that a write is taking longer than `slowSyncMs`. */
   slowDisk(): void;

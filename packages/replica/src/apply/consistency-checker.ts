@@ -1,15 +1,16 @@
 /**
  * Detects diverged replicas. At a fixed interval of entries, each replica sends its peers the running hash of its
- * state. A mismatch means that the state machine is not deterministic, or that memory or a disk is corrupt. A replica
- * that differs from a majority of the voters stops, even if it is the leader. If no majority responds in time, the
- * replicas that differ from the leader stop: the correct state is unknown, and conflicting responses are worse than
- * none.
+ * state. A mismatch means that the state machine is not deterministic, or that memory or a disk is corrupt.
+ *
+ * A replica that differs from a majority of the voters stops, even if it is the leader. If no majority agrees in time,
+ * the replicas that differ from the leader stop. The correct state is then unknown, but an unavailable replica is
+ * better than replicas that give conflicting responses.
  */
 import type { GroupId, LogIndex, MonotonicMs, NodeId } from "@kqueuey/base";
 import { RecentMap } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
 
-/** Hashes are exchanged at multiples of this index. */
+/** Hashes are exchanged at every log index that is a multiple of this number. */
 export const HASH_EVERY_ENTRIES = 1_024;
 /** The number of most recent indexes whose hashes are kept. */
 const INDEXES_KEPT = 64;
@@ -61,7 +62,7 @@ export class ConsistencyChecker {
     this.#compare(index, hashes, nowMs);
   }
 
-  /** Stops a follower that has differed from the leader for too long without a majority. */
+  /** Stops a follower that has differed from the leader for too long while no majority has agreed on a hash. */
   tick(nowMs: MonotonicMs): void {
     if (this.#mismatch === undefined || nowMs - this.#mismatch.sinceMs < UNDECIDED_MS) return;
     const { index } = this.#mismatch;

@@ -1,6 +1,7 @@
 /**
- * Persists the cluster clock's anchor when it changes. It writes at most once a second, but immediately after the wall
- * clock was stepped, because all nodes could lose power within that second.
+ * Persists the clock anchor, a pair of cluster time and wall-clock time from which a restarted node estimates how long
+ * it was down. A changed anchor is normally written at most once a second. After the wall clock was stepped it is
+ * written immediately, because a power failure within that second would leave a badly wrong anchor on disk.
  */
 import type { MonotonicMs, WallTimeMs } from "@kqueuey/base";
 import type { ReplicaDeps } from "../api/replica-deps.ts";

@@ -1,4 +1,7 @@
-/** Tests the clock anchor's file format and the schedule on which it is written. */
+/**
+ * Tests the file format and the write schedule of the clock anchor, the stored pair of cluster time and wall-clock time
+ * from which a restarted node estimates how long it was down.
+ */
 import { crc32 } from "node:zlib";
 import { clusterTime, groupId, monotonic, term, toHex, wallTime } from "@kqueuey/base";
 import { MemoryDisk } from "@kqueuey/storage/testing";

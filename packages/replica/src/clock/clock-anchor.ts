@@ -1,10 +1,11 @@
 /**
- * The clock anchor file, which lets cluster time include an outage of all nodes. An anchor is one instant in both
- * cluster time and the node's wall-clock time. Their offset changes only when the wall clock is adjusted, so the file
- * is rarely rewritten.
+ * Reads and writes the clock anchor file. Cluster time, the clock for leases and delays, does not advance while all
+ * nodes are down. An anchor records one instant in both cluster time and the node's wall-clock time, so that a
+ * restarted node can estimate the length of the outage. The offset between the two clocks changes only when the wall
+ * clock is adjusted, so the file is rarely rewritten.
  *
  * Older versions ignore the file. Its layout is: magic u32 · version u8 · term u53 · cluster time u48 · wall time u48 ·
- * CRC-32 of the preceding bytes. If it is missing or invalid, the node cannot account for an outage.
+ * CRC-32 of the preceding bytes. If the file is missing or invalid, the node cannot account for an outage.
  */
 import type { ClusterTimeMs, Crc32, GroupId, Term, WallTimeMs } from "@kqueuey/base";
 import { ByteReader, ByteWriter, clusterTime, term, wallTime } from "@kqueuey/base";

@@ -1,6 +1,7 @@
 /**
- * Cluster time: milliseconds counted by the monotonic clocks of successive leaders. A leader counts on from the time at
- * which it took over. Every other node keeps the best lower bound of the leader's current time.
+ * Cluster time, the clock for leases, delays and retention. It is the number of milliseconds counted by the monotonic
+ * clocks of successive leaders. A new leader continues counting from the time at which it took over. Every other node
+ * keeps the best lower bound of the leader's current time.
  *
  * The bound holds because a follower pairs each received time with its own clock read *after* the arrival. The
  * difference `received - local` is then at most the true offset, and the largest sample is from the fastest message. A
@@ -8,9 +9,10 @@
  * expire, so a fast local clock can push the estimate ahead by at most its drift over the sample window.
  *
  * No clock counts while all nodes are down. A restarted node therefore makes a *catch-up estimate* from its wall clock
- * and its stored anchor. Before it grants anything, a new leader *synchronizes*: it collects these estimates and
- * advances to the time that a majority of the voters supports. Learners are excluded because their number is arbitrary.
- * A single wrong clock therefore has no effect, nor does a constant offset, and time never goes backwards.
+ * and its stored anchor (see clock-anchor.ts). Before a new leader grants any lease, it *synchronizes*: it collects
+ * these estimates and advances to the latest time that a majority of the voters has reached. Learners are excluded
+ * because their number is arbitrary. A single wrong clock therefore has no effect, nor does a constant offset, and time
+ * never goes backwards.
  */
 import type { ClusterTimeMs, MonotonicMs, NodeId, Term, WallTimeMs } from "@kqueuey/base";
 import { clusterTime, must } from "@kqueuey/base";
@@ -26,14 +28,17 @@ export const CATCH_UP_MS_MAX = 86_400_000;
 const ANCHOR_DRIFT_MS = 50;
 /** A sudden change of at least this size means that the wall clock was stepped. */
 const STEP_MS_MIN = 1_000;
-/** A smaller difference is explained by message latency and anchor drift, and is not reported. */
+/**
+ * A catch-up estimate is sent only if it is at least this far ahead of the leader's time. Message latency and anchor
+ * drift explain smaller differences.
+ */
 const ESTIMATE_LEAD_MS_MIN = 100;
 /** Estimates from correct clocks differ by less than this. */
 const AGREEMENT_MS = 1_000;
 /** How long a new leader waits for further estimates when those received so far disagree. */
 const SYNC_WAIT_MS_MAX = 1_000;
 
-/** The point from which a leader counts. */
+/** The pair of cluster time and monotonic time from which a leader counts. */
 interface LeaderOrigin {
   readonly cluster: number;
   readonly monotonicMs: number;
@@ -112,9 +117,9 @@ export class ClusterClock {
   }
 
   /**
-   * Returns true if a new leader has enough estimates from the other voters to synchronize. It keeps waiting if some
-   * node reports elapsed time, no majority agrees on how much, and responses are outstanding, because the first
-   * response may come from the one wrong clock.
+   * Returns true if a new leader has enough catch-up estimates from the other voters to synchronize. The first estimate
+   * may come from the only wrong clock. So if some node reports that time has elapsed and no majority agrees on how
+   * much, the leader waits up to `SYNC_WAIT_MS_MAX` for the remaining responses.
    */
   canSynchronize(others: readonly NodeId[], nowMs: MonotonicMs): boolean {
     const leading = this.#leadingFrom;
@@ -176,7 +181,9 @@ export class ClusterClock {
     this.#catchUpOffset = Number.NEGATIVE_INFINITY;
   }
 
-  /** The cluster time since which only this node has made grants. Infinity unless it is a synchronized leader. */
+  /**
+   * The cluster time since which only this node has granted leases. Infinity unless this node is a synchronized leader.
+   */
   get leaderSince(): number {
     return this.#leaderSince;
   }
@@ -231,9 +238,10 @@ export class ClusterClock {
   }
 
   /**
-   * Returns the leader's count. The end of the log is applied after the election and may contain a later time, in which
-   * case the count jumps to it. Stalling until the count caught up would be worse: followers would sample the stalled
-   * time, and the next leader would run ahead by the length of the stall.
+   * Returns the leader's current cluster time. The last entries of earlier terms are applied after the election and may
+   * contain a later time, in which case the clock jumps forward to that time. Pausing the clock at that time until the
+   * count caught up would be worse: followers would sample the paused clock, and the next leader would run ahead by the
+   * length of the pause.
    */
   #count(leading: LeaderOrigin, nowMs: MonotonicMs): ClusterTimeMs {
     const counted = Math.floor(leading.cluster + (nowMs - leading.monotonicMs));

@@ -1,4 +1,7 @@
-/** Tests the files that persist archived generations of deduplication records. */
+/**
+ * Tests the files that persist older deduplication records. Each file holds one generation: the request ids or
+ * deduplication keys of one period of time.
+ */
 import { crc32 } from "node:zlib";
 import { groupId, toHex } from "@kqueuey/base";
 import { type ArchivedGeneration, encodePurgeQueue, QueueMachine, queueId } from "@kqueuey/queue";

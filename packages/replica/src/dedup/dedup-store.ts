@@ -1,7 +1,7 @@
 /**
  * Persists deduplication records across restarts: request ids for as long as clients retry, and deduplication keys for
- * a day. A checkpoint contains only the last minute or two. Older records are written here, one archived generation per
- * file, and loaded at startup.
+ * a day. The state machine groups the records by time into generations. A checkpoint contains only the last minute or
+ * two. Older generations are archived: this module writes each to its own file and loads the files at startup.
  *
  * Older versions ignore the files, which are named `requests-GROUP-STARTED` or `keys-GROUP-STARTED`. Their layout is:
  * magic u32 · version u8 · start and end of the generation in cluster time, u48 each · CRC-32 of the preceding bytes ·
@@ -20,9 +20,10 @@ const VERSION = 1;
 /** The number of 64 KiB chunks per write and fsync. Small batches rarely delay the WAL's own fsyncs. */
 const CHUNKS_PER_WRITE = 16;
 /**
- * How many chunks of a finished minute are archived per maintenance run, which happens five times a second. A full
- * minute has a thousand chunks, and the checkpointed state drops it a minute later. Applying entries also archives
- * chunks, but there may be few entries after a busy minute.
+ * How many chunks of a completed generation are archived per maintenance run, of which there are five a second. A
+ * generation covers a minute and has up to a thousand chunks, all of which must be archived before the checkpointed
+ * state drops the generation a minute later. Applying entries also archives chunks, but there may be few entries after
+ * a busy minute.
  */
 const ARCHIVE_CHUNKS_PER_RUN = 5;
 /** The suffix of a file that is still being written. */
@@ -49,7 +50,7 @@ export class DedupStore {
     this.#group = group;
   }
 
-  /** Loads all generations and removes partial files left by a crash, which might otherwise never be overwritten. */
+  /** Loads all generations. It also removes temporary files left by a crash, which might otherwise remain forever. */
   load(machine: QueueMachine, done: () => void): void {
     const { disk, crc32 } = this.#ports;
     disk.list("", (listed) => {
@@ -74,7 +75,8 @@ export class DedupStore {
           const of = this.#kindOf(name);
           if (generation !== undefined && of !== undefined) {
             const { startedAt, endedAt, chunks, isWhole } = generation;
-            // Load a partial generation under an unused id, so that the complete one is still fetched from a peer.
+            // A generation is identified by its start time. Load a partial one under a different time, so that the
+            // complete one is still fetched from a peer.
             const knownAs = isWhole ? startedAt : startedAt + 1;
             machine.restoreGeneration({ of, startedAt: knownAs, endedAt, chunks });
           }

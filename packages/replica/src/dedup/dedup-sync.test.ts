@@ -1,4 +1,7 @@
-/** Tests how a replica fetches missing archived generations of deduplication records from its peers. */
+/**
+ * Tests how a replica fetches missing deduplication records from its peers. The records are transferred in generations,
+ * each of which covers one period of time and consists of chunks.
+ */
 import { groupId, monotonic, must, type NodeId, nodeId } from "@kqueuey/base";
 import { type ArchivedGeneration, QueueMachine } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";

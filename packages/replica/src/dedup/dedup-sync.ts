@@ -1,7 +1,8 @@
 /**
- * Fetches missing deduplication records from peers. Checkpoints and snapshots do not contain the archived generations
- * of request ids and deduplication keys, so a replica queries each peer once after startup and once after installing a
- * snapshot. Only one chunk is in flight at a time.
+ * Fetches missing deduplication records from peers. Older request ids and deduplication keys are archived in
+ * generations, each of which covers one period of time. Checkpoints and snapshots do not contain these generations, so
+ * a replica queries each peer once after startup and once after installing a snapshot. Only one chunk of a generation
+ * is in flight at a time.
  */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";

@@ -1,4 +1,4 @@
-/** Tests the choice of the deduplication window in a mixed-version cluster. */
+/** Tests the choice of the deduplication window (how many request ids are remembered) in a mixed-version cluster. */
 import { nodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { DedupWindow } from "./dedup-window.ts";

@@ -1,7 +1,8 @@
 /**
- * Chooses the size of the request id deduplication window for the entries that this leader writes. A version without
- * `WIDE_WINDOW` remembers a quarter as many ids and would execute a retry that the other replicas deduplicate. Entries
- * therefore specify the narrow window while any member is such a version or has not reported its features.
+ * Chooses the deduplication window, the number of request ids that replicas remember, for the entries that this leader
+ * writes. A version without the `WIDE_WINDOW` feature remembers a quarter as many ids, and would execute a retry that
+ * the other replicas deduplicate. Entries therefore specify the narrow window while any member runs such a version or
+ * has not reported its features.
  */
 import type { NodeId } from "@kqueuey/base";
 import { WIDE_WINDOW } from "../wire/features.ts";

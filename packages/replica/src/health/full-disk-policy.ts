@@ -1,6 +1,7 @@
 /**
- * A replica's policy for full disks, its own and its peers'. A full node has only a few log segments left, and only
- * tombstones free more. The remaining space must therefore not be spent on sends while the cluster needs that node.
+ * Decides what a replica does when its own disk or a peer's disk is full. A node with a full disk has only a few WAL
+ * segments left, and it needs them to log the message deletions that free more space. While the cluster depends on that
+ * node, the remaining space must therefore not be spent on sends.
  */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import {
@@ -62,7 +63,8 @@ export class FullDiskPolicy {
   }
 
   /**
-   * Returns true if both disks are full. A snapshot would pin bodies on the leader's disk and not fit on the peer's.
+   * Returns true if no snapshot should be sent because this node's disk and the peer's are both full. The snapshot
+   * would keep the leader from deleting bodies during the transfer, and it would not fit on the peer's disk.
    */
   withholdsSnapshot(to: NodeId): boolean {
     return this.#space.isStorageFull() && this.#space.fullPeers.has(to);
@@ -76,7 +78,7 @@ export class FullDiskPolicy {
     const { withSpace, needed } = this.#otherVoters();
     const { lastIndex } = raft.status();
     const candidates = withSpace.filter(({ match }) => lastIndex - match <= SUCCESSOR_LAG_MAX);
-    // Rotate through the candidates, because a drained node transfers leadership back.
+    // Rotate through the candidates, because a node that an operator has drained transfers leadership straight back.
     const successor = candidates.find(({ id }) => id > this.#lastSuccessor) ?? candidates[0];
     if (successor === undefined || withSpace.length < needed) return;
     this.#lastSuccessor = successor.id;
@@ -109,7 +111,10 @@ export class FullDiskPolicy {
     this.#admittedBytes = 0;
   }
 
-  /** Returns true unless full disks are what prevents a majority. Other causes produce a different error. */
+  /**
+   * Returns false only if some voter's disk is full and the active voters with free space are not a majority. A
+   * majority that is missing for other reasons produces a different error.
+   */
   #majorityHasSpace(): boolean {
     const { withSpace, needed, isAnyFull } = this.#otherVoters();
     return !isAnyFull || withSpace.length + 1 >= needed;

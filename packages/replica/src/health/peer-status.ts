@@ -90,9 +90,9 @@ export class PeerStatusTracker {
   }
 
   /**
-   * On the leader, detects a peer that has applied more entries than the leader's log contains, and returns the fields
-   * to log, once per term. Applied entries were acknowledged, so every later leader has them unless the majority that
-   * elected it ran on stale or empty disks.
+   * Detects that the leader's log lacks entries that a peer has already applied, and returns the fields of a log event,
+   * once per term. Applied entries were committed, so a leader can lack them only if the majority that elected it ran
+   * on stale or empty disks.
    */
   findLostEntries({
     role,
@@ -112,7 +112,10 @@ export class PeerStatusTracker {
     return undefined;
   }
 
-  /** Returns true if the peer is healthy and has sent its status, which always follows its features. */
+  /**
+   * Returns true if the peer is healthy and has sent its status. Its features are then known too, because a peer sends
+   * them first.
+   */
   isKnown(id: NodeId, nowMs: MonotonicMs): boolean {
     return this.#reported.has(id) && this.report(id, nowMs).healthy;
   }

@@ -65,7 +65,7 @@ describe("whyUnready", () => {
     expect(why(2)).toBeUndefined();
     expect(why(2, { recorded: false })).toMatch(/^catching up: the leader/);
     expect(why(2, { recorded: false, naming: false })).toBeUndefined();
-    // A node that is the leader always logs boots.
+    // A node that is itself the leader always records starts.
     expect(why(1, { recorded: false, naming: false })).toMatch(/^catching up: the leader/);
   });
 

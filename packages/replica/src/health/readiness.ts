@@ -11,7 +11,10 @@ import { whyNotCounted } from "./voter-readiness.ts";
 const LOG_AFTER_MS = 5_000;
 /** The interval at which an unchanged reason is logged again. */
 const REMIND_MS = 600_000;
-/** The minimum interval before a different reason is logged, since reasons alternate when a peer flaps. */
+/**
+ * The minimum interval before a different reason is logged, because reasons alternate when a peer repeatedly
+ * disconnects and reconnects.
+ */
 const NEXT_AFTER_MS = 15_000;
 
 /** The advice for the operator of a single-node cluster whose data is corrupt. */
@@ -35,7 +38,10 @@ export interface ReadinessDeps {
   readonly boot: number;
   /** True if the cluster has no other node. */
   readonly isAlone: boolean;
-  /** Returns true if this leader logs the boots that it counts, which is assumed unless it is known to be older. */
+  /**
+   * Returns true if `leader` records in the Raft log each node start (boot) that it counts. This is assumed unless the
+   * leader is known to run an older version.
+   */
   logsBoots(leader: NodeId): boolean;
   report(id: NodeId): NodeReport;
 }

@@ -45,7 +45,7 @@ test("a lost response affects later measurements only temporarily", () => {
   expect(trips.minMs(PEER)).toBe(5);
 });
 
-/** Simulates a heartbeat whose response arrives at `atMs`, after `tookMs`. */
+/** Simulates a heartbeat whose response arrives at `atMs`, after `durationMs`. */
 function trip(trips: RoundTripTimes, atMs: number, durationMs: number): void {
   trips.sent(PEER, monotonic(atMs - durationMs));
   trips.responded(PEER, monotonic(atMs));

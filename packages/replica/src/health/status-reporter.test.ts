@@ -1,4 +1,4 @@
-/** Tests the status, features and conditions that a node sends to its peers. */
+/** Tests the status, features and conditions (current problems, such as a full disk) that a node sends to its peers. */
 import { logIndex, type NodeId, nodeId, term } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { NodeConfig } from "../api/node-config.ts";

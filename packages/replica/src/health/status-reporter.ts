@@ -49,7 +49,10 @@ export class StatusReporter {
     };
   }
 
-  /** True if the disk has filled up or freed up since the last report. Under load, the leader must learn it at once. */
+  /**
+   * True if the disk has become full, or has free space again, since the last report. Under load, the leader must learn
+   * of that change at once.
+   */
   get hasUrgentChange(): boolean {
     return this.#deps.isStorageFull() !== (this.#reportedFull ?? false);
   }

@@ -1,4 +1,7 @@
-/** Tests when a replica counts as a healthy voter, and how the leader tracks logged boots. */
+/**
+ * Tests when a replica counts as a healthy voter, and how the leader tracks which boots (process starts of the members)
+ * it has recorded in the Raft log.
+ */
 import { incarnation, logIndex, nodeId } from "@kqueuey/base";
 import type { MemberRole, RecordedMatch } from "@kqueuey/raft";
 import { expect, test } from "vitest";

@@ -1,8 +1,10 @@
 /**
- * Determines whether the leader counts this replica as a healthy voter, which a rolling upgrade must wait for before it
- * stops the next node. A node cannot detect on its own that its disk is stale, but its peers can. The leader therefore
- * logs each boot whose acknowledgements it counts, and a node that has applied the entry for its own boot also has
- * everything that was acknowledged before.
+ * Determines whether the leader counts this replica as a healthy voter. A rolling upgrade must wait for that before it
+ * stops the next node.
+ *
+ * A node cannot detect on its own that its disk is stale, but its peers can. The leader therefore records in the Raft
+ * log each boot (one start of a node's process) whose acknowledgements it counts. A node that has applied the entry for
+ * its own boot also has everything that was acknowledged before.
  */
 import type { LogIndex, NodeId } from "@kqueuey/base";
 import type { RaftStatus, RecordedMatch } from "@kqueuey/raft";
@@ -32,8 +34,9 @@ export function whyNotCounted(
 }
 
 /**
- * Returns true if this replica's lack of an entry is meaningful to others, because it has applied past the entry or has
- * been a voter throughout. A replica that is being rebuilt may lack entries that it once acknowledged.
+ * Returns true if peers can rely on this replica's claim that it does not have `entry`. That is the case if the replica
+ * has applied past the entry or has been a voter throughout. A replica that is being rebuilt may lack entries that it
+ * once acknowledged.
  */
 export function hasIntactHistory(
   status: Pick<RaftStatus, "id" | "incarnation" | "probation" | "membership" | "applied">,
@@ -41,7 +44,7 @@ export function hasIntactHistory(
 ): boolean {
   if (entry <= status.applied) return true;
   const own = status.membership.members.find(({ id }) => id === status.id);
-  // If its incarnation is newer than the one in its own log, it has not yet received the entries before its
+  // If the replica's incarnation is newer than the one in its own log, it has not yet received the entries before its
   // readmission.
   const isAdmitted = !status.probation && own?.incarnation === status.incarnation;
   return isAdmitted && own.role === "voter";

@@ -20,7 +20,7 @@ export class WriteMonitor {
     this.#beganMs ??= nowMs;
   }
 
-  /** Records a completed write, which restarts the timer for any remaining ones. */
+  /** Records a completed write, which restarts the timer for any writes that are still in flight. */
   ended(nowMs: MonotonicMs): void {
     this.#inFlight -= 1;
     this.#beganMs = this.isIdle ? undefined : nowMs;

@@ -1,5 +1,6 @@
 /**
- * Serves inspection queries on the leader from its index. Bodies are read within the same budget as those of receives.
+ * Serves the read-only peek, explain and queue statistics queries on the leader, from its in-memory message index.
+ * Message bodies are read within the same memory budget as those of receives.
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import { type MessageView, type QueueMachine, readBodyRecord } from "@kqueuey/queue";

@@ -1,5 +1,6 @@
 /**
- * Tracks when each queue last got a receive, which distinguishes a queue without workers from one with busy workers.
+ * Tracks when each queue last got a receive request. The explain query uses the time to distinguish a queue that has no
+ * workers from a queue whose workers are busy.
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import type { QueueId, QueueMachine } from "@kqueuey/queue";

@@ -1,6 +1,6 @@
 /**
- * Lists the statistics of all queues. The leader filters, sorts and paginates them, because there may be thousands, and
- * builds the full statistics only for the requested page.
+ * Lists the statistics of all queues. There may be thousands of queues, so the leader filters, sorts and paginates
+ * them, and builds the full statistics only for the requested page.
  */
 import type { QueueId, QueueStats } from "@kqueuey/queue";
 import type {
@@ -72,7 +72,8 @@ function byName(a: QueueStats, b: QueueStats): number {
 }
 
 /**
- * Returns the ascending comparator for `sort`. By age, empty queues come first, then those with the newest messages.
+ * Returns the ascending comparator for `sort`. When sorting by age, empty queues come first, followed by the other
+ * queues from the youngest to the oldest waiting message.
  */
 function comparatorFor(
   sort: QueueStatsSortKey,

@@ -136,7 +136,7 @@ export class RequestAdmission {
     const { operations, queueId } = valid;
     const isRejected = valid.kind === "undelivered" && !this.#mayUndo(queueId, command);
     if (isRejected || !this.#isSupportedByAll(valid.kind)) {
-      // The caller tolerates this: it falls back to an older command, or the leases last until their deadlines.
+      // The caller handles this rejection: it falls back to an older command, or lets the leases expire.
       ticket.reply({ kind: "outcome", outcome: { kind: "rejected", reason: "wrong-state" } });
       return;
     }
@@ -147,14 +147,16 @@ export class RequestAdmission {
       ticket.reply({ kind: "outcome", outcome: earlierOutcome });
       return;
     }
-    // A node sends an undo only once, so it is exempt from throttling. Otherwise the messages would stay leased.
+    // A node sends the command that undoes undelivered leases only once, so that command is exempt from throttling.
+    // Otherwise the messages would stay leased.
     const isNodeUndo = valid.kind === "undelivered" && requestIdBytes(command) === undefined;
     if (!isNodeUndo && this.#throttled(ticket, command.length)) return;
     if (this.#failsPrecondition(ticket, queueId, request)) return;
     // A retry stores nothing. It gets the outcome of the first attempt.
     const stores = SENDS.has(valid.kind) && !this.#deps.machine().isKnownRequest(command);
     if (stores && this.#deps.isStorageFull()) {
-      // An earlier attempt of this send may still be in flight, so a definite rejection must wait until none are.
+      // STORAGE_FULL promises that nothing was stored. An earlier attempt of this send may still be in flight, so use
+      // that error only when no sends are in flight.
       const isDefinite = this.#sendsInFlight === 0;
       ticket.reply(
         isDefinite
@@ -190,8 +192,9 @@ export class RequestAdmission {
   }
 
   /**
-   * Returns true if an `undelivered` command is allowed. A client, which sends a request id, may undo the leases that
-   * it holds. A node cannot know whether another attempt delivered its grant, so the leader checks that.
+   * Returns true if an `undelivered` command, which undoes leases, is allowed. A client, which sends a request id, may
+   * undo the leases that it holds. A node cannot know whether a retry of the receive delivered the same leases, so the
+   * leader checks that.
    */
   #mayUndo(queueId: QueueId | 0, command: Uint8Array): boolean {
     if (requestIdBytes(command) !== undefined) return true;
@@ -224,7 +227,10 @@ export class RequestAdmission {
     });
   }
 
-  /** Returns true if the caller validated against stale attributes, in which case it is sent the current ones. */
+  /**
+   * Returns true if the caller validated the request against stale queue attributes. The caller is then sent the
+   * current attributes.
+   */
   #failsPrecondition(
     ticket: Ticket,
     queueId: QueueId | 0,

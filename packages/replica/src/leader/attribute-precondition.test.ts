@@ -1,4 +1,7 @@
-/** Tests the encoding of attribute preconditions and their compatibility with older nodes. */
+/**
+ * Tests attribute preconditions, with which a leader detects that a request was validated against stale queue
+ * attributes: their encoding and their compatibility with older nodes.
+ */
 import { ByteWriter, groupId } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES, QueueMachine, queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";

@@ -17,8 +17,8 @@ export function receivePrecondition({ receiveWaitMs }: QueueAttributes): number 
 }
 
 /**
- * Returns true if the queue's attributes do not match the call's precondition. A retry is exempt, as its outcome
- * stands.
+ * Returns true if the queue's attributes do not match the call's precondition. A retry of a call that was already
+ * applied is exempt, because it must get the original outcome.
  */
 export function violatesPrecondition(
   machine: QueueMachine,

@@ -1,4 +1,7 @@
-/** Tests the leader's background tasks: cluster initialisation, abandoned catalogue changes and time entries. */
+/**
+ * Tests the leader's background tasks: initialising a cluster, completing abandoned queue creations and deletions, and
+ * proposing time entries (entries without commands, which advance cluster time).
+ */
 import { clusterTime, groupId, monotonic } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,

@@ -1,6 +1,10 @@
 /**
- * The leader's background tasks. It sets a new cluster's secret and feature level, proposes time entries when a timer
- * is due, schedules match vectors, and completes queue creations and deletions that their callers abandoned.
+ * The leader's background tasks:
+ *
+ * - setting a new cluster's secret and feature level;
+ * - proposing a time entry (an entry without commands, which advances cluster time) when a lease or delay is due;
+ * - scheduling match vectors, which record in the log how far each member has acknowledged;
+ * - completing queue creations and deletions that their callers abandoned.
  */
 import type { ClusterTimeMs, GroupId, MonotonicMs } from "@kqueuey/base";
 import { ByteWriter } from "@kqueuey/base";
@@ -21,10 +25,16 @@ import type { PendingCommand } from "./proposals.ts";
 const TIME_ENTRY_EVERY_MS = 10_000;
 const MATCH_VECTOR_EVERY_MS = 1_000;
 const UNFINISHED_CHECK_EVERY_MS = 1_000;
-/** Callers complete their own creations and deletions. One that is unfinished for this long was abandoned. */
+/**
+ * Callers normally complete their own queue creations and deletions. A change that is unfinished for this long counts
+ * as abandoned.
+ */
 const UNFINISHED_AFTER_MS = 3_000;
 const UNFINISHED_AT_ONCE = 16;
-/** The nodes of a new cluster report their features within this time. After it, only an operator raises the level. */
+/**
+ * The nodes of a new cluster report their features within this time. Later, only an operator can raise the feature
+ * level.
+ */
 const LEVEL_WITHIN_MS = 30_000;
 
 /** When the next check for abandoned changes is due. The replica keeps it, so the rate limit spans re-elections. */
@@ -95,13 +105,14 @@ export class LeaderTasks {
   }
 
   /**
-   * Proposes a command, calling `lost` so that it is retried. A leader rejects entries during a transfer that may fail.
+   * Proposes a command, and calls `lost` if it is dropped so that the caller can retry. This leader may still need to
+   * retry, because Raft rejects entries during a leadership transfer and the transfer may fail.
    */
   #proposeWithRetry(command: Uint8Array, lost: () => void): void {
     this.#deps.propose(command, 1, { settled: () => undefined, lost });
   }
 
-  /** Returns a match vector for the entry being closed, at most once a second. */
+  /** Returns a match vector for the entry that is about to be proposed, at most once a second. */
   takeMatchVector(nowMs: MonotonicMs, make: () => MatchVector): MatchVector | undefined {
     if (nowMs - this.#lastVectorMs < MATCH_VECTOR_EVERY_MS) return undefined;
     this.#lastVectorMs = nowMs;

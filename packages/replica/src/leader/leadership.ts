@@ -49,14 +49,19 @@ export interface LeadershipDeps {
 export class Leadership {
   readonly proposals: Proposals = new Proposals();
   readonly reads: PendingReads = new PendingReads();
-  /** The leases of lost messages that this leader holds. After a step-down they simply expire. */
+  /**
+   * The leases that this leader holds on messages whose bodies are lost (see lost-bodies.ts). After a step-down the
+   * leases simply expire.
+   */
   readonly heldLeases: HeldLeases = new Map();
   readonly receives: ReceiveHandler;
   readonly admission: RequestAdmission;
   readonly #deps: LeadershipDeps;
   readonly #tasks: LeaderTasks;
   readonly #loggedBoots = new LoggedBoots();
-  /** True if the last tick found a member's boot that must be written to the log. */
+  /**
+   * True if the last tick found that a member has restarted and that its new boot number must be written to the log.
+   */
   #hasUnloggedBoot = false;
 
   constructor(deps: LeadershipDeps) {
@@ -111,7 +116,7 @@ export class Leadership {
     );
   }
 
-  /** Wakes waiting receives, runs the background tasks, and proposes the open entry if it is due. */
+  /** Wakes waiting receives, runs the background tasks, and proposes the batched commands if they are due. */
   run(): void {
     const { applier, clock, writes } = this.#deps;
     const nowMs = this.#deps.nowMs();
@@ -122,11 +127,11 @@ export class Leadership {
     this.receives.wake(nowMs);
     const wantsTimeEntry = this.#tasks.run(nowMs, clusterNow, this.proposals.inFlight);
     if (!this.proposals.hasOpen && !wantsTimeEntry && !this.#hasUnloggedBoot) return;
-    // While a write is in flight, the open entry keeps batching commands for the next write.
+    // While a write is in flight, keep batching commands for the next write.
     if (writes.isIdle || this.proposals.isFull) this.#flush();
   }
 
-  /** Adds a validated command to the open entry, proposing that entry first if it is full. */
+  /** Adds a validated command to the entry that is being batched. If that entry is full, it is proposed first. */
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void {
     if (this.proposals.isFull) this.#flush();
     if (this.proposals.add(command, operations, pending)) return;
@@ -143,7 +148,10 @@ export class Leadership {
     this.receives.loseAll(leader);
   }
 
-  /** True once this leader has applied all earlier terms and synchronized its clock. Requests wait until then. */
+  /**
+   * True once this leader has applied the entries of all earlier terms and synchronized its clock. Requests wait until
+   * then.
+   */
   get #isReady(): boolean {
     return this.#deps.clock.leaderSince < Number.POSITIVE_INFINITY;
   }
@@ -160,7 +168,7 @@ export class Leadership {
     return true;
   }
 
-  /** Closes the open entry and proposes it to Raft. */
+  /** Finishes the entry that is being batched and proposes it to Raft. */
   #flush(): void {
     const { clock, dedupWindow, raft } = this.#deps;
     const nowMs = this.#deps.nowMs();
@@ -180,7 +188,10 @@ export class Leadership {
     if (vector !== undefined) this.#loggedBoots.markLogged(vector);
   }
 
-  /** Returns a match vector for the entry being closed, once a second and whenever a member has restarted. */
+  /**
+   * Returns a match vector for the entry that is about to be proposed, once a second and whenever a member has
+   * restarted.
+   */
   #takeMatchVector(nowMs: MonotonicMs): readonly RecordedMatch[] | undefined {
     const { raft } = this.#deps;
     const vector = this.#hasUnloggedBoot

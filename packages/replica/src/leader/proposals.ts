@@ -1,6 +1,7 @@
 /**
- * Tracks the leader's commands from submission until they are applied: the open entry that batches new commands, and
- * the proposed entries with the callers that wait for each command.
+ * Tracks the leader's commands from submission until they are applied. New commands are batched in the open entry, a
+ * Raft log entry that is still being built. That entry is then closed and proposed to Raft, and its callers wait until
+ * it is applied.
  */
 import type { LogIndex, Term } from "@kqueuey/base";
 import { assert, clusterTime, TransientMap, wallTime } from "@kqueuey/base";
@@ -30,7 +31,7 @@ const ENTRY_BYTES_FULL: number = 256 * 1024;
 /** An entry is applied within one event-loop iteration, so this bounds the length of an iteration. */
 const ENTRY_OPERATIONS_FULL = 1_024;
 
-/** The stamp of an entry that is closed only to be discarded. */
+/** The timestamps for an entry that is closed only to be discarded. */
 const NO_STAMP: EntryStamp = { clusterTimeMs: clusterTime(0), wallTimeMs: wallTime(0) };
 
 /** The open entry and the proposed entries that are not yet applied. */
@@ -72,7 +73,10 @@ export class Proposals {
     return true;
   }
 
-  /** Closes the open entry, which is a time entry if it is empty. The caller then calls `proposed` or `rejected`. */
+  /**
+   * Closes the open entry. If it has no commands, it only advances cluster time. The caller then calls `proposed` or
+   * `rejected`.
+   */
   close(stamp: EntryStamp): ClosedEntry {
     const pending = this.#open;
     this.#open = [];
@@ -92,7 +96,8 @@ export class Proposals {
   }
 
   /**
-   * Returns the callers of the entry committed at `index`. If its term differs, it fails them and returns undefined.
+   * Returns the callers that wait for the entry committed at `index`. If the committed entry has another term than the
+   * proposed one, the callers are failed and the result is undefined.
    */
   take(index: LogIndex, term: Term): readonly (PendingCommand | undefined)[] | undefined {
     const found = this.#inFlight.get(index);

@@ -1,7 +1,8 @@
 /**
- * Tracks the cluster's members and their addresses. The log defines the membership, but a lagging node has an outdated
- * one. A member is therefore added as soon as it is learned of, and removed only once this node is up to date. Each
- * node is the authority on its own address, and other nodes' reports of it are used only while it is unreachable.
+ * Tracks the cluster's members and their addresses. The Raft log defines the membership, but a lagging node has an
+ * outdated log. This node therefore adds a member as soon as it learns of it, and removes a member only once its own
+ * log is up to date. Each node is the authority on its own address. What other nodes report about that address is used
+ * only while the node is unreachable.
  */
 import type { Incarnation, NodeId } from "@kqueuey/base";
 import { nodeId } from "@kqueuey/base";
@@ -69,7 +70,10 @@ export class AddressBook {
     this.#update(next);
   }
 
-  /** Drops the nodes outside the latest membership. Call it only when this node is up to date and that is committed. */
+  /**
+   * Drops the nodes that are not in the latest membership. Call it only when this node is up to date and that
+   * membership is committed.
+   */
   pruneRemoved(): void {
     this.addLogMembers();
     const at = this.#deps.membership();
