@@ -1,7 +1,7 @@
 /**
- * Readmits a node that lost its state. A member is a pair (node id, incarnation), where the incarnation numbers one
- * lifetime of the node's data, and a boot is one start of its process. A member's votes and acknowledgements
- * belong to that incarnation. The leader ignores responses from any other incarnation, and from a node that restarted
+ * Readmits a node that lost its state. A member is a pair (node id, incarnation), where the incarnation identifies one
+ * lifetime of the node's data, and a boot is one start of its process. Votes and acknowledgements belong to an
+ * incarnation. The leader ignores responses from any other incarnation, and from a node that restarted
  * with fewer entries than it had acknowledged. It then readmits the node in these steps:
  *
  * 1. After ignoring the node for a while, it commits a membership entry that demotes the node and assigns it a new

@@ -39,8 +39,9 @@ describe("Applier", () => {
       appliedTerm: term(1),
       store: {
         readEntries: () => events.push("read"),
-        bodiesAdded: (entry: number, count: number) => events.push(`${count} born in ${entry}`),
-        bodiesReleased: (entry: number, count: number) => events.push(`${count} died in ${entry}`),
+        bodiesAdded: (entry: number, count: number) => events.push(`${count} added in ${entry}`),
+        bodiesReleased: (entry: number, count: number) =>
+          events.push(`${count} released in ${entry}`),
       },
       raft: {
         applied: (index: number) => events.push(`applied ${index}`),
@@ -83,7 +84,7 @@ describe("Applier", () => {
     return applier.run();
   };
 
-  test("the store learns of new bodies before outcomes are delivered, and of dead bodies afterwards", () => {
+  test("the store learns of new bodies before outcomes are delivered, and of released bodies afterwards", () => {
     const match = { node: nodeId(1), incarnation: incarnation(1), boot: 1, match: logIndex(44) };
     const purge = encoded(encodePurgeQueue, { requestId: NO_REQUEST_ID, queueId: ORDERS });
     commit([entryOf([creationOf(ORDERS, "orders")], 1_000)]);
@@ -93,9 +94,9 @@ describe("Applier", () => {
       ...["time 1000", "term 1", "1"],
       ...["match 44", "time 2000", "term 2", "2"],
       "3",
-      "1 born in 2",
+      "1 added in 2",
       "done in 2",
-      "1 died in 2",
+      "1 released in 2",
       "applied 3",
     ]);
     expect(applier.lastTerm).toBe(2);

@@ -142,7 +142,7 @@ test("a replica does not stop when only half of the voters differ", () => {
 test.each([
   [63, 1],
   [64, 0],
-])("a hash from %i indexes ago is used only if it is among the last 64", (since, stops) => {
+])("a hash from %i comparisons ago is used only if it is among the last 64", (since, stops) => {
   const { watch: leader, stopped } = watch(1);
   leader.recordHash(second, bad, now);
   for (let at = 1; at <= since; at++) {

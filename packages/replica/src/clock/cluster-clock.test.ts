@@ -7,7 +7,7 @@ import { ClusterClock } from "./cluster-clock.ts";
 const at = monotonic;
 
 describe("cluster time", () => {
-  test("a leader counts on from the time in the log", () => {
+  test("a new leader continues counting from the latest time in the log", () => {
     const clock = new ClusterClock();
     clock.raiseFloor(clusterTime(5_000));
     clock.startLeading(term(1), at(100));
@@ -85,7 +85,7 @@ describe("cluster time", () => {
     expect(clock.now(at(0))).toBe(CLUSTER_TIME_END - 1);
   });
 
-  test("a sample stays valid until the half window after its own has passed", () => {
+  test("a sample of the leader's time stays valid for its own five-second period and the next one", () => {
     const clock = new ClusterClock();
     clock.observeLeaderTime(clusterTime(1_000), term(1), at(0));
     clock.observeLeaderTime(clusterTime(5_000), term(1), at(5_000));
@@ -205,9 +205,12 @@ describe("a new leader", () => {
     ["only a minority agrees", leading(9_000, 9_000), 0, false],
     ["it has waited for 999 ms", leading(9_000), 999, false],
     ["it has waited for a second", leading(9_000), 1_000, true],
-  ])("a new leader decides whether it can synchronize when %s: %#", (_, clock, passedMs, may) => {
-    expect(clock.canSynchronize(four, at(began + passedMs))).toBe(may);
-  });
+  ])(
+    "canSynchronize waits only while the estimates disagree, for at most a second: %s (case %#)",
+    (_, clock, passedMs, may) => {
+      expect(clock.canSynchronize(four, at(began + passedMs))).toBe(may);
+    },
+  );
 
   test("a new leader still waits a second if its log contains a later time", () => {
     const clock = leading(90_000);
@@ -268,7 +271,7 @@ describe("a new leader", () => {
   });
 });
 
-test("an anchor is produced once per synchronized term and again when the wall clock moves", () => {
+test("a new clock anchor is produced once per synchronized term and again when the wall clock drifts", () => {
   const clock = new ClusterClock();
   const next = (nowMs: number, wallMs: number) => clock.nextAnchor(at(nowMs), wallTime(wallMs));
   expect(next(0, 5_000)).toBeUndefined();

@@ -3,7 +3,7 @@ import { nodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { DedupWindow } from "./dedup-window.ts";
 
-test("entries use the narrow window unless every member supports the wide one", () => {
+test("entries use the narrow deduplication window unless every member supports the wide one", () => {
   const members = [1, 2, 3].map((id) => ({ id: nodeId(id) }));
   const known = new Set([1, 2]);
   const window = new DedupWindow({

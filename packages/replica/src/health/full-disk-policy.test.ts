@@ -51,19 +51,22 @@ describe("a leader", () => {
   test.each([
     ["no disk is full", [peer(2), peer(3)], [], true],
     ["its own disk is full", [peer(2), peer(3)], [1], false],
-    ["one of three is full", [peer(2), peer(3)], [2], true],
-    ["two of three are full", [peer(2), peer(3)], [2, 3], false],
-    ["two of five are full", [peer(2), peer(3), peer(4), peer(5)], [2, 3], true],
-    ["two of four are full", [peer(2), peer(3), peer(4)], [2, 3], false],
+    ["one of three disks is full", [peer(2), peer(3)], [2], true],
+    ["two of three disks are full", [peer(2), peer(3)], [2, 3], false],
+    ["two of five disks are full", [peer(2), peer(3), peer(4), peer(5)], [2, 3], true],
+    ["two of four disks are full", [peer(2), peer(3), peer(4)], [2, 3], false],
     ["one peer is full and the other is unresponsive", [peer(2), peer(3, SILENT)], [2], false],
     ["only a learner has free space", [peer(2), peer(3), peer(4, LEARNER)], [2, 3], false],
     ["only a learner is full", [peer(2, SILENT), peer(3, LEARNER)], [3], true],
-  ])("a leader decides whether to accept sends when %s", (_title, peers, full, takes) => {
-    const { disks } = new Bench(peers, full);
-    expect(disks.acceptsSends).toBe(takes);
-    disks.tick(monotonic(0), true);
-    expect(disks.acceptsSends).toBe(takes);
-  });
+  ])(
+    "a leader accepts sends only if it and a majority have disk space: %s",
+    (_title, peers, full, takes) => {
+      const { disks } = new Bench(peers, full);
+      expect(disks.acceptsSends).toBe(takes);
+      disks.tick(monotonic(0), true);
+      expect(disks.acceptsSends).toBe(takes);
+    },
+  );
 
   test.each([
     ["it is full and its peers have space", [peer(2), peer(3)], [1], [2]],
@@ -73,7 +76,7 @@ describe("a leader", () => {
     ["one peer is slightly behind", [peer(2, { match: logIndex(LAST - 256) }), peer(3)], [1], [2]],
     ["it is alone", [], [1], []],
   ])(
-    "a leader decides whether to transfer leadership when %s",
+    "a full leader transfers leadership only to an up-to-date peer, and only if a majority has disk space: %s",
     (_title, peers, full, successors) => {
       const bench = new Bench(peers, full);
       bench.disks.tick(monotonic(0), true);

@@ -61,7 +61,7 @@ function why(
 }
 
 describe("whyUnready", () => {
-  test("a node is not ready until its boot is logged, unless the leader is too old to log boots", () => {
+  test("a node is not ready until the leader has recorded its start in the Raft log, unless the leader's version records no starts", () => {
     expect(why(2)).toBeUndefined();
     expect(why(2, { recorded: false })).toMatch(/^catching up: the leader/);
     expect(why(2, { recorded: false, naming: false })).toBeUndefined();

@@ -51,7 +51,7 @@ function trip(trips: RoundTripTimes, atMs: number, durationMs: number): void {
   trips.responded(PEER, monotonic(atMs));
 }
 
-test("a minimum counts for its own 30 s window and the next one", () => {
+test("a minimum round-trip time is reported during its own 30 s window and the next one", () => {
   const trips = new RoundTripTimes();
   const reported = [1, 30_000, 30_001, 60_001, 60_002].map((atMs) => {
     trip(trips, atMs, atMs === 1 ? 1 : 30);

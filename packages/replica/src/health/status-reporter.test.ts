@@ -69,7 +69,7 @@ test("a node whose host reports no conditions sends only features and status", (
   ]);
 });
 
-test("a change in disk fullness is reported immediately, regardless of the host's conditions", () => {
+test("a node reports immediately that its disk is full or has space again, even if the host's conditions say otherwise", () => {
   const disk = { isFull: true };
   let hostConditions = ["clock.set"];
   const { self, sent } = bench({ conditions: () => hostConditions }, disk);

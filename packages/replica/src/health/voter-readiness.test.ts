@@ -63,7 +63,7 @@ test("a replica that is being rebuilt has an intact history only up to its appli
   }
 });
 
-test("a boot is unlogged until an entry or a match record contains it", () => {
+test("a member's boot needs to be logged until a match vector with that boot has been written", () => {
   const boots = new LoggedBoots();
   const vector = [record(1, 1, 4), record(2, 1, 5)];
   expect(boots.hasUnloggedBoot(vector, vector)).toBe(false);

@@ -143,7 +143,7 @@ describe("a leader that is not ready yet", () => {
     bench.isReady = false;
   });
 
-  test("early requests are processed in order once the leader is ready, except for cancelled ones", () => {
+  test("requests that arrive before the leader is ready are then processed in order, except for cancelled ones", () => {
     const [first, gone, last] = [SEND, PURGE, PURGE].map((command) =>
       bench.submit({ kind: "command", command }),
     );
@@ -157,7 +157,7 @@ describe("a leader that is not ready yet", () => {
     expect(bench.proposed).toHaveLength(2);
   });
 
-  test("early requests are throttled beyond proposedBytesMax", () => {
+  test("requests that arrive before the leader is ready are throttled beyond proposedBytesMax", () => {
     const command = {
       kind: "command",
       command: new Uint8Array(PROPOSED_BYTES_MAX - 3 * 200),
@@ -175,7 +175,7 @@ describe("a leader that is not ready yet", () => {
     fill();
   });
 
-  test("early requests are redirected when another node becomes leader", () => {
+  test("requests that wait for the leader to be ready are redirected when another node becomes leader", () => {
     const { replies } = bench.submit(describeQueue);
     bench.requests.loseAll(nodeId(2));
     bench.requests.loseAll(nodeId(3));
@@ -217,7 +217,7 @@ describe("a command", () => {
     expect(bench.command(fail)).toBeUndefined();
   });
 
-  test("an undo is accepted from a client, and from a node only if the grant may still be undone", () => {
+  test("undoing leases is always accepted from a client, and from a node only if the leader still allows it", () => {
     expect(bench.command(undelivered(NO_REQUEST_ID))).toBe("wrong-state");
     expect(bench.command(undelivered(NAMED))).toBeUndefined();
     bench.mayUndo = true;
@@ -231,7 +231,7 @@ describe("a command", () => {
     expect(bench.command(PURGE)).toBe("THROTTLED");
   });
 
-  test("a node's undo is never throttled", () => {
+  test("a node's command to undo undelivered leases is never throttled", () => {
     bench.mayUndo = true;
     bench.proposedBytes = PROPOSED_BYTES_MAX;
     expect(bench.command(undelivered(NO_REQUEST_ID))).toBeUndefined();

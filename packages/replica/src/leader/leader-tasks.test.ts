@@ -131,7 +131,7 @@ describe("a new cluster", () => {
     ["soon", 29_999, ["raiseLevel"]],
     ["late", 30_000, []],
   ])(
-    "the feature level is raised only within 30 s, when all members support it %s: %i ms",
+    "a new cluster's feature level is raised only if all members support it within 30 s (%s: %i ms)",
     (_, nowMs, proposed) => {
       const leader = new Leader();
       leader.allSupportLevel = false;
