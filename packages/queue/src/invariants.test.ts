@@ -343,11 +343,11 @@ describe("fair queue invariants", () => {
 describe("FIFO queue invariants", () => {
   interface Of {
     readonly fifo: FifoState;
-    /** The first two messages of the group at the front of the round. */
+    /** The first two messages of the group that is served next. */
     readonly one: Found;
     readonly two: Found;
     readonly group: number;
-    /** The second group in the round, and a group that is locked by its leased first message. */
+    /** The group that is served second, and a group that is locked because its first message is leased. */
     readonly next: number;
     readonly locked: number;
   }

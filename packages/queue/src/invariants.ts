@@ -1,6 +1,7 @@
 /**
- * Checks the invariants that must hold after every entry, by recounting the whole state. Tests and the simulator use
- * it, and so does every load of a checkpoint.
+ * Checks the invariants of the queue state machine by recounting the whole state: every counter, bitmap and index must
+ * agree with the messages. They must hold after every log entry. Tests and the simulator run this check, and so does
+ * every load of a checkpoint.
  */
 import type { Core } from "./core.ts";
 import { checkFair } from "./order/fair-invariants.ts";
@@ -78,7 +79,8 @@ function checkQueue(core: Core, queue: QueueState): string | undefined {
     end = page.firstSequence + page.used;
     const isOpen = page === last && !page.full;
     if (page.live === 0 && !isOpen) return "an empty page was not freed";
-    // A page that is too old to accept messages can become the last page again when all later pages are freed.
+    // A page can be too old to accept messages and still be the last page, if all later pages were freed. Such a page
+    // need not end at the next sequence number.
     const isNext = isOpen && acceptsMessages(page, Math.floor(core.now / 1_000));
     if (isNext && end !== queue.nextSequence)
       return "the open page does not end at the next sequence number";
@@ -129,7 +131,7 @@ function checkPage(core: Core, page: QueuePage, count: Count): string | undefine
     const state = page.state(slot);
     const isFresh = page.isReady(slot, false);
     const isRedelivered = page.isReady(slot, true);
-    // In a standard queue, ready messages with a group are in their tenant's heap instead of the bitmaps.
+    // In a standard queue, a ready message with a group is in that group's heap instead of the bitmaps.
     const isMarked = page.queue.fifo !== undefined || page.group(slot) === 0;
     if (isFresh !== (isMarked && state === STATE.fresh)) {
       return `${nameOf(page, slot)} disagrees with the fresh bitmap`;
@@ -158,7 +160,9 @@ function checkPage(core: Core, page: QueuePage, count: Count): string | undefine
   return undefined;
 }
 
-/** Only called for a violation, because the check at startup may visit ten million messages. */
+/**
+ * Describes a message. It is only called for a violation, because the check at startup may visit ten million messages.
+ */
 function nameOf(page: QueuePage, slot: number): string {
   return `message ${page.firstSequence + slot} (${stateName(page.state(slot))})`;
 }

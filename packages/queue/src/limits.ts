@@ -28,7 +28,7 @@ export const FAILURE_BYTES_MAX = 256;
 export const LEVEL_MAX = 2;
 /** The longest delay of a newly sent message: 365 days. */
 export const DELAY_MS_MAX = 31_536_000_000;
-/** The longest time from a grant to the end of its lease, including extensions: 12 hours. */
+/** The longest time from a receive to the end of the lease, including extensions: 12 hours. */
 export const LEASE_TOTAL_MS_MAX = 43_200_000;
 /** The shortest retention period: one second. */
 export const RETENTION_MS_MIN = 1_000;
@@ -45,7 +45,8 @@ export const TEXTS_MAX = 64;
 /** The maximum size of a text map, including the names. */
 export const TEXTS_BYTES_MAX: number = 24 * 1024;
 /**
- * The most deadlines, retention expiries and task moves that one entry processes. The rest waits for the next entry.
+ * The maximum number of deadlines, retention expiries and task moves that one log entry processes. The rest waits for
+ * the next entry.
  */
 export const HOUSEKEEPING_STEPS_MAX = 1_024;
 /** The maximum number of sessions. Opening another evicts the least recently used one. */
@@ -54,9 +55,12 @@ export const SESSIONS_MAX = 2_048;
 export const SESSION_WINDOW = 64;
 /** The minimum time for which a request id is kept, unless the size limit is reached first. */
 export const IDEMPOTENCY_WINDOW_MS = 60_000;
-/** The size limit of one generation of the request ledger, per Raft group: one minute at 25,000 sends per second. */
+/** The size limit of one minute of stored request ids, per Raft group. It is enough for 25,000 sends per second. */
 export const IDEMPOTENCY_BYTES_MAX: number = 64 * 1024 * 1024;
-/** The size limit of a generation for entries without `FLAG_WIDE_WINDOW`. Older versions always use this limit. */
+/**
+ * The smaller limit on stored request ids, for entries without `FLAG_WIDE_WINDOW`. Older versions always use this
+ * limit.
+ */
 export const IDEMPOTENCY_BYTES_NARROW: number = 16 * 1024 * 1024;
 /** The maximum number of source queues in other Raft groups from which one queue accepts messages. */
 export const ACCEPT_SOURCES_MAX = 4_096;
@@ -70,9 +74,9 @@ export const MOVES_RUNNING_MAX = 100;
 export const MOVE_RATE_MAX = 100_000;
 /** The rate of a move task that was started without one, in messages per second. */
 export const MOVE_RATE_DEFAULT = 10_000;
-/** The minimum interval between two steps of a move task that has used up its credit. */
+/** The minimum interval between two steps of a move task that has reached its rate limit. */
 export const MOVE_STEP_MS = 100;
-/** A move task accumulates credit for at most this long, so it does not burst after a longer pause. */
+/** A move task saves unused rate allowance for at most this long, so that it does not burst after a longer pause. */
 export const MOVE_CREDIT_MS = 200;
 /** The longest time that a move task may run: 36 hours. */
 export const MOVE_DURATION_MS_MAX = 129_600_000;
@@ -92,5 +96,5 @@ export const DEDUPLICATION_BYTES_MAX: number = 128 * 1024 * 1024;
 export const ATTEMPT_BYTES_MAX: number = 16 * 1024 * 1024;
 /** The maximum number of in-flight messages in a FIFO queue. At the limit, receives return nothing. */
 export const FIFO_IN_FLIGHT_MAX = 120_000;
-/** The maximum number of nodes in a match vector. */
+/** The maximum number of members whose match indexes one log entry records. */
 export const MATCH_VECTOR_MAX = 64;

@@ -1,4 +1,7 @@
-/** Tests the read-only views of `QueueMachine`, its pinned hashes, its wake-ups and `nextDue`. */
+/**
+ * Tests the read-only views of `QueueMachine`, the stability of its hashes across versions, the waking of long polls,
+ * and `nextDue`.
+ */
 import { groupId, logIndex } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { keyOf } from "../test/commands.ts";

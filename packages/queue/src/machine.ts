@@ -85,7 +85,10 @@ export class QueueMachine {
   readonly #header: HeaderUnit;
   #loader: CheckpointLoader | undefined = undefined;
 
-  /** A page is packed when it has at least `sparseSlots` slots per live message. This affects only memory use. */
+  /**
+   * A page of the message index is shrunk when it has at least `sparseSlots` slots per live message. This affects only
+   * memory use.
+   */
   constructor(options: { readonly group: GroupId; readonly sparseSlots?: number }) {
     this.#core = new Core(options.group, options.sparseSlots);
     this.#header = new HeaderUnit(this.#core);
@@ -108,8 +111,9 @@ export class QueueMachine {
       "entries must be applied in index order",
     );
     core.appliedIndex = index;
-    // Timestamps increase within a term; this check also keeps time from going back across terms. A timestamp too large
-    // for deadlines is ignored instead of rejected, because the entry is committed and must be applied.
+    // Timestamps increase within a term, and this check keeps time from going back across terms. A timestamp that is
+    // too large to compute deadlines from is ignored. It cannot be rejected, because the entry is committed and must be
+    // applied.
     const stamp = header.clusterTimeMs;
     if (stamp > core.now && stamp < CLUSTER_TIME_END) core.now = stamp;
     core.wall = header.wallTimeMs;
@@ -165,7 +169,7 @@ export class QueueMachine {
     return this.#core.now as ClusterTimeMs;
   }
 
-  /** Returns a lower bound of the next cluster time at which a time entry would change the state. */
+  /** Returns a lower bound of the next cluster time at which an entry without commands would change the state. */
   nextDue(): ClusterTimeMs | undefined {
     const core = this.#core;
     const deadline = core.wheel.nextDeadline() ?? Number.POSITIVE_INFINITY;
@@ -192,12 +196,12 @@ export class QueueMachine {
     return this.#core.level;
   }
 
-  /** The most recently applied match vector. */
+  /** The members' match indexes from the most recent applied entry that recorded them. */
   get matchVector(): MatchVector | undefined {
     return this.#core.matchVector;
   }
 
-  /** The current minimum time for which the request ledger keeps a request id. */
+  /** The current minimum time for which the replicated state keeps a request id. */
   get idempotencyWindowMs(): number {
     return this.#core.requests.windowMs;
   }
@@ -272,22 +276,24 @@ export class QueueMachine {
     return this.#core.queues.get(queueId)?.attributes;
   }
 
-  /** Whether the request ledger has the request id of a validated command, so that it would be treated as a retry. */
+  /**
+   * Whether the replicated state has the request id of a validated command, so that the command would count as a retry.
+   */
   isKnownRequest(command: Uint8Array): boolean {
     const id = requestIdBytes(command);
     return id !== undefined && this.#core.requests.find(id) !== undefined;
   }
 
-  /** Whether the request ledger or the request archive has a command with this request id hash. */
+  /** Whether a command with this request id hash is known, either in the replicated state or in the request archive. */
   isKnownRequestHash(hash: Uint8Array): boolean {
     const { requests } = this.#core;
     return requests.findHash(hash) !== undefined || requests.archive.find(hash) !== undefined;
   }
 
   /**
-   * Returns the original outcome of a validated command whose request id has left the request ledger or is about to, so
-   * that the log could execute it again. Returns undefined if the id is unknown or the command is safe to repeat. The
-   * leader must call this before it proposes a command.
+   * Returns the original outcome of a validated command whose request id has left the replicated state or is about to.
+   * If such a command were proposed, it could be executed a second time, so the leader must call this before it
+   * proposes a command. Returns undefined if the id is unknown or the command is safe to repeat.
    */
   archivedOutcome(
     command: Uint8Array,
@@ -299,7 +305,10 @@ export class QueueMachine {
     return record === undefined ? undefined : replayOutcome(of, record);
   }
 
-  /** Yields the complete generations of the request archive, oldest first. They are equal on all replicas. */
+  /**
+   * Yields the complete generations (about one minute of requests each) of the request archive, oldest first. They are
+   * identical on all replicas.
+   */
   archivedGenerations(): Iterable<ArchivedGeneration> {
     return this.#core.requests.archive.generations();
   }
@@ -314,12 +323,15 @@ export class QueueMachine {
     return this.#core.requests.archive.restore(generation);
   }
 
-  /** Returns the grant of an earlier attempt of a validated receive, if it is known and was not empty. */
+  /**
+   * Returns the fencing tokens that an earlier attempt of a validated receive got, if that attempt is known and leased
+   * messages.
+   */
   grantOfRequest(command: Uint8Array): GrantOfRequest | undefined {
     return grantOfRequest(this.#core, command);
   }
 
-  /** Returns the cluster time at which a message was granted under `token`, if that is still its current token. */
+  /** Returns the cluster time at which a message was leased under `token`, if that is still its current token. */
   grantedAt(queueId: QueueId, sequence: Sequence, token: FencingToken): ClusterTimeMs | undefined {
     return grantedAt(this.#core, queueId, { sequence, token });
   }
@@ -392,7 +404,10 @@ export class QueueMachine {
     return fifo?.attempts.find(key, this.#core.now) !== undefined;
   }
 
-  /** Returns up to `limit` messages from the front of a queue's outbox. */
+  /**
+   * Returns up to `limit` messages from the front of a queue's outbox: the dead letters in transit to another Raft
+   * group.
+   */
   outbox(queueId: QueueId, limit: number): readonly OutboxMessage[] {
     return viewOutbox(this.#core, queueId, limit);
   }
@@ -488,7 +503,10 @@ export class QueueMachine {
     return this.#core.units.next(bytesMax);
   }
 
-  /** Ends the checkpoint. Pass true if it is durable; otherwise all of its units are marked as changed again. */
+  /**
+   * Ends the checkpoint. Pass true if the checkpoint is durable; otherwise all of its units are marked as changed
+   * again.
+   */
   endCheckpoint(ok: boolean): void {
     this.#core.units.end(ok);
   }

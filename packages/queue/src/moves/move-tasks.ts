@@ -1,6 +1,7 @@
 /**
- * The replicated state of move tasks, by source queue. Each queue keeps its most recent tasks, of which at most one is
- * running. The tasks of a queue form one checkpoint unit and are deleted with the queue.
+ * The replicated state of move tasks (background jobs that redrive messages), by source queue. Each queue keeps its
+ * most recent tasks, of which at most one is running. The tasks of a queue are checkpointed together and are deleted
+ * with the queue.
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { ID_END } from "../ids.ts";
@@ -18,7 +19,8 @@ const MOVES_UNIT_VERSION = 1;
 /** The size of a move task id. */
 export const TASK_ID_BYTES = 16;
 /**
- * The credit needed to move one message. Credit is the rate per second times elapsed ms, so it is always an integer.
+ * The rate limiter is a token bucket whose content is called credit. This is the credit needed to move one message.
+ * Credit is the rate per second times elapsed ms, so it is always an integer.
  */
 export const CREDIT_PER_MESSAGE = 1_000;
 

@@ -60,7 +60,7 @@ test("a move task scans the messages of a blocked group once, not in every step"
 
 test("a move task does not rescan a blocked group while a consumer works through it", () => {
   const driver = startMoveTask();
-  // The free group is first in the round. Its 1 ms lease expires before the next step.
+  // The free group is served first. Its 1 ms lease expires before the next step.
   driver.run([{ op: "tombstone", queue: 1, leases: [[1, 1]] }, receive(1), receive(HOUR)]);
   expect(examinedInStep(driver)).toBeLessThan(1_000);
   expect(movedLast(driver, 4)).toEqual([5_002, 5_003, 5_004, 5_005]);

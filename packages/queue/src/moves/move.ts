@@ -1,8 +1,8 @@
 /**
  * Move tasks, which move messages out of a queue in the background, typically to redrive a dead-letter queue. A task is
- * replicated state and takes its steps at the start of entries, based on their cluster time. A failover, restart or
- * snapshot therefore neither loses nor repeats a step, and the rate limit holds across them. The leader only has to
- * propose time entries, as it does for deadlines.
+ * replicated state. It advances at the start of each log entry, based on the entry's cluster time. A failover, restart
+ * or snapshot therefore neither loses nor repeats a step, and the rate limit still holds afterwards. The leader only
+ * has to propose empty entries that advance the time, as it does for deadlines.
  *
  * A moved message keeps its id and body. Its enqueue time and receive count are reset.
  */
@@ -40,7 +40,7 @@ export function applyStartMove(core: Core, call: Call): void {
   const destination = call.u48();
   const perSecond = call.u32();
   const known = core.moves.of(source.id);
-  // This is a retry that arrived after its request id left the request ledger.
+  // A task with this id exists if the command is a retry that arrived after its request id was forgotten.
   const same = known?.find(id);
   if (same !== undefined) {
     completeWithTask(call, same);
@@ -159,8 +159,8 @@ interface Found {
 type Cursor = Pick<ReadyHeads, "from">;
 
 /**
- * Returns the oldest ready message with a sequence number below `horizon`. In a FIFO queue only the head of a group
- * qualifies, so that no message overtakes a leased or delayed one.
+ * Returns the oldest ready message with a sequence number below `horizon`. In a FIFO queue only the first message of a
+ * group qualifies, so that no message overtakes a leased or delayed message.
  */
 function nextMovable(queue: QueueState, cursor: Cursor, horizon: number): Found | undefined {
   const tracked = oldestTrackedHead(queue);
@@ -181,7 +181,10 @@ function isBelow({ page, slot }: Found, horizon: number): boolean {
   return page.firstSequence + slot < horizon;
 }
 
-/** In a FIFO queue, returns the oldest message before the cursor that has become a ready head since it was scanned. */
+/**
+ * In a FIFO queue, returns the oldest message that the scan has already passed and that has since become ready and
+ * first in its group.
+ */
 function oldestTrackedHead(queue: QueueState): Found | undefined {
   const sequence = queue.fifo?.readyHeads.oldest(
     (each) => findReadyHead(queue, each) !== undefined,
@@ -216,7 +219,7 @@ function scanReadyFrom(page: QueuePage, from: number): number {
   return -1;
 }
 
-/** Whether the message is the head of its FIFO group. Always true in a standard queue. */
+/** Whether the message is the first of its FIFO group. Always true in a standard queue. */
 function isGroupHead(queue: QueueState, page: QueuePage, slot: number): boolean {
   const { fifo } = queue;
   return fifo === undefined || fifo.groups.first(page.group(slot)) === referenceTo(page, slot);

@@ -8,7 +8,9 @@ import { FLAG_REISSUED, STATE } from "../pages/page.ts";
 import { closeTail } from "../pages/state-transitions.ts";
 import { undoLease } from "./settle.ts";
 
-/** More tokens than a cluster issues between a backup and its restore. 48 bits leave space for 255 restores. */
+/**
+ * More tokens than a cluster issues between a backup and its restore. Tokens have 48 bits, which allows 255 restores.
+ */
 const TOKEN_GAP = 2 ** 40;
 /**
  * The corresponding gaps for sequence numbers and queue ids. They are smaller because archived send records store these

@@ -34,16 +34,16 @@ export class Call {
   index = 0;
   /** Whether a caller is waiting for the outcome. */
   needsOutcome = false;
-  /** Whether the entry lacks `FLAG_WIDE_WINDOW`, so that the request ledger uses its smaller size limit. */
+  /** Whether the entry lacks `FLAG_WIDE_WINDOW`, so that the smaller limit on stored request ids applies. */
   hasNarrowWindow = false;
   kind: CommandKind = "send";
   queueId: QueueId | 0 = 0;
   /** The request id including its tag, or undefined if the command has none. */
   requestId: Uint8Array | undefined = undefined;
   outcome: Outcome | undefined = undefined;
-  /** What the request ledger stores for retries. It stays empty if nothing is to be stored, as for rejections. */
+  /** The encoded outcome that is stored for retries. It stays empty if nothing is to be stored, as for rejections. */
   readonly record: ByteWriter = new ByteWriter(256);
-  /** With `slots`, the messages of the current grant in order. */
+  /** With `slots`, the messages that the current receive has leased, in order. */
   readonly pages: QueuePage[] = [];
   readonly slots: number[] = [];
   /** The `SETTLED` result for each receipt of the current command. */

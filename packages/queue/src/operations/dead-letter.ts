@@ -1,8 +1,11 @@
 /**
- * Dead-lettering. A message that has reached its queue's maximum receive count is never granted again. It moves when
- * its last lease ends, or when a receive reaches it (in a FIFO queue, or after the maximum was lowered). At every log
- * index it is counted in exactly one queue. A move within the Raft group is atomic; a move to another Raft group goes
- * through the outbox.
+ * Moves messages to dead-letter queues. A message that has reached its queue's maximum receive count is never delivered
+ * again. It normally moves when its last lease ends. In a FIFO queue, or after the maximum was lowered, it moves when a
+ * receive reaches it.
+ *
+ * At every log index the message is counted in exactly one queue. A move within the Raft group is atomic. For a move to
+ * another Raft group, the message waits in the source queue's outbox until the target has accepted it. A "detached"
+ * message is between two states: see pages/state-transitions.ts.
  */
 import { assert } from "@kqueuey/base";
 import type { DeadLetter } from "../commands/attributes.ts";
@@ -38,7 +41,7 @@ function policyOf(core: Core, queue: QueueState): DeadLetter | undefined {
   if (target === undefined || (target.fifo === undefined) !== (queue.fifo === undefined)) {
     return undefined;
   }
-  // While the target has no free group number, the policy is suspended.
+  // While the target has reached its maximum number of message groups, the policy is suspended.
   if (target.fifo !== undefined && target.fifo.groups.count >= FIFO_GROUPS_MAX) return undefined;
   return policy;
 }
@@ -70,7 +73,7 @@ export function deadLettersImmediately(page: QueuePage): boolean {
   return page.queue.fifo === undefined;
 }
 
-/** Moves a detached message to its queue's dead-letter queue, or to the outbox if that is in another Raft group. */
+/** Moves a detached message to its dead-letter queue. If that queue is in another Raft group, puts it in the outbox. */
 export function moveToDeadLetterQueue(core: Core, page: QueuePage, slot: number): void {
   const queue = page.queue;
   const policy = policyOf(core, queue);

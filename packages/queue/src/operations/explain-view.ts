@@ -11,9 +11,15 @@ import { isReady, type MessageView, viewMessage } from "./peek-view.ts";
 
 /** The maximum number of messages that one scan visits, which takes a few milliseconds. */
 const SCAN_MAX = 1_000_000;
-/** The maximum number of id inversions per search. Each block of sequence numbers of each origin queue needs one. */
+/**
+ * The maximum number of `sequenceOfId` calls per search. One call is needed for each block of sequence numbers of each
+ * queue from which messages were moved here.
+ */
 const INVERSIONS_MAX = 500;
-/** The range of sequence numbers that one inversion covers. The highest number of a deleted origin queue is unknown. */
+/**
+ * The number of sequence numbers that one `sequenceOfId` call covers. The search goes block by block because the
+ * highest sequence number of a deleted queue is unknown.
+ */
 const BLOCK: number = 2 ** 32;
 /** In a FIFO queue, counting the messages or groups ahead stops at this number. */
 const AHEAD_MAX = 10_000;
@@ -64,7 +70,7 @@ export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainVi
   return { ...NOT_FOUND, message, deadLetterQueue: deadLetter.page.queue.id };
 }
 
-/** A moved message keeps its original id, which was derived from another queue id or sequence number. */
+/** Finds a message by id. A moved message keeps its original id, so it needs a separate search. */
 function findById(core: Core, queue: QueueState, id: Uint8Array): Found | undefined {
   const { secret } = core;
   if (secret === undefined) return undefined;
@@ -181,7 +187,9 @@ function explainInGroup(core: Core, found: ExplainView, { page, slot }: Found): 
   return { ...found, ...groupsAhead(page, slot), isFull };
 }
 
-/** Counts the groups that are ahead in the round. The message must be the ready head of its group. */
+/**
+ * Counts the FIFO groups that are served before this message's group. The message must be ready and first in its group.
+ */
 function groupsAhead(
   page: QueuePage,
   slot: number,

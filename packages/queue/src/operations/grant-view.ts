@@ -1,4 +1,7 @@
-/** Read-only queries about grants, with which a leader decides whether a grant may be undone and when a lease began. */
+/**
+ * Read-only queries about grants (the leases that one receive creates). The leader uses them to decide whether the
+ * leases of an undelivered response may be undone, and to find out when a lease began.
+ */
 import { ByteReader, type ClusterTimeMs, clusterTime } from "@kqueuey/base";
 import { COMMAND, COMMAND_HEADER_BYTES, requestIdBytes } from "../commands/command.ts";
 import type { Core } from "../core.ts";

@@ -14,7 +14,7 @@ import { isExhausted, moveToDeadLetterQueue } from "./dead-letter.ts";
 export interface Allowance {
   messages: number;
   bytes: number;
-  /** How many more exhausted messages the receive may dead-letter along the way. */
+  /** How many more messages that have reached their maximum receive count the receive may dead-letter. */
   moves: number;
   readonly leaseMs: number;
 }
@@ -26,7 +26,8 @@ export interface Grant {
 }
 
 /**
- * Leases a ready message under the queue's next token. If `leaseMs` is 0, it stays detached for the caller to requeue.
+ * Leases a ready message under the queue's next fencing token. If `leaseMs` is 0, the message is left without a state,
+ * and the caller must requeue it.
  */
 export function grant(core: Core, page: QueuePage, slot: number, leaseMs: number): void {
   core.touch(page);
@@ -45,8 +46,8 @@ export function grant(core: Core, page: QueuePage, slot: number, leaseMs: number
 }
 
 /**
- * Grants a ready message, or dead-letters it if it is exhausted. Returns false without a change if the allowance is
- * used up.
+ * Leases a ready message, or dead-letters it if it has reached its maximum receive count. Returns false and changes
+ * nothing if the receive's budget is used up.
  */
 export function takeReady(
   core: Core,

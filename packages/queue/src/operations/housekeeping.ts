@@ -44,7 +44,8 @@ function expireDeadlines(core: Core, steps: number): number {
     const deadline = core.wheel.due(core.now);
     if (deadline < 0) break;
     due.length = 0;
-    // Many messages with one deadline take several entries to process, so they are sorted once and left in that order.
+    // If many messages share a deadline, processing them takes several log entries. They are sorted only once, and the
+    // timing wheel then keeps that order.
     const isArranged = core.wheel.isArranged(deadline);
     core.wheel.collect(deadline, due, isArranged ? left : undefined);
     let messages = dropPurged(core, due);
@@ -90,7 +91,10 @@ function unlinkPurged(core: Core, page: QueuePage, slot: number): void {
   lease[page.row(slot) * LEASE_WORDS + NEXT_WORD] = UNLINKED;
 }
 
-/** Sorts by (queue, sequence). A bucket is usually in exactly the reverse order, which is checked first. */
+/**
+ * Sorts by (queue, sequence). A timing wheel bucket is usually in exactly the reverse order, so that case is checked
+ * first.
+ */
 function sortDue(core: Core, references: number[]): number[] {
   references.reverse();
   const pages = references.map((reference) => core.pool.pageOf(reference));
@@ -196,7 +200,8 @@ function enforcePageRetention(
 }
 
 /**
- * Frees up to `pages` purged pages, stopping at one that a running checkpoint still needs. Returns whether more remain.
+ * Frees up to `pages` pages of purged messages, and stops at a page that a running checkpoint still needs. Returns
+ * whether more pages remain.
  */
 export function sweepPurgedPages(core: Core, pages: number): boolean {
   for (let i = 0; i < pages; i++) {

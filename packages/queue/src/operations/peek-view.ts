@@ -27,7 +27,9 @@ export const PEEK_ORDERS = ["next", "ready", "delayed", "in-flight", "all"] as c
 /** One of `PEEK_ORDERS`. */
 export type PeekOrder = (typeof PEEK_ORDERS)[number];
 
-/** The message states that users see. "moving" means that the message is in the outbox. */
+/**
+ * The message states that users see. "moving" means that the message is in transit to a queue in another Raft group.
+ */
 export const MESSAGE_STATES = ["ready", "delayed", "in-flight", "moving"] as const;
 /** One of `MESSAGE_STATES`. */
 export type MessageState = (typeof MESSAGE_STATES)[number];
@@ -168,7 +170,7 @@ function collectNext(core: Core, ready: Iterable<number>, collector: PeekCollect
     steps -= 1;
     const page = core.pool.pageOf(reference);
     const slot = slotOf(reference);
-    // A receive would dead-letter an exhausted message instead of delivering it.
+    // A receive would dead-letter a message that has reached its maximum receive count instead of delivering it.
     if (!isExhausted(core, page, slot)) collector.add(page, slot);
   }
 }
@@ -226,7 +228,7 @@ function* merge(
   return undefined;
 }
 
-/** Yields a FIFO queue's receivable messages: the ready prefix of each group, in the order of the round. */
+/** Yields a FIFO queue's receivable messages: the ready messages at the front of each group, in round-robin order. */
 function* readyOfGroups(core: Core, { groups }: FifoState): Iterable<number> {
   for (let group = groups.roundFirst; group !== 0; group = groups.nextInRound(group)) {
     let reference = groups.first(group);

@@ -262,7 +262,7 @@ export function applyOpenSession(core: Core, call: Call): void {
   if (call.needsOutcome) call.outcome = { kind: "session", sessionId, replayed: false };
 }
 
-/** Applies `initCluster`. Only the first one sets the secret. */
+/** Applies `initCluster`. Only the first such command sets the secret. */
 export function applyInit(core: Core, call: Call): void {
   if (core.secret !== undefined) {
     finish(call, false);
@@ -324,8 +324,8 @@ function acceptMessage(core: Core, call: Call, queue: QueueState, source: number
     queue: originQueue,
     sequence: originSequence,
     source,
-    // This may be negative, but never below -2^40, the least that the origin plane stores, because the age has 48 bits
-    // of ms.
+    // The second is negative if the message is older than this Raft group. Pages can store values down to -2^40, which
+    // is enough because the age has 48 bits of ms.
     enqueuedSecond,
     countOnArrival,
     groupKey: hasGroup ? groupKey : undefined,

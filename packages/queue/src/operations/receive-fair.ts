@@ -1,7 +1,8 @@
 /**
- * Receives from a standard queue that has message groups. Ungrouped messages and those of quiet groups are granted
- * first; groups that are noisy at the start of the receive only fill what remains. Within each of the two classes the
- * usual order of a standard queue applies: redelivered before fresh, then by sequence number.
+ * Receives from a standard queue that has message groups (a fair queue). A group is noisy if it holds a large share of
+ * the in-flight messages. Messages without a group and messages of quiet groups are leased first. Groups that are noisy
+ * at the start of the receive only fill the rest of the batch. Within each of the two classes, the usual order of a
+ * standard queue applies: redelivered messages before new ones, then by sequence number.
  */
 
 import type { Core } from "../core.ts";
@@ -55,7 +56,7 @@ function firstUngrouped(queue: QueueState): number {
   return referenceTo(page, page.nextReady(0, redeliveredPage !== undefined));
 }
 
-/** Returns the first ready message of the given tenants, skipping tenants that no longer exist. */
+/** Returns the first ready message of the given message groups, skipping groups that no longer exist. */
 function firstOf(fair: FairState, tenants: readonly number[]): number {
   let first = NO_REFERENCE;
   for (const tenant of tenants) {

@@ -17,14 +17,15 @@ import type { Call } from "./call.ts";
 import { isExhausted, moveToDeadLetterQueue } from "./dead-letter.ts";
 import { type Allowance, type Grant, grant, hasToken, writeRuns } from "./granting.ts";
 
-/** Grants messages to the call from the groups in the round. */
+/** Leases messages to the call, taking the message groups in round-robin order. */
 export function chooseFromGroups(
   core: Core,
   call: Call,
   from: { readonly queue: QueueState; readonly fifo: FifoState; readonly allowance: Allowance },
 ): void {
   const { queue, fifo, allowance } = from;
-  // A group leaves the round when its head is granted, or when all its remaining messages are dead-lettered.
+  // A group leaves the round-robin list when its first message is leased, or when all its remaining messages are
+  // dead-lettered.
   let group = fifo.groups.roundFirst;
   while (group !== 0 && allowance.messages > 0 && queue.inFlight < FIFO_IN_FLIGHT_MAX) {
     if (!chooseFrom(core, call, { group, fifo, allowance })) return;
@@ -32,7 +33,7 @@ export function chooseFromGroups(
   }
 }
 
-/** Grants the ready prefix of one group. Returns false if the allowance is used up. */
+/** Leases the ready messages at the front of one group. Returns false if the receive's budget is used up. */
 function chooseFrom(
   core: Core,
   call: Call,
@@ -69,7 +70,7 @@ function chooseFrom(
 
 const scratch = new ByteWriter(256);
 
-/** Records the call's grant under a receive attempt key. */
+/** Records the call's leases under the key of its receive attempt id. */
 export function recordAttempt(
   core: Core,
   call: Call,
@@ -86,8 +87,8 @@ export function recordAttempt(
 }
 
 /**
- * Repeats the grant of an earlier attempt: restarts its leases and makes its messages the call's. Returns undefined if
- * the attempt is unknown, or if any of its messages was deleted, extended or released, or its lease has expired.
+ * Repeats an earlier receive attempt: restarts its leases and returns the same messages to this call. Returns undefined
+ * if the attempt is unknown, if its leases have expired, or if any of its messages was deleted, extended or released.
  */
 export function repeatAttempt(
   core: Core,

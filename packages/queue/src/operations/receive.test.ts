@@ -1,4 +1,7 @@
-/** Tests how a receive handles messages that it cannot grant: exhausted ones and those of locked groups. */
+/**
+ * Tests how a receive handles messages that it cannot lease: those that have reached their maximum receive count, and
+ * those of locked FIFO groups.
+ */
 import { groupId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { TestCommand } from "../../test/commands.ts";

@@ -1,4 +1,7 @@
-/** Applies the commands that settle leases: `tombstone`, `extend`, `release`, `undelivered` and `fail`. */
+/**
+ * Applies the commands that act on existing leases: `tombstone` (acknowledge), `extend`, `release`, `undelivered` (undo
+ * a receive whose response was not delivered) and `fail` (release with a failure reason).
+ */
 import { assert } from "@kqueuey/base";
 import { DEAD_LETTER_NOW, EXTEND_REVIVES } from "../commands/command.ts";
 import { SETTLED } from "../commands/outcome.ts";
@@ -68,7 +71,7 @@ function settle(core: Core, queue: QueueState, lease: Lease): number {
   switch (lease.kind) {
     case "tombstone":
       // An expired lease can still be acknowledged until the message is leased again. FIFO queues do not allow this,
-      // because the group may have moved on.
+      // because the expiry has already unlocked the message group.
       if (queue.fifo !== undefined && hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
       core.touch(page);
       detach(core, page, slot);
@@ -101,7 +104,10 @@ function hasLeaseEnded(core: Core, page: QueuePage, slot: number): boolean {
   return page.state(slot) !== STATE.leased || page.visibleAt(slot) <= core.now;
 }
 
-/** Whether an expired lease may be revived. In a FIFO queue it may not, because the group may have moved on. */
+/**
+ * Whether an expired lease may still be extended. In a FIFO queue it may not, because the expiry has already unlocked
+ * the message group.
+ */
 function isRevivable(page: QueuePage, slot: number): boolean {
   return page.queue.fifo === undefined && page.state(slot) !== STATE.delayed;
 }
@@ -148,7 +154,7 @@ function deadLetterNow(core: Core, page: QueuePage, slot: number): number {
   return SETTLED.ok;
 }
 
-/** Undoes a grant: restores the receive count and invalidates the fencing token. */
+/** Undoes a lease: restores the receive count and invalidates the fencing token. */
 export function undoLease(core: Core, page: QueuePage, slot: number): number {
   const count = page.receiveCount(slot) - 1;
   assert(count >= 0, "a leased message must have a receive count of at least 1");

@@ -1,4 +1,7 @@
-/** Tests the tenant heaps of a fair queue against a simple model, and the thresholds for noisy groups. */
+/**
+ * Tests the heaps that order the tenants (message groups) of a fair queue against a simple model, and the thresholds
+ * for noisy groups.
+ */
 import { groupId, Prng } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { DEFAULT_ATTRIBUTES } from "../commands/attributes.ts";

@@ -1,11 +1,12 @@
 /**
  * The fairness state of a standard queue, created when the queue first gets a message with a group. A tenant is a
  * message group that currently has messages in the queue. A tenant is noisy while it holds a large enough share of the
- * in-flight messages. That is computed on demand and never stored, so nothing needs updating when it changes.
+ * in-flight messages, and receives then serve it last. Whether a tenant is noisy is computed on demand and never
+ * stored.
  *
  * There are three kinds of heap, none of them replicated: the ready messages of each tenant, the tenants ordered by
- * their first ready message, and the tenants ordered by their in-flight count. Messages without a group are in none of
- * them; they use the ready bitmaps of their pages, as in any other queue.
+ * their first ready message, and the tenants ordered by their in-flight count. Messages without a group are in no heap;
+ * they use the ready bitmaps of their pages, as in any other queue.
  */
 import { Heap } from "@kqueuey/base";
 import type { UnitDeps } from "../dedup/window-log.ts";
@@ -173,8 +174,8 @@ interface Candidate {
 }
 
 /**
- * Stores heap nodes in the pages: the left child in the word that FIFO queues use for links, the rest in the tree
- * plane.
+ * Stores heap nodes in the message pages. The left child uses the word that FIFO queues use for list links, and the
+ * other fields use the page's `tree` array.
  */
 class MessageNodes implements HeapNodes {
   readonly #pool: PagePool;

@@ -1,4 +1,7 @@
-/** Keeps the tenants of a standard queue up to date as their messages change state, and determines which are noisy. */
+/**
+ * Keeps the tenants (the non-empty message groups) of a standard queue up to date as their messages change state. It
+ * also determines which tenants are noisy, that is, hold a large share of the in-flight messages.
+ */
 import type { Core } from "../core.ts";
 import type { Key } from "../dedup/key-index.ts";
 import { FAIR_IN_FLIGHT_MIN, FAIR_PERCENT, FIFO_GROUPS_MAX } from "../limits.ts";

@@ -1,4 +1,7 @@
-/** Checks the invariants of a FIFO queue by walking its group chains, its round and its deduplication records. */
+/**
+ * Checks the invariants of a FIFO queue. It walks the linked list of each message group, the round-robin list of groups
+ * that can be served, and the deduplication records.
+ */
 import type { ByteReader } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { checkAttempt } from "../operations/receive-fifo.ts";
@@ -24,7 +27,7 @@ export function checkFifo(core: Core, queue: QueueState, fifo: FifoState): strin
   return checkRound(fifo) ?? checkWindowLogs(core, queue, fifo);
 }
 
-/** Returns the length of the group's chain, or a description of what is wrong with the group. */
+/** Returns the length of the group's message list, or a description of what is wrong with the group. */
 function checkGroup(core: Core, fifo: FifoState, group: number): number | string {
   const { groups } = fifo;
   const first = groups.first(group);

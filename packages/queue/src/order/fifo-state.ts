@@ -1,11 +1,13 @@
 /**
- * The state that a FIFO queue has in addition to its pages: message groups, the round in which they are served, and the
- * records of deduplication ids and receive attempts.
+ * The state that a FIFO queue has in addition to its message index: the message groups, the order in which they are
+ * served, and the records of deduplication ids and receive attempts.
  *
  * The messages of a group form a chain: a doubly linked list in sequence order, stored in their pages. Only the ready
- * prefix of a chain can be received, so a group is locked exactly while its head (first message) is leased or delayed,
- * and no counter is needed. The round is the round-robin list of groups whose head is ready. Each time its head becomes
- * ready, a group joins the end of the round with a ticket number that is never reused.
+ * messages at the front of a chain can be received. A group is therefore locked exactly while its head (first message)
+ * is leased or delayed, and no counter is needed.
+ *
+ * The round is the round-robin list of groups whose head is ready. Each time its head becomes ready, a group joins the
+ * end of the round. It then gets a ticket: an increasing number that records its position and is never reused.
  */
 
 import { FIFO_UNIT, type UnitDeps, WindowLog } from "../dedup/window-log.ts";

@@ -1,4 +1,8 @@
-/** Maintains the group chains and the round of a FIFO queue as its messages change state. See fifo-state.ts. */
+/**
+ * Keeps the order of a FIFO queue up to date as its messages change state. That order consists of each group's chain
+ * (its linked list of messages) and the round (the round-robin list of groups whose first message, the head, is ready).
+ * See fifo-state.ts.
+ */
 import { must } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import type { Key } from "../dedup/key-index.ts";

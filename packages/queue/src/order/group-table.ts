@@ -1,12 +1,12 @@
 /**
  * The non-empty message groups of a queue, stored without an object per group. Groups are numbered from 1, and their
  * 32-bit words are kept in chunks of 256 groups. The lowest free number is always assigned first, so numbering depends
- * only on replicated state.
+ * only on replicated state. The "round" is the round-robin list of the FIFO groups whose first message is ready.
  *
  *     0 … 3  key: a truncated hash of the group id
- *     4, 5   ticket: the group's order in the round; 0 while it is not in the round
+ *     4, 5   ticket: an increasing number that gives the group's position in the round; 0 while it is not in the round
  *     6, 7   first and last message, as references into the page pool
- *     8      message count, including messages in the outbox
+ *     8      message count, including messages in transit to another Raft group
  *     9, 10  next and previous group in the round
  *
  * A standard queue uses only the key and the message count, and appends its own words: see fair-state.ts.

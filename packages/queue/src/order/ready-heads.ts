@@ -1,7 +1,7 @@
 /**
  * Helps a move task on a FIFO queue find the oldest ready head: a message that is ready and first in its group. A
- * blocked head may have a million messages behind it, so the task scans the queue only once, and messages that become
- * ready heads behind its cursor are tracked here. Not replicated, and only used while a task runs.
+ * locked group may hold a million messages, so the task scans the queue only once. A message that becomes a ready head
+ * after the scan has passed it is tracked here. This state is not replicated and is only used while a task runs.
  */
 import { Heap } from "@kqueuey/base";
 

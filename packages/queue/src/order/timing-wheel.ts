@@ -1,6 +1,7 @@
 /**
- * A two-level timing wheel for the deadlines of delays and leases. Each bucket is a doubly linked list of slots, stored
- * in their lease planes, so insertion and removal take constant time and leave no stale entries.
+ * A two-level timing wheel for the deadlines of delays and leases. Each bucket is a doubly linked list of messages
+ * (slots of pages). The links are stored in the pages' lease arrays, so insertion and removal take constant time and
+ * leave no stale entries.
  *
  * A "second" in this file is 1,024 ms. 65,536 coarse buckets of one second span 18.6 hours, more than the longest
  * lease; a longer delay stays in its bucket for further rotations. The current second is spread over 1,024 fine buckets
@@ -109,7 +110,8 @@ export class TimingWheel {
   }
 
   /**
-   * Returns a lower bound of the earliest deadline, or undefined if the wheel is empty. Removals can make it inexact.
+   * Returns a lower bound of the earliest deadline, or undefined if the wheel is empty. The bound is exact unless slots
+   * were removed before their deadlines.
    */
   nextDeadline(): number | undefined {
     const bucket = this.#leastFine();

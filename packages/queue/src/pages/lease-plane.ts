@@ -1,5 +1,6 @@
 /**
- * The layout of a page's lease plane: five words per slot, allocated with the first lease or delay in the page.
+ * The layout of a page's lease plane: the typed array that holds the lease of each message in the page. It has five
+ * words per slot (message) and is allocated with the first lease or delay in the page.
  *
  *     0  fencing token, relative to the page's base
  *     1  lease duration in ms (26 bits) | receive count (6 bits; 63: see the queue's table) << 26
@@ -7,13 +8,13 @@
  *     3  next slot in the timing wheel's bucket (while delayed or leased)
  *     4  previous slot in that bucket
  *
- * For an outbox message, the token is the outbox number, the duration is the target Raft group, and words 3 and 4 are
- * the target queue. The words of a slot are undefined until they are written.
+ * For a message in transit to another Raft group, word 0 is its number in the queue's outbox, the duration is the
+ * target Raft group, and words 3 and 4 are the target queue. The words of a slot are undefined until they are written.
  *
  * Tokens and times have 48 bits but are close together within a page, so each column stores offsets from a base that
- * its first value sets. A value too far from the base (after a wall-clock jump, or when a counter advanced by 2^31)
- * widens the column by 16 bits per slot, which keeps it exact. Base and width depend on history and may differ on a
- * restored replica, so only the decoded values may influence replicated state.
+ * its first value sets. A value can be too far from the base after a wall-clock jump, or when a counter advanced by
+ * 2^31. The column is then widened by 16 bits per slot, which keeps it exact. Base and width depend on history and may
+ * differ on a restored replica, so only the decoded values may influence replicated state.
  */
 import type { ByteReader } from "@kqueuey/base";
 
@@ -46,7 +47,7 @@ export interface Lease {
   readonly leaseMs: number;
   /** In wall-clock ms. */
   readonly firstReceived: number;
-  /** The number of grants so far, excluding those that were undone. */
+  /** The number of receives so far, excluding those that were undone. */
   readonly count: number;
 }
 
@@ -73,7 +74,7 @@ export function widenColumn(plane: Uint32Array, word: number, base: number): Uin
   return highs;
 }
 
-/** Decodes a lease as `Page.encode` writes it. Returns undefined for an encoding that it never produces. */
+/** Decodes a lease as `Page.encode` writes it. Returns undefined for an encoding that `Page.encode` never produces. */
 export function decodeLease(reader: ByteReader): Lease | undefined {
   const token = reader.u48();
   const word = reader.u32();

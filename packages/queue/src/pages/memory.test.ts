@@ -1,4 +1,4 @@
-/** Tests the memory accounting for each optional plane of a page. */
+/** Tests that the memory accounting includes each optional array of a message index page. */
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { Core } from "../core.ts";

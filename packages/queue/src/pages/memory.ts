@@ -1,4 +1,7 @@
-/** Measures the memory that a machine's message index uses. */
+/**
+ * Measures the memory that a machine's message index uses. A "plane" is one of the typed arrays of a page, with one row
+ * per message: see page.ts.
+ */
 
 import type { Core } from "../core.ts";
 import type { QueuePage } from "../queue.ts";
@@ -26,7 +29,7 @@ export interface MemoryView {
   readonly tableBytes: number;
   /** The memory of freed pages that is kept for reuse. */
   readonly spareBytes: number;
-  /** The request ledger and the request archive. */
+  /** The stored request ids and their outcomes, including archived ones. */
   readonly requestBytes: number;
 }
 

@@ -1,7 +1,8 @@
 /**
- * Shrinks sparse pages. A page lives as long as its last message, so a closed page with few live messages is packed:
- * its planes keep one row per live message, and a table maps slots to rows. Packing is local to a replica and changes
- * neither slots, sequence numbers nor the checkpoint encoding.
+ * Shrinks sparse pages of the message index. A page lives as long as its last message, so a page that accepts no more
+ * messages and has few live ones is packed. Its planes (typed arrays) then keep one row per live message, and a table
+ * maps slots to rows. Packing is local to a replica and changes neither slots, sequence numbers nor the checkpoint
+ * encoding.
  */
 import { LEASE_WORDS } from "./lease-plane.ts";
 import { BASE_WORDS, ORIGIN_WORDS, type Page, STATE, TREE_WORDS } from "./page.ts";

@@ -325,7 +325,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.lease?.[this.row(slot) * LEASE_WORDS + 1] ?? 0;
   }
 
-  /** Returns the number of grants so far, excluding those that were undone. */
+  /** Returns the number of receives so far, excluding those that were undone. */
   receiveCount(slot: number): number {
     if ((this.flags(slot) & FLAG_LEASE) === 0) return 0;
     const count = this.#leaseMsAndCount(slot) >>> LEASE_MS_BITS;
@@ -353,7 +353,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     this.queue.failures.set(sequence, failure);
   }
 
-  /** Returns the number of grants in this queue, excluding those from before the message was moved here. */
+  /** Returns the number of receives in this queue, excluding those from before the message was moved here. */
   receivesHere(slot: number): number {
     const flags = this.flags(slot);
     if ((flags & FLAG_LEASE) === 0) return 0;
@@ -388,8 +388,8 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   }
 
   /**
-   * Returns the word for a token that is not near the base. The first such token sets the base; a later one widens the
-   * column.
+   * Returns the word to store for a token that does not fit as an offset from the base. If there is no base yet, the
+   * token sets it. Otherwise the column is widened.
    */
   #farToken(lease: Uint32Array, slot: number, token: number): number {
     if (this.tokenHighs === undefined) {
