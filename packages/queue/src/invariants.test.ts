@@ -379,7 +379,7 @@ describe("FIFO queue invariants", () => {
   it.each<Violation<Of>>([
     ["its groups hold 8 messages, but it stores 7", ({ fifo, group }) => fifo.groups.retain(group)],
     [
-      "not every message is linked into its group's chain",
+      "not every message is linked into its group's message list",
       ({ fifo, one, group }) => {
         one.page.setNext(one.slot, NO_REFERENCE);
         fifo.groups.setLast(group, one.reference);
@@ -414,28 +414,34 @@ describe("FIFO queue invariants", () => {
     ],
     ["has no messages", ({ fifo }) => fifo.groups.open(NEW_KEY)],
     [
-      "has a message count below the length of its chain",
+      "has a message count below the length of its message list",
       ({ fifo, group }) => fifo.groups.release(group),
     ],
-    ["has a ready head but no ticket", ({ fifo, group }) => fifo.groups.leaveRound(group)],
     [
-      "has a ticket but no ready head",
+      "has a ready first message but no round-robin position",
+      ({ fifo, group }) => fifo.groups.leaveRound(group),
+    ],
+    [
+      "has a round-robin position but no ready first message",
       ({ fifo, locked }) => fifo.groups.joinRound(locked, fifo.nextTicket),
     ],
     [
-      "has a ticket that has not been issued",
+      "has a round-robin position that has not been assigned",
       ({ fifo, next }) => (fifo.nextTicket = fifo.groups.ticket(next)),
     ],
     [
-      "the round is not in ticket order",
+      "the round-robin list is out of order",
       ({ fifo, group, next }) => {
         fifo.groups.leaveRound(group);
         fifo.groups.joinRound(group, fifo.groups.ticket(next));
       },
     ],
-    ["2 groups in the round, counted 1", ({ fifo, group }) => fifo.groups.setWord(group, 9, 0)],
     [
-      "a group with a ticket is not in the round",
+      "2 groups in the round-robin list, counted 1",
+      ({ fifo, group }) => fifo.groups.setWord(group, 9, 0),
+    ],
+    [
+      "a group with a position is missing from the round-robin list",
       ({ fifo, group }) => {
         fifo.groups.leaveRound(group);
         fifo.groups.setWord(group, 4, 1);

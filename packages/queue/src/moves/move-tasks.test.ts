@@ -61,7 +61,7 @@ describe("move tasks", () => {
     expect(reloaded([ended])?.tasks).toEqual([ended]);
   });
 
-  test("a unit with an out-of-range or inconsistent task field is rejected", () => {
+  test("a checkpoint unit with an out-of-range or inconsistent task field is rejected", () => {
     const most = {
       destination: ID_END - 1,
       perSecond: MOVE_RATE_MAX,
@@ -83,7 +83,7 @@ describe("move tasks", () => {
     }
   });
 
-  test("a structurally malformed unit of move tasks is rejected", () => {
+  test("a structurally malformed checkpoint unit of move tasks is rejected", () => {
     const put = (at: number, value: number) => (bytes: Uint8Array) => {
       const copy = bytes.slice();
       copy[at] = value;
@@ -110,7 +110,7 @@ describe("move tasks", () => {
     expect(reloaded([taskOf()], many(MOVE_TASKS_MAX + 1))).toBeUndefined();
   });
 
-  test("a task without credit waits until its rate allows one message, and at least 100 ms", () => {
+  test("a task that has reached its rate limit waits until it may move one message, and at least 100 ms", () => {
     const next = (perSecond: number, credit: number): number =>
       nextStepOf(taskOf({ perSecond, credit, steppedAt: 0 }));
     expect([next(1, 0), next(1, 999), next(3, 0), next(3, 1), next(0, 0)]).toEqual([
@@ -152,7 +152,7 @@ describe("move tasks", () => {
     expect(two.find(taskOf().id.with(15, 0))).toBeUndefined();
   });
 
-  test("touching or starting a task marks its unit as changed", () => {
+  test("touching or starting a task marks it for the next checkpoint", () => {
     const table = new MoveTaskTable(new UnitTracker());
     table.start(3, taskOf());
     const tasks = must(table.of(3), "tasks");

@@ -73,7 +73,7 @@ test("when the blocking message is released, it and the rest of its group are mo
   expect(movedLast(driver, 2)).toEqual([1, 2]);
 });
 
-test("a head that is only briefly ready does not make a move task rescan its group", () => {
+test("a move task does not rescan a group whose first message was only briefly ready", () => {
   const driver = startMoveTask(2_000);
   const free = 2_000 - driver.machine.available(queueId(2));
   driver.run([{ op: "release", queue: 1, leases: [[1, 1, 0]] }]);

@@ -53,7 +53,7 @@ describe("checkAttempt", () => {
       ],
     ],
   )(
-    "an attempt record with %s gets the expected verdict, and is invalid when truncated",
+    "an attempt record with %s is accepted only if it is consistent with the queue, and never when truncated",
     (_, { first, count, runs }, problem) => {
       const writer = new ByteWriter();
       writer.u48(5_000);

@@ -145,7 +145,7 @@ describe("noisy groups", () => {
     ["enough to meet custom thresholds", 3, 5, { min: 3, percent: 59 }, true],
     ["less than a custom minimum count", 3, 3, { min: 4, percent: 59 }, false],
     ["no more than a custom percentage", 3, 5, { min: 3, percent: 60 }, false],
-  ])("a group that holds %s is classified by the thresholds", (_, ...row) => {
+  ])("a group that holds %s is noisy only if it meets both thresholds", (_, ...row) => {
     const [inFlight, all, settings, isNoisy] = row;
     const { queue, fair, messages } = setUp(2, 64);
     const [noisy, quiet] = messages;

@@ -23,7 +23,7 @@ export function checkFifo(core: Core, queue: QueueState, fifo: FifoState): strin
   if (messages !== queue.stored)
     return `its groups hold ${messages} messages, but it stores ${queue.stored}`;
   if (chained !== queue.stored - queue.outbox)
-    return "not every message is linked into its group's chain";
+    return "not every message is linked into its group's message list";
   return checkRound(fifo) ?? checkWindowLogs(core, queue, fifo);
 }
 
@@ -51,15 +51,19 @@ function checkGroup(core: Core, fifo: FifoState, group: number): number | string
   if (groups.last(group) !== previous) return "has the wrong last message";
   if (groups.messageCount(group) === 0) return "has no messages";
   if (groups.messageCount(group) < count)
-    return "has a message count below the length of its chain";
+    return "has a message count below the length of its message list";
   const page = first === NO_REFERENCE ? undefined : core.pool.pageOf(first);
   const state = page?.state(slotOf(first));
   const isReady = state === STATE.fresh || state === STATE.redelivered;
   if (isReady !== groups.ticket(group) > 0)
-    return isReady ? "has a ready head but no ticket" : "has a ticket but no ready head";
+    return isReady
+      ? "has a ready first message but no round-robin position"
+      : "has a round-robin position but no ready first message";
   const isMissed = page !== undefined && !fifo.readyHeads.has(page.firstSequence + slotOf(first));
-  if (isReady && isMissed) return "has a ready head that move tasks would miss";
-  return groups.ticket(group) >= fifo.nextTicket ? "has a ticket that has not been issued" : count;
+  if (isReady && isMissed) return "has a ready first message that move tasks would miss";
+  return groups.ticket(group) >= fifo.nextTicket
+    ? "has a round-robin position that has not been assigned"
+    : count;
 }
 
 function checkRound(fifo: FifoState): string | undefined {
@@ -67,13 +71,14 @@ function checkRound(fifo: FifoState): string | undefined {
   let ticket = 0;
   let count = 0;
   for (let group = groups.roundFirst; group !== 0; group = groups.nextInRound(group)) {
-    if (groups.ticket(group) <= ticket) return "the round is not in ticket order";
+    if (groups.ticket(group) <= ticket) return "the round-robin list is out of order";
     ticket = groups.ticket(group);
     count += 1;
   }
-  if (count !== groups.inRound) return `${groups.inRound} groups in the round, counted ${count}`;
+  if (count !== groups.inRound)
+    return `${groups.inRound} groups in the round-robin list, counted ${count}`;
   for (const group of groups.all()) if (groups.ticket(group) > 0) count -= 1;
-  return count === 0 ? undefined : "a group with a ticket is not in the round";
+  return count === 0 ? undefined : "a group with a position is missing from the round-robin list";
 }
 
 function checkWindowLogs(core: Core, queue: QueueState, fifo: FifoState): string | undefined {

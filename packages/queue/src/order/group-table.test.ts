@@ -239,7 +239,7 @@ describe("loading a chunk of groups", () => {
       ],
       undefined,
     ],
-  ])("a unit %s is accepted", (_, chunkIndex, groups, count) => {
+  ])("a checkpointed chunk of groups %s is accepted", (_, chunkIndex, groups, count) => {
     const table = new GroupTable(new Core(groupId(0)), QUEUE);
     expect(load(table, 0, [[0, 1, 0]])).toBe(true);
     expect(load(table, chunkIndex, groups, count)).toBe(true);
@@ -279,8 +279,8 @@ describe("loading a chunk of groups", () => {
       ],
       undefined,
     ],
-    ["with a key that another unit has", 1, [[0, 1, 0]], undefined],
-  ])("a unit %s is rejected", (_, chunkIndex, groups, count) => {
+    ["with a key that another chunk has", 1, [[0, 1, 0]], undefined],
+  ])("a checkpointed chunk of groups %s is rejected", (_, chunkIndex, groups, count) => {
     const table = new GroupTable(new Core(groupId(0)), QUEUE);
     expect(load(table, 0, [[0, 1, 0]])).toBe(true);
     expect(load(table, chunkIndex, groups, count)).toBe(false);

@@ -48,7 +48,7 @@ describe("PagePool", () => {
     expect(pool.spareBytes).toBe(0);
   });
 
-  it("the next page reuses the original planes of a packed page", () => {
+  it("the next page reuses the full-size arrays that a sparse page released when it was packed", () => {
     const { pool, allocate } = setUp();
     const page = allocate(512);
     const { base } = page;
@@ -58,7 +58,7 @@ describe("PagePool", () => {
     expect([page.base === base, allocate(512).base === base]).toEqual([false, true]);
   });
 
-  it("a page's lease plane is allocated only once", () => {
+  it("a page's lease array is allocated only once", () => {
     const { pool, allocate } = setUp();
     const page = allocate(16);
     pool.ensureLeasePlane(page);

@@ -99,7 +99,10 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
 
   /** Returns the page of a reference. A reference is page index * 512 + slot. */
   pageOf(reference: number): Page<Owner> {
-    return must(this.#pages[reference >>> 9], "a reference into a freed page");
+    return must(
+      this.#pages[reference >>> 9],
+      "the page of a message reference, which must not have been freed",
+    );
   }
 
   /** Yields every page, in no particular order. */

@@ -387,7 +387,7 @@ describe("the pages of a queue", () => {
     expect([queue.countsInTable.size, queue.failures.size]).toEqual([0, 0]);
   });
 
-  it("a page is not freed while it holds a detached message", () => {
+  it("a page is not freed while one of its messages is between two states", () => {
     const { core, queue } = new QueueWithModel("plain");
     const page = openPage(core, queue, 100, 0);
     const slots = [1, 2].map(() => appendMessage(core, page, body));
