@@ -430,7 +430,7 @@ export class GroupEngine implements GroupStore {
       changed: () => reader.forget(),
       failed,
     });
-    const reader = new BodyReader({ ...deps, repairer });
+    const reader: BodyReader = new BodyReader({ ...deps, repairer });
     this.#deps.peers?.serveFrom(createRepairSource(deps));
     const tail = new LogTail({ ...deps, wal, group, failed, repairer: repairer.entries }, log);
     const checkpointerDeps: CheckpointerDeps = {
