@@ -32,7 +32,10 @@ function phasesOf({ nodes }: EngineCluster): string[] {
   return nodes.map(({ engine }) => engine.phase);
 }
 
-/** Starts a node with a stalled disk, so that it misses the greetings that arrive while it is opening. */
+/**
+ * Starts a node with a stalled disk, so that it misses the greetings (the peers' reports of their directory state) that
+ * arrive while it is opening.
+ */
 function startLate(cluster: EngineCluster, node: EngineNode): void {
   node.isDiskStuck = true;
   cluster.start(node);

@@ -1,7 +1,7 @@
 /**
- * The engine of one node, which owns its storage, its replicas and its request router. Every input is queued and
- * processed by `run`. Nothing in it blocks, and the same inputs at the same times produce the same outputs. The server
- * drives it with real sockets and disks, and the simulator with a virtual clock.
+ * The engine of one node, which owns its storage, its replicas and its request router. Every input is queued and then
+ * processed by `run`. The engine never blocks and is deterministic: the same inputs at the same times produce the same
+ * outputs. The server drives it with real sockets and disks, and the simulator with a virtual clock.
  */
 import type {
   ClusterTimeMs,
@@ -168,7 +168,10 @@ export class NodeEngine {
     return this.#router.call(group, request, done);
   }
 
-  /** Returns the bodies of a grant to the response budget after they were sent or are no longer needed. */
+  /**
+   * Releases the memory that a receive's body records occupy in the response budget, after they were sent or are no
+   * longer needed.
+   */
   released(records: readonly Uint8Array[]): void {
     if (!this.#responseBudget.holds(records)) return;
     this.#later(() => this.#responseBudget.release(records));
@@ -445,7 +448,8 @@ export class NodeEngine {
       membership: () => this.#replicas.get(group)?.raft.membership,
       isSet: (name) => this.#replicas.get(group)?.machine.setting(name) !== undefined,
       isReachable: (peer) => this.#peers.report(peer, this.#nowMs).healthy,
-      // Index 0 denotes the initial members, so members learned before the log lists them are stored with index 1.
+      // Index 0 denotes the initial members, so members that this node learns of before its log lists them are stored
+      // with index 1.
       persist: (members, index) =>
         this.#startup.storage?.updateMembers(members, Math.max(1, index)),
       changed: () => this.#events.members?.(this.#addressBook.members),
@@ -457,7 +461,10 @@ export class NodeEngine {
     this.#ports.wake();
   }
 
-  /** Ignores corruption, which the store reports itself after it has marked the directory for the next start. */
+  /**
+   * Handles a failure to load the state. Corruption is ignored here, because the store reports it itself after marking
+   * the directory for the next start.
+   */
   #loadFailed(what: StoreFailure): void {
     if (what.code !== "damaged") this.#storeFailed(what);
   }
@@ -472,7 +479,10 @@ export class NodeEngine {
     }
   }
 
-  /** Stops the engine, leaving the directory unchanged, because it does not fit this version or this configuration. */
+  /**
+   * Stops the engine, leaving the data directory unchanged, because the directory is incompatible with this version or
+   * this configuration.
+   */
   #rejectDirectory(rejection: OpenRejection): void {
     if (this.#dead) return;
     this.#dead = true;

@@ -1,4 +1,7 @@
-/** Tests when a node with an empty data directory bootstraps a cluster, waits, or enters probation. */
+/**
+ * Tests when a node with an empty data directory bootstraps a cluster, waits for its peers, or joins the existing
+ * cluster in probation (without a vote until it is readmitted).
+ */
 import { nodeId, term } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { Bootstrap, initialMembership } from "./bootstrap.ts";

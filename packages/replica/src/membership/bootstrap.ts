@@ -1,10 +1,11 @@
 /**
- * Decides whether a node with an empty data directory may bootstrap a new cluster. It may if every configured peer
- * reports an empty directory, or a cluster so new that no election has taken place.
+ * Decides whether a node with an empty data directory may bootstrap a new cluster. It may do so if every configured
+ * peer reports an empty directory, or a cluster so new that no election has taken place. If any peer has data, this
+ * node must have lost its state, so it starts in probation: it does not vote until the leader readmits it.
  *
- * The operator's bootstrap flag overrides peers that stay silent, provided that a majority of the nodes is known to be
- * empty and the rest had time to respond. A flag that is still set when a disk is wiped years later is therefore
- * harmless. If any peer has data, this node has lost its state, so it starts in probation and awaits readmission.
+ * The operator's bootstrap flag lets the node proceed without the peers that stay silent, provided that a majority of
+ * the nodes is known to be empty and the rest had time to respond. A flag that is still set when a disk is wiped years
+ * later is therefore harmless.
  */
 import type { NodeId, Term } from "@kqueuey/base";
 import { incarnation } from "@kqueuey/base";

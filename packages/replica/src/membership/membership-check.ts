@@ -1,7 +1,7 @@
 /**
- * Detects a data directory that belongs to a cluster with different members. It is needed for directories that predate
- * the members file, and uses the node ids in the checkpoint, the vote and the log instead. Starting without one of
- * those nodes would create a second cluster from the first one's data.
+ * Detects a data directory that belongs to a cluster with different members than the configured ones. Starting from it
+ * would create a second cluster from the first cluster's data. Newer directories list their members in a file. This
+ * check is for older directories, and uses the node ids in the checkpoint, the vote and the log instead.
  */
 import type { NodeId } from "@kqueuey/base";
 import { logIndex } from "@kqueuey/base";

@@ -61,7 +61,7 @@ export class DirectoryRestorer {
 
   /** Drives the storage layer. Call it about every 10 ms until `finish` completes. */
   tick(nowMs: MonotonicMs): void {
-    // Pump before the tick, which would otherwise start a smaller step of its own.
+    // Advance the checkpoint before the tick, which would otherwise start a smaller step of its own.
     this.#storage?.group(GROUP).pump(PUMP_BYTES);
     this.#storage?.tick(nowMs);
   }

@@ -1,6 +1,6 @@
 /**
- * Creates a snapshot of everything on one node's disk, for a cluster that has permanently lost its quorum. The state
- * has the whole log applied, including entries that were never known to be committed.
+ * Creates a snapshot of everything on one node's disk, from which a cluster that has permanently lost its quorum can be
+ * rebuilt. The snapshot includes the whole Raft log, even entries that were never known to be committed.
  */
 import {
   assert,
@@ -45,8 +45,8 @@ export class Salvage {
   }
 
   /**
-   * The position of the last log entry. Among several nodes, the one with the highest term, then index, has the most
-   * data.
+   * The position of the last log entry. Of several nodes, the one with the highest term has the most data. If the terms
+   * are equal, the highest index decides.
    */
   get last(): { readonly term: Term; readonly index: LogIndex } {
     return this.#source.store.recovered.last;
@@ -54,7 +54,7 @@ export class Salvage {
 
   /** Drives the storage layer. Call it about every 10 ms while the snapshot is created and read. */
   tick(nowMs: MonotonicMs): void {
-    // Pump before the tick, which would otherwise start a smaller step of its own.
+    // Advance the checkpoint before the tick, which would otherwise start a smaller step of its own.
     this.#source.store.pump(PUMP_BYTES);
     this.#source.storage.tick(nowMs);
   }

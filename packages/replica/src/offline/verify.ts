@@ -1,7 +1,7 @@
 /**
- * Verifies the data directory of a stopped node: its checkpoint, the log after it, and every message body. It opens the
- * directory exactly as a starting node does, so it finds the same problems. The host supplies a disk on which writes do
- * not change the directory.
+ * Verifies the data directory of a stopped node: its checkpoint, the log after the checkpoint, and every message body.
+ * The verifier opens the directory exactly as a starting node does, so it finds the same problems. Opening involves
+ * writes, so the host must supply a disk that does not pass writes on to the directory.
  */
 import { groupId, logIndex, type MonotonicMs, must, nodeId } from "@kqueuey/base";
 import {

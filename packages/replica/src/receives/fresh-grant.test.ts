@@ -1,4 +1,7 @@
-/** Tests the rule that a grant is delivered only while at least half of its lease remains. */
+/**
+ * Tests the rule that a grant (the leases that one receive created) is delivered only while at least half of the lease
+ * time remains.
+ */
 import { clusterTime, duration } from "@kqueuey/base";
 import { type GrantedOutcome, queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";

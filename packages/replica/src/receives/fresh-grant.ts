@@ -1,4 +1,4 @@
-/** Decides whether a grant is still recent enough to be delivered to the caller. */
+/** Decides whether a grant (the leases that one receive created) has enough time left to be delivered to the caller. */
 import type { ClusterTimeMs } from "@kqueuey/base";
 import type { GrantedOutcome } from "@kqueuey/queue";
 

@@ -1,4 +1,7 @@
-/** Tests when the leader allows an undelivered grant to be undone. */
+/**
+ * Tests when the leader allows a grant (the leases that one receive created) to be undone after its response could not
+ * be delivered.
+ */
 import { fencingToken, type GrantOfRequest, queueId, sequence } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
 import { creationOf, ManualLog, sendOf } from "../testing/manual-log.ts";

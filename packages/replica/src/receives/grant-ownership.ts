@@ -1,17 +1,20 @@
 /**
- * Decides whether the leader may undo a grant that a node could not deliver.
+ * Decides whether the leader may undo a grant (the leases that one receive created) that a node could not deliver.
  *
- * A node that finds its caller gone asks the leader to undo the grant. That node may have been paused, however, and the
- * caller may meanwhile have received the same messages through a retry. Every retry passes through the leader, so the
- * leader allows the undo only if it made the grant itself and returned it to no other attempt. All other leases last
- * until their deadlines.
+ * A node whose caller has disconnected asks the leader to undo the grant. That node may have been paused, however, and
+ * the caller may meanwhile have received the same messages through a retry. Every retry passes through the leader, so
+ * the leader allows the undo only if it made the grant itself and returned it to no other attempt. All other leases
+ * last until their deadlines.
  */
 import type { FencingToken, GrantOfRequest, QueueId, QueueMachine, Sequence } from "@kqueuey/queue";
 
-/** How many retried grants are tracked. Past this limit, no earlier grant can be undone. */
+/**
+ * How many retried grants are tracked. When the limit is reached, the records are dropped and no grant made before then
+ * can be undone.
+ */
 const SHARED_MAX = 10_000;
 
-/** A lease, as a receipt names it. */
+/** A lease, identified by its message's sequence number and its fencing token. */
 interface Lease {
   readonly sequence: Sequence;
   readonly token: FencingToken;

@@ -1,6 +1,6 @@
 /**
  * Tests the cost of ten thousand waiting long polls, measured in state machine accesses and proposals rather than time.
- * They must cost nothing while their queue is idle, even if other queues are busy.
+ * The polls must cost nothing while their queue is idle, even if other queues are busy.
  */
 import { groupId, logIndex, monotonic } from "@kqueuey/base";
 import {

@@ -1,6 +1,6 @@
 /**
- * The set of paused queues. Every node has it, and the leader makes receives on those queues wait as if they were
- * empty, so that workers get messages as soon as a queue is resumed.
+ * The set of queues that an operator has paused. Every node keeps the set. The leader makes receives on those queues
+ * wait as if the queues were empty, so that workers get messages as soon as a queue is resumed.
  */
 import type { QueueId } from "@kqueuey/queue";
 

@@ -1,4 +1,7 @@
-/** Tests receives on the leader: retries, long polls, body reads and the undoing of undelivered grants. */
+/**
+ * Tests receives on the leader: retries, long polls, body reads, and the undoing of grants (the leases that one receive
+ * created) that could not be delivered.
+ */
 import { logIndex, monotonic, nodeId } from "@kqueuey/base";
 import { type GrantedOutcome, NO_REQUEST_ID, type Outcome, queueId } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test, vi } from "vitest";

@@ -1,6 +1,7 @@
 /**
- * Handles receives on the leader. A receive waits until messages are available or about to be stored, goes through the
- * log, has its bodies read, and gets its response. If the caller has gone by then, the grant is undone.
+ * Handles receive requests on the leader. A receive waits until messages are available or about to be stored, and is
+ * then proposed to the Raft log. Applying it creates a grant: the leases on the messages that it gets. The handler
+ * reads the message bodies and replies. If the caller has disconnected by then, the grant is undone.
  */
 import type { LogIndex, MonotonicMs, NodeId } from "@kqueuey/base";
 import { clusterTime, duration, logIndex, monotonic, TransientMap } from "@kqueuey/base";
@@ -30,7 +31,7 @@ export interface ReceiveHandlerDeps {
   readonly registry: ReceiveRegistry;
   readonly readResponseBodies: BudgetedRead;
   readonly paused: Pick<PausedQueues, "has" | "takeResumed">;
-  /** Returns bodies that are no longer needed to the response budget. */
+  /** Releases the memory that these body records occupied in the response budget. */
   released(records: readonly Uint8Array[]): void;
   /** Returns the cluster time since which only this node has made grants. */
   leaderSince(): number;
@@ -131,8 +132,9 @@ export class ReceiveHandler {
   /** Proposes a receive, queues it as a long poll, or replies immediately. */
   submit(ticket: Ticket, request: ReceiveRequest): void {
     this.#nowMs = request.nowMs;
-    // Messages that arrived since the last iteration belong to the waiting receives, which normally get them in one
-    // batch in the next iteration. Serve those now, so that a short poll sees only what they leave.
+    // Messages that arrived since the last event-loop iteration belong to the long polls that are already waiting,
+    // which normally get them in the next iteration. Serve those long polls now, so that a short poll sees only the
+    // remaining messages.
     if (request.waitMs === 0) this.wake(request.nowMs);
     const machine = this.#deps.machine();
     const { queue, maxMessages } = request;
@@ -161,7 +163,8 @@ export class ReceiveHandler {
     const before = isKnown ? machine.grantOfRequest(command) : undefined;
     if (before !== undefined) this.#ownership.share(queue, before, machine);
     const isRetry = isKnown || (attempt !== undefined && machine.isKnownAttempt(queue, attempt));
-    // A retry goes through the log even if nothing is available, because the messages granted to it are in flight.
+    // A retry goes through the log even if nothing is available, because it must return the messages that its first
+    // attempt leased.
     if (available > this.#waiters.reserved(queue) || isRetry) {
       this.#register(receive);
       this.#waiters.reserve(waiter, available);
@@ -179,10 +182,12 @@ export class ReceiveHandler {
   }
 
   /**
-   * Attaches a retry to its receive if that is still in progress, so that one request has one response. If both
-   * attempts were in the log, the first could be undone, because its caller has gone, after the second had returned the
-   * same leases. An attempt that is only waiting for messages is ended instead, since the retry may have a different
-   * wait time. Returns true if the retry was attached.
+   * Attaches a retry to the original receive if that is still in progress, so that one request has one response.
+   * Returns true if the retry was attached.
+   *
+   * Without this, both attempts could be in the log. The second would return the same leases to the client, and the
+   * first, whose caller has gone, would then undo them. An original attempt that is only waiting for messages is ended
+   * instead, because the retry may have a different wait time.
    */
   #attachRetry(requestKey: string | undefined, ticket: Ticket, untilMs: MonotonicMs): boolean {
     const receive = requestKey === undefined ? undefined : this.#registry.byRequest.get(requestKey);
@@ -260,7 +265,10 @@ export class ReceiveHandler {
     for (const queue of this.#deps.paused.takeResumed()) this.#woken.add(queue);
   }
 
-  /** Returns true if the queue's messages are due to the waiting receives, which get them in the next iteration. */
+  /**
+   * Returns true if the queue's new messages belong to the waiting receives, which get them in the next event-loop
+   * iteration.
+   */
   #isDueToWaiters(queue: QueueId): boolean {
     this.#takeResumed();
     return this.#woken.has(queue) && this.#waiters.isAwaited(queue);

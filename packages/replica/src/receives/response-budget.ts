@@ -1,7 +1,7 @@
 /**
- * Bounds the memory used by the message bodies in responses. A grant waits, as a small list of references, until the
- * budget allows its bodies to be read. A thousand receives of large messages therefore need no more memory than a few,
- * and all of them are served. Small responses are not counted.
+ * Bounds the memory used by the message bodies in responses. A receive whose messages are leased waits, as a small list
+ * of body references, until the budget allows its bodies to be read. A thousand receives of large messages therefore
+ * need no more memory than a few, and all of them are served. Small responses are not counted.
  *
  * The consumer of a response calls `release` when it no longer needs the bodies. Unreleased bodies stop counting after
  * a timeout, so a slow client or a missed release cannot block other responses forever.
@@ -12,7 +12,9 @@ import type { BodyRef, GroupStore, StoreDone } from "@kqueuey/storage";
 
 type Records = readonly Uint8Array[];
 
-/** Callbacks for a read that had to wait. Its grant may have expired meanwhile, and its bodies may be gone. */
+/**
+ * Callbacks for a read that had to wait. Its leases may have expired meanwhile, and its messages may have been deleted.
+ */
 export interface QueuedRead {
   isObsolete(): boolean;
   /** Called instead of the read's callback if the read has become obsolete. */

@@ -1,4 +1,6 @@
-/** Tests the command that undoes an undelivered grant. */
+/**
+ * Tests the command that undoes a grant (the leases that one receive created) whose response could not be delivered.
+ */
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { creationOf, ManualLog, sendOf } from "../testing/manual-log.ts";

@@ -1,4 +1,7 @@
-/** Builds and recognises the command that undoes an undelivered grant. */
+/**
+ * Builds and recognises the command that undoes a grant (the leases that one receive created) whose response could not
+ * be delivered. The command makes the messages available again and restores their receive counts.
+ */
 import { ByteWriter, must } from "@kqueuey/base";
 import type { GrantedOutcome } from "@kqueuey/queue";
 import {

@@ -1,10 +1,10 @@
 /**
- * The leader's wait queues for long polls. A waiting receive is not in the log. It becomes a command only when messages
- * are available for it, so ten thousand idle workers cost nothing.
+ * The leader's wait queues for long polls. A waiting receive is not in the Raft log. It is proposed as a command only
+ * when messages are available for it, so ten thousand idle workers cost nothing.
  *
  * A queue's *reserved* messages are those that proposed receives will take, and its *incoming* messages are those that
- * proposed sends will add. Waiters are dispatched in FIFO order, and only for unreserved messages. A waiter whose grant
- * turns out to be empty returns to the front.
+ * proposed sends will add. Waiters are dispatched in FIFO order, and only for unreserved messages. A waiter that is
+ * proposed but gets no messages returns to the front of its wait queue.
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import { assert, Heap } from "@kqueuey/base";

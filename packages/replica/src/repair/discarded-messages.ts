@@ -1,6 +1,7 @@
 /**
- * Persists the list of lost messages that an operator has discarded. Every node keeps its own list because any node may
- * become leader. Since the list survives a restart, the operator need not wait until a receive finds the message.
+ * Persists the list of messages whose bodies are lost on all replicas and that an operator has discarded. The leader
+ * can delete such a message only when a receive leases it, which may be much later, so the list must survive restarts.
+ * Every node keeps its own list because any node may become leader.
  *
  * Older versions ignore the file. Its layout is: magic u32 · version u8 · message count · entry u53 and offset u32 per
  * message · CRC-32 of the preceding bytes. A missing or invalid file counts as an empty list.

@@ -1,8 +1,10 @@
 /**
- * Handles messages whose bodies are lost on every reachable replica. When a receive is granted such a message, the
- * leader keeps the lease itself and delivers the rest. It undoes the lease before it expires, so that the message
- * neither gains a receive count nor moves to a dead-letter queue. A message whose body is found again is redelivered.
- * One that an operator discards is tombstoned under the held lease, a command that every version supports.
+ * Handles messages whose bodies are lost on every reachable replica. When a receive leases such a message, the leader
+ * holds that lease itself and delivers only the other messages. The leader undoes the lease before it expires, so that
+ * the message neither gains a receive count nor moves to a dead-letter queue.
+ *
+ * If the body is found again, the message is redelivered. If an operator discards the message, the leader uses the held
+ * lease to delete it with an ordinary tombstone command, which every version supports.
  */
 import type { LogIndex, MonotonicMs } from "@kqueuey/base";
 import { ByteWriter, logIndex, must } from "@kqueuey/base";
@@ -22,13 +24,16 @@ import type { PendingCommand } from "../leader/proposals.ts";
 import { type DiscardedMessages, keyOf } from "./discarded-messages.ts";
 
 const POLL_INTERVAL_MS = 500;
-/** The fraction of a lease after which it is undone. */
+/** The fraction of the lease time after which the leader undoes a held lease. */
 const HOLD_FRACTION = 0.8;
 
 /** The collaborators of {@link LostBodies}. */
 export interface LostBodiesDeps {
   readonly store: Pick<GroupStore, "lostBodies">;
-  /** The discarded messages. Any leader that is granted one while its body is lost tombstones it. */
+  /**
+   * The messages that an operator has discarded. If a receive leases one of them while its body is lost, the leader
+   * deletes it.
+   */
   readonly discarded: DiscardedMessages;
   machine(): Pick<QueueMachine, "visitLiveBodies" | "describe" | "secret">;
   /** Returns the cluster time since which only this node has made grants, or infinity unless it is the leader. */
@@ -173,7 +178,8 @@ export class LostBodies {
       isReturning: false,
     };
     if (this.#deps.discarded.has(ref)) this.#endLease(held, encodeTombstone);
-    // A replayed grant may have reached the client earlier. If not, the lease is held already or will expire.
+    // A replayed grant (one returned to a retry) may have reached the client earlier. If it did not, the lease is
+    // already held or will expire.
     else if (!grant.replayed) this.#deps.heldLeases()?.set(keyOf(ref), held);
   }
 

@@ -25,7 +25,7 @@ export interface PeerRepairDeps {
   peers(): readonly NodeId[];
   /** Returns whether the peer supports repair requests, or undefined if the peer has not reported its features. */
   understands(peer: NodeId): boolean | undefined;
-  /** Returns true if this replica would have the entry, or a later state, had its acknowledgement ever counted. */
+  /** Returns true if peers can rely on this replica's claim that it lacks `entry`. See voter-readiness.ts. */
   hasIntactHistory(group: GroupId, entry: LogIndex): boolean;
   send(to: NodeId, group: GroupId, message: RepairMessage): void;
   /** Schedules `task` for the engine's next run. */
@@ -69,7 +69,8 @@ export class PeerRepair {
 
   constructor(deps: PeerRepairDeps) {
     this.#deps = deps;
-    // A response to the previous process may still be in flight. Its bytes would verify but belong to another message.
+    // A response to this node's previous process may still be in flight. If serials were reused, its bytes could pass
+    // verification although they belong to another message.
     this.#serial = deps.random.nextU32() * SERIALS_PER_PROCESS;
   }
 
@@ -122,7 +123,8 @@ export class PeerRepair {
     const { serial, target } = message;
     // A node that has not read its log yet does not respond, and the peer retries.
     this.#sources.get(group)?.(target, (found) => {
-      // A wiped node lacks everything. That must not count as "not needed", or the peer could discard the last copy.
+      // A wiped node lacks all data. It must not report the data as "not needed", or the peer could discard the last
+      // copy.
       const isLost = found === undefined && !this.#deps.hasIntactHistory(group, target.entry);
       const data = isLost ? "lost" : found;
       this.#deps.send(from, group, { kind: "response", serial, data });
@@ -145,7 +147,7 @@ export class PeerRepair {
     };
     this.#pending.set(serial, repair);
     this.#deps.later(() => {
-      // The members in the data directory may have been reported in this event-loop iteration.
+      // The list of members may have been loaded from the data directory during this event-loop iteration.
       for (const peer of this.#deps.peers()) repair.open.add(peer);
       this.#send(serial, repair);
       // A tick may have ended the request already.
