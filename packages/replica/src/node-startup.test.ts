@@ -118,7 +118,7 @@ describe("nodes with empty data directories", () => {
   });
 });
 
-test("a node marked as corrupt logs it once and is readmitted with its peers' data", () => {
+test("a node whose data directory is marked as corrupt logs that once and is readmitted with its peers' data", () => {
   const { cluster, followers } = runningCluster();
   const [corrupt] = followers;
   cluster.kill(corrupt);
@@ -222,7 +222,7 @@ test("a node with a corrupt log entry waits for its peers across their restarts"
   expect([node.engine.incarnation, node.take("info storage.repaired").length]).toEqual([1, 1]);
 });
 
-test("a node that the leader does not count yet stays unready when its connection closes", () => {
+test("a node that the leader does not yet count as a voter stays unready when its connection to the leader closes", () => {
   const { cluster, leader, followers } = runningCluster();
   const [node, other] = followers;
   for (const each of followers) cluster.kill(each);
@@ -237,7 +237,7 @@ test("a node that the leader does not count yet stays unready when its connectio
   expect([isUncounted(), other.isUp]).toEqual([true, false]);
 });
 
-test("a node that finds corruption exits only after marking it for the next start", () => {
+test("a node that finds corruption exits only after marking its data directory as corrupt for the next start", () => {
   const cluster = new EngineCluster(1);
   const [node] = cluster.nodes as [EngineNode];
   cluster.start(node);
@@ -310,7 +310,7 @@ describe("running nodes", () => {
     expect(conditions()).toEqual(["disk.full"]);
   });
 
-  test("running nodes send no more greetings", () => {
+  test("running nodes stop sending their startup greetings", () => {
     const { cluster, followers } = runningCluster();
     const onFrame = vi.spyOn(followers[0].engine, "onFrame");
     cluster.pass(2_000);

@@ -171,7 +171,7 @@ describe("a cluster's leader", () => {
     expect(cluster.nodes.map(available)).toEqual([1, 1, 1]);
   });
 
-  test("the leader drops cancelled long polls and holds those of a paused queue", () => {
+  test("the leader drops cancelled long polls, and keeps the long polls of a paused queue waiting", () => {
     const { cluster, leader, followers } = runningCluster();
     const polls = (): number | undefined => leader.engine.replica(GROUP)?.waitingPolls;
     const replies: EngineReply[] = [];
@@ -298,7 +298,7 @@ describe("a single node", () => {
     return { cluster, node };
   }
 
-  test("a burst larger than one run's limit is processed without waiting for a tick", () => {
+  test("a burst of sends that exceeds the limit of one event-loop iteration is processed without waiting for a timer tick", () => {
     const { cluster, node } = alone();
     const texts = Array.from({ length: 1_000 }, () => "");
     const replies: EngineReply[] = [];

@@ -26,7 +26,7 @@ test("an empty node enters probation if any peer has taken part in an election",
   expect(bootstrap.decide(true, 60_000)).toBe("probation");
 });
 
-test("an unlisted node counts if it has cluster data, but not if it is empty", () => {
+test("an unconfigured peer that has cluster data prevents bootstrapping, and an empty one does not count towards it", () => {
   const [four, five] = [nodeId(4), nodeId(5)];
   const bootstrap = new Bootstrap([two, three]);
   bootstrap.onGreeting(four, "fresh", term(0));
@@ -36,7 +36,7 @@ test("an unlisted node counts if it has cluster data, but not if it is empty", (
   expect(bootstrap.decide(false, 0)).toBe("probation");
 });
 
-test("the bootstrap flag overrides a silent minority after a timeout", () => {
+test("the bootstrap flag lets a node bootstrap without a silent minority after a timeout", () => {
   const bootstrap = new Bootstrap([two, three]);
   expect(bootstrap.decide(true, 60_000)).toBe("wait");
   bootstrap.onGreeting(three, "fresh", term(0));

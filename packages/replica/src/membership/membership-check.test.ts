@@ -72,9 +72,12 @@ test.each([
   ["the end of its log lists an unknown node", { vote: 5, log: [[3, 1], [], [4]] }, [1, 3, 4, 5]],
   ["its log is partly unreadable", { log: [[1, 4], "failed", [5]] }, [1, 4]],
   ["its log is compacted", { log: ["compacted", [4]] }, undefined],
-] as const)("a directory is checked for conflicting members when %s", (_, data, expected) => {
-  expect(found(data)).toEqual(expected);
-});
+] as const)(
+  "a directory conflicts only if its data names other members than those configured: %s",
+  (_, data, expected) => {
+    expect(found(data)).toEqual(expected);
+  },
+);
 
 test("the mismatch error lists both the found and the expected members", () => {
   expect(membershipMismatch(ids(4), ids(1, 2))).toEqual({

@@ -211,7 +211,7 @@ test.each(["write", "sync", "rename"] as const)(
   },
 );
 
-test("a restore reports one failure, whichever disk request of its last step fails first", () => {
+test("a restore reports exactly one failure, whichever disk request of `finish` fails", () => {
   const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
   /** Runs a restore whose disk fails after `taken` requests. Returns the failure and whether any request failed. */
   const finished = (taken: number): readonly [StoreFailure | undefined, boolean] => {

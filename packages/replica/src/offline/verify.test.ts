@@ -187,7 +187,7 @@ describe("DirectoryVerifier", () => {
     expect(node.verify().found).toMatchObject({ ...read, queues });
   });
 
-  test("the message count includes available, delayed, leased and outbound messages", () => {
+  test("the message count includes available, delayed and leased messages, and those being moved to a dead-letter queue", () => {
     const deadLetter = { queueId: queueId(9), group: groupId(1), maximumReceives: 1 };
     const receive = (visibilityTimeoutMs: number): Uint8Array =>
       encoded(encodeReceive, {

@@ -44,13 +44,13 @@ describe("isFreshGrant", () => {
       false,
     ],
     [
-      "a grant is stale if its last deadline is too close",
+      "a grant is stale if its last message has less than half of its lease left",
       grantUntil(1_000, 900),
       clusterTime(450),
       false,
     ],
     [
-      "a grant is stale if its first deadline is too close",
+      "a grant is stale if its first message has less than half of its lease left",
       grantUntil(900, 1_000),
       clusterTime(450),
       false,

@@ -24,7 +24,7 @@ describe("retried receives", () => {
     second = [];
   });
 
-  test("a retry of a proposed receive gets the first attempt's grant and keeps it", () => {
+  test("a retry of a proposed receive gets the first attempt's messages, and their leases are not undone", () => {
     const ticket = bench.receive(first);
     bench.cancel(ticket);
     bench.receive(second);
@@ -271,7 +271,7 @@ describe("receives without messages", () => {
     expect(replies).toMatchObject([{ kind: "not-leader" }, { grant: { count: 1 } }]);
   });
 
-  test("a waiting receive gets a message ahead of one that arrives at the same moment", () => {
+  test("a waiting receive gets a message ahead of a receive that arrives at the same moment", () => {
     bench.paused.set([QUEUE]);
     bench.receive(replies, waiting);
     bench.paused.set([]);
@@ -404,7 +404,7 @@ describe("reading the bodies of a grant", () => {
     expect(bench.proposed).toEqual(["receive", "undelivered", "undelivered"]);
   });
 
-  test("a read that contains lost bodies is released from the response budget", () => {
+  test("a body read that contains lost bodies releases its memory from the response budget", () => {
     bench.read("lost");
     expect([grantIn(replies)?.count, bench.released]).toEqual([0, 1]);
   });
@@ -431,7 +431,7 @@ describe("reading the bodies of a grant", () => {
   });
 });
 
-test("the hold time of a lost body includes the time spent reading it", () => {
+test("the time spent reading a lost body counts towards how long the leader holds its lease", () => {
   const withholdLost = vi.spyOn(LostBodies.prototype, "withholdLost");
   const bench = new ReceiveHarness();
   bench.receive([]);

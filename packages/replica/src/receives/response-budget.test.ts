@@ -86,7 +86,7 @@ test.each([
   expect(reading()).toBe(more);
 });
 
-test("the bodies of a grant that expired while waiting are not read", () => {
+test("the bodies of a receive whose leases expired while it waited for the budget are not read", () => {
   const { budget, got, over, completeReads, receive } = setUp(MIB);
   receive(60);
   completeReads();
@@ -116,7 +116,7 @@ test("an unreleased response blocks others for at most ten seconds", () => {
   expect(got.length).toBe(17);
 });
 
-test("a response counts against the budget from 64 KiB on", () => {
+test("a response counts against the budget only if it has at least 64 KiB", () => {
   for (const [bytes, counts] of [
     [65_535, false],
     [65_536, true],

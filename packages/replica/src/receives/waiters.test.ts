@@ -45,7 +45,7 @@ describe("Waiters", () => {
     expect(waiters.incoming(queue)).toBe(0);
   });
 
-  test("an empty grant puts the waiter back at the front", () => {
+  test("a waiter that was proposed but got no messages returns to the front of its wait queue", () => {
     const waiters = new Waiters(10);
     const [a, b] = [waiter(1), waiter(1)];
     waiters.wait(a);

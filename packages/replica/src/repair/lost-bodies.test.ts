@@ -125,7 +125,7 @@ describe("LostBodies", () => {
     expect(leader.ended).toEqual(["undelivered"]);
   });
 
-  test("polling stops once a lease is undone, unless a receive was granted the message again", () => {
+  test("the store is no longer polled for lost bodies once a held lease is undone, unless the message was leased again", () => {
     const pollsLater = (isGrantedAgain: boolean): number => {
       const it = new Leader();
       it.receive(1);
@@ -234,7 +234,7 @@ describe("LostBodies", () => {
     expect(leader.ended).toEqual(["tombstone"]);
   });
 
-  test("a message discarded on a follower is tombstoned when that node leads and a receive finds it", () => {
+  test("a message discarded on a follower is deleted when that node becomes leader and a receive leases the message", () => {
     leader.receive(1);
     leader.heldLeases = undefined;
     leader.bodies.discard(leader.lost, () => undefined);
