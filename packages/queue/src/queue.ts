@@ -1,4 +1,4 @@
-/** The state of one queue (attributes, counters and pages) and the codec of its checkpoint unit. */
+/** The state of one queue (attributes, counters and message pages), and its encoding in checkpoints. */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import type { QueueAttributes, Texts } from "./commands/attributes.ts";
@@ -21,7 +21,9 @@ import { PageList } from "./pages/page-list.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "./snapshot/units.ts";
 
 const QUEUE_UNIT_VERSION = 1;
-/** The unit version of a FIFO queue, which also stores the next ticket. */
+/**
+ * The checkpoint unit version of a FIFO queue, which also stores the counter for the round-robin order of its groups.
+ */
 const FIFO_QUEUE_UNIT_VERSION = 2;
 /** Added to either version if the unit ends with the time of the last purge. */
 const PURGED_VERSIONS = 2;
@@ -53,7 +55,10 @@ export class QueueState implements Unit {
   inFlight = 0;
   delayed = 0;
   outbox = 0;
-  /** The outbox number of the first outbox message. The next one added gets `outboxFirst + outbox`. */
+  /**
+   * The outbox is the list of dead letters in transit to another Raft group, numbered consecutively. This is the number
+   * of its first message. The next message added gets `outboxFirst + outbox`.
+   */
   outboxFirst = 1;
   /** The sequence numbers of the outbox messages in order. The first `outboxHead` elements have been removed. */
   outboxSequences: number[] = [];
@@ -73,7 +78,7 @@ export class QueueState implements Unit {
   recent: QueuePage | undefined = undefined;
   /** A lower bound of the enqueue seconds of the live messages. */
   oldestSecond: number = Number.POSITIVE_INFINITY;
-  /** True while the queue is in the list of woken queues. */
+  /** True while the queue is in the list of queues whose long polls are to be woken. */
   woken = false;
   deleted = false;
   mark: Mark = MARK.clean;

@@ -5,17 +5,17 @@ import type { TestCommand, TestLease } from "./commands.ts";
 import { Driver } from "./driver.ts";
 
 export const HOUR = 3_600_000;
-/** The queues of `populatedDriver`. This one is a standard queue without message groups. */
+/** The ids of the queues that `populatedDriver` creates. `PLAIN` is a standard queue without message groups. */
 export const PLAIN = 1;
 export const FAIR = 2;
 export const FIFO = 3;
 /** The source of a running move task. */
 export const MOVED = 4;
-/** Its messages are dead letters in the outbox. */
+/** A queue whose messages are dead letters in transit to another Raft group. */
 export const OUTBOX = 6;
-/** Its last page is full. */
+/** A queue whose last page is full. */
 export const FULL = 7;
-/** Its last page is empty. */
+/** A queue whose last page is empty. */
 export const EMPTY = 8;
 export const ALL: readonly QueueId[] = [1, 2, 3, 4, 5, 6, 7, 8].map(queueId);
 

@@ -1,4 +1,6 @@
-/** Tests the in-flight limit of a receive, delays of up to a year, and extensions that revive an expired lease. */
+/**
+ * Tests the in-flight limit of a receive, delays of up to a year, and extensions of a lease that has already expired.
+ */
 import { describe, expect, it } from "vitest";
 import { queueId, SETTLED, validateCommand } from "../src/index.ts";
 import { encodeCommand, type TestCommand } from "./commands.ts";

@@ -1,4 +1,7 @@
-/** Tests applying entries: determinism, malformed input, timestamps, the chain hash and the work limit per entry. */
+/**
+ * Tests applying log entries: determinism, malformed input, timestamps, the hash that detects divergence between
+ * replicas, and the work limit per entry.
+ */
 import { groupId, incarnation, logIndex, nodeId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { leasesOf, QueueMachine, queueId } from "../src/index.ts";

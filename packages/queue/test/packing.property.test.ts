@@ -1,4 +1,7 @@
-/** Tests that packing sparse pages has no effect on outcomes, state or checkpoints. */
+/**
+ * Tests that packing (shrinking the arrays of a page that has few live messages) has no effect on outcomes, state or
+ * checkpoints.
+ */
 import { groupId } from "@kqueuey/base";
 import fc from "fast-check";
 import { expect, it } from "vitest";

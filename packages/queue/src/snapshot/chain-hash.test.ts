@@ -1,4 +1,7 @@
-/** Tests that the chain hash is stable across versions, whose replicas compare it, and across checkpoints. */
+/**
+ * Tests that the chain hash, the running hash that replicas compare to detect divergence, is the same across versions
+ * and after a restore from a checkpoint.
+ */
 import { expect, test } from "vitest";
 import { ChainHash } from "./chain-hash.ts";
 

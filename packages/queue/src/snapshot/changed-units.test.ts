@@ -1,4 +1,7 @@
-/** Tests that every state change marks its units, so that incremental checkpoints restore the exact state. */
+/**
+ * Tests that every state change marks the affected units (the separately stored parts of the state), so that
+ * incremental checkpoints restore the exact state.
+ */
 import { groupId } from "@kqueuey/base";
 import { expect, it } from "vitest";
 import type { TestCommand, TestLease } from "../../test/commands.ts";

@@ -1,4 +1,4 @@
-/** Tests the functions that inspect checkpoint units without loading them: version detection and queue counts. */
+/** Tests the functions that inspect parts of a checkpoint without loading it: version detection and queue counts. */
 import { groupId, logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { Driver } from "../../test/driver.ts";

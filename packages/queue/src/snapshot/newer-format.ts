@@ -1,7 +1,7 @@
 /**
- * Detects data written by a newer version, using the version byte that starts every entry and checkpoint unit, so that
- * it is not mistaken for corruption. Call these functions before `apply` and `loadUnit`, which treat an unknown version
- * as an error.
+ * Detects data written by a newer version of KQueuey, so that it is not mistaken for corruption. Every log entry and
+ * every checkpoint unit (a separately stored part of the state) starts with a version byte. Call these functions before
+ * `apply` and `loadUnit`, which treat an unknown version as an error.
  */
 import type { LogIndex, NewerFormat } from "@kqueuey/base";
 import { ENTRY_VERSION_MAX } from "../commands/entry.ts";

@@ -1,4 +1,7 @@
-/** Reads the message count of each queue from a checkpoint's queue units, without loading a machine. */
+/**
+ * Reads the message count of each queue from a checkpoint without loading the whole state. It decodes only the units
+ * (separately stored parts of the checkpoint) that hold a queue's attributes and counters.
+ */
 import { ByteReader } from "@kqueuey/base";
 import type { QueueId } from "../ids.ts";
 import { decodeQueue } from "../queue.ts";

@@ -1,6 +1,7 @@
 /**
- * The header unit of a checkpoint, and the loader that rebuilds a machine from its units. For any input, loading ends
- * either with a state that satisfies every invariant or with an error message.
+ * Loads a checkpoint of the queue state machine. A checkpoint consists of units, which are separately encoded parts of
+ * the state (see units.ts). This file defines the header unit and the loader that rebuilds a machine from all units.
+ * For any input, loading ends either with a state that satisfies every invariant or with an error message.
  */
 
 import { ByteReader, type ByteWriter, encodeUtf8, equalBytes } from "@kqueuey/base";
@@ -92,7 +93,10 @@ function encodeMatches(writer: ByteWriter, vector: MatchVector): void {
 export class CheckpointLoader {
   readonly #core: Core;
   #header: Uint8Array | undefined = undefined;
-  /** Request chunks are buffered until the header is decoded, which determines their generation. */
+  /**
+   * Chunks of request ids are buffered until the header is decoded, because the header says which of the two request
+   * tables each chunk belongs to.
+   */
   readonly #requests = new Map<number, Uint8Array>();
   readonly #sessions = new Map<number, Uint8Array>();
   readonly #queues = new Map<number, QueueState>();
@@ -166,7 +170,7 @@ export class CheckpointLoader {
     const page = decodePage(this.#core, { number, bytes, queue });
     if (page === undefined) return false;
     if (page.full) this.#core.pool.onClosed(page);
-    // Pack immediately, because the full planes of many sparse pages might not fit in memory.
+    // Shrink sparse pages immediately, because many of them at full size might not fit in memory.
     this.#core.pool.packSparse();
     const pages = this.#pages.get(queue.id);
     if (pages === undefined) this.#pages.set(queue.id, [page]);
@@ -309,7 +313,7 @@ function linkPage(
   return true;
 }
 
-/** Counts a message towards its tenant. Returns false if its standard queue has no such group. */
+/** Counts a message towards its message group in a standard queue. Returns false if the queue has no such group. */
 function linkToTenant(page: QueuePage, slot: number): boolean {
   const { fair } = page.queue;
   const group = page.group(slot);
@@ -321,8 +325,8 @@ function linkToTenant(page: QueuePage, slot: number): boolean {
 }
 
 /**
- * Decodes the header and checks that it re-encodes to the same bytes, which rejects another Raft group's header, for
- * example.
+ * Decodes the header and checks that it re-encodes to the same bytes. This check also rejects the header of another
+ * Raft group.
  */
 function decodeHeader(core: Core, bytes: Uint8Array): boolean {
   const reader = new ByteReader(bytes);

@@ -1,4 +1,7 @@
-/** Tests `UnitTracker`: copy-on-write checkpoints, batching, and the handling of removed units and failures. */
+/**
+ * Tests `UnitTracker`, which tracks the changed parts (units) of the state: copy-on-write checkpoints, batching,
+ * removed units and failed checkpoints.
+ */
 import { type ByteWriter, must, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { MARK, TrackedUnit, UnitTracker } from "./units.ts";

@@ -1,8 +1,8 @@
 /**
- * Tracks which parts of the state a checkpoint must write. The state is divided into units with stable keys, and each
- * changed unit is included in the next checkpoint. While a checkpoint is being written, a pending unit is encoded
- * before its first change (copy-on-write). The checkpoint therefore captures the state at its start, however long it
- * takes.
+ * Tracks which parts of the state a checkpoint must write. The state is divided into units: separately encoded parts
+ * with stable keys, such as one queue's attributes or one page of messages. Each changed unit is included in the next
+ * checkpoint. If a unit is about to change while the running checkpoint has yet to write it, the unit is encoded first
+ * (copy-on-write). The checkpoint therefore captures the state at its start, however long it takes.
  *
  *     clean --touch--> changed --begin--> pending --next--> clean
  *                                         pending --touch--> (copied) changed

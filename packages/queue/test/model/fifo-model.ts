@@ -20,7 +20,10 @@ const WINDOW_MS = 300_000;
 export class FifoModel {
   readonly scope: "queue" | "messageGroup";
   #nextTicket = 1;
-  /** For each group in the round, its ticket and the sequence number of the head that earned it. */
+  /**
+   * For each group whose first message is ready: its position in the round-robin order, and that message's sequence
+   * number.
+   */
   #tickets = new Map<string, { readonly sequence: number; readonly ticket: number }>();
   #sends = new Map<string, { readonly sequence: number; readonly at: number }>();
   #attempts = new Map<string, Attempt>();
@@ -29,7 +32,7 @@ export class FifoModel {
     this.scope = scope;
   }
 
-  /** Updates the round. It must be called after every change of a message. */
+  /** Updates the round-robin order. It must be called after every change of a message. */
   updateRound(messages: readonly GroupedMessage[]): void {
     const heads = new Map<string, GroupedMessage>();
     for (const message of inOrder(messages)) {
@@ -57,7 +60,7 @@ export class FifoModel {
     return next;
   }
 
-  /** Returns the head of a group if it is ready. */
+  /** Returns the first message of a group if that message is ready. */
   first<M extends GroupedMessage>(messages: readonly M[], group: string): M | undefined {
     const first = inOrder(messages).find((message) => message.group === group);
     return first?.state === "ready" ? first : undefined;

@@ -533,7 +533,8 @@ export class Model {
       message.token = 0;
       if (message.count === 0) message.firstReceived = 0;
       if (message.state !== "delayed") {
-        // The machine detaches and requeues the message even if it is already ready, which affects the round.
+        // The machine requeues the message even if it is already ready, which moves its FIFO group to the end of the
+        // round-robin order.
         message.state = "leased";
         updateRound(queue);
         this.#requeue(queue, message);

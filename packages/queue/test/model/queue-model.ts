@@ -58,7 +58,7 @@ export function remove(queue: ModelQueue, message: Message): void {
   updateRound(queue);
 }
 
-/** Updates the round of a FIFO queue. It must be called after every change of a message. */
+/** Updates the round-robin order of a FIFO queue's groups. It must be called after every change of a message. */
 export function updateRound(queue: ModelQueue): void {
   queue.fifo?.updateRound(queue.messages);
 }

@@ -1,4 +1,7 @@
-/** The request ledger of the reference model: two generations of one minute each, and sessions. */
+/**
+ * The part of the reference model that recognises retries. Request ids are kept in two tables that rotate every minute,
+ * or per session.
+ */
 import type { TestCommand, TestRequest } from "../commands.ts";
 import type { PlainOutcome } from "../driver.ts";
 
