@@ -51,7 +51,7 @@ describe("the checkpoint unit of a queue", () => {
     ["a FIFO queue", fifo, undefined, 2],
     ["a purged queue", standard, 5_000, 3],
     ["a purged FIFO queue", fifo, 5_000, 4],
-  ])("the unit of %s round-trips", (_, make, purgedAtMs, version) => {
+  ])("%s round-trips through its checkpoint encoding", (_, make, purgedAtMs, version) => {
     const queue = make();
     queue.purgedAtMs = purgedAtMs;
     const bytes = bytesOf(queue);
@@ -73,7 +73,7 @@ describe("the checkpoint unit of a queue", () => {
     expect(decoded.fifo?.nextTicket).toBe(queue.fifo && 77);
   });
 
-  it("a queue unit with more than 4,096 accept sources is rejected", () => {
+  it("a checkpointed queue that has accepted messages from more than 4,096 source queues is rejected", () => {
     const queue = standard();
     for (let source = 1; source <= 4_096; source++) queue.acceptedThrough.set(source, source);
     expect(read(bytesOf(queue))?.acceptedThrough.size).toBe(4_096);
@@ -106,7 +106,7 @@ describe("the checkpoint unit of a queue", () => {
         if (state !== undefined) state.nextTicket = 0;
       },
     ],
-  ])("a queue unit whose next %s is 0 is rejected", (_, corrupt) => {
+  ])("a checkpointed queue whose next %s is 0 is rejected", (_, corrupt) => {
     const queue = fifo();
     corrupt(queue);
     expect(read(bytesOf(queue))).toBeUndefined();
@@ -118,12 +118,12 @@ describe("the checkpoint unit of a queue", () => {
     ["has the version of the other queue type", (bytes) => bytes.with(0, 3 - (bytes[0] ?? 0))],
     ["is truncated", (bytes) => bytes.subarray(0, -1)],
     ["has an extra byte", (bytes) => new Uint8Array([...bytes, 0])],
-  ])("a queue unit that %s is rejected", (_, corrupt) => {
+  ])("a checkpointed queue that %s is rejected", (_, corrupt) => {
     for (const queue of [standard(), fifo()]) expect(read(corrupt(bytesOf(queue)))).toBeUndefined();
   });
 
   it.each(["Policy", "team"])(
-    "a queue unit in which the text %s is a removal is rejected",
+    "a checkpointed queue whose extra attribute or tag %s is encoded as a removal is rejected",
     (name) => {
       const bytes = bytesOf(standard());
       // An entry consists of the name, a presence flag, the value's length and the value.

@@ -137,7 +137,7 @@ describe("a machine after a backup is restored", () => {
     expect(copy.machine.checkInvariants()).toBeUndefined();
   });
 
-  it("raiseTokens keeps all messages of a packed page that has become the last page again", () => {
+  it("raiseTokens keeps all messages of a shrunken page that became the last page when later pages were freed", () => {
     const driver = new Driver();
     const day = 24 * HOUR;
     const waiting = { delayMs: 2 * day };

@@ -113,7 +113,7 @@ describe("extending an expired lease", () => {
     };
   }
 
-  it("only a reviving extension makes an expired lease's message in flight again", () => {
+  it("extending an expired lease puts the message in flight again only if the command sets `revives`", () => {
     const { driver, extend } = withExpiredLease();
     const plain = { ...extend(1_000), revives: false };
     expect(driver.run([plain])[0]).toMatchObject({ results: [SETTLED.notInFlight] });
@@ -123,19 +123,19 @@ describe("extending an expired lease", () => {
     expect(counters(driver)).toEqual({ available: 1, inFlight: 0, delayed: 0 });
   });
 
-  it("a reviving extension of 0 ms leaves the message visible", () => {
+  it("extending an expired lease by 0 ms leaves the message visible", () => {
     const { driver, extend } = withExpiredLease();
     expect(driver.run([extend(0)])[0]).toMatchObject({ results: [SETTLED.ok] });
     expect(counters(driver)).toEqual({ available: 1, inFlight: 0, delayed: 0 });
   });
 
-  it("a reviving extension is stale once the message has been leased again", () => {
+  it("extending an expired lease fails as stale once the message has been leased again", () => {
     const { driver, extend } = withExpiredLease();
     driver.run([receive]);
     expect(driver.run([extend(1_000)])[0]).toMatchObject({ results: [SETTLED.stale] });
   });
 
-  it("the 12-hour limit of a revived lease counts from the original receive", () => {
+  it("when an expired lease is extended, the 12-hour limit counts from the original receive", () => {
     const { driver, extend } = withExpiredLease();
     expect(driver.run([extend(43_200_000)])[0]).toMatchObject({ results: [SETTLED.tooLong] });
     expect(driver.run([extend(43_199_500)])[0]).toMatchObject({ results: [SETTLED.ok] });

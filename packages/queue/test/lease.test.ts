@@ -70,7 +70,7 @@ describe("fencing tokens", () => {
     expect(other.run([tombstone])[0]?.["results"]).toEqual([2, 0]);
   });
 
-  it("outbox numbers stay exact in a page whose tokens are far larger", () => {
+  it("dead letters in transit to another Raft group keep their numbering in a page with very large fencing tokens", () => {
     const deadLetter = { queueId: queueId(9), group: groupId(7), maximumReceives: 1 };
     const driver = new Driver();
     driver.run([{ op: "create", queue: 1, attributes: { deadLetter } }], 1_000);
@@ -121,7 +121,7 @@ describe("the time of the first receive", () => {
 });
 
 describe("receive counts", () => {
-  it("a receive count grows past 62 and 255, across restores and undone grants", () => {
+  it("a receive count stays exact past 62 and 255, across restores and undone receives", () => {
     let driver = filled(1);
     const receive: TestCommand = { op: "receive", queue: 1, limit: 1, visibilityMs: 600_000 };
     const undo = (token: number): TestCommand => {

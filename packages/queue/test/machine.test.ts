@@ -45,7 +45,7 @@ describe("applying an entry", () => {
     });
   });
 
-  it("a follower without an outcome sink reaches the same state as the leader", () => {
+  it("a follower that builds no outcomes reaches the same state as the leader", () => {
     const leader = filled(10);
     const follower = new QueueMachine({ group: 0 as never });
     const entries = [
@@ -156,7 +156,7 @@ describe("applying an entry", () => {
     expect(driver.machine.checkInvariants()).toBeUndefined();
   });
 
-  it("entries can be skipped or applied without a sink, but only in index order", () => {
+  it("entries can be skipped or applied without collecting outcomes, but only in index order", () => {
     const driver = filled(5);
     const quiet = new QueueMachine({
       group: driver.machine.catalogueEntry(queueId(1))?.group ?? (0 as never),
@@ -172,7 +172,7 @@ describe("applying an entry", () => {
     expect(() => quiet.skip(logIndex(4))).toThrow(/order/);
   });
 
-  it("the last match vector is kept in the state and checkpointed", () => {
+  it("the most recently recorded match indexes of the members are kept in the state and checkpointed", () => {
     const driver = filled(1);
     const vector = [{ node: nodeId(3), incarnation: incarnation(1), boot: 2, match: logIndex(9) }];
     driver.apply(encodeEntry([], 2_000, vector));
@@ -196,7 +196,7 @@ describe("applying an entry", () => {
     ["which message is acknowledged", settle("tombstone", [1, 1]), settle("tombstone", [2, 2])],
     ["the duration of an extension", settle("extend", [1, 1, 5]), settle("extend", [1, 1, 6])],
     ["the delay of a release", settle("release", [1, 1, 5]), settle("release", [1, 1, 6])],
-  ])("the chain hash depends on %s", (_, a, b) => {
+  ])("the running hash of state transitions depends on %s", (_, a, b) => {
     const hashes = [a, b].map((command) => {
       const driver = new Driver();
       const fifo = {

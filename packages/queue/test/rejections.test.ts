@@ -56,7 +56,7 @@ describe("the limits of the machine", () => {
   });
 
   /** The group count is mocked, because creating 16 million groups would take minutes. */
-  it("a FIFO queue without a free group number takes no sends, accepts, dead letters or moves", () => {
+  it("a FIFO queue with the maximum number of groups rejects sends and takes no transferred, dead-lettered or moved messages", () => {
     const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
     const deadLetter = { queueId: queueId(1), group: groupId(0), maximumReceives: 1 };
     const driver = new Driver();

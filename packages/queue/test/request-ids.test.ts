@@ -51,7 +51,7 @@ describe("request ids", () => {
 });
 
 describe("recognising retries", () => {
-  it("a request is first known to the ledger, and a send then to the archive, which can be restored", () => {
+  it("a request id is known from the replicated state at first; a send's id stays known in the archive, also after a restore", () => {
     const driver = new Driver();
     driver.run([{ op: "create", queue: 1, attributes: {} }], 1_000);
     const sent: TestCommand = { ...send(1, 1), id: "sent" };
@@ -85,7 +85,7 @@ describe("recognising retries", () => {
     expect(other.archivedOutcome(encodeCommand(sent), summary)).toMatchObject({ kind: "sent" });
   });
 
-  it("archivedOutcome covers a request that the next entry could drop from the ledger", () => {
+  it("archivedOutcome recognises a retry whose request id the next entry could drop from the replicated state", () => {
     const driver = new Driver();
     driver.run([{ op: "create", queue: 1, attributes: {} }], 1_000);
     const sent: TestCommand = { ...send(1, 1), id: "sent" };

@@ -47,7 +47,7 @@ test("retention in one queue does not scan the pages of other queues", () => {
   expect(spy.mock.calls.length).toBeLessThan(5);
 });
 
-test("dead letters that return from the outbox are relinked into their groups in a single pass", () => {
+test("dead letters whose transfer to another Raft group failed rejoin their FIFO groups in a single pass", () => {
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
   const deadLetter = { queueId: queueId(9), group: groupId(7), maximumReceives: 1 };
   const messages = Array.from({ length: 500 }, (_, i) => {

@@ -138,7 +138,7 @@ describe("a restored machine", () => {
     }
   });
 
-  test("a restored machine checkpoints the removal of unchanged units, and uses no extra plane memory", () => {
+  test("a restored machine records deletions in its next checkpoint, and its pages use no more memory than the original's", () => {
     const { copy, store } = copyOf(busyDriver());
     copy.run([
       { op: "mark", queue: 1 },
@@ -193,7 +193,7 @@ describe("a restored machine", () => {
     expect(again.machine.available(queueId(1))).toBe(0);
   });
 
-  test("a restored machine has the secret, feature level and match vector of its header", () => {
+  test("a restored machine has the original's cluster secret, feature level and recorded match indexes", () => {
     const none = copyOf(new Driver()).copy.machine;
     expect([none.secret, none.level, none.matchVector]).toEqual([undefined, 1, undefined]);
     const { machine } = copyOf(busyDriver()).copy;
@@ -413,7 +413,7 @@ describe("invalid checkpoints", () => {
     );
   });
 
-  test("units with unassigned numbers and malformed ledger units are rejected", () => {
+  test("checkpoint units with unassigned numbers, and malformed request id or session units, are rejected", () => {
     const named = stateOf([{ op: "openSession", id: "a" }]);
     const fifo = stateOf([
       { op: "create", queue: 1, attributes: { fifo: FIFO } },

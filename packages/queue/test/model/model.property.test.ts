@@ -126,7 +126,7 @@ describe("the machine compared with the reference model", () => {
     expect(isDetected((input) => ({ ...input, timeMs: input.timeMs - 1 }))).toBe(true);
   });
 
-  it("the comparison detects an undone grant that keeps its receive count", () => {
+  it("the comparison detects an undone receive that keeps its receive count", () => {
     const keepCount = (command: TestCommand): TestCommand =>
       command.op === "undelivered" ? { ...command, op: "release" } : command;
     expect(isDetected((input) => ({ ...input, commands: input.commands.map(keepCount) }))).toBe(
