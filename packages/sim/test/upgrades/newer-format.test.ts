@@ -65,7 +65,7 @@ interface Running {
   readonly cluster: SimCluster;
   readonly workload: Workload;
   /** The reason for which each node exited. */
-  readonly ends: Map<NodeId, string>;
+  readonly exitReasons: Map<NodeId, string>;
 }
 
 function begin(): Running {
@@ -80,11 +80,11 @@ function begin(): Running {
   const workload = new Workload(cluster, plainWorkload(1_000));
   workload.createQueues();
   workload.start();
-  return { cluster, workload, ends: exitReasons };
+  return { cluster, workload, exitReasons };
 }
 
 /** Starts every node twice, as a supervisor would, and expects each to reject the newer format. */
-function expectRejections({ cluster, ends: exitReasons }: Running): void {
+function expectRejections({ cluster, exitReasons }: Running): void {
   for (let round = 0; round < 2; round++) {
     exitReasons.clear();
     cluster.startAll();
