@@ -103,7 +103,7 @@ export interface GroupRecovered {
   readonly base: LogPoint;
   /** Equal to `base` when the log is empty. */
   readonly last: LogPoint;
-  /** Runs covering `base.index + 1 … last.index`, ascending. */
+  /** The term runs (ranges of entries with the same term) that cover `base.index + 1 … last.index`, ascending. */
   readonly termRuns: readonly TermRun[];
   /** The entries of kind `membership` above the checkpoint, ascending. */
   readonly membershipEntries: readonly Entry[];

@@ -1,4 +1,7 @@
-/** Streams units from page files. Each file is read sequentially in bounded batches, and every unit is verified. */
+/**
+ * Reads the units (keyed pieces of the state) of a checkpoint from its page files. Each file is read sequentially in
+ * bounded batches, and every unit is verified against its checksum.
+ */
 import { type Crc32, type GroupId, must } from "@kqueuey/base";
 import type { Disk, FileHandle } from "../io/disk.ts";
 import { checkFileHeader, FILE_HEADER_BYTES, numberedName } from "../io/file-header.ts";
@@ -47,7 +50,8 @@ export class UnitStream {
   #closing: (() => void) | undefined;
 
   private constructor(pages: PageFolder, wanted: UnitRef[]) {
-    // Read the newest file first: frequently changing units, such as a queue's, are needed before the static ones.
+    // Read the newest file first. It holds the units that change often, such as a queue's, and those are needed before
+    // the units that rarely change.
     wanted.sort(
       (a, b) => b.location.file - a.location.file || a.location.position - b.location.position,
     );
@@ -71,7 +75,10 @@ export class UnitStream {
     return new UnitStream(pages, wanted);
   }
 
-  /** Reads about `bytesMax` bytes of units, at least one, or none at the end. Calls must not overlap. */
+  /**
+   * Reads about `bytesMax` bytes of units, and at least one unit. An empty result marks the end. Calls must not
+   * overlap.
+   */
   next(bytesMax: number, done: StoreDone<readonly StreamedUnit[]>): void {
     const first = this.#units[this.#at];
     if (first === undefined) {
@@ -150,7 +157,10 @@ export class UnitStream {
     });
   }
 
-  /** Reads the next units of one file with a single read of about `bytesMax` bytes, including dead records between. */
+  /**
+   * Reads the next units of one file with a single read of about `bytesMax` bytes, which includes any obsolete records
+   * between them.
+   */
   #readRun(file: FileHandle, bytesMax: number, done: StoreDone<readonly StreamedUnit[]>): void {
     const first = must(this.#units[this.#at], "the next unit to read");
     const start = first.location.position;

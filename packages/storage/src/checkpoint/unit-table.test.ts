@@ -1,4 +1,7 @@
-/** Model-based test of `UnitTable` and `UnitDelta`. */
+/**
+ * Compares `UnitTable`, the index of a checkpoint's contents, with a plain `Map` while random changes are applied
+ * through `UnitDelta`.
+ */
 import { Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { UnitDelta, type UnitLocation, type UnitRows, UnitTable } from "./unit-table.ts";

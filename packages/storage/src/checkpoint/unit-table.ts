@@ -1,6 +1,7 @@
 /**
- * The index of the latest durable checkpoint's units: their locations by key, at 28 bytes per unit. A running
- * checkpoint collects its changes in a `UnitDelta`, which is applied to the table once the checkpoint is durable.
+ * The index of the latest durable checkpoint: it maps the key of each unit (a separately stored piece of the state) to
+ * the unit's location in a page file, at 28 bytes per unit. A running checkpoint collects its changes in a `UnitDelta`,
+ * which is applied to the table once the checkpoint is durable.
  */
 import { assert, must } from "@kqueuey/base";
 

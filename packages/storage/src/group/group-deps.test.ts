@@ -1,4 +1,4 @@
-/** Pins the default limits of a group's store. */
+/** Checks that the default limits of a Raft group's store do not change unnoticed. */
 import { expect, test } from "vitest";
 import { DEFAULT_LIMITS } from "./group-deps.ts";
 

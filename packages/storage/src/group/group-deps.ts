@@ -1,4 +1,7 @@
-/** The dependencies and limits that a group's store is constructed with. */
+/**
+ * The dependencies and configurable limits of the store that holds one Raft group's log, message bodies and
+ * checkpoints.
+ */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import type { Disk } from "../io/disk.ts";
 import type { SpaceReserve } from "../io/files.ts";
@@ -16,7 +19,8 @@ export interface GroupStoreLimits {
   readonly cacheBytesMax: number;
   /**
    * Bytes of entry data below the checkpoint that are retained for followers. Default 256 MiB. While a follower
-   * receives a snapshot, up to half the snapshot's size is retained after it, unless the disk is full.
+   * receives a snapshot, the log that follows the snapshot is retained up to half the snapshot's size, unless the disk
+   * is full.
    */
   readonly retainedBytesMax: number;
   /** Rate limit for checkpoints, compaction and snapshot preparation, shared by all groups. Default 64 MiB. */
@@ -28,8 +32,8 @@ export interface GroupStoreLimits {
   /** Size of the reserve file, which is deleted on a full disk so that space can be reclaimed. Default 16 MiB. */
   readonly reserveBytes: number;
   /**
-   * How long a sparse WAL segment is observed before it is compacted. If its live data still shrinks quickly, it may
-   * soon be reclaimable without copying. 0 compacts immediately. Default 2,000.
+   * How long a WAL segment that is less than half live is observed before it is compacted. If its live data still
+   * shrinks quickly, it may soon be reclaimable without copying. 0 compacts immediately. Default 2,000.
    */
   readonly sparseObservationMs: number;
 }

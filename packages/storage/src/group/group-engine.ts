@@ -1,6 +1,7 @@
 /**
- * The implementation of `GroupStore`. It wires together the log tail, entry map, body reader, repair, compactor,
- * checkpointer and snapshots, and decides what may be reclaimed. See group-store.ts for the contract.
+ * The implementation of `GroupStore`, the durable storage of one Raft group. It connects the components for the Raft
+ * log, message body reads, repair, compaction, checkpoints and snapshots, and decides which disk space may be
+ * reclaimed. See group-store.ts for the contract.
  */
 import {
   assert,
@@ -49,7 +50,10 @@ import { LogTail } from "./log-tail.ts";
 const TICK_BYTES = 64 * 1024;
 /** How long background work pauses after hitting a full disk. */
 const NO_SPACE_PAUSE_MS = 1_000;
-/** How long moved bodies wait for the replica's next checkpoint before the entry map is written on its own. */
+/**
+ * How long to wait for the replica's next checkpoint after bodies were moved. After this time, the new locations are
+ * persisted by writing the entry map on its own.
+ */
 const MAINTENANCE_MS = 5_000;
 
 /** The components that are rebuilt when a snapshot replaces the group's state. */
@@ -79,7 +83,7 @@ export class GroupEngine implements GroupStore {
   #nowMs = 0;
   #pausedUntilMs = 0;
   #noSpace = false;
-  /** When moved bodies started waiting for a manifest. */
+  /** The time since which the new locations of moved bodies have been waiting to be persisted in a manifest. */
   #movedAtMs: number | undefined;
   #uncheckpointedBytes = 0;
   /** The part of the uncheckpointed bytes that the running checkpoint will cover. */
@@ -309,7 +313,8 @@ export class GroupEngine implements GroupStore {
     this.#snapshotReceiver.tick();
     this.pump(TICK_BYTES);
     if (!pacer.open || nowMs < this.#pausedUntilMs) return;
-    // Compaction pauses while a snapshot is planned, or the snapshot would miss bodies that died since the checkpoint.
+    // Compaction pauses while a snapshot selects its entries. Otherwise the snapshot would miss bodies that were
+    // released since the checkpoint.
     if (!this.#snapshotProvider.planning) pacer.spend(this.#compactor?.pump() ?? 0);
     this.#persistMoves();
     this.#reclaimBodySegments();
@@ -380,8 +385,9 @@ export class GroupEngine implements GroupStore {
   }
 
   /**
-   * Writes the entry map on its own once bodies moved by compaction or repair have waited long enough for a checkpoint.
-   * Until then a restart would look for them at their old location, and repairs would be lost.
+   * Writes the entry map on its own if compaction or repair has moved bodies and no checkpoint has followed within
+   * `MAINTENANCE_MS`. Until the map is written, a restart would look for the bodies at their old location, and repairs
+   * would be lost.
    */
   #persistMoves(): void {
     const { checkpointer, generation, source } = this.#components;
@@ -398,7 +404,7 @@ export class GroupEngine implements GroupStore {
     });
   }
 
-  /** Deletes unreferenced body segments and compacts a sparse one. */
+  /** Deletes unreferenced body segments, and starts compacting a body segment that is less than half live. */
   #reclaimBodySegments(): void {
     const compactor = this.#compactor;
     if (compactor === undefined || this.#snapshotReceiver.switching) return;
@@ -537,8 +543,8 @@ export class GroupEngine implements GroupStore {
 const FOLLOWER_CACHE_FRACTION = 1 / 32;
 
 /**
- * Returns the cache size of a follower, which serves no bodies. Cached entries survive into the garbage collector's old
- * generation and would cause a full heap marking for every 64 MiB.
+ * Returns the cache size of a follower, which serves no bodies. The cache is kept small because cached entries survive
+ * into the garbage collector's old generation, where every 64 MiB would cause a full heap marking.
  */
 function followerCacheBytes(cacheBytesMax: number): number {
   return cacheBytesMax * FOLLOWER_CACHE_FRACTION;

@@ -1,4 +1,7 @@
-/** Tests snapshots between two stores: what the sender includes and retains, and how the receiver switches state. */
+/**
+ * Tests snapshot transfers between two stores: what the sender includes and retains, and how the receiver switches to
+ * the new state.
+ */
 import { crc32 } from "node:zlib";
 import { assert, incarnation, logIndex, monotonic, nodeId, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";

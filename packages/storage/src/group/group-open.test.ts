@@ -1,4 +1,7 @@
-/** Tests the recovery of a group at startup, including the reset into probation after corruption. */
+/**
+ * Tests the recovery of a Raft group's store at startup. After corruption, the group must restart empty and in
+ * probation (not voting until it is readmitted).
+ */
 import { crc32 } from "node:zlib";
 import { incarnation, logIndex, nodeId, term } from "@kqueuey/base";
 import type { HardState } from "@kqueuey/raft";
@@ -69,7 +72,10 @@ function faultAfterWalRecovery(node: ToyNode, fault: FaultPlan): void {
   };
 }
 
-/** Opens with request number `rejected` on the group's files failing, then reopens. False if it was never reached. */
+/**
+ * Opens the node while request number `faulty` on the group's files fails, then reopens it. Returns false if opening
+ * made fewer requests than that.
+ */
 function openWithOneFault(node: ToyNode, faulty: number): boolean {
   let asked = 0;
   faultAfterWalRecovery(node, (_, path) =>

@@ -1,7 +1,9 @@
 /**
- * Recovers a group's state at startup: finds the current generation, loads its checkpoint, and joins the recovered log
- * to it. If anything is corrupt, the generation is quarantined and the group starts empty in a new one. The node then
- * has to be readmitted; it never continues from a partial state.
+ * Recovers a Raft group's state at startup. It finds the current generation (the numbered directory that holds the
+ * group's state), loads the checkpoint in it, and attaches the Raft log that was recovered from the WAL.
+ *
+ * If anything is corrupt, that directory is quarantined and the group starts empty in a new directory. The node is then
+ * in probation: it cannot vote until the cluster readmits it. It never continues from a partial state.
  */
 import {
   ByteReader,
@@ -89,7 +91,8 @@ function currentPath(deps: GroupDeps): string {
 
 /**
  * The corruption marker: a file that says that the group's state cannot be trusted, and why. It is written before
- * anything is discarded, and removed only after the WAL records the probation, so one of the two is always on disk.
+ * anything is discarded, and removed only after the WAL records the probation. Either the marker or the probation is
+ * therefore always on disk.
  */
 function corruptionMarkerPath(group: GroupId): string {
   return `${groupFolder(group)}/damaged`;
@@ -286,7 +289,10 @@ function buildRecoveredState(
   });
 }
 
-/** Returns the term runs of the entries after `base`. The first run is clipped to start right after it. */
+/**
+ * Returns the term runs (ranges of entries with the same term) after `base`. The first run is clipped to start at `base
+ * + 1`.
+ */
 function runsAfter(log: RecoveredGroup, base: number): TermRun[] {
   const runs: TermRun[] = [];
   for (let at = 0; at < log.termRuns.length; at++) {
@@ -333,7 +339,10 @@ function termIn(log: RecoveredGroup, index: number): Term | undefined {
   return found?.term;
 }
 
-/** Adds the log's entries to the map. Returns the index after which none has been compacted into a body segment. */
+/**
+ * Adds the log's entries to the entry map, and returns the index after which the log starts. Entries that compaction
+ * has moved to a body segment are incomplete, so the log starts after the last such entry.
+ */
 function addLogToMap(map: EntryMap, log: RecoveredGroup): LogIndex {
   let base = log.compacted.index;
   for (const run of log.placements) {
@@ -498,7 +507,10 @@ function quarantineGenerations(
   runSteps(steps, done);
 }
 
-/** Deletes replaced generations. Of those above the current one, the newest is kept: it may be a partial snapshot. */
+/**
+ * Deletes obsolete generations. Of the generations above the current one, the newest is kept, because it may be a
+ * partially received snapshot.
+ */
 function removeOldGenerations(
   deps: GroupDeps,
   names: readonly DirectoryEntry[],

@@ -1,4 +1,7 @@
-/** Tests body repair through a whole store: durability of repairs, snapshots, and reads that race with repair. */
+/**
+ * Tests the repair of corrupt message bodies in a complete store: durability of repairs, snapshots, and reads that race
+ * with repair.
+ */
 import { crc32 } from "node:zlib";
 import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";

@@ -1,6 +1,7 @@
 /**
  * The storage interface of one Raft group on one node: its Raft log, the message bodies in it, its checkpoint and its
- * snapshots. The replica uses this interface and nothing below it.
+ * snapshots. The replica uses this interface and nothing below it. A body is *live* while the state machine still
+ * references it.
  *
  * The replica must make these calls in order:
  * 1. `loadCheckpoint` into an empty state machine, if a checkpoint exists.
@@ -88,14 +89,15 @@ export interface GroupStore {
   setLive(entry: LogIndex, count: number): void;
   /** Signals that every live body has been reported. Nothing is reclaimed before this call. Compaction uses `live`. */
   finishRestore(live: LiveBodies): void;
-  /** Applying `entry` made `count` bodies in it live. */
+  /** Reports that applying `entry` made `count` of its bodies live. */
   bodiesAdded(entry: LogIndex, count: number): void;
-  /** `count` bodies of `entry` will never be read again. */
+  /** Reports that `count` bodies of `entry` will never be read again. */
   bodiesReleased(entry: LogIndex, count: number): void;
 
   /**
-   * Starts a checkpoint of the state machine, which has just applied `meta.index`. Returns false if one is already
-   * running. `pump` does the work, and the checkpoint is published only once the log is durable up to `meta.index`.
+   * Starts a checkpoint of the state machine, which has just applied `meta.index`. Returns false if a checkpoint is
+   * already running or cannot start now, for example after a full disk. `pump` does the work, and the checkpoint is
+   * published only once the log is durable up to `meta.index`.
    */
   checkpoint(
     source: CheckpointSource,
@@ -116,8 +118,8 @@ export interface GroupStore {
 
   /**
    * Asks the store to retain the log from `index` on for followers, up to the configured byte limit.
-   * `fullFollowerIndex` is where followers with a full disk need it from; that part is retained only while it is
-   * smaller than a snapshot.
+   * `fullFollowerIndex` is the first index that followers with a full disk need. The log from there on is retained only
+   * while it is smaller than a snapshot.
    */
   setNeededFrom(index: LogIndex, fullFollowerIndex?: LogIndex): void;
   /** See `Wal.headroomBytes`. */

@@ -1,6 +1,7 @@
 /**
- * A group's Raft log on top of the shared WAL. It tracks which appends are pending and which are durable, caches the
- * newest entries, records the locations of the others, and knows the term of every entry.
+ * One Raft group's log, stored in the write-ahead log (WAL) that all groups share. It tracks which appends are pending
+ * and which are durable, caches the newest entries, records the disk locations of all entries, and knows the term of
+ * every entry.
  */
 import {
   assert,
@@ -99,7 +100,10 @@ export class LogTail {
     return this.#waiting.length;
   }
 
-  /** Returns the term of an entry in the log or of its base, or undefined for any other index. */
+  /**
+   * Returns the term of an entry in the log or of the base (the entry just before the log), or undefined for any other
+   * index.
+   */
   termAt(index: number): Term | undefined {
     if (index === this.#base.index) return this.#base.term;
     if (index < this.#base.index || index > this.#last.index) return undefined;
@@ -339,7 +343,7 @@ export class LogTail {
   }
 }
 
-/** Converts placement number `at` into an entry location. */
+/** Converts row `at` of the placements, the positions at which the WAL wrote entries, into an entry location. */
 export function locationFrom(placements: Placements, at: number): EntryLocation {
   return {
     segment: placements.segment(at),

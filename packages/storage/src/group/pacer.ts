@@ -1,6 +1,9 @@
 /** Rate limiting for the background work of all groups on a node: checkpoints, compaction and snapshots. */
 
-/** A token bucket that limits background I/O in bytes per second. An overdraft lengthens the next wait. */
+/**
+ * A token bucket that limits background I/O in bytes per second. Spending more than is available lengthens the next
+ * wait.
+ */
 export class Pacer {
   readonly #bytesPerSecond: number;
   #available: number;

@@ -1,4 +1,7 @@
-/** The 16-byte header of every file in a group's store, which records its kind, format, group and number. */
+/**
+ * The 16-byte header of every file in a Raft group's store. It records the file's kind, format version, group and
+ * number, so that a misplaced file or a newer format is detected.
+ */
 import { ByteReader, ByteWriter, type Crc32, type GroupId } from "@kqueuey/base";
 import type { DecodeProblem } from "../store-types.ts";
 

@@ -1,4 +1,6 @@
-/** Tests creation, release and recreation of the reserve file. */
+/**
+ * Tests creation, release and recreation of the reserve file, which sets disk space aside for when the disk is full.
+ */
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../testing/memory-disk.ts";
 import { ReserveFile } from "./reserve-file.ts";

@@ -51,7 +51,8 @@ export class ReserveFile implements SpaceReserve {
     this.#state = "creating";
     const finish = (isPresent: boolean): void => {
       this.#state = "present";
-      // A failed attempt held the remaining space and has now freed it, so callers that waited meanwhile should retry.
+      // A failed attempt to create the file occupied the remaining space and has now freed it. Callers that waited
+      // meanwhile should therefore retry their writes.
       if (!isPresent) this.#markAbsent(true);
       else if (this.#waiting.length > 0) this.#remove();
     };
@@ -72,7 +73,10 @@ export class ReserveFile implements SpaceReserve {
     for (const done of waiting) done(freed);
   }
 
-  /** Checks whether a previous process left a complete file, which could not be recreated on a full disk. */
+  /**
+   * Checks whether a previous process left a complete reserve file. Such a file is kept, because it could not be
+   * recreated on a full disk.
+   */
   #find(done: (isComplete: boolean) => void): void {
     const disk = this.#disk;
     disk.open(PATH, { mode: "read" }, (opened) => {

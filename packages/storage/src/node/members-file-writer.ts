@@ -1,5 +1,6 @@
 /**
- * Keeps the `members` file up to date as the membership changes. One write runs at a time, and the latest value wins.
+ * Keeps the `members` file, the data directory's list of cluster nodes, up to date as the membership changes. One write
+ * runs at a time, and the latest value wins.
  */
 
 import type { StoreFailure } from "../store-types.ts";

@@ -1,10 +1,10 @@
 /**
  * The `members` file, which records the cluster's nodes and their addresses in the data directory.
  *
- * While the members are still the initial ones, which bootstrapped the cluster, a start whose configuration lists
- * other nodes is rejected before anything is modified. A forgotten flag therefore cannot create a second cluster. The
- * check applies once the directory holds cluster data; until then a wrong flag can be corrected. After the first
- * membership change, only the Raft log decides who is a member, and the file follows it.
+ * Until the first membership change, the file lists the nodes that bootstrapped the cluster. A start whose
+ * configuration lists other nodes is then rejected before anything is modified, so a forgotten flag cannot create a
+ * second cluster. The check applies once the directory holds cluster data; until then a wrong flag can be corrected.
+ * After the first membership change, only the Raft log decides who is a member, and the file follows the log.
  *
  * It is a separate file, which older versions ignore. Layout:
  *

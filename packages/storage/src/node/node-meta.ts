@@ -1,6 +1,6 @@
 /**
- * The `node.meta` file, which is a data directory's identity: its cluster and node, its format version, its boot
- * number, and whether it has ever held cluster data. The file has 48 bytes:
+ * The `node.meta` file, which is a data directory's identity: its cluster and node, its format version, its boot number
+ * (a counter that increases at every start), and whether it has ever held cluster data. The file has 48 bytes:
  *
  *     magic u32 | format u16 | node id u16 | cluster id (16) | boot u53 | used u8 | zeroes | CRC-32 of all before
  */
@@ -39,7 +39,10 @@ export const DIRECTORY_FORMAT = 2;
 const FIRST_FORMAT = 1;
 const META_BYTES = 48;
 const META_PATH = "node.meta";
-/** The Raft log's acknowledgement records have 48 bits for a boot number. */
+/**
+ * The largest boot number that the Raft log can record. Its records of what each member acknowledged have 48 bits for
+ * it.
+ */
 const RECORDED_BOOT_MAX = 2 ** 48 - 1;
 /** A start consumes at most 1/BOOT_PARTS of the remaining boot numbers, so they last about 150 million starts. */
 const BOOT_PARTS = 2 ** 22;
@@ -63,7 +66,7 @@ export interface NodeMeta {
   /** 16 bytes. */
   readonly clusterId: Uint8Array;
   readonly nodeId: NodeId;
-  /** Increased by a random step at every open: 1 … 2^53 - 1. */
+  /** The boot number, which increases by a random step at every open: 1 … 2^53 - 1. */
   readonly boot: number;
   /** True once cluster data has been made durable in this directory. */
   readonly used: boolean;

@@ -564,7 +564,7 @@ describe("an open NodeStorage", () => {
       node.start();
       node.append("noop", new Uint8Array(0));
       if (isClosed) node.storage?.close(() => undefined);
-      // The idle WAL writes a confirming empty group shortly afterwards.
+      // The idle WAL soon writes an empty write group to confirm its last write.
       node.disk.fault = (request, path) =>
         request === "write" && path.startsWith("wal")
           ? { code: "io", message: "I/O error" }

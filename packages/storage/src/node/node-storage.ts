@@ -53,8 +53,9 @@ export interface NodeStorageConfig {
   /** Returns a group's peers for repairing corrupt data. If omitted, nothing is fetched from peers. */
   readonly repairPeers?: (group: GroupId) => RepairPeers;
   /**
-   * Called on a fatal failure (`io` or `damaged`). The process must stop, and after corruption the next start is in
-   * probation. Also called with `no-space` each time that background work starts waiting for disk space.
+   * Called on a fatal failure (`io` or `damaged`). The process must stop. After corruption, the node restarts in
+   * probation and cannot vote until it is readmitted. Also called with `no-space` each time that background work starts
+   * waiting for disk space.
    */
   readonly onFailure: (failure: StoreFailure) => void;
 }
@@ -155,7 +156,7 @@ function reject(opening: Opening, failure: StoreFailure): void {
   opening.done({ ok: false, rejection });
 }
 
-/** Opens the WAL. A corrupt WAL is quarantined, at most once, and a new one is created. */
+/** Opens the WAL. A corrupt WAL is quarantined, at most once, and a new WAL is created. */
 function openLog(
   opening: Opening,
   before: Pick<OpenedLog, "corruption" | "groups"> | undefined,
@@ -211,7 +212,8 @@ function openLog(
 }
 
 /**
- * Writes the corruption marker of every group. All lose their state with the WAL, so all are marked before any opens.
+ * Writes the corruption marker of every group. All groups lose their state with the WAL, so all markers are written
+ * before any group is opened.
  */
 function markAllGroupsCorrupt(
   opening: Opening,
@@ -239,7 +241,10 @@ function idsOf(config: NodeStorageConfig, known: ReadonlyMap<GroupId, RecoveredG
   return [...new Set([...config.groups, ...known.keys()])].sort((a, b) => a - b);
 }
 
-/** Keeps only the hard states of a corrupt WAL, which serve as hints. */
+/**
+ * Keeps only the hard states that were read from a corrupt WAL. They may be stale, and serve only to carry the last
+ * known term and vote into probation.
+ */
 function hardStatesOf(
   groups: ReadonlyMap<GroupId, RecoveredGroup>,
 ): ReadonlyMap<GroupId, RecoveredGroup> {
@@ -407,7 +412,8 @@ class OpenStorage implements NodeStorage {
   }
 
   /**
-   * Updates `node.meta` when the format rises or the first data is durable. From then on an empty WAL means data loss.
+   * Updates `node.meta` when the directory format is raised, or when the first cluster data has become durable. Once
+   * the file records that, a missing WAL is treated as data loss.
    */
   #updateMeta(): void {
     if (this.#isWritingMeta || this.#lifecycle.isClosed) return;

@@ -1,10 +1,10 @@
 /**
- * Reclaims WAL segments. All groups share them, so a segment is freed only when this holds for every group: a durable
- * checkpoint covers its entries, no follower needs them, it has no live bodies, no manifest references it, and
- * compaction is not reading it.
+ * Frees WAL segment files that are no longer needed. All Raft groups share the segments, so a segment is freed only
+ * when all of this holds for every group: a durable checkpoint covers its entries, no follower needs them, it has no
+ * live (still referenced) message bodies, no checkpoint manifest references it, and compaction is not reading it.
  *
- * A segment that is less than half live is compacted, unless it is emptying by itself. Otherwise a queue that is
- * drained in order would have half of its bodies copied just before they die.
+ * A segment that is less than half live is compacted, unless its live data is still shrinking quickly. Without that
+ * exception, a queue that is drained in order would have half of its bodies copied just before they are released.
  */
 import type { GroupId } from "@kqueuey/base";
 import type { GroupEngine } from "../group/group-engine.ts";
@@ -22,7 +22,7 @@ type SegmentUser = Pick<
   "mayRelease" | "release" | "usesOf" | "compact" | "forgetSegment"
 >;
 
-/** The latest observation of a sparse segment. */
+/** The latest observation of a segment that is less than half live. */
 interface Observation {
   readonly liveBytes: number;
   readonly atMs: number;
@@ -60,7 +60,8 @@ export class Reclaimer {
   }
 
   /**
-   * Removes the segment's entries from every group's log if all groups allow it, given the bytes retained from it on.
+   * Removes the segment's entries from every group's log, if all groups allow it. `retainedBytes` is the size of this
+   * segment and of all later segments that checkpoints cover.
    */
   #releaseFromLogs(segment: SegmentInfo, retainedBytes: number): boolean {
     let isReleasable = true;
@@ -90,7 +91,10 @@ export class Reclaimer {
     }
   }
 
-  /** Whether a sparse segment's live data is stable. On a full disk there is no time to observe it. */
+  /**
+   * Whether the live data of a mostly unused segment has stopped shrinking. On a full disk there is no time to observe
+   * the segment, so the result is true.
+   */
   #isStable(segment: SegmentInfo, liveBytes: number, nowMs: number): boolean {
     if (this.#observationMs === 0 || this.#wal.isFull) return true;
     const seen = this.#sparse.get(segment.id);

@@ -1,8 +1,8 @@
 /**
- * Repairs corrupt message bodies while the node is running. It fetches the whole entry if a peer still has it in its
- * log, and otherwise fetches record by record. Reassembled records are written to a dedicated body segment, and the
- * entry map is pointed at them. Bodies that no peer has are recorded as lost and retried periodically, because a peer
- * that is down may have them.
+ * Repairs corrupt message bodies while the node is running. It fetches the whole Raft log entry if a peer still has the
+ * entry in its log, and otherwise fetches the bodies one by one. Bodies fetched that way are written to a dedicated
+ * segment file, and the entry map (the index of entry locations) is pointed at them. Bodies that no peer has are
+ * recorded as lost and retried periodically, because a peer that is down may have them.
  */
 import { type LogIndex, logIndex } from "@kqueuey/base";
 import { intactRecords } from "../bodies/corruption-locator.ts";
@@ -118,7 +118,7 @@ export class BodyRepairer {
 
   /**
    * Repairs as many of the entry's live bodies as possible. Completes immediately if all bodies at `offsets` are
-   * already known to be lost or, without offsets, if any body of the entry is.
+   * already known to be lost. Without `offsets`, it completes immediately if any body of the entry is known to be lost.
    */
   repair(index: LogIndex, done: () => void, offsets: readonly number[] = []): void {
     const waiting = this.#waiting.get(index);
@@ -170,7 +170,10 @@ export class BodyRepairer {
     return refs;
   }
 
-  /** Writes held records whose entries have left the log. Otherwise a restart would have to fetch them again. */
+  /**
+   * Writes the repaired records that are held in memory, once their entries have left the log. Otherwise a restart
+   * would have to fetch them again.
+   */
   #flushHeld(): void {
     if (this.#nowMs < this.#nextWriteMs) return;
     this.#nextWriteMs = this.#nowMs + WRITE_INTERVAL_MS;
@@ -221,8 +224,8 @@ export class BodyRepairer {
   }
 
   /**
-   * Reassembles the entry's records from the intact local ones and those that peers can supply. Dead bodies are not
-   * fetched, unless a read is waiting for them: that read will continue at the entry's new location.
+   * Reassembles the entry's records from the intact local records and those that peers can supply. Released bodies are
+   * not fetched, unless a read is waiting for them: that read will continue at the entry's new location.
    */
   #collect(index: LogIndex, location: EntryLocation, read: VerifiedRead | undefined): void {
     const records: OffsetRecord[] = [];
@@ -258,7 +261,8 @@ export class BodyRepairer {
       if (lost.size === 0) this.#lost.delete(index);
       else this.#markLost(index, lost);
       records.sort((a, b) => a.offset - b.offset);
-      // Live records are moved away from corrupt neighbours, even dead ones, because a snapshot needs intact blocks.
+      // Live records are moved away from corrupt neighbours, even if those neighbours were released, because a snapshot
+      // needs intact blocks.
       const mustRelocate =
         read?.isIntact !== true && records.length > 0 && index <= this.#deps.map.logBase;
       const collected = { location, read, held, records };
@@ -358,7 +362,8 @@ export class BodyRepairer {
   }
 
   /**
-   * Adds the intact dead records. Bodies that died after the latest checkpoint are live in it, so snapshots need them.
+   * Adds the intact records of released bodies. A body that was released after the latest checkpoint is still part of
+   * that checkpoint, so snapshots need it.
    */
   #withDead(index: LogIndex, collected: CollectedRecords): readonly OffsetRecord[] {
     const { location, read, held, records } = collected;

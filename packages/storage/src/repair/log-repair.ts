@@ -2,12 +2,12 @@
  * Repairs a group's Raft log at startup, before the node takes part in Raft. Entries that recovery found corrupt are
  * fetched from peers, so that no quorum counts on a copy that cannot be read. If no peer has an entry:
  *
- * - If only the contents of message bodies are corrupt, the entry stays. It may have been acknowledged, whether or not
- *   it is committed, and everything that the state depends on is verified. The bodies count as lost until a peer has
- *   them.
+ * - If only the contents of message bodies are corrupt, the entry stays in the log. This node may have acknowledged it
+ *   to a leader, and all the data that the state machine depends on is intact. The bodies count as lost until a peer
+ *   supplies them.
  * - If the checkpoint covers the entry, the log starts after it. A follower that needs it is sent a snapshot.
  * - Otherwise the replica cannot continue. It restarts from an empty state and must be readmitted, so it first waits
- *   until a quorum of its peers can do that.
+ *   until a quorum of its peers is able to readmit it.
  */
 import { type LogIndex, logIndex } from "@kqueuey/base";
 import type { EntryMap } from "../bodies/entry-map.ts";

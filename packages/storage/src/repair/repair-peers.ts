@@ -45,8 +45,9 @@ export interface RepairRequest {
   readonly where: string;
   /**
    * True if this replica cannot make progress without the data. A replica that abandons such a request loses its state
-   * and must be readmitted, so the request waits until a quorum of the other replicas confirms that it can continue
-   * without this one. Abandoning it sooner could discard the last copy of all the other data.
+   * and must be readmitted. The request therefore waits until a quorum of the other replicas confirms that the cluster
+   * can continue without this replica. Abandoning the request sooner could discard the last copy of this replica's
+   * other data.
    */
   readonly isRequired: boolean;
   /** Validates the bytes that a peer returned. */

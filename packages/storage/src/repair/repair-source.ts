@@ -1,4 +1,7 @@
-/** Serves the repair requests of peers from the entry cache or from disk. It returns only verified data. */
+/**
+ * Serves peers that request an intact copy of a Raft log entry or message body to repair their own. The data comes from
+ * the entry cache or from disk, and only verified data is returned.
+ */
 
 import type { VerifyDeps } from "../bodies/corruption-locator.ts";
 import type { EntryCache } from "../bodies/entry-cache.ts";

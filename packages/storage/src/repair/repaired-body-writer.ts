@@ -1,4 +1,7 @@
-/** Writes bodies that were repaired from peers into a dedicated body segment, one block per entry. */
+/**
+ * Durably writes message bodies that were fetched from peers to replace corrupt ones. They go into a dedicated body
+ * segment (a file that holds only message bodies), one block per Raft log entry.
+ */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import { type DataRange, encodeBlockTable } from "../bodies/body-block.ts";
 import type { EntryLocation } from "../bodies/entry-map.ts";

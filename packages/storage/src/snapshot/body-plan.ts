@@ -1,7 +1,9 @@
 /**
- * Plans a snapshot's bodies in the layout of the receiver's body segments, without writing those files on the sender. A
- * whole WAL entry becomes a block with one range, and a block of a body segment is sent unchanged. The plan uses about
- * 44 bytes per entry for the lifetime of the snapshot.
+ * Computes the body segments (files of message bodies) that the receiver of a snapshot will store, without writing
+ * those files on the sender. Any byte range of such a file is assembled on demand from the sender's own segments.
+ *
+ * A whole WAL entry becomes a block with one range, and a block of a body segment is sent unchanged. The plan uses
+ * about 44 bytes per entry for the lifetime of the snapshot.
  */
 import { assert, type Crc32, must } from "@kqueuey/base";
 import { blockTableBytes, encodeBlockTable } from "../bodies/body-block.ts";

@@ -1,7 +1,7 @@
 /**
- * A snapshot that is being received. Its root is stored in a new generation's directory, beside the files that it
- * describes, and those files are filled chunk by chunk. There is no record of which chunks have arrived: after a
- * restart they are read back and compared with their digests.
+ * A snapshot that is being received. Its root, which lists its files and the digests of their chunks, is stored in a
+ * new state directory (a generation). The files in that directory are then filled chunk by chunk. There is no record of
+ * which chunks have arrived: after a restart they are read back and compared with their digests.
  */
 import { assert, equalBytes } from "@kqueuey/base";
 import { generationFolder, groupFolder } from "../checkpoint/generation.ts";
@@ -293,8 +293,8 @@ export class IncomingSnapshot {
 
   /**
    * Fsyncs a file. If the fsync fails for lack of space, the kernel has dropped writes that it had acknowledged, and a
-   * second fsync would succeed without them. The file is therefore truncated, so that a later process also starts it
-   * again.
+   * second fsync would succeed without them. The file is therefore truncated, so that its chunks are transferred again,
+   * even after a restart.
    */
   #sync({ file, handle }: OpenFile, done: StepDone): void {
     const { disk } = this.#deps;

@@ -1,6 +1,7 @@
 /**
- * Produces a snapshot's entry map as a page file for the receiver. Each range is generated from the body plan when it
- * is read, so the file takes no memory.
+ * Produces the entry map of a snapshot: the index that tells the receiver where each Raft log entry's message bodies
+ * are in its new files. The map is sent as a checkpoint page file. Each range of that file is generated from the
+ * `BodyPlan` when it is read, so the file takes no memory.
  */
 import { type Crc32, must } from "@kqueuey/base";
 import { CHUNK_ENTRIES, MapChunk } from "../bodies/map-chunk.ts";

@@ -1,11 +1,11 @@
 /**
- * Prepares and then serves one snapshot. It consists of the latest checkpoint's page files, unchanged, and the bodies
- * up to that checkpoint, in the layout in which the receiver will store them.
+ * Prepares and then serves one snapshot. It consists of the latest checkpoint's page files, unchanged, and the message
+ * bodies up to that checkpoint, in the layout in which the receiver will store them.
  *
  * Preparation reads and verifies everything in small steps, so that corruption is found on the sender and every chunk
- * has a digest before the first is sent. Units are verified after the digests of their page files are computed: the
- * unit checksums then catch earlier corruption, and the digests catch later corruption. Corrupt entries are reported to
- * the caller, which repairs them and prepares the snapshot again.
+ * has a digest before the first chunk is sent. The checksums of the records (units) in the page files are verified
+ * after the digests of those files are computed. The checksums then catch earlier corruption, and the digests catch
+ * later corruption. Corrupt entries are reported to the caller, which repairs them and prepares the snapshot again.
  */
 import { assert, equalBytes, must } from "@kqueuey/base";
 import type { EntryLocation, EntryMap } from "../bodies/entry-map.ts";
@@ -75,7 +75,10 @@ export class PreparedSnapshot {
   readonly #map: MapPlan;
   readonly #units: UnitStream;
   readonly #pinned = new Set<SegmentRef>();
-  /** Previous locations of entries, which still hold the bodies that died after the checkpoint started. */
+  /**
+   * Previous locations of compacted entries, which still hold the bodies that were released after the checkpoint
+   * started.
+   */
   readonly #previous: ReadonlyMap<number, EntryLocation>;
   /** The locations at which the previous attempt found entries intact. Used until planning has finished. */
   #earlier: ((index: number) => EntryLocation | undefined) | undefined;
@@ -96,8 +99,8 @@ export class PreparedSnapshot {
 
   /**
    * The generation must have a checkpoint. `partial` and `blank` list unrepairable entries (see `BodyPlan`). `earlier`
-   * is a previous attempt that found corruption. This one takes over its pins, because entries may have been moved
-   * since without their dead bodies.
+   * is a previous attempt that found corruption. The new attempt takes over its pinned segments, because compaction may
+   * since have moved entries without their released bodies.
    */
   constructor(
     deps: GroupDeps,

@@ -47,7 +47,7 @@ export class SnapshotProvider {
   #prepared: PreparedSnapshot | undefined;
   /** The attempt that found corruption. It keeps its pins until the next attempt takes them over. */
   #earlier: PreparedSnapshot | undefined;
-  /** A token that identifies the round of repairs that the next attempt is waiting for. */
+  /** A token that identifies the batch of repairs that the next attempt is waiting for. */
   #repairRound: object | undefined;
   #waiting: StoreDone<SnapshotSender>[] = [];
   #isForFollower = false;
@@ -109,7 +109,8 @@ export class SnapshotProvider {
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    // A full disk reclaims the log after the snapshot, and retaining later entries would only fill the disk again.
+    // On a full disk, the log that follows the snapshot is reclaimed. Retaining later entries would only fill the disk
+    // again.
     if (this.#deps.wal.isFull) this.#isForFollower = false;
     const prepared = this.#prepared;
     if (prepared === undefined) return;
@@ -119,12 +120,15 @@ export class SnapshotProvider {
       return;
     }
     const isIdle = nowMs - this.#usedAtMs > this.#deps.limits.snapshotIdleMs;
-    // Its pinned segments may be the only space that a full disk can reclaim.
+    // The snapshot's pinned segments may be the only space that can be reclaimed on a full disk.
     const blocksReclaim = this.#deps.wal.isFull && this.#holders === 0;
     if ((isIdle || blocksReclaim) && this.#readers === 0) this.#drop();
   }
 
-  /** Whether a follower's snapshot is of the latest checkpoint and most of its bodies have died since. */
+  /**
+   * Whether a newer checkpoint would give a much smaller snapshot: a follower's snapshot is of the latest checkpoint,
+   * but most of its bodies have been released since.
+   */
   wantsCheckpoint(state: SnapshotState): boolean {
     const isNewest = this.#prepared?.meta.index === state.generation.meta?.index;
     return this.#isForFollower && isNewest && this.#isMostlyDead(state);
@@ -135,7 +139,10 @@ export class SnapshotProvider {
     this.#drop();
   }
 
-  /** A mostly dead snapshot is replaced by a later one, which may fit on a follower that had no space for this one. */
+  /**
+   * Whether most bodies in the snapshot have been released. Such a snapshot is replaced by a later, smaller snapshot,
+   * which may fit on a follower that ran out of space.
+   */
   #isMostlyDead({ map }: SnapshotState): boolean {
     if (this.#prepared?.ready !== true) return false;
     return map.ledger.allLiveBytes * 2 < this.#prepared.root.list.bodyBytes;

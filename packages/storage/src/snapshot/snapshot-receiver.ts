@@ -1,10 +1,11 @@
 /**
- * Receives snapshots, one at a time, and installs one as the group's state:
+ * Receives snapshots, one at a time, into a new directory, and installs a complete snapshot as the Raft group's state:
  *
  *     fsync files -> load as a checkpoint -> append marker to WAL -> write `current` -> wait for idle log -> switch
  *
- * A crash before the marker is durable leaves the old state, plus a directory from which a later transfer can resume. A
- * crash after it leaves the new state, whose directory the marker names.
+ * The marker is a WAL record that names the new directory, and `current` is the file that names the directory in use. A
+ * crash before the marker is durable leaves the old state, plus a directory from which a later transfer can resume. A
+ * crash after that point leaves the new state.
  */
 import { assert, equalBytes, type LogIndex, type Term } from "@kqueuey/base";
 import { generationFolder, groupFolder } from "../checkpoint/generation.ts";
@@ -58,7 +59,7 @@ export class SnapshotReceiver {
    */
   #searchWaiters: (() => void)[] | undefined = [];
   #beginning = false;
-  /** The snapshot that is being set up, and the older one whose chunks it reuses. */
+  /** The snapshot that is being set up, and the older partial snapshot whose chunks it reuses. */
   #preparing: IncomingSnapshot[] = [];
   /** The fully received snapshot that is being installed. */
   #installing: IncomingSnapshot | undefined;
@@ -73,8 +74,9 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Whether the state is being replaced, so that nothing of the old state may be reclaimed. A full disk is an exception
-   * until the marker's write starts, because the marker may be waiting for the space that reclaiming frees.
+   * Whether the state is being replaced, in which case nothing of the old state may be reclaimed. On a full disk, this
+   * stays false until the write of the marker starts, because the marker may be waiting for the space that reclaiming
+   * frees.
    */
   get switching(): boolean {
     const stage = this.#activation?.stage;
@@ -160,7 +162,8 @@ export class SnapshotReceiver {
   /** Deletes a partial snapshot that is no longer needed because the node caught up through the log. */
   #discardObsolete(): void {
     if (this.#beginning || this.#installing !== undefined) return;
-    // No transfer is using a snapshot left by an earlier process, so having its last entry in the log is enough.
+    // No transfer is using a partial snapshot left by an earlier process. It can therefore be discarded as soon as the
+    // log contains its last entry.
     if (this.#searchWaiters?.length === 0)
       this.#findPartialSnapshot(() => this.#discardIf((at) => this.#store.hasEntry(at)));
     // Compare with the checkpoint and not with the start of the log, which does not advance on an idle node.
@@ -175,7 +178,10 @@ export class SnapshotReceiver {
     incoming.abort();
   }
 
-  /** Hands over the partial snapshot of this process or an earlier one, if there is one. */
+  /**
+   * Passes the partial snapshot of this process or of an earlier process, if there is one, to the caller, which then
+   * owns it.
+   */
   #takeOlder(done: (older: IncomingSnapshot | undefined) => void): void {
     this.#findPartialSnapshot(() => {
       const incoming = this.#incoming;
@@ -221,7 +227,10 @@ export class SnapshotReceiver {
     });
   }
 
-  /** Resumes the older snapshot if it is the same one. Otherwise starts a new one and reuses the chunks they share. */
+  /**
+   * Resumes the older partial snapshot if it has the same id. Otherwise starts a new snapshot and reuses the chunks
+   * that both have in common.
+   */
   #prepare(
     snapshot: { readonly root: SnapshotRoot; readonly rootBytes: Uint8Array },
     older: IncomingSnapshot | undefined,

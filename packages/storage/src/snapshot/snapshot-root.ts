@@ -1,6 +1,7 @@
 /**
- * The root of a snapshot: the manifest that is sent ahead of the chunks. It holds the checkpoint's metadata and, for
- * each file of the receiver's new directory, its length and the digests of its chunks.
+ * The root of a snapshot: its table of contents, which is sent ahead of the chunks and which `SnapshotSender` calls
+ * `manifest`. It holds the checkpoint's metadata and, for each file of the receiver's new directory, its length and the
+ * digests of its chunks.
  *
  *     file header | metadata | file count u32 | files: kind u8, number u32, length u53 | 16 bytes per chunk | CRC-32
  */

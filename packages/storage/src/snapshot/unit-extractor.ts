@@ -1,4 +1,7 @@
-/** Extracts selected state machine units from a snapshot while its chunks stream past in order. */
+/**
+ * Extracts selected units (keyed pieces of the state machine's state) from a snapshot while its chunks stream past in
+ * order. A backup uses this to count queues and messages without storing the snapshot.
+ */
 import { type Crc32, groupId } from "@kqueuey/base";
 import { decodeManifest } from "../checkpoint/manifest.ts";
 import { checkUnitRecord } from "../checkpoint/page-format.ts";
