@@ -213,7 +213,7 @@ describe("GroupEngine", () => {
     expect(checksumsPerRead()).toBe(2);
   });
 
-  test("a checkpoint advances in the steps that pump gives it", () => {
+  test("a checkpoint advances in small steps, one for each call of pump", () => {
     const node = started();
     for (let at = 0; at < 200; at++) node.add([body(at)]);
     expect(node.store.pump(100)).toBe(false);
@@ -229,7 +229,7 @@ describe("GroupEngine", () => {
     expect(node.store.latestCheckpoint()?.index).toBe(200);
   });
 
-  test("a checkpoint also advances on ticks alone, at the background rate", () => {
+  test("a checkpoint completes through ticks alone, limited by backgroundBytesPerSecond", () => {
     const timeOf = (backgroundBytesPerSecond: number): number => {
       const node = started({ backgroundBytesPerSecond });
       for (let at = 0; at < 200; at++) node.add([body(at)]);
@@ -241,7 +241,7 @@ describe("GroupEngine", () => {
     expect(timeOf(KIB)).toBeGreaterThan(2_000);
   });
 
-  test("body segments are deleted when their bodies are dead", () => {
+  test("body segments are deleted once all their bodies have been released", () => {
     const node = started({ cacheBytesMax: 0, bodySegmentBytes: 8 * KIB });
     const alive = sparse(node);
     node.checkpoint();
@@ -282,7 +282,7 @@ describe("GroupEngine", () => {
     expect(areReadable(node, alive)).toBe(true);
   });
 
-  test("a repaired body survives a restart after an earlier repaired body has died", () => {
+  test("a repaired body survives a restart, even if an earlier repaired body was released before the repair", () => {
     const records = new Map<string, Uint8Array>();
     const key = ({ entry, offset }: BodyRef): string => `${entry} ${offset}`;
     const fetch: RepairPeers["fetch"] = ({ target }, done) =>
@@ -316,7 +316,7 @@ describe("GroupEngine", () => {
     expect(areReadable(node, [second])).toBe(true);
   });
 
-  test("a read that started before a body died still returns the body", () => {
+  test("a read that started before a body was released still returns the body", () => {
     const node = started({ cacheBytesMax: 0 });
     const [first] = sparse(node);
     node.checkpoint();
@@ -341,22 +341,25 @@ describe("GroupEngine", () => {
   test.each([
     [2, true],
     [1, false],
-  ])("a closed body segment with %i of three bodies dead is compacted: %s", (dead, isCopied) => {
-    const node = started({ cacheBytesMax: 0, bodySegmentBytes: 1 });
-    const parts = node.add([1, 2, 3].map((at) => body(at, 3 * KIB)));
-    for (let at = 0; at < 12; at++) node.append("noop", new Uint8Array(9_000));
-    const settle = (): number => {
-      for (let round = 0; round < 2; round++) {
-        node.checkpoint();
-        node.run(10_000);
-      }
-      return node.store.stats().bodySegmentBytes;
-    };
-    const before = settle();
-    expect(before).toBeGreaterThan(9 * KIB);
-    node.add([], parts.slice(0, dead));
-    expect([settle() < before, areReadable(node, parts.slice(dead))]).toEqual([isCopied, true]);
-  });
+  ])(
+    "with %i of its three bodies released, a closed body segment is compacted: %s",
+    (dead, isCopied) => {
+      const node = started({ cacheBytesMax: 0, bodySegmentBytes: 1 });
+      const parts = node.add([1, 2, 3].map((at) => body(at, 3 * KIB)));
+      for (let at = 0; at < 12; at++) node.append("noop", new Uint8Array(9_000));
+      const settle = (): number => {
+        for (let round = 0; round < 2; round++) {
+          node.checkpoint();
+          node.run(10_000);
+        }
+        return node.store.stats().bodySegmentBytes;
+      };
+      const before = settle();
+      expect(before).toBeGreaterThan(9 * KIB);
+      node.add([], parts.slice(0, dead));
+      expect([settle() < before, areReadable(node, parts.slice(dead))]).toEqual([isCopied, true]);
+    },
+  );
 
   test("the entry map is written on its own a few seconds after a move, and not repeatedly", () => {
     const node = started({ cacheBytesMax: 0 });
@@ -378,7 +381,7 @@ describe("GroupEngine", () => {
     [40, true],
     [2, false],
   ])(
-    "with %i live bodies, the log is smaller than a snapshot and kept for a full follower: %s",
+    "the log is kept for a follower with a full disk only if it is smaller than a snapshot (%i live bodies, kept: %s)",
     (liveCount, isKept) => {
       const node = started({ retainedBytesMax: 1_000 * KIB });
       for (let at = 0; at < liveCount; at++) node.add([body(at, 9 * KIB)]);
@@ -392,7 +395,7 @@ describe("GroupEngine", () => {
     },
   );
 
-  test("a checkpoint becomes worthwhile when an idle WAL has sparse segments", () => {
+  test("isCheckpointWorthwhile becomes true when an idle WAL has segments that are mostly garbage", () => {
     const node = started();
     sparse(node);
     const applied = logIndex(node.machine.appliedIndex);

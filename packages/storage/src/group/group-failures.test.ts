@@ -72,7 +72,7 @@ describe("a group's store on a full disk", () => {
 });
 
 describe("a failed or closed store", () => {
-  test("corruption is reported once and recovered with the same message at the next start", () => {
+  test("corruption is reported once, and the next start reports it with the same message", () => {
     const node = started();
     node.add([body(1)]);
     node.checkpoint();
@@ -182,7 +182,7 @@ describe("a failed or closed store", () => {
     }
   });
 
-  test("a read error fails the store with io and leaves no corruption marker", () => {
+  test('a read error fails the store with the code "io" and leaves no corruption marker', () => {
     const node = started({ cacheBytesMax: 0 });
     const refs = node.add([body(1)]);
     node.disk.fault = (request) =>

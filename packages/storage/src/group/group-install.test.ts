@@ -155,7 +155,7 @@ describe("a snapshot after compaction has moved bodies", () => {
     expect(transferredBodies(from, alive).filter((byte) => byte === undefined).length).toBe(1);
   });
 
-  test("a snapshot keeps bodies that died since the checkpoint next to a lost body", () => {
+  test("a snapshot includes bodies released since the checkpoint, even if their entry also contains a lost body", () => {
     const from = new ToyNode(crc32, { limits: { cacheBytesMax: 0, retainedBytesMax: 0 } });
     from.start();
     const bodies = [1, 2, 3].map((byte) => new Uint8Array(2_000).fill(byte));
@@ -211,7 +211,7 @@ describe("log retention on the sender of a snapshot", () => {
     expect(firstIndexAfter(undefined, true)).toBeGreaterThan(41);
   });
 
-  test("a new checkpoint is requested once most bodies of a follower's snapshot have died", () => {
+  test("a new checkpoint is requested once most bodies in a follower's snapshot have been released", () => {
     const from = started(6, 1);
     const wants = (): boolean =>
       from.store.isCheckpointWorthwhile(logIndex(from.machine.appliedIndex));
@@ -316,7 +316,7 @@ describe("installing a snapshot", () => {
     expect([to.store.firstIndex(), to.failures]).toEqual([1, []]);
   });
 
-  test("an install on a full WAL reclaims covered segments to make space for its marker", () => {
+  test("an install on a full WAL reclaims checkpointed segments to make space for the snapshot marker record", () => {
     const from = started(12, 3);
     for (let more = 0; more < 18; more++) {
       const to = new ToyNode(crc32, { limits: { retainedBytesMax: 0 } });
@@ -403,7 +403,7 @@ describe("installing a snapshot", () => {
     expect(results).toEqual([]);
   });
 
-  test("a repair of an old entry that arrives after an install is harmless", () => {
+  test("a repair response for an old entry that arrives after an install causes no failure", () => {
     const results: ((bytes: Uint8Array | undefined) => void)[] = [];
     const repairPeers = (): RepairPeers => ({
       serveFrom: () => undefined,
@@ -420,7 +420,7 @@ describe("installing a snapshot", () => {
     expect([reads.length, to.failures]).toEqual([1, []]);
   });
 
-  test("a slow read of the old state fails with closed after an install", () => {
+  test('a slow read of the old state fails with the code "closed" after an install', () => {
     const to = new ToyNode(crc32, { limits: { cacheBytesMax: 0 } });
     const { disk } = to;
     const read = disk.read.bind(disk);
@@ -438,7 +438,7 @@ describe("installing a snapshot", () => {
     expect(to.failures).toEqual([]);
   });
 
-  test("a read that waits for a body repair fails with closed once, when a snapshot is installed", () => {
+  test('a read that waits for a body repair fails exactly once, with the code "closed", when a snapshot is installed', () => {
     const results: ((bytes: Uint8Array | undefined) => void)[] = [];
     const repairPeers = (): RepairPeers => ({
       serveFrom: () => undefined,
@@ -460,7 +460,7 @@ describe("installing a snapshot", () => {
     expect([reads.length, to.failures]).toEqual([1, []]);
   });
 
-  test("a read error on the replaced state yields closed and does not fail the store", () => {
+  test('a read error on the replaced state is returned as "closed" and does not fail the store', () => {
     const from = started(12, 3);
     const to = started(3, 1, { cacheBytesMax: 0 });
     const installer = receive(from, to);
@@ -482,7 +482,7 @@ describe("installing a snapshot", () => {
 });
 
 describe("a prepared snapshot", () => {
-  test("a prepared snapshot is shared until a caller needs a newer one", () => {
+  test("a prepared snapshot is reused until a caller needs a newer snapshot", () => {
     const node = started(3, 1);
     const first = createSnapshot(node);
     node.add([body(1)]);

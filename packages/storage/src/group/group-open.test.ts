@@ -195,7 +195,7 @@ describe("opening a group", () => {
     }
   });
 
-  test("opening deletes stale generations but keeps the newest, which may be a partial snapshot", () => {
+  test("opening deletes obsolete state directories but keeps the newest, which may be a partial snapshot", () => {
     const node = prepared();
     for (const number of [2, 3, 7, 9])
       node.disk.makeDirectory(`${FOLDER}/gen-0000000${number}`, () => undefined);
@@ -239,7 +239,7 @@ describe("opening a group with corrupt state", () => {
       "entry 4 has term 2 in the Raft log but term 1 in the checkpoint",
     ],
   ])(
-    "corrupt state is quarantined and the vote is kept in probation: %s",
+    "corrupt state is quarantined, and the node enters probation without forgetting its vote: %s",
     (_, injectCorruption, reason) => {
       const node = prepared();
       injectCorruption(node);
@@ -444,7 +444,7 @@ describe("opening a group with corrupt log entries", () => {
     node.start();
     expect(node.store.recovered).toMatchObject({ base: { index: 0 }, corruption: undefined });
     const read = node.call<readonly Uint8Array[]>((done) => node.store.readBodies(refs, done));
-    if (!read.ok) throw new Error("bodies are read");
+    if (!read.ok) throw new Error("expected the bodies to be read");
     const lost = refs.filter((_, at) => read.value[at] === LOST_BODY);
     expect(lost.map(({ entry }) => entry)).toEqual([4, 15]);
     expect(node.store.lostBodies()).toEqual(lost);
@@ -465,7 +465,7 @@ describe("opening a group with corrupt log entries", () => {
     expect([node.store.firstIndex(), node.machine.refs().length]).toEqual([9, 40]);
   });
 
-  test("an unrepairable entry above the checkpoint resets the group", () => {
+  test("an unrepairable entry above the checkpoint resets the group to an empty state", () => {
     const { node, injectCorruption, asked } = setUp(false);
     injectCorruption(12, HEAD);
     injectCorruption(14, HEAD);

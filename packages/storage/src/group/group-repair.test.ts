@@ -106,8 +106,8 @@ test("an fsync error on a repaired body fails the store and the waiting read", (
   expect(node.failures).toMatchObject([{ code: "io" }]);
 });
 
-describe("a body that dies while it is being read", () => {
-  test("a body that dies during a read is returned even if a neighbour's repair moves it", () => {
+describe("a body that is released while it is being read", () => {
+  test("a body that is released during a read is still returned, even if the repair of a neighbour moves its entry", () => {
     const { node, peers } = setUp();
     const refs = Array.from({ length: 30 }, (_, at) => {
       return node.add([body(at, 3 * KIB), body(at + 1, 3 * KIB)]);

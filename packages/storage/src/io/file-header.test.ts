@@ -40,9 +40,12 @@ describe("file headers", () => {
       identity,
       { what: "this pages file", found: STORE_FORMAT + 1, supported: STORE_FORMAT },
     ],
-  ] as const)("checkFileHeader reports the problem: %s", (_, header, expected, wrong) => {
-    expect(checkFileHeader(header, expected, crc32)).toEqual(wrong);
-  });
+  ] as const)(
+    "checkFileHeader returns the matching description for this problem: %s",
+    (_, header, expected, wrong) => {
+      expect(checkFileHeader(header, expected, crc32)).toEqual(wrong);
+    },
+  );
 
   test.each([
     ["pages", "KQPG"],

@@ -126,7 +126,7 @@ describe("FileAppender", () => {
     }
   });
 
-  test("closing a FileAppender waits for the request in flight and fails it with closed", () => {
+  test('closing a FileAppender waits for the request in flight and fails it with the code "closed"', () => {
     for (const request of ["create", "write", "sync"] as const) {
       const { disk, open } = recordingDisk();
       const file = new FileAppender(disk, "a/b");

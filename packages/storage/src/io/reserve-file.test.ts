@@ -67,7 +67,7 @@ test("concurrent releases of the reserve all succeed", () => {
   expect(results).toEqual([true, true]);
 });
 
-test("a release during creation completes when the creation succeeds or fails", () => {
+test("releasing the reserve while it is being created frees its space, whether the creation succeeds or fails", () => {
   for (const space of [150, 50]) {
     const disk = new MemoryDisk();
     disk.spaceBytes = space;

@@ -155,7 +155,7 @@ function failing(
 }
 
 describe("openIdentity", () => {
-  test("a directory keeps its random disk id across opens, and another directory gets its own", () => {
+  test("a directory keeps its random disk id across opens, and another directory gets a different id", () => {
     const disk = new MemoryDisk();
     const first = open(disk);
     const again = open(disk, {}, 2);
@@ -201,7 +201,7 @@ describe("openIdentity", () => {
     }
   });
 
-  test("a corrupt members file is rewritten, and one of a newer version rejects the open", () => {
+  test("a corrupt members file is rewritten, but a members file of a newer version makes the open fail", () => {
     const disk = new MemoryDisk();
     open(disk);
     disk.contents("members").fill(7, 10, 20);

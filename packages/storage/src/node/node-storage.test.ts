@@ -168,7 +168,7 @@ describe("opening a data directory", () => {
     });
   });
 
-  test("a directory with a newer format is rejected before its checksum is verified", () => {
+  test("a directory with a newer format is rejected as newer, not as corrupt, even if the checksum does not match", () => {
     const disk = new MemoryDisk();
     opened(disk);
     disk.crash();
@@ -325,7 +325,7 @@ describe("an open NodeStorage", () => {
   const LOG = "wal/0000000001.seg";
   const format = (node: ToyNode): unknown => decodeNodeMeta(node.disk.contents("node.meta"), crc32);
 
-  test("a raised format is persisted, with retries while the disk is full", () => {
+  test("a raised directory format is persisted, with retries while the disk is full", () => {
     const node = new ToyNode(crc32);
     node.start();
     expect(format(node)).toMatchObject({ format: 1, used: false });
@@ -542,7 +542,7 @@ describe("an open NodeStorage", () => {
     expect([...late]).toEqual([]);
   });
 
-  test("an append during close fails with closed and is not reported as a store failure", () => {
+  test('an append during close fails with the code "closed" and is not reported as a store failure', () => {
     const node = new ToyNode(crc32);
     node.start();
     const results: unknown[] = [];

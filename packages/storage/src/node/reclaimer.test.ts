@@ -45,7 +45,7 @@ function setUp(observationMs: number) {
   return { state, reclaimer: new Reclaimer(wal, new Map([[GROUP, group]]), observationMs) };
 }
 
-test("a sparse segment is compacted once its live data is stable for the observation time", () => {
+test("a segment that is less than half live is compacted once its live data is stable for the observation time", () => {
   const { state, reclaimer } = setUp(2_000);
   for (let ms = 0; ms < 2_000; ms += 100) reclaimer.tick(ms);
   expect(state.compacted).toBe(0);
@@ -132,7 +132,7 @@ describe("segments shared by several groups", () => {
     return { events, reclaimer };
   }
 
-  test("a segment is reclaimed once all groups, given the retained bytes, release it", () => {
+  test("a segment is reclaimed once every group has been told the retained bytes and has agreed to release it", () => {
     const { events, reclaimer } = shared({});
     expect(events.slice(0, 7)).toEqual([
       ...["a may 10 3000", "b may 11 3000", "a release 10", "b release 11"],

@@ -56,7 +56,7 @@ describe("repair of a corrupt body", () => {
     expect([repairer.lost(), repairer.heldRecord(corrupted)]).toEqual([[], undefined]);
     // The next repair is written to the same file.
     const [first] = fixture.add(1, 5_000);
-    if (first === undefined) throw new Error("a body");
+    if (first === undefined) throw new Error("expected a body");
     fixture.corrupt(first);
     fixture.advance(logIndex(4));
     harness.repair(4);
@@ -102,7 +102,7 @@ describe("repair of a corrupt body", () => {
     expect(repairer.heldRecord(corrupted)).toBeUndefined();
   });
 
-  test("a held body is written in the background once its entry has left the log", () => {
+  test("a repaired body held in memory is written in the background once its entry has left the log", () => {
     const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { repairer, fixture } = harness;
     harness.peersHave = ({ kind }) => kind === "body";
@@ -116,7 +116,7 @@ describe("repair of a corrupt body", () => {
     expect(harness.areIntact(refs)).toEqual([true, true, true]);
   });
 
-  test("a held body is dropped once compaction has copied it with its entry", () => {
+  test("a repaired body held in memory is dropped once compaction has copied it with its entry", () => {
     const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { repairer, fixture } = harness;
     harness.peersHave = ({ kind }) => kind === "body";
@@ -133,7 +133,7 @@ describe("repair of a corrupt body", () => {
     ]);
   });
 
-  test("a held body is dropped once the whole entry has been repaired in place", () => {
+  test("a repaired body held in memory is dropped once the whole entry has been repaired in place", () => {
     const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { repairer, fixture } = harness;
     harness.peersHave = ({ kind }) => kind === "body";
@@ -167,7 +167,7 @@ describe("repair of a corrupt body", () => {
     const { harness, refs } = BodyRepairHarness.withCorruptBody();
     const { fixture } = harness;
     const [second] = fixture.add(1, 9_000);
-    if (second === undefined) throw new Error("a body");
+    if (second === undefined) throw new Error("expected a body");
     fixture.corrupt(second);
     fixture.advance(logIndex(4));
     harness.peersHave = ({ kind }) => kind === "body";
@@ -179,7 +179,7 @@ describe("repair of a corrupt body", () => {
     expect(harness.areIntact(refs)).toEqual([true, true, true]);
   });
 
-  test("an intact entry and an entry with no recoverable body both stay where they are", () => {
+  test("repair moves neither an intact entry nor an entry with no recoverable body", () => {
     const harness = new BodyRepairHarness();
     const { fixture } = harness;
     const [whole = [], corrupted = []] = [fixture.add(1, 0), fixture.add(1, 1_000)];
@@ -207,7 +207,7 @@ describe("repair of a corrupt body", () => {
     expect(harness.areIntact([...refs, ...more])).toEqual([true, true, true, true]);
   });
 
-  test("repairs roll over to a new body segment when one is full, and close an unused one", () => {
+  test("repair starts a new body segment when the current segment is full, and closes a segment that is no longer used", () => {
     const harness = new BodyRepairHarness(true, 500);
     const { fixture, repairer } = harness;
     const refs = [0, 1, 2, 3, 4].flatMap((at) => fixture.add(1, at * 1_000, [body(at, 200)]));
@@ -247,7 +247,7 @@ describe("repair of a corrupt body", () => {
     expect([isMoved, harness.areIntact(refs)]).toEqual([true, [true, true, true]]);
   });
 
-  test("a body is repaired even if its entry is moved without it while the entry is fetched", () => {
+  test("a body is repaired even if compaction moves its entry, without that body, while the entry is being fetched", () => {
     const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { map, source } = harness.fixture;
     harness.fixture.advance(logIndex(3));
@@ -297,7 +297,7 @@ describe("repair of a corrupt body", () => {
     expect(repairer.lost()).toEqual(refs);
   });
 
-  test("live bodies are moved away from a corrupt dead body, which is not fetched", () => {
+  test("live bodies are moved away from a corrupt body that was already released, and that body is not fetched", () => {
     const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { fixture } = harness;
     fixture.kill(corrupted);
@@ -405,7 +405,7 @@ describe("lost bodies", () => {
     expect(harness.takeRequests()).toEqual(["entry 5", "body 5"]);
   });
 
-  test("lost and held records are forgotten when their entry is removed", () => {
+  test("lost bodies and repaired bodies held in memory are forgotten when their entry is removed", () => {
     const { harness, refs, corrupted } = BodyRepairHarness.withCorruptBody();
     const { fixture, repairer } = harness;
     const other = fixture.add(1, 5_000);
@@ -428,7 +428,7 @@ describe("lost bodies", () => {
     ]);
   });
 
-  test("a lost body is no longer listed or retried after it dies", () => {
+  test("a lost body is no longer listed or retried after it is released", () => {
     const { harness, corrupted } = BodyRepairHarness.withCorruptBody();
     harness.repair(2);
     expect(harness.repairer.lost()).toEqual([corrupted]);

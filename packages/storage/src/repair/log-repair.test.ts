@@ -157,7 +157,7 @@ describe("repairLog", () => {
     expect(harness.repair([])).toEqual([{ ok: true, value: 0 }]);
   });
 
-  test("during startup, intact entries are served to peers and uncovered corrupt ones are lost", () => {
+  test("during startup, intact entries are served to peers, and a corrupt entry above the checkpoint is reported as lost", () => {
     const harness = new Harness().injectCorruption(2, 5);
     harness.repair([]);
     const response = [1, 2, 5].map((index) => {

@@ -42,7 +42,7 @@ function setUp() {
   };
   const bodyAt = (index: number, at: number): BodyRef => {
     const ref = refs[index - 1]?.[at];
-    if (ref === undefined) throw new Error("a body");
+    if (ref === undefined) throw new Error("expected a body");
     return ref;
   };
   const serveBody = (index: number, at: number): RepairResponse =>
@@ -112,10 +112,10 @@ describe("serving a body to a peer", () => {
     expect(unknown).toEqual([undefined, undefined, undefined]);
   });
 
-  test("the only body of an entry is served", () => {
+  test("a body is served if it is the only body of its entry", () => {
     const { fixture, serve } = setUp();
     const [ref] = fixture.add(1, 9_000);
-    if (ref === undefined) throw new Error("a body");
+    if (ref === undefined) throw new Error("expected a body");
     expect(serve({ kind: "body", ...ref })).toEqual(fixture.record(ref));
   });
 });
@@ -212,7 +212,7 @@ describe("EntryRepairer.salvage without peers", () => {
       if (location !== undefined) map.setLocation(3, { ...location, ...change });
     };
 
-  test("without peers, only a commands entry in the WAL is returned with its corrupt bodies", () => {
+  test('without peers, an entry with corrupt bodies is returned only if it is of kind "commands" and still in the WAL', () => {
     expect(salvage(() => undefined)).toBeDefined();
     expect(salvage(relocated({ kind: entryKindCode("membership") }))).toBeUndefined();
     expect(salvage(relocated({ segment: 0 }))).toBeUndefined();
