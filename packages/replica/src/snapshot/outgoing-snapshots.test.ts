@@ -162,7 +162,7 @@ describe("the life cycle of a transfer", () => {
     expect(bench.chunks).toHaveLength(0);
     bench.want(2);
     bench.chunks[0]?.(true);
-    expect(bench.take()).toEqual(["piece 2 to 2"]);
+    expect(bench.take()).toEqual(["chunk 2 to 2"]);
     bench.done(new Uint8Array(16));
     expect(bench.take()).toEqual([]);
     bench.done(ID);
@@ -209,7 +209,7 @@ describe("the life cycle of a transfer", () => {
     bench.take();
     bench.sending.tick(monotonic(1_000));
     for (const read of bench.chunks) read(true);
-    expect(bench.take()).toEqual(["piece 1 to 3"]);
+    expect(bench.take()).toEqual(["chunk 1 to 3"]);
   });
 
   test("a transfer is abandoned ten seconds after the last chunk request", () => {
