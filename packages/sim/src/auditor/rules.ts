@@ -273,8 +273,8 @@ export class Rules {
       endLease(message, "undelivered", at.now);
       return "ok";
     }
-    // A message whose lease has expired leaves the ready state first, so that the message's group moves to the back of the
-    // FIFO rotation.
+    // A message whose lease has expired leaves the ready state first, so that its group moves to the back of the FIFO
+    // rotation.
     if (message.state === "ready") setState(message, "gone");
     this.#requeue(message, "undelivered", at);
     return "ok";
