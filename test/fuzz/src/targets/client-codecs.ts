@@ -4,19 +4,15 @@ import { isDeepStrictEqual } from "node:util";
 import { type DescMessage, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
   decodeErrorPayload,
-  decodeExtendRequest,
   decodeFrame,
   decodeReceiptResponse,
   decodeReceiveRequest,
   decodeReceiveResponse,
-  decodeReleaseRequest,
   decodeSendRequest,
   decodeSendResponse,
   decodeTombstoneRequest,
-  ExtendRequestSchema,
   KQueueyError,
   ReceiveRequestSchema,
-  ReleaseRequestSchema,
   SendRequestSchema,
   TombstoneRequestSchema,
 } from "@kqueuey/contract";
@@ -33,8 +29,6 @@ const CODECS: readonly Codec[] = [
   { what: "send", schema: SendRequestSchema, decode: decodeSendRequest },
   { what: "receive", schema: ReceiveRequestSchema, decode: decodeReceiveRequest },
   { what: "tombstone", schema: TombstoneRequestSchema, decode: decodeTombstoneRequest },
-  { what: "extend", schema: ExtendRequestSchema, decode: decodeExtendRequest },
-  { what: "release", schema: ReleaseRequestSchema, decode: decodeReleaseRequest },
   { what: "send response", schema: undefined, decode: decodeSendResponse },
   { what: "receive response", schema: undefined, decode: decodeReceiveResponse },
   { what: "receipt response", schema: undefined, decode: decodeReceiptResponse },

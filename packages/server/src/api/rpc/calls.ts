@@ -1,17 +1,17 @@
 /**
  * Transport-independent implementation of the native API's calls: each validates its input against the limits and then
  * calls the broker. An error in the call as a whole is thrown. An error in one batch entry becomes that entry's result,
- * and the other entries proceed. Values have the shape of the contract's hand-written codecs, which the broker also
- * uses, so the hot path copies nothing.
+ * and the other entries proceed. Send, receive and tombstone requests have the shape of the contract's hand-written
+ * codecs, which the broker also uses, so the hot path copies nothing.
  */
 import type {
-  HotExtendRequest,
+  ExtendRequest,
   HotReceiveRequest,
-  HotReleaseRequest,
   HotSendRequest,
   HotTombstoneRequest,
   Limits,
   Range,
+  ReleaseRequest,
 } from "@kqueuey/contract";
 import {
   describeOutOfRange,
@@ -213,7 +213,7 @@ export async function tombstone(
 export async function extend(
   broker: Broker,
   caller: Caller,
-  request: HotExtendRequest,
+  request: ExtendRequest,
 ): Promise<readonly ReceiptResult[]> {
   const { queue } = request;
   const context = contextFor(caller, queue, request.requestId);
@@ -236,13 +236,19 @@ export async function extend(
 export async function release(
   broker: Broker,
   caller: Caller,
-  request: HotReleaseRequest,
+  request: ReleaseRequest,
 ): Promise<readonly ReceiptResult[]> {
   const { queue } = request;
   const context = contextFor(caller, queue, request.requestId);
   checkBatchCount(request.entries.length);
+  const entries = request.entries.map(({ receiptHandle, delayMs, failure, final }) => ({
+    receiptHandle,
+    delayMs,
+    ...(failure !== "" && { failure }),
+    ...(final && { isFinal: final }),
+  }));
   return executeValidEntries(
-    request.entries,
+    entries,
     ({ delayMs }) => outOfRange("delay_ms", delayMs, LIMITS.delayMs),
     (valid) => broker.release(context, queue, valid, { notBegun: request.notBegun }),
   );

@@ -19,9 +19,7 @@ import { extend, receive, release, send, tombstone } from "./calls.ts";
 import { toConnectError } from "./connect-errors.ts";
 import { createInspection } from "./inspection.ts";
 import {
-  fromExtendEntries,
   fromReceiveRequest,
-  fromReleaseEntries,
   fromSendRequest,
   fromTombstoneRequest,
   toReceiptResults,
@@ -210,18 +208,13 @@ function messageMethods(broker: Broker, run: Run): Omit<QueueMethods, Administra
       }),
     extend: (request, context) =>
       run(context, async (caller) => {
-        const { queue, omitSuccesses, requestId } = request;
-        const call = { queue, entries: fromExtendEntries(request), omitSuccesses, requestId };
-        const results = await extend(broker, caller, call);
-        return { results: toReceiptResults(results, omitSuccesses) };
+        const results = await extend(broker, caller, request);
+        return { results: toReceiptResults(results, request.omitSuccesses) };
       }),
     release: (request, context) =>
       run(context, async (caller) => {
-        const { queue, omitSuccesses, notBegun, requestId } = request;
-        const entries = fromReleaseEntries(request);
-        const call = { queue, entries, omitSuccesses, notBegun, requestId };
-        const results = await release(broker, caller, call);
-        return { results: toReceiptResults(results, omitSuccesses) };
+        const results = await release(broker, caller, request);
+        return { results: toReceiptResults(results, request.omitSuccesses) };
       }),
   };
 }

@@ -1,7 +1,7 @@
 /**
  * Converts between the broker's values and the generated protobuf messages, in both directions. Hot-path calls (send,
- * receive, tombstone, extend, release) use these conversions only on the Connect transport. On the WebSocket stream,
- * hand-written codecs decode them directly into plain objects.
+ * receive and tombstone) use these conversions only on the Connect transport. On the WebSocket stream, hand-written
+ * codecs decode them directly into plain objects.
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
@@ -10,13 +10,11 @@ import type {
   QueueAttributes as AttributesMessage,
   CreateQueueRequest,
   DescribeQueueResponseSchema,
-  ExtendRequest,
   Fairness as FairnessMessage,
   FifoAttributes as FifoMessage,
   HotAttribute,
   HotNewMessage,
   HotReceiveRequest,
-  HotReleaseEntry,
   HotSendRequest,
   HotTombstoneRequest,
   MessageAttributeSchema,
@@ -26,7 +24,6 @@ import type {
   ReceiptResultSchema,
   ReceivedMessageSchema,
   ReceiveRequest,
-  ReleaseRequest,
   SendRequest,
   SendResultSchema,
   SetQueueAttributesRequest,
@@ -114,26 +111,6 @@ export function fromTombstoneRequest(request: TombstoneRequest): HotTombstoneReq
     throw new KQueueyError("MALFORMED_REQUEST", text);
   }
   return { queue, receiptHandles, runs, omitSuccesses, requestId };
-}
-
-/** Converts the entries of an ExtendRequest to the plain type. */
-export function fromExtendEntries(
-  request: ExtendRequest,
-): readonly { readonly receiptHandle: string; readonly visibilityTimeoutMs: number | undefined }[] {
-  return request.entries.map(({ receiptHandle, visibilityTimeoutMs }) => ({
-    receiptHandle,
-    visibilityTimeoutMs,
-  }));
-}
-
-/** Converts the entries of a ReleaseRequest to the plain type. */
-export function fromReleaseEntries(request: ReleaseRequest): readonly HotReleaseEntry[] {
-  return request.entries.map(({ receiptHandle, delayMs, failure, final }) => ({
-    receiptHandle,
-    delayMs,
-    ...(failure !== "" && { failure }),
-    ...(final && { isFinal: final }),
-  }));
 }
 
 /** Converts send results. `index` is the position of the message in the request. */

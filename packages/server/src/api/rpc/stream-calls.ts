@@ -1,6 +1,7 @@
 /**
  * Dispatches requests on the WebSocket stream: decodes the payload, makes the call and returns an encoder for the
- * response. The five hot-path methods use hand-written codecs; the others use the generated protobuf codecs.
+ * response. Send, receive and tombstone use hand-written codecs (ADR 10), and extend and release share the tombstone
+ * response. All other messages use the generated protobuf codecs.
  */
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
@@ -14,13 +15,12 @@ import {
   DeleteQueueResponseSchema,
   DescribeQueueRequestSchema,
   DescribeQueueResponseSchema,
-  decodeExtendRequest,
   decodeReceiveRequest,
-  decodeReleaseRequest,
   decodeSendRequest,
   decodeTombstoneRequest,
   ExplainMessageRequestSchema,
   ExplainMessageResponseSchema,
+  ExtendRequestSchema,
   encodePackedMessages,
   encodePackedSendResponse,
   encodeReceiptResponse,
@@ -40,6 +40,7 @@ import {
   PeekMessagesResponseSchema,
   PurgeQueueRequestSchema,
   PurgeQueueResponseSchema,
+  ReleaseRequestSchema,
   ResumeQueueRequestSchema,
   ResumeQueueResponseSchema,
   SetQueueAttributesRequestSchema,
@@ -72,12 +73,12 @@ function respondWith(encode: (writer: WireWriter) => void): StreamResponse {
 
 /** Creates one `StreamCall` per method. */
 export function createStreamCalls(broker: Broker): Readonly<Record<MethodName, StreamCall>> {
-  return { ...hotCalls(broker), ...administrativeCalls(broker), ...inspectionCalls(broker) };
+  return { ...messageCalls(broker), ...administrativeCalls(broker), ...inspectionCalls(broker) };
 }
 
-type HotMethod = "send" | "receive" | "tombstone" | "extend" | "release";
+type MessageMethod = "send" | "receive" | "tombstone" | "extend" | "release";
 
-function hotCalls(broker: Broker): Readonly<Record<HotMethod, StreamCall>> {
+function messageCalls(broker: Broker): Readonly<Record<MessageMethod, StreamCall>> {
   return {
     async send(caller, frame) {
       const request = decodeSendRequest(frame.bytes, frame.payloadStart);
@@ -112,12 +113,12 @@ function hotCalls(broker: Broker): Readonly<Record<HotMethod, StreamCall>> {
       return respondWith((writer) => encodeReceiptResponse(writer, results, request.omitSuccesses));
     },
     async extend(caller, frame) {
-      const request = decodeExtendRequest(frame.bytes, frame.payloadStart);
+      const request = decode(ExtendRequestSchema, frame.bytes.subarray(frame.payloadStart));
       const results = await extend(broker, caller, request);
       return respondWith((writer) => encodeReceiptResponse(writer, results, request.omitSuccesses));
     },
     async release(caller, frame) {
-      const request = decodeReleaseRequest(frame.bytes, frame.payloadStart);
+      const request = decode(ReleaseRequestSchema, frame.bytes.subarray(frame.payloadStart));
       const results = await release(broker, caller, request);
       return respondWith((writer) => encodeReceiptResponse(writer, results, request.omitSuccesses));
     },
@@ -141,7 +142,7 @@ const NONE: Uint8Array = new Uint8Array(0);
 
 function administrativeCalls(
   broker: Broker,
-): Readonly<Record<Exclude<MethodName, HotMethod | InspectionMethod>, StreamCall>> {
+): Readonly<Record<Exclude<MethodName, MessageMethod | InspectionMethod>, StreamCall>> {
   const administration = createAdministration(broker);
   return {
     createQueue: schemaCall(

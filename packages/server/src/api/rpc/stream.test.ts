@@ -12,8 +12,7 @@ import {
   decodeErrorPayload,
   decodeReceiptResponse,
   decodeSendResponse,
-  encodeExtendRequest,
-  encodeReleaseRequest,
+  ExtendRequestSchema,
   encodeSendRequest,
   encodeTombstoneRequest,
   FRAME_KIND,
@@ -21,6 +20,7 @@ import {
   KQueueyError,
   METHOD,
   PROTOCOL_VERSION,
+  ReleaseRequestSchema,
   StreamGoAwaySchema,
   StreamWelcomeSchema,
   type WireWriter,
@@ -148,19 +148,16 @@ describe("stream calls", () => {
     const handles = [first?.receiptHandle ?? "", second?.receiptHandle ?? ""];
     const [handle = ""] = handles;
     const common = { queue: "q", omitSuccesses: false, requestId: "" };
-    client.request(3, METHOD.extend, (w) =>
-      encodeExtendRequest(w, {
-        ...common,
-        entries: handles.map((receiptHandle) => ({ receiptHandle, visibilityTimeoutMs: 9_000 })),
-      }),
-    );
-    client.request(4, METHOD.release, (w) =>
-      encodeReleaseRequest(w, {
-        ...common,
-        entries: [{ receiptHandle: handle, delayMs: 0 }],
-        notBegun: false,
-      }),
-    );
+    const extend = create(ExtendRequestSchema, {
+      ...common,
+      entries: handles.map((receiptHandle) => ({ receiptHandle, visibilityTimeoutMs: 9_000 })),
+    });
+    client.request(3, METHOD.extend, (w) => w.raw(toBinary(ExtendRequestSchema, extend)));
+    const release = create(ReleaseRequestSchema, {
+      ...common,
+      entries: [{ receiptHandle: handle }],
+    });
+    client.request(4, METHOD.release, (w) => w.raw(toBinary(ReleaseRequestSchema, release)));
     client.request(5, METHOD.tombstone, (w) =>
       encodeTombstoneRequest(w, { ...common, receiptHandles: handles, runs: [] }),
     );
