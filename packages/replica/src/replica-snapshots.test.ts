@@ -1,4 +1,4 @@
-/** Tests a whole replica's snapshot transfers and its handling of lost message bodies. */
+/** Tests snapshot transfers and the handling of lost message bodies on a complete replica. */
 import { crc32 } from "node:zlib";
 import { logIndex, nodeId, term } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";

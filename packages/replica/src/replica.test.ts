@@ -329,8 +329,8 @@ describe("a new leader", () => {
   const HOUR = { estimatedTime: clusterTime(3_600_000) };
 
   /**
-   * Creates a leader elected by node 2, which estimates that an hour has passed. Also returns an early request's
-   * replies.
+   * Creates a leader that was elected by node 2, which estimates that an hour has passed. Also returns the replies to a
+   * request that was submitted before the leader was ready.
    */
   function elected(): { readonly it: ReplicaHarness; readonly replies: readonly EngineReply[] } {
     const it = new ReplicaHarness(3);

@@ -3,11 +3,11 @@
  * synchronous: events arrive as method calls, `run` processes them, effects leave through `ReplicaDeps` and the store,
  * and I/O completions return as new events through `later`.
  *
- * On the leader, `submit` copies a command into the open entry, and `run` closes and proposes that entry. Raft's
- * `Ready` then has it written locally and sent to the followers in parallel. Once it is durable on a quorum, it is
- * committed and applied, and the caller gets its outcome. A receive takes the same path once messages are available,
- * and its response also waits for the bodies to be read. The state for all this is in a `Leadership`, which exists only
- * while this replica is the leader.
+ * On the leader, `submit` adds a command to the log entry that is being batched, and `run` proposes that entry. The
+ * entry is then written locally and sent to the followers in parallel. Once it is durable on a quorum, it is committed
+ * and applied, and the caller gets the command's outcome. A receive takes the same path once messages are available,
+ * and its response also waits for the bodies to be read. The state for these steps is in a `Leadership` object, which
+ * exists only while this replica is the leader.
  */
 import type {
   ClusterTimeMs,
@@ -58,7 +58,10 @@ const FOLLOWER_RESPONSES: ReadonlySet<RaftMessage["kind"]> = new Set([
   "append-rejected",
   "heartbeat-response",
 ]);
-/** The maximum rounds per run. Remaining work waits for the next run, so that I/O is not starved. */
+/**
+ * The maximum number of propose, write and apply cycles per call of `run`. Remaining work waits for the next call, so
+ * that I/O is not starved.
+ */
 const ROUNDS_MAX = 64;
 
 /** The replica of one group on this node. */
@@ -313,7 +316,8 @@ export class Replica {
   }
 
   /**
-   * Cancels a request whose caller has gone. A waiting receive is dropped, and a proposed one is undone when granted.
+   * Cancels a request whose caller has gone. A waiting receive is dropped. If the receive was already proposed, its
+   * leases are undone once it is applied.
    */
   cancel(ticket: Ticket): void {
     ticket.cancelled = true;
@@ -428,7 +432,8 @@ export class Replica {
   }
 
   /**
-   * Records match vectors as soon as they are durable, because a node on a stale disk may campaign before they apply.
+   * Records match vectors as soon as their entries are durable, because a node on a stale disk may campaign before the
+   * entries are applied.
    */
   #recordMatchVectors(entries: readonly Entry[]): void {
     for (const entry of entries) {
@@ -445,7 +450,7 @@ export class Replica {
       this.#clock.startLeading(state.term, this.#nowMs);
       this.#leadership = this.#createLeadership();
     } else if (state.role !== "leader" && previous !== undefined) {
-      // Drop it first, because the callers that are notified below may submit new requests synchronously.
+      // Drop the leadership first, because the callers that are notified below may submit new requests synchronously.
       this.#leadership = undefined;
       this.#clock.stopLeading(this.#nowMs);
       previous.stepDown(state.leader);

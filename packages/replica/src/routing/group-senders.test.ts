@@ -1,4 +1,4 @@
-/** Tests which channel each kind of message between replicas uses. */
+/** Tests which connection, main or bulk, each kind of message between replicas uses. */
 import { type GroupId, groupId, logIndex, nodeId, Prng, term } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { decodeFrame } from "../wire/frame.ts";

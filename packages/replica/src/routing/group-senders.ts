@@ -1,4 +1,7 @@
-/** Encodes the messages between replicas as frames and sends each kind on the appropriate channel. */
+/**
+ * Encodes the messages between replicas as frames and sends them. Messages that may be large use the bulk connection,
+ * so that they do not delay the Raft traffic on the main connection.
+ */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { EnginePorts } from "../api/ports.ts";
 import type { ReplicaDeps } from "../api/replica-deps.ts";
@@ -28,7 +31,8 @@ export function createGroupSenders(
     sendRaft: (message, clusterTime, estimatedTime) => {
       const packet = { group, clusterTime, estimatedTime, message: encodeRaftMessage(message) };
       const isSent = net.send(message.to, "main", raftFrame([packet]));
-      // Responses are matched to heartbeats by count, so counting an unsent one would skew all later samples.
+      // Responses are matched to heartbeats by count, so counting an unsent heartbeat would skew all later round-trip
+      // times.
       if (isSent && message.kind === "heartbeat") heartbeatSent(message.to);
     },
     sendSnapshot: (to, message) => {

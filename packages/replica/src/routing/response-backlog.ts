@@ -1,6 +1,6 @@
 /**
- * Buffers large responses while the connection to a peer is under backpressure. They are sent in order as the
- * connection drains, unless the caller cancels first.
+ * Buffers large responses while the connection to a peer is under backpressure. The responses are sent in order as the
+ * connection drains, unless their callers cancel first.
  */
 import type { NodeId } from "@kqueuey/base";
 

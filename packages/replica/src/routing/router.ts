@@ -1,6 +1,7 @@
 /**
- * Routes each request from this node's endpoints to the group's leader. A request is executed locally, forwarded over
- * one hop, or held until there is a leader. Mutating requests carry ids, so retrying after a lost response is safe.
+ * Routes each request from this node's API endpoints to the leader of its Raft group. A request is executed locally,
+ * forwarded over one hop, or held until there is a leader. Mutating requests carry request ids, so retrying after a
+ * lost response is safe.
  */
 import type { GroupId, MonotonicMs, NodeId, Random } from "@kqueuey/base";
 import { ByteReader, between, monotonic, RecentMap, TransientMap } from "@kqueuey/base";
@@ -44,7 +45,10 @@ export interface RouterDeps {
   understands(peer: NodeId, feature: string): boolean | undefined;
   /** Reports the completion of a forwarded request that has a call id. */
   served?(call: ServedCall): void;
-  /** Returns the bodies of a grant to the response budget after they were sent or are no longer needed. */
+  /**
+   * Releases the memory that a receive's body records occupy in the response budget, after they were sent or are no
+   * longer needed.
+   */
   released(records: readonly Uint8Array[]): void;
 }
 
@@ -119,7 +123,7 @@ export class Router {
     this.#timeoutMs = limits.timeoutMs;
     this.#callsMax = limits.callsMax;
     this.#deps = deps;
-    // A response to the previous process may still be in flight, and must not match a call of this one.
+    // A response to this node's previous process may still be in flight, and must not match a call of this process.
     this.#serial = deps.random.nextU32() * SERIALS_PER_PROCESS;
   }
 
@@ -162,8 +166,8 @@ export class Router {
   }
 
   /**
-   * Starts an engine run. Calls made between runs were dated with the previous run's time, which is long past if the
-   * process was paused, so their deadlines are shifted to count from now.
+   * Starts an engine run. The deadlines of calls made since the previous run were computed from that run's time, which
+   * is long past if the process was paused. They are therefore shifted to count from now.
    */
   beginRun(nowMs: MonotonicMs): void {
     const lateMs = nowMs - this.#nowMs;
@@ -285,8 +289,8 @@ export class Router {
     for (const call of this.#calls.values()) {
       if (call.state.kind === "forwarded" && call.state.node === peer) this.#retryLater(call);
     }
-    // Each direction has its own connection, so the peer may have noticed first and already sent new requests. It is
-    // told to retry once a connection to it works, however many break before then.
+    // Each direction has its own connection, so the peer may have noticed the failure first and already sent new
+    // requests, which are dropped here. Remember them, so that the peer is told to retry as soon as a connection works.
     for (const { serial } of this.#backlog.dropAllFor(peer)) {
       this.#unsentReplies.set(`${peer}/${serial}`, { peer, serial });
     }
@@ -490,7 +494,8 @@ function isResult(reply: EngineReply | undefined): reply is EngineReply {
 }
 
 /**
- * Turns a rejection into UNAVAILABLE. A rejection claims that nothing was done, but an earlier attempt may have run.
+ * Turns a rejection into UNAVAILABLE. A rejection promises that nothing was executed, which is not certain if an
+ * earlier attempt may have run.
  */
 function asUncertain(reply: EngineReply): EngineReply {
   if (reply.kind !== "failed") return reply;

@@ -1,5 +1,6 @@
 /**
- * A replica's periodic maintenance: it takes checkpoints, compacts the log, and frees the memory of purged messages.
+ * A replica's periodic maintenance. It takes checkpoints (copies of the queue state on the local disk), compacts the
+ * Raft log behind them, and frees the memory of purged messages.
  */
 import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { logIndex } from "@kqueuey/base";
@@ -18,7 +19,9 @@ import { encodeGroupMeta } from "../wire/group-meta.ts";
 const RUN_INTERVAL_MS = 200;
 /** The number of pages of purged messages that are freed per run. */
 const SWEEP_PAGES = 64;
-/** A full follower that has accepted no entry for this long is assumed to have no space for the next one. */
+/**
+ * A follower with a full disk that has accepted no entry for this long is assumed to have no space for the next one.
+ */
 const STUCK_AFTER_MS = 5_000;
 
 /** The replica's current state and the checkpoint callbacks for one maintenance run. */
@@ -60,7 +63,7 @@ export class CheckpointScheduler {
   readonly #raft: CheckpointSchedulerDeps["raft"];
   readonly #dedupStore: CheckpointSchedulerDeps["dedupStore"];
   #nextRunMs = 0;
-  /** The match index of each full follower, and when it last changed. */
+  /** The match index of each follower whose disk is full, and when that index last changed. */
   #full = new Map<NodeId, { readonly match: LogIndex; readonly sinceMs: MonotonicMs }>();
   #compactedTo: LogIndex = logIndex(0);
   /** The pending snapshot requests, each with the lowest index that it must cover. */
@@ -93,7 +96,8 @@ export class CheckpointScheduler {
     const stats = this.#store.stats();
     if (stats.checkpointRunning) return;
     const isRequested = this.#serveSnapshotRequests(context.machine.appliedIndex);
-    // The leader checkpoints last, so that its followers have finished theirs and can take over meanwhile.
+    // The leader checkpoints later than its followers, so that they have finished and can take over during its
+    // checkpoint.
     const due = this.#checkpointEveryBytes * (context.isLeader ? 1.25 : 1);
     const applied = context.machine.appliedIndex;
     // Without a quorum, the log grows but the state does not, and repeating the same checkpoint would be useless.

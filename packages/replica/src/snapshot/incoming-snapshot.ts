@@ -75,7 +75,8 @@ export class IncomingSnapshot {
         this.#onChunk(message, now.ms);
         return;
       case "gone":
-        // A complete snapshot no longer needs its sender, which may reject a duplicate request for a received chunk.
+        // Once all chunks have arrived, the transfer no longer needs the sender. Ignore `gone` then, because it may be
+        // the response to a duplicate request.
         if (this.#isCurrent(message.id) && this.#transfer?.installing === false) {
           this.#transfer = undefined;
         }
@@ -126,8 +127,8 @@ export class IncomingSnapshot {
         }
         const installer = result.value;
         if (installer.meta.index <= now.applied) {
-          // This node already has the snapshot, so its response was lost. Report success, or the leader would keep
-          // offering it because its log starts later.
+          // This node has already applied the snapshot's index, so its earlier response was lost. Report success.
+          // Otherwise the leader, which has compacted its log, would keep offering the snapshot.
           installer.abort();
           this.#deps.send(from, { kind: "done", id: installer.id, installed: true });
           return;

@@ -14,7 +14,7 @@ const META: CheckpointMeta = {
   hardState: undefined,
 };
 
-/** Returns the checkpoint units of a queue with one message. */
+/** Returns the checkpoint units (the separately encoded parts of the state) of a queue with one message. */
 function unitsOfOne(): readonly CheckpointUnit[] {
   const log = new ManualLog();
   log.write(creationOf(QUEUE, "orders"));

@@ -1,4 +1,7 @@
-/** Tests the backward search for the newest match vector in a log. */
+/**
+ * Tests the backward search of the Raft log for the newest match vector (the record of each member's acknowledged
+ * index).
+ */
 import { clusterTime, incarnation, logIndex, nodeId, term, wallTime } from "@kqueuey/base";
 import { EntryBuilder } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";

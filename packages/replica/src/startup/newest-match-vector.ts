@@ -1,13 +1,17 @@
 /**
- * Finds the newest match vector in the log at startup. Its entry is applied only after a leader is elected, but the
- * node needs the vector for that election, in which a node on a stale disk may take part.
+ * Finds the newest match vector in the Raft log at startup. A match vector records the index that each member has
+ * acknowledged, and exposes a node that restarted from a stale disk. Its entry may be applied only after a leader is
+ * elected, but this node needs the vector during that election in order to ignore such a node.
  */
 import { type LogIndex, logIndex } from "@kqueuey/base";
 import { readMatchVector } from "@kqueuey/queue";
 import type { Entry, RecordedMatch } from "@kqueuey/raft";
 import type { GroupStore } from "@kqueuey/storage";
 
-/** The size of the first search window. A vector is logged every second. Each further window is four times larger. */
+/**
+ * The number of entries in the first search window. A vector is logged every second, so one is usually found there.
+ * Each further window is four times larger.
+ */
 const ENTRIES = 64;
 const READ_BYTES = 4 * 1_048_576;
 

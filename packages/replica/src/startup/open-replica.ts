@@ -1,6 +1,6 @@
 /**
- * Opens a replica from its group's store: loads the checkpoint into a state machine, tells the store which bodies are
- * live, and creates the Raft instance from the recovered log.
+ * Opens a replica from its group's store: loads the checkpoint into a queue state machine, tells the store which
+ * message bodies are still in use, and creates the Raft instance from the recovered log.
  */
 import type { MonotonicMs, NewerFormat, NodeId, Random, Term } from "@kqueuey/base";
 import { incarnation, logIndex, term } from "@kqueuey/base";
@@ -21,7 +21,7 @@ export interface RecoveredReplica {
   readonly raft: Raft;
   readonly machine: QueueMachine;
   readonly appliedTerm: Term;
-  /** Undefined if no anchor has been stored. */
+  /** The stored clock anchor (see clock-anchor.ts), or undefined if there is none. */
   readonly anchor: ClockAnchor | undefined;
   readonly discarded: DiscardedMessages;
   readonly dedupStore: DedupStore;
@@ -52,7 +52,8 @@ export interface OpenReplicaOptions {
 }
 
 /**
- * Loads the store's checkpoint into a new state machine, if there is one, and tells the store which bodies are live.
+ * Loads the store's checkpoint, if there is one, into a new state machine, and tells the store which bodies are still
+ * in use.
  */
 export function loadMachine(
   store: Pick<

@@ -127,7 +127,9 @@ export class Startup {
     else storage.close(() => done());
   }
 
-  /** Repeats the greeting to all peers while the bootstrap decision is pending. */
+  /**
+   * Repeats the greeting (the report of this directory's state) to all peers while the bootstrap decision is pending.
+   */
   repeatGreeting(): void {
     if (this.#phase.kind !== "greeting") return;
     for (const peer of this.#deps.addressBook.others) this.greet(peer);
@@ -151,7 +153,7 @@ export class Startup {
       this.#phase.bootstrap.onGreeting(from, state, at);
       this.#decide();
     } else if (state === "fresh") {
-      this.greet(from); // The greeting sent on connection may have come too early.
+      this.greet(from); // The peer may have missed the greeting sent when it connected.
     }
   }
 

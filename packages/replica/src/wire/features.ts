@@ -1,10 +1,11 @@
 /**
  * Feature negotiation between nodes of different versions. Each node lists its features in a `features` frame when it
  * connects and again with every status, since frames may be lost. A version that predates this frame ignores it and is
- * assumed to have no features. A new kind of frame or message is named here and sent only to peers that support it. A
- * new format in logs or files is used only when all members support it.
+ * assumed to have no features.
  *
- * Conversely, a message of an unknown kind from a newer peer is logged once per connection.
+ * Each new kind of frame or message gets a feature name here and is sent only to peers that report that feature. A new
+ * format in the Raft log or in files is used only when all members support it. If a newer peer sends a message of an
+ * unknown kind anyway, that is logged once per connection.
  */
 import type { NodeId } from "@kqueuey/base";
 
@@ -20,7 +21,7 @@ export const PEER_REPAIR = "copies";
 /** The node serves inspection queries. See inspect.ts. */
 export const INSPECT_QUERIES = "looks";
 
-/** As leader, the node logs each boot as soon as it counts it. See voter-readiness.ts. */
+/** As leader, the node records each restart of a member in the Raft log immediately. See voter-readiness.ts. */
 export const LOGGED_BOOTS = "named-starts";
 
 /** The node serves archived deduplication records. See dedup-message.ts. */

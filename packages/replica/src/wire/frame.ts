@@ -51,7 +51,10 @@ export interface OutgoingPacket extends Omit<RaftPacket, "message"> {
   readonly message: readonly Uint8Array[];
 }
 
-/** The state of a data directory: `fresh` is empty, `new` has a cluster with no election yet, and `member` has more. */
+/**
+ * The state of a data directory. `fresh` is empty, `new` belongs to a cluster that has had no election yet, and
+ * `member` belongs to an established cluster.
+ */
 export type DirectoryState = "fresh" | "new" | "member";
 
 /** A decoded frame. */
@@ -117,7 +120,10 @@ const TRACED_REQUEST = 13;
 const CARRIERS = { snapshot: SNAPSHOT, repair: REPAIR, dedup: DEDUP } as const;
 const FROM_LEADER = 1;
 const ESTIMATED = 2;
-/** Older versions write their remaining wait time, which is always lower, into this field, and never read it. */
+/**
+ * Marks the field as a precondition. Older versions use the field for their remaining wait time, which is always below
+ * this value, and never read it.
+ */
 const HAS_PRECONDITION = 0x8000_0000;
 const ROLES: readonly NodeRole[] = [
   "leader",

@@ -1,4 +1,7 @@
-/** The wire format of inspection queries and their results. They are sent only to peers with the `looks` feature. */
+/**
+ * The wire format of the read-only inspection queries (peek, explain and queue statistics) and their results. Queries
+ * are sent only to peers that report the `INSPECT_QUERIES` feature.
+ */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { clusterTime } from "@kqueuey/base";
 import {

@@ -1,4 +1,7 @@
-/** The wire format of command outcomes other than grants, which are in grant.ts. */
+/**
+ * The wire format of the outcomes that the state machine returns for commands. The outcome of a successful receive has
+ * its own format, in grant.ts.
+ */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { groupId } from "@kqueuey/base";
 import type { CatalogueState, GrantedOutcome, Outcome, RejectionReason } from "@kqueuey/queue";

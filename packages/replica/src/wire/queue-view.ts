@@ -7,7 +7,7 @@ import { queueId } from "@kqueuey/queue";
 const TEXTS_MAX = 64;
 /** The largest 32-bit duration, 49.7 days. Longer ones are clamped, as they are in the native API. */
 const LONGEST_MS = 0xffff_ffff;
-/** The positions are the wire codes, and 0 is a standard queue. */
+/** A deduplication scope is encoded as its position in this list. Position 0 means a standard queue. */
 const FIFO_KINDS: readonly (FifoAttributes["deduplicationScope"] | undefined)[] = [
   undefined,
   "queue",

@@ -223,7 +223,8 @@ function readBody(reader: ByteReader, tag: number, head: Head): RaftMessage | un
 }
 
 /**
- * Decodes the remaining kinds. The hottest one copies the header field by field, because spreads are slow in Node 20.
+ * Decodes the remaining kinds. The most frequent kind, `append-accepted`, copies the header field by field because
+ * object spreads are slow in Node 20.
  */
 function readOtherBody(reader: ByteReader, tag: number, head: Head): RaftMessage | undefined {
   switch (tag) {

@@ -1,4 +1,7 @@
-/** Pins the wire format of the leader's replies, in the same way as layouts.test.ts. */
+/**
+ * Pins the wire format of the leader's replies, which nodes of different versions exchange. Each reply must keep its
+ * leading bytes, must survive a round trip, and must not be decoded from truncated or extended bytes.
+ */
 import { ByteReader, clusterTime, duration, groupId, nodeId } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
