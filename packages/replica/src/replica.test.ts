@@ -49,7 +49,7 @@ function sentTo(it: ReplicaHarness, peer: NodeId): string[] {
 }
 
 describe("a leader", () => {
-  test("a leader records a match vector as soon as it is durable, before it is committed", () => {
+  test("a leader records a match vector (the members' acknowledged indexes) as soon as it is durable, before it is committed", () => {
     const it = leading(3);
     it.passAcknowledged(1_000);
     const { lastIndex } = it;
@@ -94,7 +94,7 @@ describe("a leader", () => {
     expect(it.lastIndex).toBe(lastIndex);
   });
 
-  test("a leader logs a peer's restart immediately and only once", () => {
+  test("a leader records a peer's restart in the Raft log immediately and only once", () => {
     const it = leading(3);
     const { lastIndex } = it;
     it.restart(two, 9);
@@ -104,7 +104,7 @@ describe("a leader", () => {
     expect(recorded.find(({ node }) => node === two)?.boot).toBe(9);
   });
 
-  test("a leader logs a peer's restart only once even if the entry is slow to commit", () => {
+  test("a leader records a peer's restart in the Raft log only once even if the entry is slow to commit", () => {
     const it = leading(5);
     const { lastIndex } = it;
     it.isDiskStuck = true;
@@ -115,7 +115,7 @@ describe("a leader", () => {
     expect(it.lastIndex).toBe(lastIndex + 1);
   });
 
-  test("a leader logs a peer's restart after a failed leadership transfer", () => {
+  test("a leader records a peer's restart in the Raft log after a failed leadership transfer", () => {
     const it = leading(3);
     expect(it.replica.raft.transferLeadership(two).ok).toBe(true);
     it.restart(two, 9);
@@ -135,7 +135,7 @@ describe("a leader", () => {
     expect(it.lastIndex).toBe(lastIndex);
   });
 
-  test("a long poll returns an empty grant when its wait time expires", () => {
+  test("a long poll returns no messages when its wait time expires", () => {
     const it = leading(1);
     const { replies } = it.submit(receiveOf(QUEUE, 500));
     it.pass(490);
@@ -358,7 +358,7 @@ describe("a new leader", () => {
   }
   const timeOf = (it: ReplicaHarness): number => it.replica.clusterNow(it.now);
 
-  test("a new leader serves early requests once a majority agrees on the elapsed time", () => {
+  test("a new leader serves waiting requests once a majority agrees on how much time has elapsed", () => {
     const { it, replies } = elected();
     it.pass(50);
     it.acknowledge(it.others, HOUR);
@@ -366,7 +366,7 @@ describe("a new leader", () => {
     expect(timeOf(it)).toBeGreaterThanOrEqual(3_600_000);
   });
 
-  test("a new leader stops waiting after a second and ignores a single node's estimate", () => {
+  test("a new leader stops waiting for time estimates after a second and ignores a single node's estimate", () => {
     const { it, replies } = elected();
     it.passAcknowledged(200, [two]);
     expect(replies).toMatchObject([{ kind: "found" }]);
@@ -438,7 +438,7 @@ describe("a follower", () => {
     [2, true],
     [1, false],
   ])(
-    "a follower votes for a restarted node whose log had %i entries: %s",
+    "a follower votes for a restarted node only if it kept both entries it acknowledged (has %i, granted: %s)",
     (bootLastIndex, isGranted) => {
       const it = new ReplicaHarness(3);
       it.deliverEntries(2);

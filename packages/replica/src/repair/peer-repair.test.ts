@@ -119,7 +119,7 @@ test("a repair fails immediately when no peer has the data", () => {
   expect(result.response).toBeUndefined();
 });
 
-test("repair waits only once for a silent peer, and uses it again when it returns", () => {
+test("repair waits only once for a silent peer, and uses that peer again when it returns", () => {
   const nodes = new Nodes();
   nodes.serveRepairs(2, (_, done) => done(undefined));
   nodes.unreachable.add(nodeId(3));
@@ -139,7 +139,7 @@ test("repair waits only once for a silent peer, and uses it again when it return
   expect(third.response).toEqual(INTACT);
 });
 
-test("a repair of required data waits until a majority of the peers does not need it", () => {
+test("a repair of required data keeps waiting until a majority reports that the data is not needed", () => {
   const nodes = new Nodes();
   nodes.serveRepairs(2, (_, done) => done(undefined));
   nodes.serveRepairs(3, (_, done) => done("lost"));
@@ -246,7 +246,7 @@ test.each([
   [4, 3],
   [5, 3],
 ])(
-  "in a cluster of %i, a repair of required data fails once %i peers do not need it",
+  "in a cluster of %i, a repair of required data fails once %i peers report that the data is not needed",
   (count, needed) => {
     const nodes = new Nodes(count);
     const result = nodes.repair(true);
@@ -283,7 +283,7 @@ test("waiting for required data is logged at growing intervals, and as an error 
   expect(last).toMatchObject({ level: "error", fields: { what: nodes.whyStuck } });
 });
 
-test("only required data blocks a node, and the reason names the nodes that may have it", () => {
+test("only missing required data blocks a node, and the reported reason names the nodes that may have the data", () => {
   const nodes = new Nodes(4);
   for (const id of [2, 3]) nodes.serveRepairs(id, (_, done) => done("lost"));
   nodes.repair();

@@ -61,7 +61,7 @@ describe("FrameDispatcher", () => {
     ]);
   });
 
-  test("a Raft frame is dispatched per group, and messages with a different sender are dropped", () => {
+  test("the messages in a Raft frame are dispatched by group, and those that name a different sender are dropped", () => {
     const identity = { incarnation: incarnation(1), boot: 1, bootLastIndex: logIndex(0) };
     const nodeInfo = { from: PEER, to: nodeId(1), term: term(1), round: 1 } as const;
     const response: RaftMessage = { kind: "heartbeat-response", ...nodeInfo, identity };

@@ -80,7 +80,7 @@ describe("ResponseBacklog", () => {
     expect(add("b", two, 64)).toBe(true);
   });
 
-  test("a dropped response is reported once, whether dropped alone or with its peer", () => {
+  test("a dropped response is reported as lost once, whether it was cancelled or its peer disconnected", () => {
     add("a", two);
     add("b", three);
     add("c", two);

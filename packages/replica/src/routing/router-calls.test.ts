@@ -170,7 +170,7 @@ describe("a call", () => {
     expect(bench.replies).toHaveLength(1);
   });
 
-  test("a call accepts a response from its target, and a late success while it waits to retry", () => {
+  test("a call accepts a response only from the node it was sent to, and accepts a late success while it waits to retry", () => {
     const handle = bench.call();
     bench.respond(handle, NOT_FOUND, three);
     expect(bench.replies).toEqual([]);
@@ -235,7 +235,7 @@ describe("a call", () => {
     ]);
   });
 
-  test("an inspection waits a second for the leader to report the feature before it fails", () => {
+  test("an inspection query fails with UNSUPPORTED if the leader does not report support within a second", () => {
     bench.understood.clear();
     bench.call(INSPECT);
     bench.run(970);
@@ -292,7 +292,7 @@ describe("a long poll", () => {
     expect(waits()).toEqual([0]);
   });
 
-  test("endPolls leaves a local long poll to the replica", () => {
+  test("endPolls does not cancel or retry a long poll that runs on the local leader", () => {
     bench.leader = me;
     bench.call(RECEIVE);
     bench.router.endPolls();
@@ -314,7 +314,7 @@ describe("a forwarded request", () => {
       return `${frame.serial} to ${to}: ${reply?.kind === "failed" ? reply.code : reply?.kind}`;
     });
 
-  test("a forwarded request is executed, and reported if it has a call id", () => {
+  test("a forwarded request is executed, and reported to the host if it has a call id", () => {
     bench.run(100);
     forward(7, FIND, "c1");
     forward(8);

@@ -158,7 +158,7 @@ describe("forwarded requests", () => {
     expect(replies[1]).toMatchObject({ kind: "failed", code: "UNAVAILABLE" });
   });
 
-  test("a duplicated request is executed and responded to once", () => {
+  test("a duplicated request is executed once and gets one response", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
     follower.router.call(GROUP, FIND, () => undefined);
     forward(follower.sent[0], leader);
@@ -377,7 +377,7 @@ describe("forwarded requests", () => {
     expect(kinds).toEqual(["request", "cancel", ...(ms === 5_900 ? ["request"] : [])]);
   });
 
-  test("a peer is replies exactly once to retry a request whose response could not be sent", () => {
+  test("a peer is told exactly once to retry a request whose response could not be sent", () => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
     for (let i = 0; i < 2; i++) {
       follower.router.call(GROUP, FIND, () => undefined);

@@ -39,7 +39,7 @@ class Bench {
     { checkpointEveryBytes: 100 },
     {
       store: {
-        bodiesReleased: (entry, count) => this.log.push(`${count} of ${entry} died`),
+        bodiesReleased: (entry, count) => this.log.push(`${count} of ${entry} released`),
         checkpoint: (_source, meta, done) => {
           this.meta = meta;
           if (!this.isRunning) this.checkpoints.push(done);
@@ -99,8 +99,8 @@ test("maintenance is due every 200 ms", () => {
   expect([isDue(199), isDue(200)]).toEqual([false, true]);
 });
 
-test("maintenance frees purged messages and reports their dead bodies to the store", () => {
-  expect(bench.run()).toEqual(["1 of 2 died", "needed from 10", "persisted dedup"]);
+test("maintenance frees purged messages and reports their released bodies to the store", () => {
+  expect(bench.run()).toEqual(["1 of 2 released", "needed from 10", "persisted dedup"]);
   expect(bench.run()).toEqual(["needed from 10", "persisted dedup"]);
 });
 
@@ -176,7 +176,7 @@ test("a snapshot request is served by the first checkpoint that covers its index
   expect([snapshots(), snapshots()]).toEqual([["snapshot from 4"], []]);
 });
 
-test("the log is not kept for a full follower that has made no progress for five seconds", () => {
+test("the log is not kept for a follower whose disk is full and that has made no progress for five seconds", () => {
   const three = nodeId(3);
   const neededAt = (nowMs: number, matches: readonly [number, number]): string | undefined => {
     bench.peers = [two, three].map((id, at) => ({

@@ -41,7 +41,7 @@ function find(
   return { found, read };
 }
 
-test("the newest of several vectors is found by reading only the last 64 entries", () => {
+test("the newest of several match vectors is found by reading only the last 64 entries", () => {
   const { found, read } = find(
     10_000,
     new Map([
@@ -54,7 +54,7 @@ test("the newest of several vectors is found by reading only the last 64 entries
   expect(read).toBe(64);
 });
 
-test("a vector far back in the log is found, but not one at or before the applied index", () => {
+test("a match vector far back in the log is found, unless it is at or before the applied index", () => {
   const vectors = new Map([[100, 5]]);
   expect(find(1_000, vectors).found).toMatchObject({ index: 100, vector: [{ match: 5 }] });
   expect(find(1_000, vectors, 99).found?.index).toBe(100);
@@ -62,7 +62,7 @@ test("a vector far back in the log is found, but not one at or before the applie
   expect(find(0, vectors)).toEqual({ found: undefined, read: 0 });
 });
 
-test("an unreadable log yields no vector", () => {
+test("an unreadable log yields no match vector", () => {
   let found: NewestVector | "none" = "none";
   findNewestVector(
     { readEntries: (_, done) => done({ ok: false, failure: { code: "io", message: "no" } }) },

@@ -94,7 +94,7 @@ function opened(...how: Parameters<typeof open>) {
   return { ...result.recovered, status: result.recovered.raft.status() };
 }
 
-test("an initial member starts empty with incarnation 1, or with incarnation 0 in probation", () => {
+test("a replica with an empty disk gets incarnation 1 as an initial member, and incarnation 0 in probation", () => {
   const { appliedTerm, machine, raft, status } = opened(new MemoryDisk());
   expect([appliedTerm, machine.appliedIndex, raft.membership.index]).toEqual([0, 0, 0]);
   const nothing = { term: 0, vote: 0, commit: 0, applied: 0, lastIndex: 0 };

@@ -1,5 +1,5 @@
 /**
- * The wire format of a grant and its bodies:
+ * The wire format of a grant (the messages that one receive leased) and of their bodies:
  *
  *     u48 queue · u8 flags (1 replayed, 2 origins, 4 failures) · u48 first token · u16 messages of the whole grant
  *     u16 count · u32 lease ms · u48 now

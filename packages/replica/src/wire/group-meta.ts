@@ -1,6 +1,6 @@
 /**
- * The encoding of the Raft metadata that a checkpoint stores beside the state machine's units: the membership and the
- * match records.
+ * The encoding of the Raft metadata that a checkpoint stores beside the queue state: the membership and the
+ * match records (the highest index that each member is known to have acknowledged).
  *
  *     u8 version 1 · u53 index of the membership entry · u32 last incarnation
  *     u16 count of members · per member u16 node · u32 incarnation · u8 role

@@ -1,5 +1,5 @@
 /**
- * The wire format of a queue's move tasks:
+ * The wire format of a queue's move tasks, the background jobs that redrive its messages to another queue:
  *
  *     u8 count · per task: 16 bytes of id · u8 status · u8 failure · u48 destination · u32 messages a second
  *                          u48 moved · u48 to move · u48 started, wall clock
