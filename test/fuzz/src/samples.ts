@@ -168,7 +168,8 @@ function outcomeReplies(): readonly EngineReply[] {
   return outcomes.map((outcome) => ({ kind: "outcome", outcome }));
 }
 
-function grantOf(count: number, origins: boolean): GrantedOutcome {
+/** Returns a grant of `count` messages from queue 5. With `origins`, the messages were dead-lettered. */
+export function grantOf(count: number, origins: boolean): GrantedOutcome {
   const column = (from: number): Float64Array =>
     Float64Array.from({ length: count }, (_, i) => from + i);
   return {

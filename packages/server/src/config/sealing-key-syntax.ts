@@ -2,7 +2,7 @@
  * Parses and validates the content of the operator's `sealingKeyFile`, whose keys encrypt the secrets of access keys at
  * rest.
  */
-import { KQueueyError } from "@kqueuey/contract";
+import { configInvalid } from "./startup-errors.ts";
 
 /** A shorter key could be guessed. */
 const TEXT_MIN = 32;
@@ -21,12 +21,10 @@ export function parseSealingKeys(text: string, source: string): readonly Sealing
     .map((line) => line.trim())
     .filter((line) => line !== "" && !line.startsWith("#"));
   if (lines.length === 0)
-    throw invalid(`${source} contains no sealing key: a key must have ${FORM}`);
+    throw configInvalid(`${source} contains no sealing key: a key must have ${FORM}`);
   const at = lines.findIndex((line) => line.length < TEXT_MIN);
   if (at < 0) return lines;
-  throw invalid(`${source}: sealing key number ${at + 1} is too short: a key must have ${FORM}`);
-}
-
-function invalid(message: string): KQueueyError {
-  return new KQueueyError("CONFIG_INVALID", message);
+  throw configInvalid(
+    `${source}: sealing key number ${at + 1} is too short: a key must have ${FORM}`,
+  );
 }

@@ -9,6 +9,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import * as z from "zod";
 import { formatAddress, isWildcard, type PeerConfig, parseAddress } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
+import { configInvalid } from "../config/startup-errors.ts";
 import { readSmallFile, writeSmallFile } from "../host/small-files.ts";
 import type { JoinResponse } from "./members.ts";
 
@@ -69,11 +70,11 @@ export async function joinCluster(config: ServerConfig): Promise<ServerConfig | 
   if (readSmallFile(join(config.storageDirectory, "node.meta")) !== undefined) return undefined;
   const { token } = config;
   if (token === undefined)
-    throw invalid("token is required with join: create one with kqueuey cluster invite");
+    throw configInvalid("token is required with join: create one with kqueuey cluster invite");
   const address = config.peerAddress ?? config.peerListen;
   if (isWildcard(address.host)) {
     const listens = formatAddress(config.peerListen);
-    throw invalid(
+    throw configInvalid(
       `peerAddress is required when peerListen is ${listens}: set it to the address at which the other nodes reach this one`,
     );
   }
@@ -184,7 +185,7 @@ function read(path: string): JoinRecord | undefined {
   if (text === undefined) return undefined;
   const result = joinRecordSchema.safeParse(parse(text));
   if (result.success) return result.data;
-  throw invalid(`${path} is corrupt: empty the directory and join with a new token`);
+  throw configInvalid(`${path} is corrupt: empty the directory and join with a new token`);
 }
 
 function write(path: string, record: JoinRecord): void {
@@ -197,8 +198,4 @@ function parse(text: string): unknown {
   } catch {
     return undefined;
   }
-}
-
-function invalid(message: string): KQueueyError {
-  return new KQueueyError("CONFIG_INVALID", message);
 }

@@ -1,8 +1,9 @@
 /** Fuzzes receipt handle validation. A forged handle must never be accepted as one that the cluster issued. */
-import { clusterTime, decodeUtf8, duration, encodeUtf8, groupId } from "@kqueuey/base";
+import { decodeUtf8, encodeUtf8, groupId } from "@kqueuey/base";
 import { parseReceiptHandle } from "@kqueuey/contract";
 import { type GrantedOutcome, queueId, type Receipt } from "@kqueuey/queue";
 import { Receipts } from "../../../../packages/server/src/broker/receipts.ts";
+import { grantOf } from "../samples.ts";
 import { ensure, type Session, type Target } from "../target.ts";
 
 const QUEUE = queueId(5);
@@ -21,8 +22,8 @@ export const receipts: Target = {
     const secret = Uint8Array.from({ length: 32 }, () => random.nextU32() & 0xff);
     const ours = new Receipts(secret);
     const other = new Receipts(new Uint8Array(32));
-    const handles = FIRST_TOKENS.flatMap((first) => ours.make(GROUP, grantOf(first)));
-    const foreign = other.make(GROUP, grantOf(FIRST_TOKENS[0]));
+    const handles = FIRST_TOKENS.flatMap((first) => ours.make(GROUP, grantFrom(first)));
+    const foreign = other.make(GROUP, grantFrom(FIRST_TOKENS[0]));
     const issued = new Set(handles);
     return {
       samples: [...handles, ...foreign].map(encodeUtf8),
@@ -56,27 +57,7 @@ function isGranted({ group, queueId: queue, token, grantFirst, grantCount }: Rec
   return issued && inside && group === GROUP && queue === QUEUE;
 }
 
-function grantOf(first: number): GrantedOutcome {
-  const column = (from: number): Float64Array =>
-    Float64Array.from({ length: COUNT }, (_, i) => from + i);
-  return {
-    kind: "granted",
-    queueId: QUEUE,
-    replayed: false,
-    grantFirst: first,
-    grantCount: COUNT,
-    count: COUNT,
-    leaseMs: duration(30_000),
-    nowMs: clusterTime(1_234),
-    sequences: column(first),
-    entries: new Float64Array(COUNT),
-    offsets: new Uint32Array(COUNT),
-    tokens: column(first),
-    deadlines: column(31_234),
-    receiveCounts: new Uint32Array(COUNT).fill(1),
-    firstReceived: column(1_700_000_000_000),
-    originQueues: undefined,
-    originSequences: undefined,
-    sourceQueues: undefined,
-  };
+function grantFrom(first: number): GrantedOutcome {
+  const tokens = Float64Array.from({ length: COUNT }, (_, i) => first + i);
+  return { ...grantOf(COUNT, false), queueId: QUEUE, grantFirst: first, sequences: tokens, tokens };
 }

@@ -5,6 +5,7 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import type { ErrorCode, ErrorSpec } from "@kqueuey/contract";
 import { ERRORS, ErrorDetailSchema, errorToDetail, KQueueyError } from "@kqueuey/contract";
 import { withCallId } from "../../broker/call-id.ts";
+import { parseJson } from "../../http/json.ts";
 
 const CODES: Readonly<Record<ErrorSpec["rpc"], Code>> = {
   invalid_argument: Code.InvalidArgument,
@@ -78,7 +79,7 @@ export function addErrorDetail(
   status: number,
   body: Uint8Array,
 ): { readonly status: number; readonly body: Uint8Array } | undefined {
-  const parsed: unknown = parseJson(new TextDecoder().decode(body));
+  const parsed = parseJson(body);
   if (typeof parsed !== "object" || parsed === null || !("code" in parsed)) return undefined;
   if ("details" in parsed) return undefined;
   const rpc = String(parsed.code);
@@ -105,14 +106,6 @@ function errorBytes(rpc: string, error: KQueueyError): Uint8Array {
   const details = [{ type: ErrorDetailSchema.typeName, value, debug }];
   const { message } = error;
   return new TextEncoder().encode(JSON.stringify({ code: rpc, message, details }));
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 /** Standard base64 without padding, as the Connect protocol specifies. */

@@ -79,21 +79,22 @@ test("behind a trusted proxy, every endpoint records the client's address", asyn
   expect(JSON.parse(node.lines.at(-1) ?? "")).toMatchObject(denied);
 });
 
-test("a repeated rejection is logged once per ten seconds, with a count", () => {
-  let nowMs = 0;
+const DENIED = { who: "shop", from: "10.0.0.1", what: "receive", on: "q", answer: "ACCESS_DENIED" };
+
+/** Creates an audit log that collects its records in a list. */
+function recordingLog(wallMs: () => number): { audit: AuditLog; records: AuditRecord[] } {
   const logger = createLogger({ level: "silent", format: "json", fields: {} });
-  const audit = new AuditLog({ node: 1, logger, wallMs: () => nowMs });
+  const audit = new AuditLog({ node: 1, logger, wallMs });
   const records: AuditRecord[] = [];
   audit.sink = (record) => records.push(record);
-  const event = {
-    who: "shop",
-    from: "10.0.0.1",
-    what: "receive",
-    on: "q",
-    answer: "ACCESS_DENIED",
-  };
-  for (let times = 0; times < 1_000; times++) audit.recordRejection(event);
-  audit.recordRejection({ ...event, on: "other", what: "x".repeat(10_000) });
+  return { audit, records };
+}
+
+test("a repeated rejection is logged once per ten seconds, with a count", () => {
+  let nowMs = 0;
+  const { audit, records } = recordingLog(() => nowMs);
+  for (let times = 0; times < 1_000; times++) audit.recordRejection(DENIED);
+  audit.recordRejection({ ...DENIED, on: "other", what: "x".repeat(10_000) });
   audit.tick();
   expect(records).toMatchObject([{ on: "q" }, { on: "other", what: "x".repeat(200) }]);
   nowMs += 10_000;
@@ -101,26 +102,16 @@ test("a repeated rejection is logged once per ten seconds, with a count", () => 
   expect(records).toHaveLength(3);
   expect(records[2]).toMatchObject({ on: "q", times: 999 });
   for (let client = 0; client < 5_000; client++)
-    audit.recordRejection({ ...event, from: `${client}` });
+    audit.recordRejection({ ...DENIED, from: `${client}` });
   expect(records).toHaveLength(3 + 1_000);
 });
 
 test("rejections are still recorded after the clock is set back", () => {
   let nowMs = Date.UTC(2040, 0);
-  const logger = createLogger({ level: "silent", format: "json", fields: {} });
-  const audit = new AuditLog({ node: 1, logger, wallMs: () => nowMs });
-  const records: AuditRecord[] = [];
-  audit.sink = (record) => records.push(record);
-  const event = {
-    who: "shop",
-    from: "10.0.0.1",
-    what: "receive",
-    on: "q",
-    answer: "ACCESS_DENIED",
-  };
-  audit.recordRejection(event);
+  const { audit, records } = recordingLog(() => nowMs);
+  audit.recordRejection(DENIED);
   nowMs = Date.UTC(2026, 0);
-  audit.recordRejection(event);
+  audit.recordRejection(DENIED);
   expect(records).toMatchObject([{ at: "2040-01-01T00:00:00.000Z" }, { on: "q" }]);
 });
 
