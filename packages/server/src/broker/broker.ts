@@ -1,7 +1,7 @@
 /**
- * The `Broker` interface: the cluster's operations in domain terms. The SQS and native APIs translate their requests
- * into these calls. Every call may throw `KQueueyError`, and a batch returns one result per entry. Any node can serve
- * any call, because the implementation forwards it to the leader.
+ * The `Broker` interface: the queue, message and cluster operations, independent of any wire protocol. The SQS and
+ * native APIs translate their requests into these calls. Every call may throw `KQueueyError`, and a batch returns one
+ * result per entry. Any node can serve any call, because the implementation forwards it to the leader.
  */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { NodeInfo } from "../host/node-info.ts";
@@ -23,7 +23,7 @@ export interface QueueAttributes {
   readonly maximumMessageBytes: number;
   /** 0 … 20,000; 0 by default. */
   readonly receiveWaitMs: number;
-  /** The queue to which a message is moved after `maximumReceives` (1 … 1,000) receives without a tombstone. */
+  /** The queue to which a message is moved after `maximumReceives` (1 … 1,000) receives without an acknowledgement. */
   readonly deadLetter: { readonly queue: string; readonly maximumReceives: number } | undefined;
   /** The settings of a FIFO queue, or undefined for a standard queue. The scope cannot be changed after creation. */
   readonly fifo:
@@ -34,8 +34,8 @@ export interface QueueAttributes {
       }
     | undefined;
   /**
-   * Standard queues only: when a message group counts as noisy. Defaults to at least 30 in-flight messages and more
-   * than 10 %.
+   * Standard queues only: the thresholds at which a message group counts as noisy and is served after other groups. By
+   * default a noisy group has at least 30 in-flight messages and more than 10 % of all in-flight messages.
    */
   readonly fairness:
     | {
@@ -146,14 +146,14 @@ export interface PackedSent {
   messageIds(): Uint8Array;
 }
 
-/** Receipts of one grant in packed form: a shared head and tail, and 8 bytes of `parts` per receipt. */
+/** The receipts from one receive in packed form: a shared head and tail, and 8 bytes of `parts` per receipt. */
 export interface ReceiptRun {
   readonly head: Uint8Array;
   readonly parts: Uint8Array;
   readonly tail: Uint8Array;
 }
 
-/** The deliveries of one grant in columnar form. Element i of each column belongs to message i. */
+/** The messages from one receive in columnar form. Element i of each column belongs to message i. */
 export interface PackedMessages {
   readonly bodyLengths: Uint32Array;
   readonly bodyBytes: number;
@@ -182,8 +182,8 @@ export interface ReceiveOptions {
   /** How long to wait for a first message. Defaults to the queue's receive wait time. */
   readonly waitMs?: number;
   /**
-   * Caps the queue's in-flight messages: the receive is granted only the remainder, and fails with LIMIT_REACHED if
-   * there is none.
+   * Caps the queue's in-flight messages. The receive gets only as many messages as fit under the cap, and fails with
+   * LIMIT_REACHED if the cap is already reached.
    */
   readonly inFlightMax?: number;
   /** Stop adding messages to the response after this many body bytes. At least one message is returned. */
@@ -232,13 +232,16 @@ export interface LeaseRelease {
   readonly isFinal?: boolean | undefined;
 }
 
-/** The messages granted to a receive. The API must call exactly one of `written` and `undelivered`. */
+/** The messages leased to a receive. The API must call exactly one of `written` and `undelivered`. */
 export interface Delivery {
   /** Number of messages. */
   readonly count: number;
   /** Built on first access. */
   readonly messages: readonly ReceivedMessage[];
-  /** Returns the messages in columnar form. Available only for a new grant whose messages have only bodies. */
+  /**
+   * Returns the messages in columnar form. Returns undefined for a retried receive, or if any message has more than a
+   * body.
+   */
   packed(): PackedMessages | undefined;
   /**
    * False once less than half of the lease is left. The API must then call `undelivered` and send an empty response.
@@ -253,12 +256,12 @@ export interface Delivery {
   undelivered(): void;
 }
 
-/** The result of a tombstone, an extension or a release for one receipt. */
+/** The result of acknowledging, extending or releasing one receipt. */
 export type ReceiptResult =
   | { readonly ok: true; readonly effective: true }
   /**
    * The handle is valid but its lease has ended, so nothing was changed. `reason` is "gone" if the message was already
-   * deleted, or "stale" if this receipt no longer holds it.
+   * deleted, or "stale" if the lease expired or the message was delivered again.
    */
   | { readonly ok: true; readonly effective: false; readonly reason: "gone" | "stale" }
   | { readonly ok: false; readonly error: KQueueyError };
@@ -304,7 +307,7 @@ export interface NodeStatus extends NodeInfo {
 /** The cluster's state as the responding node sees it. */
 export interface ClusterStatus {
   readonly clusterId: string;
-  /** Node id of the leader of group 0, or undefined while there is none. */
+  /** Node id of the leader of Raft group 0, or undefined while there is no leader. */
   readonly leader: number | undefined;
   readonly term: number;
   readonly nodes: readonly NodeStatus[];
@@ -396,7 +399,9 @@ export interface Broker extends InspectApi {
     queue: string,
     receiptHandles: readonly string[],
   ): Promise<readonly ReceiptResult[]>;
-  /** Like `tombstone`, for packed receipts. The results are in the order of the runs and their parts. */
+  /**
+   * Acknowledges messages like `tombstone`, but takes packed receipts. The results are in the order of the receipts.
+   */
   tombstoneRuns(
     context: CallContext,
     queue: string,

@@ -15,8 +15,11 @@ export interface CallContext {
    * one to protect its own forwarding retries.
    */
   readonly requestId?: string;
-  /** The caller states that this is not a retry, so an earlier call with the same request id was a different call. */
+  /**
+   * True if the caller states that this call is not a retry. Any earlier call with the same request id is then treated
+   * as a different call.
+   */
   readonly isFirstTry?: boolean;
-  /** Aborts when the caller disconnects or its deadline passes. A waiting receive is then granted nothing. */
+  /** Aborts when the caller disconnects or its deadline passes. A waiting receive then leases no messages. */
   readonly signal: CallSignal;
 }

@@ -1,7 +1,7 @@
 /**
- * Model-based test of the broker against a simple in-memory queue. It runs on one node, and on three nodes with
- * rotating entry points and leader changes. Each message is delivered once per lease, batch results keep their order,
- * and all nodes describe the queue identically.
+ * Model-based test of the broker against a simple in-memory queue. It runs on one node, and on three nodes with leader
+ * changes, where each call goes to the next node. Each message must be delivered once per lease, batch results must
+ * keep their order, and all nodes must describe the queue identically.
  */
 import { decodeUtf8, encodeUtf8, must, toHex } from "@kqueuey/base";
 import fc from "fast-check";

@@ -1,6 +1,6 @@
 /**
- * The `Broker` implementation on top of this node's engine. It turns API calls into commands and reads for the queue's
- * Raft group.
+ * The `Broker` implementation on top of this node's engine (the layer that runs the Raft replicas). It turns API calls
+ * into commands and reads for the queue's Raft group.
  */
 import { SETTING_PREFIX } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";

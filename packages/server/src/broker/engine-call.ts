@@ -1,4 +1,7 @@
-/** Wraps engine calls as promises and converts the engine's rejections to `KQueueyError`s. */
+/**
+ * Wraps calls to the engine (the layer that runs the Raft replicas) as promises, and converts its rejections to
+ * `KQueueyError`s.
+ */
 import type { GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { RejectionReason } from "@kqueuey/queue";
@@ -44,9 +47,9 @@ function cancelled(): KQueueyError {
 }
 
 /**
- * The request id was already used on a different queue: an earlier attempt took effect on a queue of the same name that
- * has since been deleted. This is the only possible cause, because the id covers everything else that distinguishes
- * calls.
+ * An earlier attempt of the call took effect on a queue that has since been deleted and recreated under the same name.
+ * The state machine reports this as a reused request id. No other cause is possible, because the id is derived from
+ * everything that distinguishes two calls except the queue id.
  */
 export class AppliedToDeletedQueueError extends KQueueyError {
   constructor(queue: string) {

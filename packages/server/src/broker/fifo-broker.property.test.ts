@@ -1,7 +1,7 @@
 /**
- * Model-based test of a FIFO queue behind the broker. It runs on one node, and on three nodes with rotating entry
- * points and leader changes. Each group is delivered in order, a group is blocked while one of its messages is in
- * flight, and a deduplication id repeated within five minutes is acknowledged but not stored.
+ * Model-based test of a FIFO queue behind the broker. It runs on one node, and on three nodes with leader changes,
+ * where each call goes to the next node. Each group must be delivered in order and be blocked while one of its messages
+ * is in flight. A send that repeats a deduplication id within five minutes must succeed without storing a message.
  */
 import { decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
 import fc from "fast-check";

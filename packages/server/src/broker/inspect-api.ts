@@ -74,7 +74,7 @@ export interface Explanation {
   readonly receiveCount: number;
   /** Time left on the delay or lease that holds the message back. */
   readonly remainingMs: number | undefined;
-  /** The id of the message that its group waits for. */
+  /** The id of the earlier message in the same FIFO group that blocks this message. */
   readonly blockedBy: string | undefined;
   readonly deadLetterQueue: string | undefined;
 }

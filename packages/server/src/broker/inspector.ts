@@ -1,6 +1,6 @@
 /**
- * Implements the read-only calls. It queries the group's leader and converts internal ids and cluster times into names
- * and durations.
+ * Implements the broker's read-only calls: peek, explain and queue statistics. It queries the leader of the queue's
+ * Raft group, and converts internal ids and cluster times into names and durations.
  */
 import type { GroupId, MonotonicMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";

@@ -1,6 +1,6 @@
 /**
- * The plumbing shared by all calls on a queue: it resolves the queue's location, proposes commands and converts
- * rejections to errors.
+ * The steps shared by all calls on a queue: resolving the queue's name to its id and Raft group, proposing commands,
+ * and converting rejections to errors.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { GrantedOutcome, Outcome, QueueAttributes, RejectionReason } from "@kqueuey/queue";
@@ -59,9 +59,9 @@ export class QueueCalls {
   }
 
   /**
-   * Like `onQueue`, for calls that must apply to the current queue even if an earlier attempt was applied to a deleted
-   * queue of the same name. In that case `call` runs again with a request id derived from the current queue's id, which
-   * is the same for all further retries.
+   * Like `onQueue`, for calls that must apply to the current queue. An earlier attempt may have been applied to a queue
+   * that was since deleted and recreated. In that case `call` runs again with a new request id, which is derived from
+   * the current queue's id so that further retries are still deduplicated.
    */
   onCurrentQueue<T>(
     context: CallContext,

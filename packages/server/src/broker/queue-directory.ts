@@ -12,7 +12,7 @@ export interface QueueLocation {
   readonly group: GroupId;
 }
 
-/** Group 0 holds the catalogue. */
+/** The Raft group that holds the catalogue, which maps queue names to ids. */
 export const CATALOGUE: GroupId = groupId(0);
 
 /** Looks up queues in the catalogue. */

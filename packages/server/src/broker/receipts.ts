@@ -1,4 +1,7 @@
-/** Creates and verifies receipt handles. Each grant has one MAC, keyed with the cluster secret. */
+/**
+ * Creates and verifies receipt handles. All handles of one grant (the leases that one receive creates) share one MAC,
+ * which is keyed with the cluster secret.
+ */
 import { equalBytes, type GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type {
@@ -78,8 +81,8 @@ export class Receipts {
   }
 
   /**
-   * Returns the first fencing token of the run's grant, or RECEIPT_INVALID if this cluster did not issue it for this
-   * queue.
+   * Verifies packed receipts and returns the first fencing token of their grant. Returns RECEIPT_INVALID if this
+   * cluster did not issue them for this queue.
    */
   readRun(run: ReceiptRun, queueId: QueueId): FencingToken | KQueueyError {
     const result = decodeReceiptRun(run, this.#mac);

@@ -117,8 +117,8 @@ export class ReceiveContents {
       inFlightMax !== last.inFlightMax ||
       attemptId !== last.attemptId
     ) {
-      // The wait time shrinks with each retry, so it is zeroed. The key order must match earlier versions, which may
-      // handle another attempt.
+      // The wait time shrinks with each retry, so it is set to 0. The order of the properties must stay as in earlier
+      // versions, because a node of such a version may handle another attempt.
       const fields = {
         maxMessages,
         maxBytes,

@@ -1,4 +1,7 @@
-/** Tests how grants become deliveries: checksum verification, the packed form, moved messages and undo. */
+/**
+ * Tests how the leases of a receive (a grant) become a response: checksum verification, the packed form, moved
+ * messages, and undoing the leases.
+ */
 import { crc32 } from "node:zlib";
 import { ByteWriter, clusterTime, duration, groupId, must, wallTime } from "@kqueuey/base";
 import {

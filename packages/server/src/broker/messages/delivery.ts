@@ -1,6 +1,6 @@
 /**
- * Turns a grant into a `Delivery`: the messages with their receipts, and the means to undo the grant if the response
- * never reaches the client.
+ * Turns a grant (the leases that one receive created) into a `Delivery`: the messages with their receipts, and a way to
+ * undo the leases if the response never reaches the client.
  */
 import type { ClusterTimeMs, Crc32, GroupId } from "@kqueuey/base";
 import { decodeUtf8 } from "@kqueuey/base";
@@ -91,14 +91,18 @@ class GrantDelivery implements Delivery {
   undelivered(): void {
     const { grant, records } = this.#granted;
     this.#context.released(records);
-    // A replayed grant is not undone, because an earlier attempt may have delivered it. Its leases are left to expire.
+    // A grant that is returned again for a retry is not undone, because an earlier attempt may have delivered it. Its
+    // leases are left to expire.
     if (this.#settled || grant.count === 0 || grant.replayed) return;
     this.#settled = true;
     this.#context.undo(grant);
   }
 }
 
-/** Returns undefined unless the grant is new and complete, and all records have only a body and share one sender. */
+/**
+ * Returns the columnar form of a grant. Returns undefined for a retry, if a message is missing or was moved, if a
+ * record has more than a body, or if the senders differ.
+ */
 function packMessages(
   { grant, records, checked }: Granted,
   context: DeliveryContext,

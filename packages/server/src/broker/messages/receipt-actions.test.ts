@@ -1,6 +1,6 @@
 /**
- * Tests tombstone, extend and release on mixed batches: each receipt has its own result, and an invalid one does not
- * affect the others.
+ * Tests acknowledge (`tombstone`), extend and release on mixed batches: each receipt has its own result, and an invalid
+ * receipt does not affect the others.
  */
 import { crc32 } from "node:zlib";
 import { decodeUtf8, encodeUtf8, must } from "@kqueuey/base";

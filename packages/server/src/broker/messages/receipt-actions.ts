@@ -1,6 +1,6 @@
 /**
- * Implements tombstone, extend and release. It verifies the receipt handles, proposes one command for the valid ones
- * and returns a result for every handle.
+ * Implements the calls that act on receipts: acknowledge (`tombstone`), extend and release. It verifies the receipt
+ * handles, proposes one command for the valid handles and returns a result for every handle.
  */
 
 import { ByteWriter, decodeUtf8, encodeUtf8 } from "@kqueuey/base";
@@ -128,15 +128,16 @@ export class ReceiptActions {
         });
         encodeFail(writer, { ...command, leases });
       },
-      // A plain release, used while some node runs a version without failure reasons. The request id belongs to the
-      // first command.
+      // While some node runs a version without failure reasons, the leader rejects `fail`, and a plain release is used
+      // instead. The release has no request id, because the id belongs to the rejected command.
       fallback: (writer, command, positions) =>
         release(writer, { ...command, requestId: NO_REQUEST_ID }, positions),
     });
   }
 
   /**
-   * Releases unprocessed messages without counting the receive. An older leader that did not grant them does count it.
+   * Releases unprocessed messages without counting the receive. A leader of an older version rejects this command for
+   * leases that it did not create. The fallback is then a plain release, which does count the receive.
    */
   releaseUnprocessed(
     context: CallContext,
@@ -148,7 +149,7 @@ export class ReceiptActions {
       handles: entries.map((entry) => entry.receiptHandle),
       encode: (writer, command) => encodeUndelivered(writer, command),
       fallback: (writer, command) => {
-        // The request id belongs to the first command.
+        // The fallback has no request id, because the id belongs to the rejected command.
         const leases = command.leases.map((lease) => ({ ms: 0, ...lease }));
         encodeRelease(writer, { ...command, requestId: NO_REQUEST_ID, leases });
       },

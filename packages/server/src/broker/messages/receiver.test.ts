@@ -1,4 +1,4 @@
-/** Tests the wait time and size limit of receives, and the undoing of undelivered grants. */
+/** Tests the wait time and size limit of receives, and that the leases of an undelivered response are undone. */
 import { ByteWriter, encodeUtf8, monotonic } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES, encodeReceive, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
 import { afterEach, expect, test, vi } from "vitest";

@@ -1,4 +1,4 @@
-/** Implements receive: builds the command, long-polls, and undoes the grant if the response is never delivered. */
+/** Implements receive: builds the command, long-polls, and undoes the leases if the response is never delivered. */
 
 import type { Crc32, GroupId, MonotonicMs } from "@kqueuey/base";
 import { ByteWriter } from "@kqueuey/base";
@@ -30,7 +30,7 @@ const IN_FLIGHT_RETRY_MS = 1_000;
 /** The limit on body bytes per response if the caller sets none. */
 const RECEIVE_BYTES_DEFAULT = 4 * 1024 * 1024;
 
-/** A receive request that is retried until it is granted or its wait time elapses. */
+/** A receive request that is retried until it gets messages or its wait time elapses. */
 interface Poll {
   readonly queue: string;
   readonly location: QueueLocation;
@@ -40,7 +40,10 @@ interface Poll {
   readonly signal: CallSignal;
 }
 
-/** How long a poll waits. If that is the queue's default, the precondition detects a stale attribute value. */
+/**
+ * How long a poll waits. If the time is the queue's default from the local replica, the precondition lets the leader
+ * detect that this value is stale.
+ */
 interface WaitTime {
   readonly waitMs: number;
   readonly precondition: number | undefined;
@@ -135,7 +138,8 @@ export class Receiver {
       if (reason !== "in-flight-limit" || waitMs === 0) throw error;
       if (leftMs === 0) throw new KQueueyError(error.code, error.message, { details: { waitMs } });
       await this.#pause(Math.min(leftMs, IN_FLIGHT_RETRY_MS));
-      // At shutdown the engine ends the polls that wait in it, but it does not know about this one.
+      // At shutdown the engine ends the long polls that wait inside it. This poll waits here instead, so it must check
+      // for shutdown itself.
       isLast = this.#ports.isStopping?.() === true;
     }
   }
@@ -145,7 +149,7 @@ export class Receiver {
     return new Promise((resolve) => after(ms, resolve));
   }
 
-  /** Best effort: if this node cannot reach the leader, the leases simply expire. */
+  /** Undoes the leases of an undelivered response. If this node cannot reach the leader, the leases simply expire. */
   #undo(group: GroupId, grant: GrantedOutcome): void {
     const command = undoGrantCommand(grant);
     this.#calls.engine.call(group, { kind: "command", command }, () => undefined);

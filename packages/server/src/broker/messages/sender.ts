@@ -204,8 +204,9 @@ export class Sender {
   }
 
   /**
-   * Validates against the local replica. Asks the leader if that fails, if the replica lacks the queue, or if a long
-   * delay depends on the retention, which the precondition does not cover.
+   * Validates the messages against the queue's attributes in the local replica. It uses the leader's attributes instead
+   * in three cases: the replica lacks the queue, local validation fails, or a message has a long delay. A long delay
+   * must be checked against the retention period, which the command's precondition does not cover.
    */
   async #validate(
     { context, queue, location }: SendCall,
@@ -286,8 +287,8 @@ function validateBatch(messages: readonly NewMessage[], attributes: QueueAttribu
 }
 
 /**
- * The engine knows how many messages an earlier attempt stored, but not which ones, so no message can be reported as
- * stored.
+ * Creates the error for a retry whose earlier attempt stored only part of the batch. The engine knows how many messages
+ * were stored but not which, so no message can be reported as stored.
  */
 function partiallyStoredError(queue: string): KQueueyError {
   return new KQueueyError(

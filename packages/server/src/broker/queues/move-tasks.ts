@@ -1,4 +1,7 @@
-/** Starts, lists and cancels move tasks. The commands and reads go to the Raft group of the source queue. */
+/**
+ * Starts, lists and cancels move tasks, the background jobs that redrive messages. The commands and reads go to the
+ * Raft group of the source queue.
+ */
 
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -101,7 +104,10 @@ export class MoveTasks {
     });
   }
 
-  /** Stores the destination's name. This runs before the task starts, so no task exists without it. */
+  /**
+   * Stores the destination's name in the source queue. This runs before the task starts, so that every task has a
+   * stored name.
+   */
   async #storeDestinationName(
     context: CallContext,
     { location, queue }: { readonly location: QueueLocation; readonly queue: string },
@@ -114,8 +120,8 @@ export class MoveTasks {
     const extra = new Map([
       [DESTINATION_NAMES_ATTRIBUTE, addDestinationName(before, target.queueId, target.name)],
     ]);
-    // Uses a fresh request id, because the caller's may already belong to a task with another destination or a deleted
-    // queue.
+    // Use a fresh request id. The caller's id may already have been used for a task with another destination, or on a
+    // deleted queue.
     const { principal, signal } = context;
     const requestId = this.#calls.ids.make({ principal, signal }, "keepName", queue);
     const writer = new ByteWriter();

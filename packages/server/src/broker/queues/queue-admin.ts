@@ -1,6 +1,6 @@
 /**
- * Creates, describes, updates, purges and deletes queues. Creation and deletion take several commands, in the catalogue
- * and in the queue's own Raft group.
+ * Creates, describes, updates, purges and deletes queues. Creation and deletion take several commands, because they
+ * change both the catalogue (the map from names to queue ids) and the queue's own Raft group.
  */
 
 import { ByteWriter } from "@kqueuey/base";
@@ -41,9 +41,10 @@ type CreateOptions = Parameters<Broker["createQueue"]>[2];
 type SetOptions = Parameters<Broker["setQueueAttributes"]>[2];
 
 /**
- * A placeholder id for a queue that is its own dead-letter queue, used while its name is reserved and it has no id yet.
- * It is the largest possible id and is never assigned. A queue is created with the placeholder only when the leader
- * completes an interrupted creation.
+ * A placeholder for the dead-letter queue id of a queue that is its own dead-letter queue. It is needed when the name
+ * is reserved, because the queue has no id yet. It is the largest possible id and is never assigned. The placeholder
+ * reaches the created queue only if the leader completes an interrupted creation; a retry of the create then replaces
+ * it.
  */
 const SELF_QUEUE_ID = queueIdOf(2 ** 48 - 1);
 
@@ -191,8 +192,8 @@ export class QueueAdmin {
       encode(writer, { requestId: this.#calls.ids.make(context, action, name), queueId });
       await this.#calls.command(context, { group, queue: name }, writer.take());
     };
-    // Only the first step may retry on another queue with this name. The later steps must act on the queue that it
-    // marked.
+    // If the name now refers to a different queue, only the first step is retried on that queue. The later steps must
+    // act on the queue that the first step marked.
     const marked = this.#calls.onQueue(context, name, async (found) => {
       await step({ ...found, group: CATALOGUE }, "mark", encodeMarkDeleting);
       return found;

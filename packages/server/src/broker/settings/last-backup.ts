@@ -24,8 +24,8 @@ export function lastBackup(settings: Pick<ClusterSettings, "get">): LastBackup |
 }
 
 /**
- * Records a backup. One older than the recorded backup is ignored, unless the recorded time is in the future because a
- * clock was ahead.
+ * Records a backup, unless it is older than the recorded backup. A recorded time in the future comes from a wrong clock
+ * and is always replaced.
  */
 export async function recordBackup(
   settings: ClusterSettings,

@@ -1,6 +1,6 @@
 /**
- * The replicated implementation of `ClusterSettings`. Each setting is stored as a hidden queue in the catalogue's state
- * machine.
+ * The replicated implementation of `ClusterSettings`. Each setting is stored as a hidden queue in Raft group 0, so
+ * settings are replicated, checkpointed and backed up like queues.
  */
 import { encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -20,8 +20,8 @@ import {
 
 const NAME = /^[A-Za-z0-9/._-]+$/;
 /**
- * How long a write waits to be applied locally. A partitioned node may never apply it, but the write is committed
- * anyway.
+ * How long a committed write waits for the local replica to apply it. A partitioned node may never apply it, so the
+ * write succeeds after this time regardless.
  */
 const LOCAL_APPLY_TIMEOUT_MS = 5_000;
 
