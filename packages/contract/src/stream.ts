@@ -158,7 +158,8 @@ export function decodeFrame(bytes: Uint8Array): Frame {
     throw malformedFrame(`it has ${bytes.length} bytes, fewer than its header`);
   }
   const kind = at(bytes, 4);
-  if (!isFrameKind(kind)) throw malformedFrame(`its kind is ${kind}`);
+  if (!isFrameKind(kind))
+    throw malformedFrame(`its kind is ${kind}, which this version does not know`);
   const requestId =
     (at(bytes, 0) | (at(bytes, 1) << 8) | (at(bytes, 2) << 16) | (at(bytes, 3) << 24)) >>> 0;
   const method = at(bytes, 5);

@@ -46,7 +46,7 @@ test("the cluster secret is cached after the first read", async () => {
   expect(secret.get()).toBe(secret.get());
 });
 
-test("an expired lease is extended only with the revives option", async () => {
+test("an expired lease can be extended only if the caller sets the `revives` option", async () => {
   const cluster = await setUp();
   const { broker } = cluster;
   await broker.send(call, "q", [MESSAGE]);
@@ -58,7 +58,7 @@ test("an expired lease is extended only with the revives option", async () => {
   expect(revived).toEqual([{ ok: true, effective: true }]);
 });
 
-test("a released delivery counts as a receive unless notBegun is set", async () => {
+test("a released delivery counts as a receive unless the caller marks it as unprocessed with `notBegun`", async () => {
   const { broker } = await setUp();
   await broker.send(call, "q", [MESSAGE]);
   const release = async (options?: { readonly notBegun: boolean }): Promise<number> => {

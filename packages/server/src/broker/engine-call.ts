@@ -30,7 +30,13 @@ export function callEngine(
       isDone = true;
       signal?.removeEventListener("abort", onAbort);
       if (reply.kind === "failed") reject(new KQueueyError(reply.code, reply.message));
-      else if (reply.kind === "not-leader") reject(new KQueueyError("UNAVAILABLE", "no leader"));
+      else if (reply.kind === "not-leader")
+        reject(
+          new KQueueyError(
+            "UNAVAILABLE",
+            "the cluster has no leader at the moment: try again shortly",
+          ),
+        );
       else resolve(reply);
     });
     function onAbort(): void {
@@ -92,11 +98,14 @@ export function rejectionError(reason: RejectionReason, queue: string): KQueueyE
         `queue ${queue} has reached a limit: too many tags or stored attributes, concurrent move tasks, message groups or deduplication ids`,
       );
     case "task-running":
-      return new KQueueyError("TASK_RUNNING", `a move task is already running for queue ${queue}`);
+      return new KQueueyError(
+        "TASK_RUNNING",
+        `a move task is already running for queue ${queue}: wait for it to finish, or cancel it`,
+      );
     case "task-not-found":
       return new KQueueyError(
         "TASK_NOT_FOUND",
-        `queue ${queue} has no running move task with this id`,
+        `queue ${queue} has no running move task with this id: list the queue's move tasks to check it`,
       );
     case "wrong-kind":
       return new KQueueyError(
@@ -115,7 +124,7 @@ export function rejectionError(reason: RejectionReason, queue: string): KQueueyE
     case "malformed":
       return new KQueueyError(
         "INTERNAL",
-        "the engine could not decode a command created by this node",
+        `the engine could not decode a command that this node created for queue ${queue}: please report this bug`,
       );
   }
 }
@@ -127,5 +136,8 @@ export function queueNotFound(queue: string): KQueueyError {
 
 /** Creates the error for a reply of the wrong kind, which means that the nodes disagree about the protocol. */
 export function unexpectedReply(reply: SuccessReply): KQueueyError {
-  return new KQueueyError("INTERNAL", `unexpected engine reply of kind "${reply.kind}"`);
+  return new KQueueyError(
+    "INTERNAL",
+    `unexpected engine reply of kind "${reply.kind}": please report this bug`,
+  );
 }

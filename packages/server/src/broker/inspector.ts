@@ -224,5 +224,8 @@ function unexpectedResponse(
   queue: string,
 ): KQueueyError {
   if (response.kind === "no-queue") return queueNotFound(queue);
-  return new KQueueyError("INTERNAL", `unexpected inspect response of kind "${response.kind}"`);
+  return new KQueueyError(
+    "INTERNAL",
+    `unexpected inspect response of kind "${response.kind}": please report this bug`,
+  );
 }

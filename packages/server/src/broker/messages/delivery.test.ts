@@ -100,7 +100,7 @@ describe("a body corrupted in transit", () => {
     expect(() => delivery.packed()).toThrow("a message body is corrupt");
   });
 
-  test("a corrupt body undoes the whole grant exactly once", () => {
+  test("a corrupt body undoes all leases of the receive exactly once", () => {
     const log: string[] = [];
     const recording = { ...context, undo: () => log.push("undo") };
     const records = [recordOf(), corruptRecord()];
@@ -181,7 +181,7 @@ describe("the packed form of a grant", () => {
     },
   );
 
-  test("only new, complete grants of plain bodies from one sender can be packed", () => {
+  test("a receive is packed only if it is no retry, lacks no message, and has plain bodies from one sender", () => {
     const far = 0x1_0000_0000;
     const others = [
       granted({ count: 0 }),
@@ -246,7 +246,7 @@ test("a moved message keeps its original id and reports its source queue and las
   ]);
 });
 
-test("an undelivered grant is undone once, unless it was written, replayed or empty", () => {
+test("undelivered() undoes the leases once, unless the response was written, answers a retry or is empty", () => {
   const log: string[] = [];
   const recording = {
     ...context,

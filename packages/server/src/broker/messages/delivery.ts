@@ -122,7 +122,10 @@ function packMessages(
   for (let i = 0; i < count; i++) {
     const bytes = records[i];
     if (bytes === undefined || !(checked || isIntactBodyRecord(bytes, context.crc32))) {
-      throw new KQueueyError("INTERNAL", "a message body is corrupt");
+      throw new KQueueyError(
+        "INTERNAL",
+        "a message body is corrupt (checksum mismatch), so no messages were delivered: try again",
+      );
     }
     if (!readPlainRecord(bytes, plain)) return undefined;
     if (i === 0) senderEnd = plain.senderEnd;
@@ -209,7 +212,11 @@ function readMessages(granted: Granted, context: DeliveryContext): ReceivedMessa
   for (let i = 0; i < grant.count; i++) {
     const bytes = records[i];
     const record = bytes === undefined ? undefined : read(bytes);
-    if (record === undefined) throw new KQueueyError("INTERNAL", "a message body is corrupt");
+    if (record === undefined)
+      throw new KQueueyError(
+        "INTERNAL",
+        "a message body is corrupt (checksum mismatch), so no messages were delivered: try again",
+      );
     const source = valueAt(grant.sourceQueues, i);
     const [originQueue, originSequence] = originOf(grant, i);
     const id = messageId(context.secret, originQueue, originSequence);

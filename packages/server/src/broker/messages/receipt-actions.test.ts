@@ -115,7 +115,7 @@ test("an expired lease is stale, and a lease cannot be extended beyond twelve ho
   expect(show(await actions.tombstone(call, "q", [first]))).toEqual(["stale"]);
 });
 
-test("results of packed receipts keep their order, even next to invalid runs", async () => {
+test("results of packed receipts keep their order when some of the receipts are invalid", async () => {
   const { broker, actions } = await setUp(4);
   const runs = [];
   for (const maxMessages of [2, 1, 1]) {
@@ -170,7 +170,7 @@ test("releasing an unprocessed message does not count as a receive", async () =>
   expect(messages).toMatchObject([{ receiveCount: 1 }]);
 });
 
-test("many receipts can be tombstoned in one call, as handles or as one packed run", async () => {
+test("many messages can be acknowledged in one call, with individual handles or with packed receipts", async () => {
   const { broker, actions } = await setUp(20);
   const handles = await receive(broker, 10);
   const packed = (await broker.receive(call, "q", { maxMessages: 10 })).packed();

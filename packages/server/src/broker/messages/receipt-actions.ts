@@ -269,7 +269,10 @@ export class ReceiptActions {
 
 function settled(outcome: CommandOutcome): SettledOutcome {
   if (outcome.kind === "settled") return outcome;
-  throw new KQueueyError("INTERNAL", "unexpected outcome of a receipt command");
+  throw new KQueueyError(
+    "INTERNAL",
+    `unexpected outcome "${outcome.kind}" of a receipt command: please report this bug`,
+  );
 }
 
 function encodeCommand(
@@ -302,7 +305,7 @@ function receiptResult(outcome: SettledOutcome, ordinal: number): ReceiptResult 
         ok: false,
         error: new KQueueyError(
           "INVALID_ARGUMENT",
-          "the lease would end more than 12 hours after the message was received",
+          "the lease would end more than 12 hours after the message was received: use a shorter visibility timeout",
         ),
       };
     default:

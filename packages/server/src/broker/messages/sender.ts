@@ -115,7 +115,10 @@ export class Sender {
         .finally(() => this.#writers.recycle(writer));
       if (outcome.kind === "precondition-failed") return this.#send(sent, unpackBodies(bodies));
       if (outcome.kind !== "sent")
-        throw new KQueueyError("INTERNAL", "unexpected outcome of a send command");
+        throw new KQueueyError(
+          "INTERNAL",
+          `unexpected outcome "${outcome.kind}" of a send command: please report this bug`,
+        );
       const { firstSequence, count, queueId } = outcome;
       if (count !== lengths.length) throw partiallyStoredError(queue);
       const run = { first: firstSequence, count };
@@ -160,7 +163,13 @@ export class Sender {
     return messages.map(({ deduplicationId }) => {
       const { value } = (deduplicationId === undefined ? results.plain : results.keyed).next();
       return (
-        value ?? { ok: false, error: new KQueueyError("INTERNAL", "a message has no send result") }
+        value ?? {
+          ok: false,
+          error: new KQueueyError(
+            "INTERNAL",
+            "a message has no send result: please report this bug",
+          ),
+        }
       );
     });
   }
@@ -197,7 +206,10 @@ export class Sender {
         return this.#results(messages, validation, outcome);
       }
       if (outcome.kind !== "precondition-failed")
-        throw new KQueueyError("INTERNAL", "unexpected outcome of a send command");
+        throw new KQueueyError(
+          "INTERNAL",
+          `unexpected outcome "${outcome.kind}" of a send command: please report this bug`,
+        );
       validation = validateBatch(messages, outcome.attributes);
     }
     throw new KQueueyError("UNAVAILABLE", `queue ${sent.queue} is being changed: try again`);
@@ -258,7 +270,9 @@ export class Sender {
       if (error !== undefined || outcome === undefined) {
         return {
           ok: false,
-          error: error ?? new KQueueyError("INTERNAL", "a message has no send result"),
+          error:
+            error ??
+            new KQueueyError("INTERNAL", "a message has no send result: please report this bug"),
         };
       }
       const number = sequence(outcome.sequences?.[ordinal] ?? outcome.firstSequence + ordinal);

@@ -46,12 +46,19 @@ export class MoveTasks {
       contentOfValues(options, crc),
     );
     // The task id is the request id of the starting call, so a retry yields the same task id.
-    if (requestId.kind !== "hash") throw new KQueueyError("INTERNAL", "the call has no request id");
+    if (requestId.kind !== "hash")
+      throw new KQueueyError(
+        "INTERNAL",
+        "the call has no request id to use as the task id: please report this bug",
+      );
     const taskId = requestId.hash;
     const target = await this.#target(context, options.destination);
     const started = this.#calls.onQueue(context, queue, async ({ group, queueId }) => {
       if (target !== undefined && target.group !== group) {
-        throw new KQueueyError("UNSUPPORTED", `queue ${options.destination} is in another group`);
+        throw new KQueueyError(
+          "UNSUPPORTED",
+          `queue ${options.destination} is in another Raft group than queue ${queue}: moves between Raft groups are not supported`,
+        );
       }
       const location = { group, queueId };
       if (target !== undefined)
@@ -146,7 +153,10 @@ export class MoveTasks {
   ): Promise<MoveOutcome> {
     const outcome = await this.#calls.command(context, to, command);
     if (outcome.kind !== "move")
-      throw new KQueueyError("INTERNAL", "unexpected outcome of a move task command");
+      throw new KQueueyError(
+        "INTERNAL",
+        `unexpected outcome "${outcome.kind}" of a move task command: please report this bug`,
+      );
     return outcome;
   }
 

@@ -82,7 +82,10 @@ export class QueueAdmin {
     });
     const reserved = await this.#calls.command(context, catalogue, reserving.take());
     if (reserved.kind !== "reserved")
-      throw new KQueueyError("INTERNAL", "unexpected outcome of reserving a queue name");
+      throw new KQueueyError(
+        "INTERNAL",
+        `unexpected outcome "${reserved.kind}" of reserving the queue name ${name}: please report this bug`,
+      );
     const { queueId, group, placement } = reserved;
     const location = { queueId, group };
     const check = async (): Promise<void> => {

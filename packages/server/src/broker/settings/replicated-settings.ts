@@ -148,7 +148,10 @@ function context(): CallContext {
 
 function validate(name: string, value: string): void {
   if (!NAME.test(name) || name.length > SETTING_NAME_BYTES_MAX) {
-    throw new KQueueyError("INVALID_ARGUMENT", `"${name}" is not a valid setting name`);
+    throw new KQueueyError(
+      "INVALID_ARGUMENT",
+      `"${name}" is not a valid setting name: use 1 to ${SETTING_NAME_BYTES_MAX} letters, digits and / . _ -`,
+    );
   }
   const bytes = encodeUtf8(value).length;
   if (bytes > 0 && bytes <= SETTING_VALUE_BYTES_MAX) return;
