@@ -1,4 +1,4 @@
-/** The wire format of the replies to forwarded requests. */
+/** The wire format of the leader's replies to the requests that other nodes forward to it. */
 import type { ByteReader } from "@kqueuey/base";
 import { ByteWriter, groupId, nodeId } from "@kqueuey/base";
 import { isErrorCode } from "@kqueuey/contract";

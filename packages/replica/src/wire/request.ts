@@ -1,4 +1,4 @@
-/** The wire format of forwarded requests. See frame.ts for the envelope. */
+/** The wire format of the requests that a node forwards to the leader. See frame.ts for the enclosing frame. */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import type { EngineRequest } from "../api/engine-request.ts";
