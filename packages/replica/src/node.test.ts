@@ -75,7 +75,7 @@ describe("a cluster", () => {
     cluster.pass(1_000);
     const { engine } = followers[0];
     const roles = engine.reports(cluster.now).map(({ id, role, healthy, clientUrl }) => {
-      expect([healthy, clientUrl]).toEqual([true, `desk://${id}`]);
+      expect([healthy, clientUrl]).toEqual([true, `client://${id}`]);
       return role;
     });
     expect([...roles].sort()).toEqual(["follower", "follower", "leader"]);

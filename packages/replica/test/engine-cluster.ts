@@ -172,7 +172,7 @@ export class EngineCluster {
       walSyncMode: () => "dsync",
       requestTimeoutMs: 5_000,
       callsMax: 100,
-      clientUrl: () => `desk://${node.id}`,
+      clientUrl: () => `client://${node.id}`,
       ...this.#config,
     };
     const ports = {
@@ -220,9 +220,11 @@ export function runningCluster(config: Partial<NodeConfig> = {}): {
   cluster.pass(10_000, () => nodes.every(({ engine }) => engine.unreadyReason() === undefined));
   const { leader } = cluster;
   const [one, two] = nodes.filter((node) => node !== leader);
-  if (leader === undefined || one === undefined || two === undefined) throw new Error("no leader");
+  if (leader === undefined || one === undefined || two === undefined)
+    throw new Error("the test cluster elected no leader");
   const created = cluster.call(one, createOf(QUEUE, "orders"));
-  if (created?.kind !== "outcome" || created.outcome.kind !== "done") throw new Error("no queue");
+  if (created?.kind !== "outcome" || created.outcome.kind !== "done")
+    throw new Error("the test queue could not be created");
   for (const node of nodes) node.log.length = 0;
   return { cluster, leader, followers: [one, two] };
 }

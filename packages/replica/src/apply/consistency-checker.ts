@@ -93,7 +93,7 @@ export class ConsistencyChecker {
   #stop(index: LogIndex, other: string): void {
     const { group } = this.#replica;
     this.#deps.fatal(
-      `state of group ${group} at index ${index} differs from ${other}: stopping this diverged replica`,
+      `state of group ${group} at index ${index} differs from ${other}: stopping this diverged replica; keep a copy of its data directory and report this as a bug`,
     );
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Creates a node's data directory from a backup. Every node of the new cluster is restored from the same backup, so
- * they start identical and no consensus is needed here. Fencing tokens continue far above those in the backup, and
+ * the nodes start identical and need no consensus. New fencing tokens start far above those in the backup, and
  * cluster time advances by the time since the backup was taken.
  *
  *     open -> chunks -> install -> load -> tokens and members -> checkpoint -> term and clock -> close

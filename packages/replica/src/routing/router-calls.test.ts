@@ -201,7 +201,11 @@ describe("a call", () => {
   test("a call fails if its response is malformed", () => {
     bench.router.onReply(two, bench.call(), new Uint8Array(1));
     expect(bench.replies).toMatchObject([
-      { kind: "failed", code: "UNAVAILABLE", message: "node 2 sent a malformed response" },
+      {
+        kind: "failed",
+        code: "UNAVAILABLE",
+        message: "node 2 sent a malformed response: retry the request",
+      },
     ]);
   });
 

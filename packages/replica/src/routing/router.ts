@@ -211,7 +211,13 @@ export class Router {
     const request = decodeRequest(frame.request, frame.precondition);
     const replica = this.#deps.replica(frame.group);
     if (request === undefined) {
-      this.#reply(requester, failure("MALFORMED_REQUEST", "the forwarded request is malformed"));
+      this.#reply(
+        requester,
+        failure(
+          "MALFORMED_REQUEST",
+          `the leader could not decode the request that node ${from} forwarded: please report this bug`,
+        ),
+      );
     } else if (replica === undefined || this.#forwarded.size >= this.#callsMax) {
       this.#reply(requester, { kind: "not-leader", leader: 0 });
     } else {
@@ -260,7 +266,10 @@ export class Router {
       return;
     }
     if (call.state.kind !== "forwarded" || call.state.node !== from) return;
-    this.#complete(call, reply ?? failure("UNAVAILABLE", `node ${from} sent a malformed response`));
+    this.#complete(
+      call,
+      reply ?? failure("UNAVAILABLE", `node ${from} sent a malformed response: retry the request`),
+    );
   }
 
   /** Cancels a request that a peer forwarded to this node. */
