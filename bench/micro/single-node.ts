@@ -41,7 +41,7 @@ export class SingleNode {
         net: { send: () => true },
         wake: this.#driver.wake,
       },
-      { fatal: fail, refused: fail, log: () => undefined, roleChanged: () => undefined },
+      { fatal: fail, openRejected: fail, log: () => undefined, roleChanged: () => undefined },
     );
     this.broker = new EngineBroker(this.#engine, {
       clusterId: "one",

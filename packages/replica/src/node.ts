@@ -486,7 +486,7 @@ export class NodeEngine {
   #rejectDirectory(rejection: OpenRejection): void {
     if (this.#dead) return;
     this.#dead = true;
-    this.#events.refused(rejection);
+    this.#events.openRejected(rejection);
   }
 
   #die(reason: string): void {

@@ -197,7 +197,7 @@ export class EngineCluster {
     };
     return new NodeEngine(config, ports, {
       fatal: (reason) => node.log.push(`fatal ${reason}`),
-      refused: ({ kind }) => node.log.push(`refused ${kind}`),
+      openRejected: ({ kind }) => node.log.push(`refused ${kind}`),
       log: (level, event, fields) => node.log.push(`${level} ${event} ${JSON.stringify(fields)}`),
       members: (members) => node.log.push(`members ${members.map(({ id }) => id).join(" ")}`),
       roleChanged: (_group, { role, term }) => node.log.push(`role ${role} ${term}`),

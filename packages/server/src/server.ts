@@ -278,7 +278,7 @@ class ServerNode implements RunningServer {
     const logger = this.#logger;
     return {
       fatal: (reason) => this.#fatal(reason),
-      refused: (rejection) => this.#onOpenRejected(rejection),
+      openRejected: (rejection) => this.#onOpenRejected(rejection),
       log: (level, event, fields) => {
         if (event === "storage.full") this.#conditions.record("disk.tight", fields);
         else logger[level](event, fields);

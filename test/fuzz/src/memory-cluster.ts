@@ -146,7 +146,7 @@ export class MemoryCluster {
         fatal: (reason) => {
           this.fatalError ??= `node ${id}: ${reason}`;
         },
-        refused: (rejection) => {
+        openRejected: (rejection) => {
           this.fatalError ??= `node ${id} rejected its data directory: ${rejection.kind}`;
         },
         log: () => undefined,

@@ -51,7 +51,7 @@ export async function verifyDataDirectory(
     if (corrupt.length === 0) return;
   } else {
     const problem =
-      result.kind === "refused" ? rejectionText(result.refusal) : result.failure.message;
+      result.kind === "refused" ? rejectionText(result.rejection) : result.failure.message;
     const isNewer = result.kind === "failed" && result.failure.code === "newer-format";
     const advice = result.kind === "refused" || isNewer ? [] : LOST_STATE_ADVICE;
     const lines = [`${path} cannot be used: ${problem}`, ...advice];

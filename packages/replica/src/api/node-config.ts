@@ -54,7 +54,7 @@ export interface NodeEvents {
    * The data directory cannot be used, and the process must exit. Data in a newer format may be found only after the
    * node has started.
    */
-  refused(rejection: OpenRejection): void;
+  openRejected(rejection: OpenRejection): void;
   /** Reports the members and their addresses, ordered by id, at startup and after each change. */
   members?(members: readonly MemberAddress[]): void;
   /** Writes an event to the log output. */

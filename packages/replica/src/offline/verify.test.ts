@@ -245,7 +245,7 @@ describe("DirectoryVerifier", () => {
     meta[4] = 99;
     expect(node.verify().found).toMatchObject({
       kind: "refused",
-      refusal: { kind: "newer-format", found: 99 },
+      rejection: { kind: "newer-format", found: 99 },
     });
     meta[0] = 0;
     expect(node.verify().found).toMatchObject(unnamed);

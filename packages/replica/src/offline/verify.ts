@@ -48,7 +48,7 @@ export type VerifyResult =
       readonly salvage: Salvage;
     }
   /** The directory could not be opened. */
-  | { readonly kind: "refused"; readonly refusal: OpenRejection }
+  | { readonly kind: "refused"; readonly rejection: OpenRejection }
   /** The data is corrupt or unreadable, so the node could not start from it. */
   | { readonly kind: "failed"; readonly node: number; readonly failure: StoreFailure };
 
@@ -85,8 +85,8 @@ export class DirectoryVerifier {
         read.ok && read.value !== undefined ? decodeNodeMeta(read.value, crc32) : undefined;
       if (found === undefined) {
         const message = "node.meta is missing or unreadable";
-        this.#end({ kind: "refused", refusal: { kind: "damaged-identity", message } });
-      } else if ("kind" in found) this.#end({ kind: "refused", refusal: found });
+        this.#end({ kind: "refused", rejection: { kind: "damaged-identity", message } });
+      } else if ("kind" in found) this.#end({ kind: "refused", rejection: found });
       else this.#open(found);
     });
   }
@@ -102,7 +102,7 @@ export class DirectoryVerifier {
     };
     openNodeStorage(config, this.#ports, (opened) => {
       if (!opened.ok) {
-        this.#end({ kind: "refused", refusal: opened.rejection });
+        this.#end({ kind: "refused", rejection: opened.rejection });
         return;
       }
       this.#storage = opened.storage;

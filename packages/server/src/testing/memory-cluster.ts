@@ -233,7 +233,7 @@ export class MemoryCluster {
       random,
       events: {
         fatal: fail,
-        refused: fail,
+        openRejected: fail,
         log: () => undefined,
         roleChanged: () => undefined,
         served: (call) => options.served?.(number, call),

@@ -330,7 +330,7 @@ export class SimCluster {
     const { id } = node;
     return {
       fatal: (reason) => this.#onFatal(node, reason),
-      refused: (rejection) => this.#onFatal(node, `rejected: ${rejection.kind}`),
+      openRejected: (rejection) => this.#onFatal(node, `rejected: ${rejection.kind}`),
       log: (_level, event, fields) => this.log(id, `${event} ${JSON.stringify(fields)}`),
       roleChanged: (_group, state) =>
         this.log(id, `${state.role} of term ${state.term}, leader ${state.leader}`),

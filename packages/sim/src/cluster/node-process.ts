@@ -238,8 +238,8 @@ export class NodeProcess {
       fatal: (reason) => {
         if (!hasEnded()) events.fatal(reason);
       },
-      refused: (rejection) => {
-        if (!hasEnded()) events.refused(rejection);
+      openRejected: (rejection) => {
+        if (!hasEnded()) events.openRejected(rejection);
       },
       log: events.log,
       roleChanged: events.roleChanged,

@@ -74,7 +74,7 @@ async function readOrThrow(context: CliContext, directory: string) {
   const result = await readDataDirectory(context, directory, "read");
   if (result.kind === "read") return result;
   const problem =
-    result.kind === "refused" ? rejectionText(result.refusal) : result.failure.message;
+    result.kind === "refused" ? rejectionText(result.rejection) : result.failure.message;
   const text = `${directory} cannot be read: ${problem}; use another node's directory or the latest backup`;
   throw new KQueueyError("CONFIG_INVALID", text);
 }
