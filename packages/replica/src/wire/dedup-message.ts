@@ -1,8 +1,7 @@
 /**
  * The wire format of the deduplication sync, with which replicas exchange the request ids that checkpoints no longer
  * contain. A node that was wiped or was down for a long time needs them because it may become leader. The ids are
- * grouped by time into generations, and each generation
- * is identified by its kind and its start time.
+ * grouped by time into generations, and each generation is identified by its kind and its start time.
  *
  *     list         u8 1                                                  requests the list of generations
  *     generations  u8 2 · repeated { id · u48 ended at · u16 chunks }    the list
