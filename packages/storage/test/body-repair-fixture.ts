@@ -1,4 +1,4 @@
-/** A test fixture for repairing corrupt bodies from fake peers. */
+/** A test fixture for `BodyRepairer`, which fetches corrupt message bodies from peers. The peers are fakes. */
 import { crc32 } from "node:zlib";
 import { logIndex } from "@kqueuey/base";
 import { expect } from "vitest";

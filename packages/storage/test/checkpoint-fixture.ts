@@ -1,4 +1,7 @@
-/** A test fixture for checkpoints on an in-memory disk, with a state of plain units and entries with bodies. */
+/**
+ * A test fixture for checkpoints on an in-memory disk. Its state consists of keyed byte arrays (checkpoint units) and
+ * of log entries with message bodies.
+ */
 import { crc32 } from "node:zlib";
 import { assert, type GroupId, groupId, logIndex, must, term } from "@kqueuey/base";
 import { encodeBlockTable } from "../src/bodies/body-block.ts";

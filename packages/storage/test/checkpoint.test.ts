@@ -143,7 +143,7 @@ describe("Checkpointer", () => {
     fixture.begin();
     expect(fixture.checkpointer.pump(1_000)).toBe(false);
     fixture.disk.run();
-    // Three steps need no I/O: marking gone entries, checking durability and the empty entry map.
+    // Three steps need no I/O: marking omitted entries, checking durability and writing the empty entry map.
     const results = [1, 2, 3].map(() => fixture.checkpointer.pump(1_000));
     expect(results).toEqual([true, true, true]);
   });

@@ -1,4 +1,7 @@
-/** Tests page files in isolation: their size limit, when they are fsynced, and the order in which units are read. */
+/**
+ * Tests page files, the data files of a checkpoint: their size limit, when they are fsynced, and the order in which
+ * their records (units) are read.
+ */
 import { crc32 } from "node:zlib";
 import { assert, type Crc32, groupId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";

@@ -1,4 +1,7 @@
-/** Tests the virtual files of a snapshot, whose ranges are generated on demand, and its root and unit extraction. */
+/**
+ * Tests the snapshot files that the sender generates on demand instead of storing (`BodyPlan`, `MapPlan`), the
+ * snapshot's table of contents (its root), and `UnitExtractor`.
+ */
 import { crc32 } from "node:zlib";
 import { assert, groupId, logIndex, must, Prng, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";

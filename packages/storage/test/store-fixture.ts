@@ -1,4 +1,4 @@
-/** Builds a group's store in the states that its tests start from. */
+/** Test helpers that bring a Raft group's store into the states that its tests start from. */
 import { crc32 } from "node:zlib";
 import { logIndex } from "@kqueuey/base";
 import type { GroupStoreLimits } from "../src/group/group-deps.ts";
@@ -18,7 +18,9 @@ export function bytesOf(node: ToyNode, from: number, upTo: number): number {
   return node.entries(from, upTo).reduce((sum, { data }) => sum + data.length, 0);
 }
 
-/** Adds 60 bodies and kills most of them, leaving sparse WAL segments. Returns the live ones. */
+/**
+ * Adds 60 bodies and releases most of them, which leaves WAL segments that are mostly garbage. Returns the live bodies.
+ */
 export function sparse(node: ToyNode): readonly BodyRef[] {
   const refs = Array.from({ length: 30 }, (_, at) => {
     return node.add([body(at, 4 * KIB), body(at + 1, 2 * KIB)]);

@@ -1,4 +1,7 @@
-/** Tests that recovery tells WAL corruption, which no crash can explain, from torn writes. */
+/**
+ * Tests that WAL recovery distinguishes corruption, which no crash can explain, from torn writes. A write group is one
+ * batched write to the WAL.
+ */
 import { crc32 } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { BLOCK_BYTES, HEADER_BYTES } from "../src/wal/format.ts";

@@ -1,4 +1,7 @@
-/** Tests the WAL's in-memory metadata: `GroupLog` and `Placements`. */
+/**
+ * Tests the WAL's in-memory metadata: `GroupLog` (the index range and terms of a Raft log) and `Placements` (the disk
+ * locations of entries).
+ */
 import { logIndex, Prng, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { GroupLog } from "../src/wal/group-log.ts";

@@ -38,7 +38,7 @@ function tornWrite(): WalFixture {
   return fixture;
 }
 
-/** Creates sixteen entries, followed by a segment with a torn head. */
+/** Creates sixteen entries, followed by a segment whose first write is torn. */
 function tornHead(): WalFixture {
   const fixture = openedFixture();
   fixture.fill(1, 14);

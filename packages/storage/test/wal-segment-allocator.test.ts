@@ -1,4 +1,7 @@
-/** Tests `SegmentAllocator`: the pace of preallocation, recycling, full disks, I/O errors and shutdown. */
+/**
+ * Tests `SegmentAllocator`: the pace of preallocation, recycling, full disks, I/O errors and shutdown. The "draft" is
+ * the temporary file that is zero-filled before it becomes a WAL segment.
+ */
 import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import type { DiskError } from "../src/io/disk.ts";

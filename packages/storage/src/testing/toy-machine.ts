@@ -1,5 +1,6 @@
 /**
- * A minimal state machine for testing the store without the queue. Each entry adds bodies and kills earlier ones.
+ * A minimal state machine for testing the store without the queue. Each entry adds message bodies and "kills"
+ * (releases) earlier bodies, as sending and acknowledging messages would.
  *
  * An entry's data is the kill count (u32), an entry index (u53) and offset (u32) for each kill, and then the body
  * records. A record is its length (u32), the CRC-32 of its contents (u32) and the contents.
@@ -17,9 +18,9 @@ import type {
 const PREFIX_BYTES = 8;
 /** Bytes of a kill: an entry and an offset. */
 const KILL_BYTES = 12;
-/** Number of entries whose live bodies form one unit. */
+/** Number of entries whose live bodies form one checkpoint unit. */
 const UNIT_ENTRIES = 16;
-/** The unit that holds the applied index. */
+/** The key of the checkpoint unit that holds the applied index. */
 const INDEX_KEY = 0;
 
 /** The record framing of toy entries. */

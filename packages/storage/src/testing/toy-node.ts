@@ -111,7 +111,7 @@ export class ToyNode {
     }
   }
 
-  /** Appends an entry that adds and kills bodies, and returns the references of the new ones. */
+  /** Appends an entry that adds `bodies` and releases `kills`, and returns the references of the new bodies. */
   add(bodies: readonly Uint8Array[], kills: readonly BodyRef[] = []): readonly BodyRef[] {
     const data = encodeToyEntry({ kills, bodies }, this.#crc32);
     const entry = this.append("commands", data);

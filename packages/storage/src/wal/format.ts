@@ -1,22 +1,23 @@
 /**
- * The on-disk format of a write group, the unit in which the WAL is written. This layout is frozen: a new format must
- * use another version number and keep the salt at the same offset.
+ * The on-disk format of a write group: the batch of records that the write-ahead log (WAL) writes with one disk
+ * request. This layout is frozen: a new format must use another version number and keep the salt at the same offset.
  *
  *     4 KiB boundary | header 64 | directory: the records | data of its entries, in order | zeroes to 4 KiB
  *
  * The header has its own checksum and holds the directory's checksum, and the directory holds a checksum for each
  * entry's data. Every byte is checksummed once, and each entry can be verified on its own. The data is outside the
- * directory so that it can be written by reference.
+ * directory so that it can be written without being copied.
  *
- * A segment's id is also its epoch. Its salt is drawn at random when it is first written and is repeated in every
- * header, so that a message body cannot be mistaken for a write group. All integers are little-endian.
+ * Every header repeats the id of its segment file. A recycled file gets a new id, so its old write groups no longer
+ * match. Every header also repeats the segment's salt, a random value drawn when the segment is first written, so that
+ * a message body cannot be mistaken for a write group. All integers are little-endian.
  */
 import { assert, type Crc32, type NewerFormat } from "@kqueuey/base";
 import type { SegmentId } from "./types.ts";
 
 /** Write groups are aligned to this size. */
 export const BLOCK_BYTES = 4096;
-/** Length of a group's header. */
+/** Length of a write group's header. */
 export const HEADER_BYTES = 64;
 /** The format version that this program writes, and the newest that it reads. */
 export const WAL_FORMAT_VERSION = 1;
@@ -40,7 +41,7 @@ export interface GroupHeader {
   readonly head: boolean;
   /** Write groups are numbered consecutively across segments, starting at 1. */
   readonly number: number;
-  /** Every group up to this number was durable before this one was written. */
+  /** Every write group up to this number was durable before this write group was written. */
   readonly durableUpTo: number;
   readonly salt: SegmentSalt;
   readonly directoryBytes: number;

@@ -1,6 +1,7 @@
 /**
- * The WAL's metadata about one Raft group: its hard state, the extent of its log and the terms of its entries. The
- * writer uses it to write segment heads, and recovery rebuilds it by replaying the records in order.
+ * The WAL's metadata about one Raft group: its hard state, the first and last index of its log and the terms of its
+ * entries. The writer repeats this metadata at the start of each new segment file, and recovery rebuilds it by
+ * replaying the records in order.
  */
 import { assert, logIndex, must, term } from "@kqueuey/base";
 import type { HardState } from "@kqueuey/raft";
@@ -9,7 +10,7 @@ import type { LogPoint, SnapshotMarker, TermRun } from "./types.ts";
 /** The point before the first entry of an empty log. */
 export const LOG_START: LogPoint = { index: logIndex(0), term: term(0) };
 
-/** The extent and term runs of one Raft log, without the entries' data. */
+/** The index range and the terms of one Raft log, without the entries' data. */
 export class GroupLog {
   hardState: HardState | undefined;
   #marker: SnapshotMarker | undefined;

@@ -1,7 +1,7 @@
 /**
- * Opens the WAL. It runs recovery (recovery.ts), makes the recovered data durable, and only then returns the WAL to the
- * caller. The last write of a killed process may exist only in the page cache, so the last write group is written
- * again, a torn tail is cut off, and the directory is fsynced. A corrupt WAL is left unmodified.
+ * Opens the write-ahead log (WAL). It runs recovery (recovery.ts), makes the recovered data durable, and only then
+ * returns the WAL to the caller. The last write of a killed process may exist only in the page cache. Opening therefore
+ * repeats that write, cuts off a torn tail, and fsyncs the directory. A corrupt WAL is left unmodified.
  */
 import type { DirectoryEntry, Disk, DiskDone, DiskError, FileHandle } from "../io/disk.ts";
 import { walConfig } from "./config.ts";
@@ -173,7 +173,10 @@ function startWriter(
   });
 }
 
-/** Splits the preallocated segments into those to keep and the rest: any over the limit or from a wrong size on. */
+/**
+ * Splits the preallocated segments into those to keep and those to delete. Deletion starts at the first segment that
+ * exceeds the configured count or has the wrong size, so that the remaining ids have no gap.
+ */
 function usableReady(
   intact: IntactLog,
   config: WalConfig,

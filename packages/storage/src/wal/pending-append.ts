@@ -1,6 +1,7 @@
 /**
- * A queued append, and how much of it has been added to write groups. An append with many entries may span several
- * write groups. Its preface (the records before its entries) is always written in one.
+ * An append that waits in the WAL's queue, and how much of it has been added to write groups (the batches in which the
+ * WAL is written). An append with many entries may span several write groups. Its preface, the records that come before
+ * its entries, is always written in a single write group.
  */
 import { assert, type ByteWriter, encodeUtf8, type GroupId, type LogIndex } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
@@ -18,7 +19,7 @@ import type { SegmentTable } from "./segments.ts";
 import type { WalAppend, WalAppended, WalDone } from "./types.ts";
 
 const NONE: readonly Entry[] = [];
-/** Space for a hard state, a snapshot marker without its path, an extent and a truncation record. */
+/** Space for four records: a hard state, a snapshot marker without its path, a log extent and a truncation. */
 const PREFACE_BYTES = 160;
 
 /** One append, from its admission until it is durable. */
@@ -44,7 +45,7 @@ export class PendingAppend {
     this.bytes = bytes;
   }
 
-  /** An upper bound on the directory bytes of the preface. */
+  /** An upper bound on the encoded size of the preface. */
   get prefaceBytes(): number {
     const marker = this.#request.snapshotMarker;
     return PREFACE_BYTES + (marker === undefined ? 0 : encodeUtf8(marker.directory).length);

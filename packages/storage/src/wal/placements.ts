@@ -1,9 +1,12 @@
-/** Placements record where the data of consecutive log entries is in the WAL, packed into 16 bytes per entry. */
+/**
+ * Records where the WAL wrote the data of consecutive Raft log entries. Each entry's placement (segment, position,
+ * length, kind and checksum) is packed into 16 bytes.
+ */
 import type { Brand } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import type { EntryKind } from "@kqueuey/raft";
 
-/** The id of a WAL segment, 1 … 2^32 - 1. Ids only increase and are never reused, so the id is also the epoch. */
+/** The id of a WAL segment, 1 … 2^32 - 1. Ids only increase and are never reused, even when a file is recycled. */
 export type SegmentId = Brand<number, "SegmentId">;
 
 /** An entry's data is at most 2^28 - 1 bytes, because the other four bits of the length word hold its kind. */

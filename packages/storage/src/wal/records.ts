@@ -1,5 +1,6 @@
 /**
- * The records in a write group's directory. The format is frozen: a record kind keeps its number and layout, and new
+ * Encodes and decodes the records of the write-ahead log. Each write group (one batched write, see format.ts) lists its
+ * records in a section called the directory. The format is frozen: a record kind keeps its number and layout, and new
  * kinds get new numbers. A reader may skip unknown kinds from 128 up. Any other unknown kind prevents startup, because
  * ignoring it may be unsafe.
  *
@@ -74,11 +75,14 @@ export interface SnapshotMarkerRecord {
   readonly kind: "snapshotMarker";
   readonly group: GroupId;
   readonly marker: SnapshotMarker;
-  /** True in a segment head, which repeats an earlier marker. It has no effect if that marker was already read. */
+  /**
+   * True if this record only repeats an earlier marker at the start of a new segment. It then has no effect if that
+   * marker was already read.
+   */
   readonly repeated: boolean;
 }
 
-/** Declares the extent of a Raft group's log. It overrides whatever older segments say. */
+/** Declares where a Raft group's log starts and ends. It overrides whatever older segments say. */
 export interface LogExtentRecord {
   readonly kind: "logExtent";
   readonly group: GroupId;
@@ -86,7 +90,10 @@ export interface LogExtentRecord {
   readonly last: LogPoint;
 }
 
-/** Written in a segment head: an older segment that is still needed, and the number of its last write group. */
+/**
+ * Written at the start of a new segment: names an older segment that is still needed, and the number of its last write
+ * group.
+ */
 export interface SegmentSealedRecord {
   readonly kind: "segmentSealed";
   readonly segment: SegmentId;

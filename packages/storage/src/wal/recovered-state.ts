@@ -1,7 +1,10 @@
 /**
  * The state that results from replaying the WAL's records in order: the same tables that the writer maintains, plus the
- * location of every entry's data. Segments in between may have been reclaimed, and the heads of later segments say what
- * remained of each log. At the end, the only missing entries must be those that were deliberately compacted.
+ * location of every entry's data.
+ *
+ * The sequence of segment files may have gaps, because segments are reclaimed. The first write of each segment
+ * therefore records what remained of each Raft log. At the end of the replay, the only missing entries must be those
+ * that were deliberately compacted.
  */
 import { type GroupId, type LogIndex, logIndex, term } from "@kqueuey/base";
 import { GroupLog, LOG_START } from "./group-log.ts";
@@ -188,8 +191,8 @@ export class RecoveredState {
   }
 
   /**
-   * Sets where the log starts and ends. The log replayed so far may end earlier, if segments in between were reclaimed,
-   * or later, if one of those held a truncation.
+   * Sets where the log starts and ends. The log replayed so far may end before that point, if segments in between were
+   * reclaimed. It may also end after that point, if a reclaimed segment held a truncation.
    */
   #applyExtent(record: LogExtentRecord): void {
     const { group, compacted, last } = record;
@@ -205,7 +208,7 @@ export class RecoveredState {
     const { log, placements, compactedUpTo } = this.#group(group);
     if (from > log.compacted.index) log.truncate(from);
     else if (from - 1 === compactedUpTo.index) log.reset(compactedUpTo);
-    // The entry before the truncation was in a reclaimed segment. A later extent record supplies its term.
+    // The entry before the truncation was in a reclaimed segment. A later `logExtent` record supplies its term.
     else log.reset({ index: logIndex(from - 1), term: term(0) });
     placements.truncate(from);
     this.segments.truncate(group, from);

@@ -1,12 +1,14 @@
 /**
- * WAL recovery: reads the WAL at startup and determines where it ends. This module never writes.
+ * Recovery of the write-ahead log (WAL): reads it at startup and determines where it ends. This module never writes.
  *
- * The last segment is the newest one with a valid header. Its head lists the older segments that are needed and the
- * last write group of each, so a missing, truncated or altered segment is detected.
+ * The WAL is written in numbered batches called write groups. The last segment is the newest file with a valid header.
+ * Its first write group, the head, lists the older segments that are needed and the last write group of each, so a
+ * missing, truncated or altered segment is detected.
  *
  * In the last segment, the first position without a valid write group is the end of the WAL, unless a later write group
- * exists. Only one write is in flight at a time, so a later group proves that the invalid one had been reported
- * durable. Without one, the end is either clean or a torn write. Anything else is corruption, and nothing is truncated.
+ * exists. Only one write is in flight at a time, so a later write group proves that the invalid write group had been
+ * reported durable. That is corruption, and nothing is truncated. Without a later write group, the end is either clean
+ * or a torn write.
  *
  * If only the data of entries is corrupt, the WAL's structure is intact. Recovery lists those entries, so that they can
  * be repaired from peers.
@@ -55,7 +57,7 @@ export type RecoveryResult =
       readonly state: RecoveredState;
       /** Undefined if nothing was ever written. */
       readonly end: LogEnd | undefined;
-      /** A segment whose head was torn. Its first block must be cleared so that it is not read again. */
+      /** A segment whose first write group was torn. Its first block must be cleared so that it is not read again. */
       readonly tornHead: ListedSegment | undefined;
       /** Preallocated empty segments that directly follow the end, ascending. */
       readonly ready: readonly ListedSegment[];
@@ -151,7 +153,10 @@ class Recovery {
     });
   }
 
-  /** Whether this is the head from before the file was recycled. A new head is the first thing to overwrite it. */
+  /**
+   * Whether this header is left over from before the file was recycled. If so, the file has not been written since,
+   * because its first write would overwrite this header.
+   */
   #isOldHead({ head, segment }: GroupHeader, listed: ListedSegment): boolean {
     return head && segment < listed.id && !this.#listed.some(({ id }) => id === segment);
   }
@@ -209,7 +214,10 @@ class Recovery {
     });
   }
 
-  /** Checks the files after the end: their ids have no gap, and the next one holds no write group of its own. */
+  /**
+   * Checks the files after the end of the WAL: their ids have no gap, and the first of them holds no write group with
+   * its own segment id.
+   */
   #checkFilesAfterEnd(last: LastSegment | undefined): void {
     const following = this.#listed.filter((listed) => listed.id > (last?.listed.id ?? 0));
     for (const [i, listed] of following.entries()) {
@@ -228,7 +236,7 @@ class Recovery {
       return;
     }
     this.#withFile(next, (file, close) => {
-      // Its head may be the torn last write, so only a higher group number proves corruption.
+      // The file's first write group may be the torn last write, so only a higher write group number proves corruption.
       const above = (last?.lastGroup?.header.number ?? 0) + 1;
       const salt = next.id === this.#tornHead?.id ? this.#tornSalt : undefined;
       const target = { segment: { ...next, file }, from: 0, above, salt };
@@ -301,7 +309,10 @@ class Recovery {
     });
   }
 
-  /** Applies a segment's write groups up to the first invalid one. Groups up to number `durable` are known durable. */
+  /**
+   * Applies a segment's write groups until it reaches an invalid write group. Those up to number `durable` are known to
+   * have been durable.
+   */
   #applySegment(
     listed: ListedSegment,
     durable: number,

@@ -1,6 +1,6 @@
 /**
- * Scans a segment's write groups in order and verifies every byte. It reads through a bounded window, however large a
- * write group is.
+ * Reads the write groups (batched writes) of a WAL segment file in order and verifies every byte, for recovery. It
+ * reads through a bounded window, however large a write group is.
  */
 import { assert, type Crc32, must, type NewerFormat } from "@kqueuey/base";
 import type { Disk, DiskError, FileHandle } from "../io/disk.ts";
@@ -42,7 +42,7 @@ export interface ScannedGroup {
 
 /**
  * The result of a scan:
- * - `end`: there is no valid write group of this segment at `position`. `torn` means that one started there.
+ * - `end`: there is no valid write group of this segment at `position`. `torn` means that a write group started there.
  *   `shortened` means that the file's length has changed, which no crash can cause. `unproven` is a write group there
  *   in which only entry data is bad; it counts as torn unless it is known to have been durable. `salt` is the segment's
  *   salt, if it has a header of its own.
@@ -69,8 +69,9 @@ export interface ScanPorts {
 }
 
 /**
- * Visits the segment's write groups in order until one is invalid. A group with bad entry data is also visited if
- * another follows it, because a group is written only after its predecessor is durable.
+ * Visits the segment's write groups in order and stops at the first invalid one. A write group with bad entry data is
+ * also visited if another write group follows it. That proves it was durable, because a write group is written only
+ * after its predecessor is durable.
  */
 export function scanSegment(
   ports: ScanPorts,

@@ -1,17 +1,17 @@
 /**
- * Preallocates WAL segments and recycles reclaimed ones. It runs one task at a time, so that file names become durable
- * in id order and a missing id means corruption.
+ * Preallocates WAL segment files and recycles reclaimed segments. It runs one task at a time, so that file names become
+ * durable in id order and a missing id means corruption.
  *
- * A new segment is zero-filled and fsynced as a draft file, then renamed. A reclaimed segment is only renamed; its old
- * write groups become invalid because their epoch no longer matches the name. On a full disk allocation is retried
- * periodically.
+ * A new segment is zero-filled and fsynced under a temporary name (the draft), then renamed. A reclaimed segment is
+ * only renamed. Its old contents become invalid, because the segment id in their headers no longer matches the file
+ * name. On a full disk allocation is retried periodically.
  *
  * While another segment is ready, the draft is filled in proportion to the writes to the active segment. Filling it at
  * once would occupy the disk and a core and delay all other work. While the WAL is idle, filling continues at full
  * speed, so that a burst after a quiet period finds all segments ready.
  *
- * A partly filled draft is kept when a recycled segment is used first. Discarding it for every segment would add a
- * quarter to the WAL's disk writes.
+ * A partly filled draft is kept when a recycled segment is used first. Discarding the draft each time would increase
+ * the WAL's disk writes by 25 %.
  */
 import { assert } from "@kqueuey/base";
 import type { Disk, DiskError, DiskResult, FileHandle } from "../io/disk.ts";
@@ -20,7 +20,7 @@ import type { SegmentId, WalConfig, WalDeps } from "./types.ts";
 
 /** Draft bytes filled per byte written, so that the draft is complete when the active segment is two thirds full. */
 const FILL_PER_WRITTEN = 1.5;
-/** A draft is filled in multiples of a slice, which is this fraction of a segment. */
+/** The number of slices in a segment. A draft is filled in whole slices. */
 const SLICES = 256;
 /** Maximum slices per request. Priorities are re-evaluated after each request. */
 const SLICES_PER_REQUEST_MAX = 16;
@@ -200,8 +200,8 @@ export class SegmentAllocator {
   }
 
   /**
-   * Whether to fill at full speed: no segment is ready, the WAL is closing, or the disk was full. A file after the
-   * active segment does more than save time: it lets recovery detect that the active segment is missing.
+   * Whether to fill at full speed: no segment is ready, the WAL is closing, or the disk was full. Having a ready
+   * segment also matters for recovery, which uses the gap in the ids to detect that the active segment is missing.
    */
   get #isUrgent(): boolean {
     return this.#stopped || this.#full || this.#ready.length === 0;
@@ -243,7 +243,8 @@ export class SegmentAllocator {
   }
 
   /**
-   * Pauses the draft if a reclaimed segment is waiting, which only needs a rename, or if a closing WAL has one ready.
+   * Continues filling the draft, or pauses it in two cases: a reclaimed segment is waiting, which only needs a rename,
+   * or the WAL is closing and already has a segment ready.
    */
   #continueOrPause(draft: Draft): void {
     const isWanted = this.#stopped ? this.#ready.length === 0 : this.#reclaimed.length === 0;
@@ -282,7 +283,8 @@ export class SegmentAllocator {
   }
 
   /**
-   * Keeps the draft unless it uses the released reserve's space. Checkpoints need that, and only they free segments.
+   * Turns the completed draft into a segment, unless it occupies the space of the released reserve file. Checkpoints
+   * need that space, and only a checkpoint can free segments.
    */
   #keepDraft(path: string): void {
     const keep = (): void =>
@@ -322,7 +324,8 @@ export class SegmentAllocator {
   }
 
   /**
-   * Retries allocation only if there is space for the segment and, unless none is ready, as much again for other files.
+   * Retries allocation only if there is space for the segment. If another segment is ready, there must be space for two
+   * segments, so that other files can still be written.
    */
   #retryIfSpace(): void {
     this.#disk.freeBytes((free) => {

@@ -1,10 +1,10 @@
 /**
  * Public types of the write-ahead log (WAL). A node has one WAL, shared by all of its Raft groups.
  *
- * - Appends become durable in the order in which they were made. Appends that arrive while a write is in flight form
- *   the next write group.
+ * - Appends become durable in the order in which they were made. Appends that arrive while a write is in flight are
+ *   batched into the next write, which is called a write group.
  * - Message bodies stay where the WAL wrote them, so a completed append reports the location of each entry's data.
- * - The caller reclaims a segment when it needs neither the segment's entries nor its bodies.
+ * - The caller reclaims a segment file when it needs neither the segment's entries nor its bodies.
  * - A failed write or fsync is fatal: every pending append fails, nothing is retried, and the process stops.
  */
 import type {
@@ -48,7 +48,10 @@ export interface WalConfig {
   readonly groupBytesMax: number;
   /** `append` returns "full" while at least this many bytes are queued. Default 64 MiB. */
   readonly queuedBytesMax: number;
-  /** After this much idle time, an empty write group confirms that the last one is durable. Default 50. */
+  /**
+   * After this much idle time, an empty write group is written. It proves to recovery that the previous write group was
+   * durable. Default 50.
+   */
   readonly idleMs: number;
   /** Delay before segment allocation is retried on a full disk. Default 1,000. */
   readonly spaceRetryMs: number;
@@ -212,7 +215,10 @@ export interface Wal {
    */
   reclaim(segment: SegmentId): void;
 
-  /** The point after which the group's log starts, initially (0, 0). Older entries may remain for their bodies. */
+  /**
+   * The point after which the group's log starts, initially (0, 0). Older entries may remain on disk because their
+   * message bodies are still needed.
+   */
   compacted(group: GroupId): LogPoint;
   /** Whether the disk is too full for another segment. Cheap enough for every loop iteration, unlike `stats`. */
   readonly isFull: boolean;
@@ -246,9 +252,9 @@ export interface RecoveredGroup {
   /** Runs covering `compacted.index + 1 … last.index`, ascending; empty for an empty log. */
   readonly termRuns: readonly TermRun[];
   /**
-   * Every entry that has data in a live segment, except those from before an installed snapshot. At or below
-   * `compacted`, a placement is meaningful only if the state still references the entry and no body segment holds it.
-   * Otherwise it may belong to an older, overwritten entry with the same index.
+   * The locations of all entries that have data in a segment still in use, except those from before an installed
+   * snapshot. At or below `compacted`, a placement is meaningful only if the state still references the entry and no
+   * body segment holds it. Otherwise it may belong to an older, overwritten entry with the same index.
    */
   readonly placements: readonly PlacementRun[];
   /** The entries in `placements` whose data is corrupt, ascending. Their location, length and checksum are intact. */
@@ -275,8 +281,9 @@ export interface WalCorruption {
 /**
  * The result of `openWal`:
  * - `open`: the WAL is usable, and everything that it recovered is durable.
- * - `damaged`: the WAL is corrupt, and nothing on disk was modified. `recovered` holds what precedes the corruption; it
- *   is a hint for the hard state and no basis for voting. Call `quarantineWal`, then reopen in probation.
+ * - `damaged`: the WAL is corrupt, and nothing on disk was modified. `recovered` holds what precedes the corruption.
+ *   Its hard state may be stale, so the node must not vote on that basis. Call `quarantineWal`, then reopen in
+ *   probation.
  * - `newer-format`: a newer version wrote the WAL. Nothing was modified.
  * - `failed`: an I/O error or a full disk prevented opening.
  */

@@ -1,11 +1,12 @@
 /**
- * The WAL writer, which does group commit: appends are queued, and each write group takes as many as fit.
+ * The writer of the write-ahead log (WAL), which does group commit: appends are queued, and each disk write (a write
+ * group) takes as many appends as fit.
  *
  *     append -> queue -> write group in flight -> durable -> callbacks, in order
  *
- * A write group never spans segments. When the next record does not fit, the writer opens the next ready segment, or
- * waits for one. A segment's first write group, its head, repeats the state of every Raft group and lists the needed
- * segments, so that any older segment can be reclaimed.
+ * A write group never spans segments. When the next record does not fit, the writer opens the next preallocated
+ * segment, or waits until there is one. A segment's first write group, its head, repeats the state of every Raft group
+ * and lists the needed segments, so that any older segment can be reclaimed.
  *
  * After a failed write or fsync the contents of the disk are unknown, so the WAL fails every pending append and stops.
  */
@@ -97,9 +98,11 @@ export class WalWriter implements Wal {
   #inFlight: InFlight | undefined;
   #active: ActiveSegment | undefined;
   #nextGroup: number;
-  /** True if no later write group confirms that the last one is durable. */
+  /** True if the last write group has records and no later write group proves to recovery that it was durable. */
   #unconfirmed = false;
-  /** If set, a write group is written even with an empty queue, to confirm the earlier ones. */
+  /**
+   * If set, a write group is written even with an empty queue, to confirm that the earlier write groups are durable.
+   */
   #confirmDue: (() => void) | undefined;
   #begun: WalDone<undefined> | undefined;
   #reads = 0;
@@ -133,8 +136,9 @@ export class WalWriter implements Wal {
   }
 
   /**
-   * Confirms the recovered data or creates the first segment, and completes when the WAL is usable. A recovered WAL is
-   * usable even without space for the confirmation, because opening has made its data durable.
+   * Writes an empty write group that confirms the recovered data, or creates the first segment, and completes when the
+   * WAL is usable. A recovered WAL is usable even without space for the confirmation, because opening has made its data
+   * durable.
    */
   begin(done: WalDone<undefined>): void {
     this.#begun = done;
@@ -181,7 +185,7 @@ export class WalWriter implements Wal {
   }
 
   repair(location: SegmentPosition, bytes: Uint8Array, done: WalDone<undefined>): void {
-    // Fetching the bytes may have taken long enough for either to happen.
+    // The WAL may have been closed, or the segment reclaimed, while the bytes were being fetched from a peer.
     if (this.#state.kind === "closed" || !this.has(location.segment)) {
       done({ ok: true, value: undefined });
       return;
@@ -328,7 +332,7 @@ export class WalWriter implements Wal {
     if (this.#allocator.ready === 0) this.#builder.bound(left - BLOCK_BYTES);
     const filled = this.#buildAppends(active);
     const progress = reclaimed.length > 0 || filled.progress;
-    // A confirmation must not use that block either.
+    // An empty write group that only confirms the previous write must not use that block either.
     const waits = this.#queue.size + this.#reclaims.length > 0 || !this.#builder.hasSpace(0);
     if (!progress && waits) {
       assert(active.position > 0, "a record fits an empty segment");

@@ -1,6 +1,7 @@
 /**
- * Assembles one write group. Records are encoded into the directory, and entry data is only referenced. The buffer is
- * reused, which is safe because only one write group is in flight at a time.
+ * Assembles one write group, the batch of records that the WAL writes with one disk request. Records are encoded into a
+ * buffer, and entry data is referenced without being copied. The buffer is reused, which is safe because only one write
+ * group is in flight at a time.
  */
 import { assert, ByteWriter, type Crc32, type GroupId } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
@@ -65,7 +66,7 @@ export class WriteGroupBuilder {
     this.#bytesMax = bytesMax;
   }
 
-  /** Whether records of `recordBytes` in all still fit. */
+  /** Whether further records with a total size of `recordBytes` still fit. */
   hasSpace(recordBytes: number): boolean {
     return this.#buffer.length + recordBytes + this.#dataBytes <= this.#bytesMax;
   }
