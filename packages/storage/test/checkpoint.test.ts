@@ -119,7 +119,7 @@ describe("Checkpointer", () => {
     ]);
   });
 
-  test("omitted entries are released only after the reads that may need them", () => {
+  test("entries that a checkpoint omits are removed only after the reads that may need them have completed", () => {
     const fixture = new CheckpointFixture();
     for (let index = 1; index <= 5_000; index++) fixture.addEntry(index);
     fixture.checkpoint();
@@ -208,7 +208,7 @@ describe("Checkpointer", () => {
     }
   });
 
-  test("takeSpent returns the bytes that were written", () => {
+  test("takeSpent returns the number of bytes that the checkpoint wrote", () => {
     const fixture = new CheckpointFixture();
     fixture.units.set(1, 30_000);
     fixture.units.set(2, 30_000);
@@ -218,7 +218,7 @@ describe("Checkpointer", () => {
     expect(fixture.checkpointer.takeSpent()).toBe(0);
   });
 
-  test("stopping ends the source's checkpoint as failed unless it was already durable", () => {
+  test("stopping reports the checkpoint to the state machine as failed, unless it was already durable", () => {
     for (const [isDurable, ended] of [
       [false, [true, false]],
       [true, [true, true]],
@@ -237,7 +237,7 @@ describe("Checkpointer", () => {
     }
   });
 
-  test("a maintenance run records moves and keeps the checkpoint's state and entries", () => {
+  test("a maintenance run persists new entry locations and leaves the checkpoint's state unchanged", () => {
     const fixture = changed();
     const before = fixture.contents();
     fixture.units.ended.length = 0;
@@ -258,7 +258,7 @@ describe("Checkpointer", () => {
 });
 
 describe("maintenance runs, which write only the entry map", () => {
-  test("a maintenance run after a failed one reaches the sequence that moves wait for", () => {
+  test("after a failed maintenance run, the next run publishes the manifest number that moved entries are waiting for", () => {
     const fixture = changed();
     const { checkpointer, disk, generation } = fixture;
     checkpointer.beginMaintenance(() => undefined);
@@ -334,7 +334,7 @@ describe("page files", () => {
     expect(newestMerged([half, half + 1])).toBe(PAGE);
   });
 
-  test("the live units of a sparse page file are copied before it is deleted", () => {
+  test("the live units of a mostly obsolete page file are copied before the file is deleted", () => {
     const fixture = new CheckpointFixture();
     for (const key of [1, 2, 3, 4]) fixture.units.set(key, 1_000);
     fixture.checkpoint();
@@ -458,7 +458,7 @@ describe("loadGeneration", () => {
     ).toEqual([8, 10]);
   });
 
-  test("a generation without a manifest loads as empty", () => {
+  test("a state directory without a manifest loads as empty", () => {
     const fixture = new CheckpointFixture();
     fixture.disk.open(`${FOLDER}/${PAGE}`, { mode: "create" }, () => undefined);
     fixture.disk.run();

@@ -26,7 +26,7 @@ describe("the reserve during a snapshot transfer", () => {
     [FULL, true, 0],
     [IO_ERROR, false, 0],
   ])(
-    "after %o in begin (stopped: %s), the reserve is released %i times",
+    "when begin fails with %o (receiver stopped: %s), the reserve file is released %i times",
     (error, isStopped, times) => {
       const receiver = new Receiver();
       receiver.disk.fault = (request) => {
@@ -43,20 +43,23 @@ describe("the reserve during a snapshot transfer", () => {
     [FULL, 1],
     [IO_ERROR, 0],
     [undefined, 0],
-  ])("after %o in a chunk write, the reserve is released %i times", (error, times) => {
-    const receiver = new Receiver();
-    const installer = receiver.begun(snapshot.manifest);
-    if (error !== undefined) injectFault(receiver, "write", error);
-    expect(receiver.accept(installer, 0, chunk).ok).toBe(error === undefined);
-    expect(receiver.reserveReleases).toBe(times);
-  });
+  ])(
+    "when a chunk write ends with the error %o, the reserve file is released %i times",
+    (error, times) => {
+      const receiver = new Receiver();
+      const installer = receiver.begun(snapshot.manifest);
+      if (error !== undefined) injectFault(receiver, "write", error);
+      expect(receiver.accept(installer, 0, chunk).ok).toBe(error === undefined);
+      expect(receiver.reserveReleases).toBe(times);
+    },
+  );
 
   test.each([
     [FULL, true, 1, []],
     [FULL, false, 1, [{ code: "io" }]],
     [IO_ERROR, true, 0, [{ code: "io" }]],
   ])(
-    "after %o in writing current, the install succeeds only if space is freed (freed: %s)",
+    'when writing the "current" file fails with %o, the install succeeds only if the disk was full and the reserve frees space (frees: %s)',
     (error, frees, times, failures) => {
       const { receiver, installer } = receiveAll(snapshot, chunks);
       injectFault(receiver, "rename", error, "current");
@@ -101,13 +104,13 @@ describe("reclaiming during an install", () => {
     expect(switchingStates(false)).toEqual([false, true, true, true, true, false]);
   });
 
-  test("on a full disk the old state may be reclaimed until the marker is being written", () => {
+  test("on a full disk, the old state may be reclaimed until the write of the snapshot marker starts", () => {
     expect(switchingStates(true)).toEqual([false, false, false, true, true, false]);
   });
 });
 
 describe("a received snapshot", () => {
-  test("a partial snapshot is kept when an I/O error prevents beginning a later one", () => {
+  test("a partial snapshot is kept when an I/O error prevents the start of a later snapshot", () => {
     const receiver = new Receiver();
     const openFiles = openFilesOf(receiver.disk);
     receiver.accept(receiver.begun(snapshot.manifest), 0, chunk);
@@ -120,7 +123,7 @@ describe("a received snapshot", () => {
     expect(openFiles()).toEqual([]);
   });
 
-  test("a snapshot deleted to make space for a later one must be received again", () => {
+  test("a snapshot that was deleted to make space for a later snapshot must be received again", () => {
     const { receiver } = receiveAll(snapshot, chunks);
     injectFault(receiver, "write", FULL);
     expect(receiver.begin(later.manifest).ok).toBe(false);
@@ -153,7 +156,7 @@ describe("a received snapshot", () => {
     expect(lists).toHaveBeenCalledOnce();
   });
 
-  test("an installed snapshot is not mistaken for a partial one after a restart", () => {
+  test("an installed snapshot is not mistaken for a partial snapshot after a restart", () => {
     const { receiver, installer } = receiveAll(snapshot, chunks);
     expect(receiver.install(installer).ok).toBe(true);
     const again = receiver.restarted();
@@ -188,7 +191,7 @@ test.each([
   ["closed", false, 1],
   ["io", true, 0],
 ] as const)(
-  "a marker append that fails with %s (stopped: %s) does not fail the store",
+  'a snapshot marker append that fails with "%s" (receiver stopped: %s) does not fail the store',
   (code, isStopped, count) => {
     const { receiver, installer } = receiveAll(snapshot, chunks);
     const appends = vi.spyOn(receiver.log.wal, "append").mockReturnValue("accepted");

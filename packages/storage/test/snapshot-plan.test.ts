@@ -107,7 +107,7 @@ describe("BodyPlan", () => {
     expect(lengths).toEqual([undefined, 1, undefined, 2, undefined, 50, undefined]);
   });
 
-  test("an untrusted block of a body segment is read as zeroes", () => {
+  test("a block of a body segment that is entirely corrupt is sent as zeroes", () => {
     const { state } = new PlanFixture();
     const plan = new BodyPlan({ partial: new Set(), blank: new Set([1]) });
     plan.add(1, { segment: bodySegmentRef(1), position: 16, length: 60, kind: 0, crc: 0 }, 1);
@@ -119,7 +119,7 @@ describe("BodyPlan", () => {
     expect(read).toEqual({ ok: true, value: new Uint8Array(60) });
   });
 
-  test("checking the end of one file does not report entries of the next", () => {
+  test("checking the end of one file does not report entries of the next file", () => {
     const { plan } = new PlanFixture();
     const range = { file: must(plan.files[0], "a file"), from: 64 * MIB - 10 };
     plan.check(crc32, { ...range, chunk: new Uint8Array(10) }, { crc: 0, blockCrc: 0 });
@@ -276,7 +276,7 @@ describe("the snapshot root", () => {
 });
 
 describe("UnitExtractor", () => {
-  test("units are extracted by key, even if they span chunks", () => {
+  test("UnitExtractor returns the requested checkpoint units, even if they span chunks", () => {
     for (const wanted of [[1], [77], [1, 77]]) {
       const sender = new Sender(1_500_000);
       const snapshot = sender.created();
@@ -301,7 +301,7 @@ describe("UnitExtractor", () => {
     }
   });
 
-  test("units are extracted at any chunk size, and corrupt ones are skipped", () => {
+  test("UnitExtractor returns the intact units at any chunk size and skips corrupt units", () => {
     const sender = new Sender();
     const snapshot = sender.created();
     const root = decodeRoot(snapshot.manifest, GROUP, crc32);

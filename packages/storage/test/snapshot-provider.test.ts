@@ -153,7 +153,7 @@ describe("SnapshotProvider", () => {
     expect([isPresent(12_000), isPresent(12_001)]).toEqual([true, false]);
   });
 
-  test("a snapshot is replaced only when a caller needs a later one", () => {
+  test("a snapshot is replaced only when a caller needs a later snapshot", () => {
     const sender = new Sender();
     const first = sender.created();
     sender.created(first.meta.index);
@@ -163,9 +163,19 @@ describe("SnapshotProvider", () => {
   });
 
   test.each([
-    ["a mostly dead snapshot is replaced by a later one", 14, false, true],
-    ["a mostly dead snapshot is kept while a sender holds it", 14, true, false],
-    ["a mostly live snapshot is kept", 2, false, false],
+    [
+      "a snapshot whose bodies were mostly released is replaced by a later snapshot",
+      14,
+      false,
+      true,
+    ],
+    [
+      "a snapshot whose bodies were mostly released is kept while a sender holds it",
+      14,
+      true,
+      false,
+    ],
+    ["a snapshot whose bodies are mostly live is kept", 2, false, false],
   ])("%s", (_, dead, isHeld, isReplaced) => {
     const sender = new Sender();
     const { state } = sender;
@@ -178,7 +188,7 @@ describe("SnapshotProvider", () => {
     expect(sender.created().meta.index > first.meta.index).toBe(isReplaced);
   });
 
-  test("a checkpoint is wanted when a follower's snapshot is the latest and mostly dead", () => {
+  test("a new checkpoint is requested when a follower's snapshot is of the latest checkpoint and most of its bodies were released", () => {
     const sender = new Sender();
     const { state, provider } = sender;
     const wants = (): boolean => provider.wantsCheckpoint(state);
@@ -210,7 +220,7 @@ describe("SnapshotProvider", () => {
     expect(isOffered()).toBe(false);
   });
 
-  test("log of half a snapshot's size is retained for a follower, until a stop or a full disk", () => {
+  test("the log is retained for a follower up to half the snapshot's size, until the provider stops or the disk is full", () => {
     const sender = new Sender(100_000);
     const { provider, deps } = sender;
     const { bytes } = sender.created();
@@ -228,7 +238,7 @@ describe("SnapshotProvider", () => {
     expect(parts).toEqual([0, expect.closeTo(0.5, 1), 0, 0]);
   });
 
-  test("releasing a sender of the previous snapshot does not affect the current one", () => {
+  test("releasing a sender of the previous snapshot does not release the current snapshot", () => {
     const sender = new Sender();
     const { provider, deps, state } = sender;
     const first = sender.created();
@@ -351,7 +361,7 @@ describe("corrupt bodies on the sender", () => {
     expect(pins()).toBe(0);
   });
 
-  test("a later snapshot can be created after one that needed repairs", () => {
+  test("a later snapshot can be created after a snapshot that needed repairs", () => {
     const sender = new Sender();
     flip(sender, 1);
     sender.repair = (index) => flip(sender, index);
@@ -360,7 +370,7 @@ describe("corrupt bodies on the sender", () => {
     expect(sender.created(index + 1).meta.index).toBeGreaterThan(index);
   });
 
-  test("preparation restarts only after all repairs of the current round have finished", () => {
+  test("preparation restarts only after all repairs that the failed attempt requested have finished", () => {
     const sender = new Sender();
     const { disk, provider } = sender;
     const corrupt = new Set([1, 3, 13]);

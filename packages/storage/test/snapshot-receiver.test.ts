@@ -33,7 +33,7 @@ describe("a snapshot that supersedes another", () => {
     return { sender, receiver, older, chunks, next: sender.created(first.meta.index + 1) };
   }
 
-  test("a newer snapshot needs only the chunks that the older one lacks or cannot read", () => {
+  test("a newer snapshot needs only the chunks that cannot be copied from the older snapshot", () => {
     for (const unreadable of [0, 1]) {
       const { sender, receiver, chunks, next } = superseded();
       let failed = 0;
@@ -128,36 +128,33 @@ describe("a snapshot that supersedes another", () => {
 test.each([
   ["this", false],
   ["an earlier", true],
-])(
-  "a snapshot does not reuse a directory of %s process that is still being deleted",
-  (_, isEarlier) => {
-    const sender = new Sender();
-    const snapshot = sender.created();
-    for (const isHalfGone of [true, false]) {
-      const first = new Receiver();
-      const begun = first.begun(snapshot.manifest);
-      const receiver = isEarlier ? first.restarted() : first;
-      const given = isEarlier ? receiver.begun(snapshot.manifest) : begun;
-      const { disk } = receiver;
-      const remove = disk.remove.bind(disk);
-      let removeRest = (): void => undefined;
-      disk.remove = (path, done) => {
-        // Files are deleted one by one in any order, and large ones take time.
-        if (isHalfGone) remove(`${path}/snapshot`, () => undefined);
-        removeRest = (): void => remove(path, done);
-      };
-      given.abort();
-      disk.run();
-      disk.remove = remove;
-      const installer = receiver.begun(snapshot.manifest);
-      removeRest();
-      disk.run();
-      send(receiver, installer, chunksOf(sender, snapshot));
-      expect(receiver.install(installer).ok).toBe(true);
-      expect(receiver.state()).toEqual(sender.expected());
-    }
-  },
-);
+])("a snapshot does not reuse a directory that %s process is still deleting", (_, isEarlier) => {
+  const sender = new Sender();
+  const snapshot = sender.created();
+  for (const isHalfGone of [true, false]) {
+    const first = new Receiver();
+    const begun = first.begun(snapshot.manifest);
+    const receiver = isEarlier ? first.restarted() : first;
+    const given = isEarlier ? receiver.begun(snapshot.manifest) : begun;
+    const { disk } = receiver;
+    const remove = disk.remove.bind(disk);
+    let removeRest = (): void => undefined;
+    disk.remove = (path, done) => {
+      // Files are deleted one by one in any order, and large ones take time.
+      if (isHalfGone) remove(`${path}/snapshot`, () => undefined);
+      removeRest = (): void => remove(path, done);
+    };
+    given.abort();
+    disk.run();
+    disk.remove = remove;
+    const installer = receiver.begun(snapshot.manifest);
+    removeRest();
+    disk.run();
+    send(receiver, installer, chunksOf(sender, snapshot));
+    expect(receiver.install(installer).ok).toBe(true);
+    expect(receiver.state()).toEqual(sender.expected());
+  }
+});
 
 describe("a partially received snapshot", () => {
   test("a partial snapshot is deleted once a checkpoint covers it, also after a restart", () => {
@@ -341,7 +338,7 @@ describe("SnapshotReceiver", () => {
     expect(failing.receiver.failures).toMatchObject([{ code: "io" }]);
   });
 
-  test("an install appends one marker, and completes only after current is written", () => {
+  test('an install appends one snapshot marker to the WAL, and completes only after the "current" file is written', () => {
     const { receiver, installer } = receiveAll(snapshot, chunks);
     const { log, disk, snapshotReceiver } = receiver;
     const append = log.wal.append.bind(log.wal);

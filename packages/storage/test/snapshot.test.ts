@@ -53,7 +53,7 @@ describe("snapshot transfer", () => {
     expect(again.state()).toEqual(sender.expected());
   });
 
-  test("a newer snapshot reuses an older one's chunks and deletes its directory", () => {
+  test("a newer snapshot reuses the chunks of an older snapshot and deletes the older directory", () => {
     const sender = new Sender(1_500_000);
     const first = sender.created();
     const receiver = new Receiver();
@@ -130,7 +130,7 @@ describe("snapshot transfer", () => {
     );
   });
 
-  test("an install waits for an idle log both before and after the marker", () => {
+  test("an install waits until no append is pending, both before and after it writes the snapshot marker", () => {
     const sender = new Sender();
     const snapshot = sender.created();
     const receiver = new Receiver();

@@ -36,7 +36,7 @@ export function sparse(node: ToyNode): readonly BodyRef[] {
 export function beginCheckpoint(node: ToyNode): boolean {
   const index = logIndex(node.machine.appliedIndex);
   const [entry] = node.entries(index, index);
-  if (entry === undefined) throw new Error("the applied entry");
+  if (entry === undefined) throw new Error("expected the last applied entry to be readable");
   const meta = { index, term: entry.term, membership: new Uint8Array(0) };
   return node.store.checkpoint(node.machine, meta, () => undefined);
 }

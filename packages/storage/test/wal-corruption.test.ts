@@ -61,7 +61,7 @@ describe("WAL corruption", () => {
     });
   });
 
-  test("a missing or misplaced head flag is corruption", () => {
+  test("a missing or misplaced first-in-segment (head) flag on a write group is corruption", () => {
     for (const at of [0, 2]) {
       const { fixture, bytes, groups } = fourGroups();
       const position = groups[at] ?? 0;
@@ -71,7 +71,7 @@ describe("WAL corruption", () => {
     }
   });
 
-  test("a data length that disagrees with the directory is corruption", () => {
+  test("a write group whose data length disagrees with its records is corruption", () => {
     const { fixture, bytes, groups } = fourGroups();
     const position = groups[1] ?? 0;
     forge(bytes, position, (header) => header.setUint32(48, 99, true));
@@ -145,7 +145,7 @@ describe("stale data after the end of the WAL", () => {
 });
 
 describe("the first segment", () => {
-  test("a WAL whose first head is torn opens as fresh", () => {
+  test("a WAL whose very first write is torn opens as fresh", () => {
     for (const isBegun of [true, false]) {
       const fixture = openedFixture();
       const bytes = segmentOf(fixture, 1);
@@ -157,7 +157,7 @@ describe("the first segment", () => {
     }
   });
 
-  test("a bad first head is corruption if another write group follows it", () => {
+  test("a bad first write group of the WAL is corruption if another write group follows it", () => {
     const fixture = openedFixture();
     fixture.append({ entries: entries(1, 1) });
     segmentOf(fixture, 1)[0] = 99;

@@ -203,7 +203,7 @@ describe("the write group directory", () => {
     return writer.take();
   }
 
-  test("a directory round-trips", () => {
+  test("the record list (directory) of a write group round-trips", () => {
     expect(decodeDirectory(directory(), 2)).toEqual({
       kind: "records",
       records: [
@@ -257,7 +257,7 @@ describe("the write group directory", () => {
     expect(decodeDirectory(record(3, 0, 7), 1).kind, "too short").toBe("malformed");
   });
 
-  test("a truncated directory or a wrong record count is reported as malformed", () => {
+  test("a truncated record list or a wrong record count is reported as malformed", () => {
     const whole = directory();
     for (let length = 0; length < whole.length; length++) {
       expect(decodeDirectory(whole.subarray(0, length), 2).kind).toBe("malformed");
@@ -266,7 +266,7 @@ describe("the write group directory", () => {
     expect(decodeDirectory(whole, 3).kind).toBe("malformed");
   });
 
-  test("decoding a directory with any byte changed does not throw", () => {
+  test("decoding a write group's record list with any byte changed does not throw", () => {
     const whole = directory();
     for (let at = 0; at < whole.length; at++) {
       for (const value of [0, 1, 127, 255]) {

@@ -30,7 +30,7 @@ function termsOf(log: GroupLog): number[] {
 }
 
 describe("GroupLog", () => {
-  test("terms are stored as runs", () => {
+  test("consecutive entries with the same term are stored as one run", () => {
     const log = logOf(1, 1, 3, 3, 3, 7);
     expect(log.termRuns).toEqual([
       { from: 1, term: 1 },
@@ -40,7 +40,7 @@ describe("GroupLog", () => {
     expect(termsOf(log)).toEqual([0, 1, 1, 3, 3, 3, 7]);
   });
 
-  test("truncation works at the start of a term run and inside one", () => {
+  test("truncation keeps the terms of the remaining entries, whether it cuts at a term change or inside a term", () => {
     for (let from = 1; from <= 7; from++) {
       const log = logOf(1, 1, 3, 3, 3, 7);
       log.truncate(from);
@@ -127,7 +127,7 @@ describe("GroupLog under random appends, truncations and compaction", () => {
     }
   });
 
-  test("compacting to the current start updates its term", () => {
+  test("compacting to the current start of the log updates the term of that point", () => {
     const log = logOf(1, 1, 3);
     log.reset(point(5, 0));
     log.append(point(6, 4));
@@ -160,7 +160,7 @@ describe("Placements", () => {
     expect(() => placements.position(1_000)).toThrow("out of range");
   });
 
-  test("placements can be truncated and sliced independently", () => {
+  test("truncating a list of placements does not affect a slice taken from it", () => {
     const placements = new Placements();
     for (let i = 0; i < 10; i++) placements.push(location(i));
     const part = placements.slice(3, 7);

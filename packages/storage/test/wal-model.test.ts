@@ -169,7 +169,7 @@ class ModelRun {
 }
 
 describe("the WAL after random operations", () => {
-  test("recovery matches the model, and the same segments are reclaimable", () => {
+  test("after random WAL operations, recovery matches the model and the same segments are reclaimable", () => {
     for (let seed = 1; seed <= 10; seed++) {
       const run = new ModelRun(seed);
       try {

@@ -75,7 +75,7 @@ function manyAhead(): WalFixture {
 describe("openWal", () => {
   test.each([
     ["a torn write", tornWrite],
-    ["a torn head", tornHead],
+    ["a torn first write in a segment", tornHead],
     ["a half-reclaimed segment", halfReclaimed],
     ["too many preallocated segments", manyAhead],
   ])(
@@ -150,7 +150,7 @@ describe("openWal", () => {
     });
   });
 
-  test("the WAL continues after a segment that is exactly full", () => {
+  test("appends and recovery continue after a segment that is exactly full", () => {
     const fixture = openedFixture();
     fixture.fill(1, 7);
     fixture.append({ entries: entries(8, 1) });

@@ -80,7 +80,7 @@ function logOf(state: RecoveredState): unknown {
 }
 
 describe("RecoveredState", () => {
-  test("replay records each entry's placement and which entries are corrupt", () => {
+  test("replay records each entry's disk location and which entries are corrupt", () => {
     const state = new RecoveredState();
     const segment = state.addSegment(7 as SegmentId, 65_536);
     const records = [entry(1, 1, 10), truncate(9), entry(2, 1, 0), entry(3, 2, 30), entry(4, 2, 5)];
@@ -115,7 +115,7 @@ describe("RecoveredState", () => {
 
   test.each<[string, readonly (readonly WalRecord[])[], unknown]>([
     [
-      "a compacted log that keeps the placements of older bodies",
+      "a compacted log and keeps the locations of older entries for their bodies",
       [
         [entry(1, 1), entry(2, 1), entry(3, 2)],
         [extent(point(2, 1), point(3, 2)), entry(4, 2)],
@@ -152,7 +152,7 @@ describe("RecoveredState", () => {
       { log: "5:2 6:4", terms: "6:4", placed: "6-6" },
     ],
     [
-      "a truncation among reclaimed entries, whose term a later head supplies",
+      "a truncation among reclaimed entries, with the term taken from a later segment",
       [
         [extent(point(5, 2), point(8, 3)), truncate(7)],
         [extent(point(6, 2), point(6, 2)), entry(7, 4)],
@@ -160,12 +160,12 @@ describe("RecoveredState", () => {
       { log: "6:2 7:4", terms: "7:4", placed: "7-7" },
     ],
     [
-      "a snapshot, which discards older placements",
+      "a snapshot and discards the locations of older entries",
       [[entry(1, 1), marker(point(9, 5), "gen-2", false), entry(10, 5)]],
       { log: "9:5 10:5", terms: "10:5", placed: "10-10" },
     ],
     [
-      "a snapshot marker that a head repeats",
+      "a snapshot marker that is repeated at the start of the next segment",
       [
         [marker(point(9, 5), "gen-2", false), entry(10, 5)],
         [marker(point(9, 5), "gen-2", true), extent(point(9, 5), point(10, 5)), entry(11, 5)],
@@ -173,7 +173,7 @@ describe("RecoveredState", () => {
       { log: "9:5 11:5", terms: "10:5", placed: "10-11" },
     ],
     [
-      "a snapshot marker that appears only in a head",
+      "a snapshot marker that survives only as a repetition at the start of a segment",
       [
         [marker(point(9, 5), "gen-2", false), entry(10, 5)],
         [marker(point(9, 5), "gen-3", true), extent(point(9, 5), point(9, 5))],

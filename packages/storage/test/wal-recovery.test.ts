@@ -54,7 +54,7 @@ function bodyWithHeader(
 }
 
 describe("recovery", () => {
-  test("recovery returns the hard state, the log's extent, its terms and its placements", () => {
+  test("recovery returns the hard state and the log's index range, terms and entry locations", () => {
     const fixture = openedFixture();
     const hardState = {
       term: term(3),
@@ -76,7 +76,7 @@ describe("recovery", () => {
     expect(found?.placements[0]?.placements.length(4)).toBe(10);
   });
 
-  test("recovery drops placements from before a snapshot but keeps those from before a reset", () => {
+  test("recovery drops entry locations from before a snapshot but keeps those from before a reset", () => {
     const fixture = openedFixture();
     fixture.append({ entries: entries(1, 5) });
     fixture.append({ resetTo: { index: logIndex(3), term: term(1) } });
@@ -90,7 +90,7 @@ describe("recovery", () => {
     expect(found?.compacted).toEqual(point);
   });
 
-  test("recovery handles a log that was reset below a snapshot and then truncated", () => {
+  test("recovery finds the right last index for a log that was reset below a snapshot and then truncated", () => {
     const fixture = openedFixture();
     const point = { index: logIndex(12), term: term(1) };
     fixture.append({ snapshotMarker: { ...point, directory: "snapshot-12" } });
@@ -126,7 +126,7 @@ describe("recovery", () => {
     expect(found.recovered.groups.get(GROUP)?.last).toEqual({ index: 2, term: 2 });
   });
 
-  test("after a torn segment head, the WAL continues in the previous segment", () => {
+  test("after a torn first write in a segment, the WAL continues in the previous segment", () => {
     const fixture = openedFixture();
     fixture.fill(1, 8);
     expect(fixture.wal.segments()).toHaveLength(2);
@@ -191,7 +191,7 @@ describe("recovery", () => {
     expect(group).toMatchObject({ last: { index: 9 }, corruptEntries: [8] });
   });
 
-  test("a bad segment head followed by later write groups is corruption, not the end of the WAL", () => {
+  test("a segment's bad first write group followed by later write groups is corruption, not the end of the WAL", () => {
     for (const at of [0, 20, HEADER_BYTES + 3]) {
       const fixture = openedFixture();
       fixture.fill(1, 10);
@@ -282,7 +282,7 @@ describe("recovery", () => {
     expect(fixture.reopened().recovered.groups.get(GROUP)?.last.index).toBe(40);
   });
 
-  test("opening deletes a partly filled draft segment", () => {
+  test("opening discards a partly preallocated segment file", () => {
     const fixture = openedFixture();
     fixture.fill(1, 3);
     fixture.tick(0);
@@ -293,7 +293,7 @@ describe("recovery", () => {
 });
 
 describe("a WAL written by a newer version", () => {
-  test("a newer format version in a segment head prevents opening", () => {
+  test("a newer format version in a segment's first write group prevents opening", () => {
     const fixture = openedFixture();
     fixture.append({ entries: entries(1, 1) });
     const header = segmentOf(fixture, 1).subarray(0, HEADER_BYTES);

@@ -96,7 +96,7 @@ function segment(id: number): ReadySegment {
 }
 
 describe("preallocation", () => {
-  test("with no segment ready, one is filled at once, in requests of a sixteenth of its size", () => {
+  test("with no segment ready, a new segment is zero-filled at once, in requests of a sixteenth of its size", () => {
     const fixture = new Fixture();
     fixture.work();
     expect(fixture.allocated).toEqual([...Array.from({ length: 16 }, () => MIB_QUARTER), 4096]);
@@ -104,7 +104,7 @@ describe("preallocation", () => {
     expect(fixture.allocator.ready).toBe(1);
   });
 
-  test("with a segment ready, the next is filled in whole slices at 1.5 times the write rate", () => {
+  test("with a segment ready, the next segment is zero-filled in fixed steps at 1.5 times the write rate", () => {
     const fixture = new Fixture();
     fixture.work();
     for (const [written, filled] of [
@@ -154,7 +154,7 @@ describe("recycling", () => {
     expect(fixture.files()).toEqual({});
   });
 
-  test("recycling takes priority over filling the draft, which keeps its progress", () => {
+  test("recycling a segment takes priority over preallocating a new segment, and the preallocation keeps its progress", () => {
     const fixture = new Fixture([], [segment(1)]);
     fixture.allocator.work();
     for (let request = 0; request < 4; request++) fixture.disk.step();
@@ -170,7 +170,7 @@ describe("recycling", () => {
 });
 
 describe("allocation on a full disk", () => {
-  test("a full disk is reported once, the draft is deleted, and allocation is retried later", () => {
+  test("a full disk is reported once, the partly filled file is deleted, and allocation is retried later", () => {
     const fixture = new Fixture();
     const { disk, allocator } = fixture;
     disk.spaceBytes = BYTES - 1;
@@ -204,7 +204,7 @@ describe("allocation on a full disk", () => {
     expect([allocator.full, fixture.noSpace]).toEqual([true, 2]);
   });
 
-  test("a new segment does not use the space of a released reserve", () => {
+  test("a new segment does not use the space that the released reserve file needs", () => {
     const fixture = new Fixture();
     const { disk, allocator } = fixture;
     fixture.reserveDeficitBytes = 1_000;
@@ -233,7 +233,7 @@ describe("allocation on a full disk", () => {
     },
   );
 
-  test("a draft that recycling interrupted after a full disk is resumed", () => {
+  test("after a full disk, a preallocation that recycling interrupted is resumed", () => {
     const fixture = new Fixture([], [segment(1)]);
     const { disk, allocator } = fixture;
     disk.spaceBytes = 0;
@@ -314,7 +314,7 @@ describe("I/O errors during allocation", () => {
 });
 
 describe("stopping the allocator", () => {
-  test("stop deletes the draft if another segment is ready", () => {
+  test("stop deletes the partly filled file if another segment is ready", () => {
     for (const steps of [0, 2, 5, 100]) {
       const fixture = new Fixture([segment(4)]);
       fixture.allocator.tick(0, { writtenBytes: 1_000_000, isQuiet: false });

@@ -90,10 +90,10 @@ describe("WAL limits", () => {
 });
 
 describe("write groups", () => {
-  test("a write group takes entries up to its limits, and the first may exceed the soft limit", () => {
+  test("a write group takes entries up to its size limits, and only its first entry may exceed the soft limit", () => {
     const builder = new WriteGroupBuilder(crc32);
     const [first, second] = entries(1, 2, 100);
-    if (first === undefined || second === undefined) throw new Error("two entries");
+    if (first === undefined || second === undefined) throw new Error("expected two entries");
     builder.begin(324);
     expect(builder.hasSpaceFor(first, 1)).toBe(true);
     builder.entry(GROUP, first, new Placements());
@@ -128,7 +128,7 @@ describe("write groups", () => {
     expect(bufferLengths(data)).toEqual([154, 3_972, 1, 4_065]);
     bufferLengths(new Array<number>(511).fill(1));
     const [next] = entries(1, 1, 1);
-    if (next === undefined) throw new Error("an entry");
+    if (next === undefined) throw new Error("expected an entry");
     expect(builder.hasSpaceFor(next, SEGMENT_BYTES)).toBe(true);
     builder.entry(GROUP, next, new Placements());
     expect(builder.hasSpaceFor(next, SEGMENT_BYTES)).toBe(false);
@@ -172,7 +172,7 @@ describe("WAL statistics and segment accounting", () => {
     expect(diskBytes).toBe(files * SEGMENT_BYTES);
   });
 
-  test("each segment's last index follows truncations", () => {
+  test("a truncation lowers the last index recorded for each segment", () => {
     const fixture = openedFixture();
     fixture.fill(1, 16);
     fixture.append({ truncateFrom: logIndex(7) });
@@ -182,7 +182,7 @@ describe("WAL statistics and segment accounting", () => {
     expect(fixture.wal.coveredSegments()).toEqual([1, 2]);
   });
 
-  test("the covered index never decreases", () => {
+  test("Wal.cover ignores an index below the index that a checkpoint already covers", () => {
     const fixture = openedFixture();
     fixture.fill(1, 8);
     fixture.cover(7);
@@ -194,7 +194,7 @@ describe("WAL statistics and segment accounting", () => {
 });
 
 describe("a segment shared by several Raft groups", () => {
-  test("a segment is covered only when every Raft group in it is covered", () => {
+  test("a segment is reclaimable only when checkpoints cover the entries of every Raft group in it", () => {
     const fixture = openedFixture();
     const other = groupId(9);
     fixture.append({ entries: entries(1, 1) }, other);
@@ -383,7 +383,7 @@ describe("a WAL with one failing disk request", () => {
   });
 });
 
-test("the active segment is opened as urgent, also after a restart", () => {
+test("the active segment is opened with I/O priority (urgent), also after a restart", () => {
   const fixture = openedFixture();
   const opened = vi.spyOn(fixture.disk, "open");
   const urgent = (): string[] =>

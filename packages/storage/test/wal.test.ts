@@ -21,7 +21,7 @@ const HARD_STATE = {
 };
 
 describe("Wal.append", () => {
-  test("an append returns each entry's placement, where its data can be read", () => {
+  test("an append returns each entry's disk location, at which its data can be read", () => {
     const fixture = openedFixture();
     const { placements } = fixture.append({ hardState: HARD_STATE, entries: entries(1, 3, 10) });
     expect(placements.count).toBe(3);
@@ -148,7 +148,7 @@ describe("I/O errors", () => {
 });
 
 describe("an idle WAL", () => {
-  test("an idle WAL confirms its last write once, after 50 ms", () => {
+  test("after 50 ms without writes, the WAL writes one empty write group to confirm its last write", () => {
     const fixture = openedFixture();
     fixture.tick(1_000);
     fixture.append({ entries: entries(1, 1) });
@@ -184,7 +184,7 @@ describe("segments", () => {
     expect(lastIndexes(fixture.wal)).toEqual([undefined, undefined, undefined]);
   });
 
-  test("covered segments are reclaimed and recycled under a new id", () => {
+  test("segments that a checkpoint covers are reclaimed and recycled under a new id", () => {
     const fixture = openedFixture({ aheadSegments: 1, spareSegments: 1 });
     fixture.fill(1, 20);
     fixture.cover(6);
@@ -230,7 +230,7 @@ describe("segments", () => {
     expect(() => fixture.wal.read(range, () => undefined)).toThrow("not in use");
   });
 
-  test("a segment head repeats every Raft group's state, so older segments can be reclaimed", () => {
+  test("each new segment repeats every Raft group's state, so older segments can be reclaimed", () => {
     const fixture = openedFixture();
     const marker = { index: logIndex(9), term: term(3), directory: "groups/5/snapshot-9" };
     fixture.append({ hardState: HARD_STATE, snapshotMarker: marker }, groupId(5));
@@ -288,7 +288,7 @@ describe("segment preallocation", () => {
     expect(counts.get("allocate")).toBeLessThan(8);
   });
 
-  test("a reclaimed segment is used before the draft, which keeps its progress", () => {
+  test("a reclaimed segment is used before a partly preallocated segment, which keeps its progress", () => {
     const fixture = openedFixture();
     fixture.fill(1, 10);
     fixture.tick(0);
@@ -312,7 +312,7 @@ describe("segment preallocation", () => {
     expect(fixture.wal.stats().aheadSegments).toBe(2);
   });
 
-  test("close deletes a partly filled draft", () => {
+  test("close deletes a partly preallocated segment file", () => {
     const fixture = openedFixture();
     fixture.fill(1, 8);
     expect(fixture.names()).toContain("draft");
@@ -327,7 +327,7 @@ describe("segment preallocation", () => {
 });
 
 describe("the WAL on a full disk", () => {
-  test("on a full disk the WAL reports it, uses its ready segments and recovers by itself", () => {
+  test("the WAL reports a full disk, uses its preallocated segments, and recovers by itself when space is free", () => {
     const fixture = openedFixture();
     fixture.fill(1, 7);
     fixture.tick(1_000);
@@ -348,7 +348,7 @@ describe("the WAL on a full disk", () => {
     expect(fixture.wal.stats().space).toBe("ample");
   });
 
-  test("reclaiming segments clears the full condition", () => {
+  test("reclaiming segments ends the WAL's disk-full state", () => {
     const fixture = openedFixture();
     fixture.fill(1, 7);
     fixture.tick(0);
@@ -377,7 +377,7 @@ describe("the WAL on a full disk", () => {
     expect(fixture.reopened().recovered.groups.get(GROUP)?.last.index).toBe(23);
   });
 
-  test("neither an idle confirmation nor a restart uses the block kept for a reclaim record", () => {
+  test("neither the empty write of an idle WAL nor a restart uses the last block, which is kept for recording a reclaim", () => {
     for (const isRestarted of [false, true]) {
       const fixture = openedFixture();
       fixture.fill(1, 7);
