@@ -5,7 +5,7 @@ const ORDER = {
   order: 4711,
   customer: "Ada Lovelace",
   items: [{ sku: "A-1", count: 2 }],
-  note: "<b>Leave it at the door</b>",
+  note: "<b>Leave it at reception</b>",
 };
 const EVERY_MS = 100;
 const WORK_MS = 400;

@@ -281,11 +281,11 @@ export class Load {
         for (const { delivery } of leased) history.ended(delivery, calledAtMs);
         throw error;
       });
-    const answeredAtMs = performance.now();
+    const respondedAtMs = performance.now();
     leased.forEach(({ delivery }, index) => {
       const outcome = outcomes[index] ?? "unknown";
       // The SQS API does not report whether a delete took effect, but it must have if the lease was still valid.
-      const inTime = answeredAtMs < delivery.calledAtMs + 0.9 * delivery.leaseRemainingMs;
+      const inTime = respondedAtMs < delivery.calledAtMs + 0.9 * delivery.leaseRemainingMs;
       const certain = caller instanceof SdkCaller ? inTime : true;
       if (outcome === "effective" && certain) history.tombstoned(delivery, calledAtMs);
       else if (outcome !== "stale") history.ended(delivery, calledAtMs);

@@ -11,7 +11,7 @@ import { concatBytes } from "../samples.ts";
 import { ensure, type Target } from "../target.ts";
 
 const ENTRIES_MAX = 30;
-/** The newest known entry version. The target skips newer entries, because they deliberately stop the state machine. */
+/** The newest entry version that this target applies. An unknown version would stop the state machine. */
 const VERSION_MAX = 2;
 
 /** The `log-entries` fuzz target. */

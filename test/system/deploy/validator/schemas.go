@@ -1,3 +1,5 @@
+// Converts Kubernetes OpenAPI documents and custom resource definitions to JSON schemas for kubeconform.
+
 package main
 
 import (

@@ -20,9 +20,9 @@ const FRAMES_MAX = 12;
 const MESSAGES = 5;
 const RESPONSE_TIMEOUT_MS = 60_000;
 
-/** The `peer-lies` fuzz target. */
-export const peerLies: Target = {
-  name: "peer-lies",
+/** The `peer-injection` fuzz target. */
+export const peerInjection: Target = {
+  name: "peer-injection",
   property: "Mutated frames from a peer stop no node and lose no acknowledged message.",
   smokeInputs: 8,
   open: () => ({ samples: samples(), run }),
