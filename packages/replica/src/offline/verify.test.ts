@@ -238,7 +238,7 @@ describe("DirectoryVerifier", () => {
   });
 
   test("a directory with a missing, corrupt or newer node.meta is rejected", () => {
-    const unnamed = { kind: "refused", refusal: { kind: "damaged-identity" } };
+    const unnamed = { kind: "refused", rejection: { kind: "damaged-identity" } };
     expect(node.verify().found).toMatchObject(unnamed);
     node.run([]);
     const meta = node.disk.contents("node.meta");
