@@ -67,7 +67,7 @@ describe("lockDirectory", () => {
     const before = fs.readdirSync(root);
     await expect(lockDirectory(root)).rejects.toMatchObject({
       code: "CONFIG_INVALID",
-      message: `the data directory ${root} is in use by process ${process.pid}`,
+      message: `the data directory ${root} is in use by process ${process.pid}: stop that process or choose another directory`,
     });
     expect(fs.readdirSync(root)).toEqual(before);
     await release();

@@ -249,7 +249,7 @@ function inUse(
   const { pid, id } = other;
   const message = isCopied(other, self)
     ? `the data directory ${directory} is a copy of the one that process ${pid} is using, and a node must not run twice: stop that process first, or delete ${LOCK_PREFIX}${id} in the copy to run it as a separate cluster`
-    : `the data directory ${directory} is in use by process ${pid}`;
+    : `the data directory ${directory} is in use by process ${pid}: stop that process or choose another directory`;
   return new KQueueyError("CONFIG_INVALID", message, { details: { directory } });
 }
 

@@ -454,7 +454,7 @@ describe("an open NodeStorage", () => {
     };
     const failure = {
       code: "io",
-      message: "the new WAL that replaced a corrupt one is also corrupt",
+      message: "the WAL created to replace a corrupt WAL is also corrupt: check the disk",
     };
     expect(node.open()).toEqual({ ok: false, rejection: { kind: "disk", failure } });
   });

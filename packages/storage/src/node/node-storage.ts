@@ -195,7 +195,7 @@ function openLog(
     } else if (before !== undefined) {
       reject(opening, {
         code: "io",
-        message: "the new WAL that replaced a corrupt one is also corrupt",
+        message: "the WAL created to replace a corrupt WAL is also corrupt: check the disk",
       });
     } else {
       const { segment, position, message } = result.corruption;

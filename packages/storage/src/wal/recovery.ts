@@ -248,7 +248,7 @@ class Recovery {
           this.#finishCorrupt(
             next.id,
             0,
-            `the segment head is invalid, but a later write group exists at offset ${later.position}`,
+            `the segment's first write group is invalid, but a later write group exists at offset ${later.position}`,
           );
       });
     });
