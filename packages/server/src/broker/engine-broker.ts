@@ -24,8 +24,8 @@ import type {
 import { callEngine, unexpectedReply } from "./engine-call.ts";
 import { Inspector } from "./inspector.ts";
 import { ReceiptActions } from "./messages/receipt-actions.ts";
-import { Receiver, type ReceiverPorts } from "./messages/receiver.ts";
-import { Sender, type SenderPorts } from "./messages/sender.ts";
+import { Receiver, type ReceiverDeps } from "./messages/receiver.ts";
+import { Sender, type SenderDeps } from "./messages/sender.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
 import { MoveTasks } from "./queues/move-tasks.ts";
@@ -36,7 +36,7 @@ import { lastBackup } from "./settings/last-backup.ts";
 import { zoneOf } from "./settings/zone-settings.ts";
 
 /** Dependencies of `EngineBroker`. */
-export interface EngineBrokerDeps extends SenderPorts, ReceiverPorts {
+export interface EngineBrokerDeps extends SenderDeps, ReceiverDeps {
   readonly clusterId: string;
   /** The replicated settings, which record the paused queues. */
   readonly settings: ClusterSettings;

@@ -44,7 +44,7 @@ const NO_BYTES: Uint8Array = new Uint8Array(0);
 type ResponseOf<Kind extends InspectResult["kind"]> = Extract<InspectResult, { kind: Kind }>;
 
 /** The clocks that `Inspector` reads. */
-export interface InspectorPorts {
+export interface InspectorDeps {
   monotonicMs(): MonotonicMs;
   wallMs(): number;
 }
@@ -53,9 +53,9 @@ export interface InspectorPorts {
 export class Inspector implements InspectApi {
   readonly #calls: QueueCalls;
   readonly #pauses: QueuePauses;
-  readonly #ports: InspectorPorts;
+  readonly #ports: InspectorDeps;
 
-  constructor(calls: QueueCalls, pauses: QueuePauses, ports: InspectorPorts) {
+  constructor(calls: QueueCalls, pauses: QueuePauses, ports: InspectorDeps) {
     this.#calls = calls;
     this.#pauses = pauses;
     this.#ports = ports;

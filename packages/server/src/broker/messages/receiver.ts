@@ -16,7 +16,7 @@ import { makeDelivery } from "./delivery.ts";
 import { keyOf } from "./fifo-messages.ts";
 
 /** The checksum, clock and timer that `Receiver` uses. */
-export interface ReceiverPorts {
+export interface ReceiverDeps {
   readonly crc32: Crc32;
   monotonicMs(): MonotonicMs;
   /** Calls `run` once after `delayMs`. Defaults to `setTimeout`. */
@@ -52,10 +52,10 @@ interface WaitTime {
 /** Serves the broker's receive call. */
 export class Receiver {
   readonly #calls: QueueCalls;
-  readonly #ports: ReceiverPorts;
+  readonly #ports: ReceiverDeps;
   readonly #contents = new ReceiveContents();
 
-  constructor(calls: QueueCalls, ports: ReceiverPorts) {
+  constructor(calls: QueueCalls, ports: ReceiverDeps) {
     this.#calls = calls;
     this.#ports = ports;
   }

@@ -32,7 +32,7 @@ import {
 import { hasLongDelay, validateMessageDelay, validateMessageSize } from "./message-limits.ts";
 
 /** The checksum and clock that `Sender` uses. */
-export interface SenderPorts {
+export interface SenderDeps {
   readonly crc32: Crc32;
   wallMs(): WallTimeMs;
 }
@@ -61,10 +61,10 @@ interface SendCall {
 /** Serves the broker's send calls. */
 export class Sender {
   readonly #calls: QueueCalls;
-  readonly #ports: SenderPorts;
+  readonly #ports: SenderDeps;
   readonly #writers = new CommandWriterPool();
 
-  constructor(calls: QueueCalls, ports: SenderPorts) {
+  constructor(calls: QueueCalls, ports: SenderDeps) {
     this.#calls = calls;
     this.#ports = ports;
   }
