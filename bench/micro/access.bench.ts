@@ -4,14 +4,14 @@
  *
  * Run: npm run build && npx tsx bench/micro/access.bench.ts
  */
-import { guardBroker } from "../../packages/server/src/auth/guarded-broker.ts";
-import { NodeAccess } from "../../packages/server/src/auth/node-access.ts";
-import type { Broker, CallContext } from "../../packages/server/src/broker/broker.ts";
-import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
-import { loadConfig } from "../../packages/server/src/config/load.ts";
-import { Conditions } from "../../packages/server/src/observe/conditions.ts";
-import { createLogger } from "../../packages/server/src/observe/log.ts";
-import { MemoryCluster } from "../../packages/server/src/testing/memory-cluster.ts";
+import { guardBroker } from "../../packages/server/dist/auth/guarded-broker.js";
+import { NodeAccess } from "../../packages/server/dist/auth/node-access.js";
+import type { Broker, CallContext } from "../../packages/server/dist/broker/broker.js";
+import { CallAborter } from "../../packages/server/dist/broker/call-signal.js";
+import { loadConfig } from "../../packages/server/dist/config/load.js";
+import { Conditions } from "../../packages/server/dist/observe/conditions.js";
+import { createLogger } from "../../packages/server/dist/observe/log.js";
+import { MemoryCluster } from "../../packages/server/dist/testing/memory-cluster.js";
 import { median } from "../src/results.ts";
 
 const CALLS = 200_000;

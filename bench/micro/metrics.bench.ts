@@ -6,13 +6,13 @@
  */
 import { parseArgs } from "node:util";
 import { monotonic } from "@kqueuey/base";
-import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
-import { CallLog } from "../../packages/server/src/observe/call-log.ts";
-import { createLogger } from "../../packages/server/src/observe/log.ts";
-import { CallMetrics } from "../../packages/server/src/observe/metrics/call-metrics.ts";
-import { Histogram } from "../../packages/server/src/observe/metrics/histogram.ts";
-import { renderNodeMetrics } from "../../packages/server/src/observe/metrics/node-metrics.ts";
-import { MemoryCluster } from "../../packages/server/src/testing/memory-cluster.ts";
+import { CallAborter } from "../../packages/server/dist/broker/call-signal.js";
+import { CallLog } from "../../packages/server/dist/observe/call-log.js";
+import { createLogger } from "../../packages/server/dist/observe/log.js";
+import { CallMetrics } from "../../packages/server/dist/observe/metrics/call-metrics.js";
+import { Histogram } from "../../packages/server/dist/observe/metrics/histogram.js";
+import { renderNodeMetrics } from "../../packages/server/dist/observe/metrics/node-metrics.js";
+import { MemoryCluster } from "../../packages/server/dist/testing/memory-cluster.js";
 import { median } from "../src/results.ts";
 
 const { values: flags } = parseArgs({

@@ -19,7 +19,7 @@ import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectResult } from "../api/inspect-query.ts";
 import { type DedupMessage, decodeDedupMessage, encodeDedupMessage } from "./dedup-message.ts";
 import { controlFrame, decodeFrame, type Frame, raftFrame } from "./frame.ts";
-import { decodeGroupMeta, encodeGroupMeta } from "./group-meta.ts";
+import { decodeGroupMeta } from "./group-meta.ts";
 import { decodeReply, encodeReply } from "./reply.ts";
 import { decodeRequest, encodeRequest } from "./request.ts";
 import { decodeSnapshotMessage, encodeSnapshotMessage } from "./snapshot-message.ts";
@@ -345,14 +345,12 @@ describe("the wire formats", () => {
     const whole = [...replies.map(encodeReply), ...requests.map(encodeRequest)];
     for (const message of whole) {
       for (let at = 0; at < message.length; at++) {
-        decodeReply(new ByteReader(message.slice(0, at)));
-        decodeRequest(message.slice(0, at));
         const changed = message.slice();
         changed[at] = (changed[at] ?? 0) ^ 0xff;
-        decodeReply(new ByteReader(changed));
-        decodeRequest(changed);
+        for (const bytes of [message.slice(0, at), changed]) {
+          expect(() => [decodeReply(new ByteReader(bytes)), decodeRequest(bytes)]).not.toThrow();
+        }
       }
     }
-    expect(encodeGroupMeta).toBeTypeOf("function");
   });
 });

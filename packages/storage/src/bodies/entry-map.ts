@@ -81,7 +81,7 @@ export class EntryMap {
   }
 
   /** Sets the location of a log entry, adding the entry if it is new. */
-  setLocation(index: number, setLocation: EntryLocation): void {
+  setLocation(index: number, location: EntryLocation): void {
     const chunk = this.#chunkFor(index);
     const before = chunk.count;
     const bytesBefore = chunk.bytes;
@@ -89,7 +89,7 @@ export class EntryMap {
     this.#entries += chunk.count - before;
     this.#bytes += chunk.bytes - bytesBefore;
     this.#account(chunk, row, -1);
-    chunk.setLocation(row, toChunkLocation(setLocation));
+    chunk.setLocation(row, toChunkLocation(location));
     this.#account(chunk, row, 1);
   }
 
@@ -308,8 +308,8 @@ export class EntryMap {
     for (let row = 0; row < chunk.count; row++) {
       if (chunk.total(row) === 0) continue;
       const index = number * CHUNK_ENTRIES + chunk.slot(row);
-      const setLocation = locationOf(chunk, row);
-      yield { index, location: setLocation, total: chunk.total(row), live: chunk.live(row) };
+      const location = locationOf(chunk, row);
+      yield { index, location: location, total: chunk.total(row), live: chunk.live(row) };
     }
   }
 
