@@ -53,12 +53,12 @@ export interface InspectorDeps {
 export class Inspector implements InspectApi {
   readonly #calls: QueueCalls;
   readonly #pauses: QueuePauses;
-  readonly #ports: InspectorDeps;
+  readonly #deps: InspectorDeps;
 
-  constructor(calls: QueueCalls, pauses: QueuePauses, ports: InspectorDeps) {
+  constructor(calls: QueueCalls, pauses: QueuePauses, deps: InspectorDeps) {
     this.#calls = calls;
     this.#pauses = pauses;
-    this.#ports = ports;
+    this.#deps = deps;
   }
 
   async peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
@@ -100,7 +100,7 @@ export class Inspector implements InspectApi {
             { group, queueId: deadLetterQueueId },
             context.signal,
           )),
-        pausedForMs: pausedAtMs && this.#ports.wallMs() - pausedAtMs,
+        pausedForMs: pausedAtMs && this.#deps.wallMs() - pausedAtMs,
         waiting,
         lastReceiveAgoMs,
       });
@@ -215,7 +215,7 @@ export class Inspector implements InspectApi {
   }
 
   #clusterNow(group: GroupId): number | undefined {
-    return this.#calls.engine.clusterNow(group, this.#ports.monotonicMs());
+    return this.#calls.engine.clusterNow(group, this.#deps.monotonicMs());
   }
 }
 

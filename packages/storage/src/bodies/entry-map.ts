@@ -309,7 +309,7 @@ export class EntryMap {
       if (chunk.total(row) === 0) continue;
       const index = number * CHUNK_ENTRIES + chunk.slot(row);
       const location = locationOf(chunk, row);
-      yield { index, location: location, total: chunk.total(row), live: chunk.live(row) };
+      yield { index, location, total: chunk.total(row), live: chunk.live(row) };
     }
   }
 

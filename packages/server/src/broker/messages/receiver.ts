@@ -52,17 +52,17 @@ interface WaitTime {
 /** Serves the broker's receive call. */
 export class Receiver {
   readonly #calls: QueueCalls;
-  readonly #ports: ReceiverDeps;
+  readonly #deps: ReceiverDeps;
   readonly #contents = new ReceiveContents();
 
-  constructor(calls: QueueCalls, ports: ReceiverDeps) {
+  constructor(calls: QueueCalls, deps: ReceiverDeps) {
     this.#calls = calls;
-    this.#ports = ports;
+    this.#deps = deps;
   }
 
   async receive(caller: CallContext, queue: string, options: ReceiveOptions): Promise<Delivery> {
     const { bytes: secret, receipts } = this.#calls.secret.get();
-    const startedMs = this.#ports.monotonicMs();
+    const startedMs = this.#deps.monotonicMs();
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
       const writer = new ByteWriter(64);
       encodeReceive(writer, {
@@ -84,8 +84,8 @@ export class Receiver {
         group,
         secret,
         receipts,
-        crc32: this.#ports.crc32,
-        clusterNow: () => this.#calls.engine.clusterNow(group, this.#ports.monotonicMs()),
+        crc32: this.#deps.crc32,
+        clusterNow: () => this.#calls.engine.clusterNow(group, this.#deps.monotonicMs()),
         nameOf: (id) => this.#calls.directory.nameOf(id),
         released: (records) => this.#calls.engine.released(records),
         undo: (grant) => this.#undo(group, grant),
@@ -114,7 +114,7 @@ export class Receiver {
     let isLast = false;
     for (;;) {
       const endMs = isLast ? 0 : startedMs + waitMs;
-      const leftMs = Math.max(0, Math.round(endMs - this.#ports.monotonicMs()));
+      const leftMs = Math.max(0, Math.round(endMs - this.#deps.monotonicMs()));
       const request = {
         kind: "receive",
         command,
@@ -140,12 +140,12 @@ export class Receiver {
       await this.#pause(Math.min(leftMs, IN_FLIGHT_RETRY_MS));
       // At shutdown the engine ends the long polls that wait inside it. This poll waits here instead, so it must check
       // for shutdown itself.
-      isLast = this.#ports.isStopping?.() === true;
+      isLast = this.#deps.isStopping?.() === true;
     }
   }
 
   #pause(ms: number): Promise<void> {
-    const { after = hostTimer } = this.#ports;
+    const { after = hostTimer } = this.#deps;
     return new Promise((resolve) => after(ms, resolve));
   }
 

@@ -61,12 +61,12 @@ interface SendCall {
 /** Serves the broker's send calls. */
 export class Sender {
   readonly #calls: QueueCalls;
-  readonly #ports: SenderDeps;
+  readonly #deps: SenderDeps;
   readonly #writers = new CommandWriterPool();
 
-  constructor(calls: QueueCalls, ports: SenderDeps) {
+  constructor(calls: QueueCalls, deps: SenderDeps) {
     this.#calls = calls;
-    this.#ports = ports;
+    this.#deps = deps;
   }
 
   async send(
@@ -104,11 +104,11 @@ export class Sender {
         queueId: location.queueId,
         bodies: bodies.bytes,
         lengths,
-        sentAtMs: this.#ports.wallMs(),
+        sentAtMs: this.#deps.wallMs(),
         sender: context.principal,
       };
       const writer = this.#writers.take(64 + bodies.bytes.length + lengths.length * 64);
-      encodePackedSend(writer, command, this.#ports.crc32);
+      encodePackedSend(writer, command, this.#deps.crc32);
       const conditional = { command: writer.view(), precondition: sendPrecondition(attributes) };
       const outcome = await this.#calls
         .conditionalCommand(context, { group: location.group, queue }, conditional)
@@ -240,8 +240,8 @@ export class Sender {
     messages: readonly NewMessage[],
     attributes: QueueAttributes,
   ): Uint8Array {
-    const sentAtMs = this.#ports.wallMs();
-    const { crc32 } = this.#ports;
+    const sentAtMs = this.#deps.wallMs();
+    const { crc32 } = this.#deps;
     const records = messages.map((message) => recordOf(message, sentAtMs, context.principal));
     const writer = new ByteWriter(64 + sizeOf(records));
     const header = { requestId, queueId: location.queueId };
