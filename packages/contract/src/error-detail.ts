@@ -1,5 +1,6 @@
-/** Converts between `KQueueyError` and the schema's `ErrorDetail` message, for the Connect transport. */
-import { create } from "@bufbuild/protobuf";
+/** Converts between `KQueueyError` and the schema's `ErrorDetail` message, which both transports use. */
+import { create, toBinary } from "@bufbuild/protobuf";
+import { decodeMessage } from "./decode-message.ts";
 import { isErrorCode, KQueueyError } from "./errors.ts";
 import { type ErrorDetail, ErrorDetailSchema } from "./gen/kqueuey/v1/error_pb.ts";
 
@@ -15,7 +16,7 @@ export function errorToDetail(error: KQueueyError): ErrorDetail {
   });
   for (const [name, value] of Object.entries(error.details)) {
     if (name === "retryAfterMs" && typeof value === "number") {
-      detail.retryAfterMs = Math.min(Math.max(0, Math.ceil(value)), 0xffff_ffff);
+      detail.retryAfterMs = value > 0 ? Math.min(Math.ceil(value), 0xffff_ffff) : 0;
     } else if (name === "leaderUrl" && typeof value === "string") {
       detail.leaderUrl = value;
     } else {
@@ -36,4 +37,14 @@ export function errorFromDetail(detail: ErrorDetail): KQueueyError {
   details["code"] = detail.code;
   const code = detail.retryable ? "UNAVAILABLE" : "INTERNAL";
   return new KQueueyError(code, detail.message, { details });
+}
+
+/** Encodes `error` as an `ErrorDetail`, for an error frame or for the result of one batch entry. */
+export function encodeErrorPayload(error: KQueueyError): Uint8Array {
+  return toBinary(ErrorDetailSchema, errorToDetail(error));
+}
+
+/** Decodes an `ErrorDetail` from `start` on. Throws MALFORMED_REQUEST. */
+export function decodeErrorPayload(bytes: Uint8Array, start = 0): KQueueyError {
+  return errorFromDetail(decodeMessage(ErrorDetailSchema, bytes, start));
 }

@@ -1,19 +1,17 @@
-/** Tests of the error table, `KQueueyError` and the two wire encodings of errors. */
-import { fromBinary, toBinary } from "@bufbuild/protobuf";
+/** Tests of the error table, `KQueueyError` and the wire encoding of errors. */
+import { toBinary } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
-import { errorFromDetail, errorToDetail } from "./error-detail.ts";
+import {
+  decodeErrorPayload,
+  encodeErrorPayload,
+  errorFromDetail,
+  errorToDetail,
+} from "./error-detail.ts";
 import { ERRORS, type ErrorCode, isErrorCode, KQueueyError } from "./errors.ts";
 import { ErrorDetailSchema } from "./gen/kqueuey/v1/error_pb.ts";
-import { decodeErrorPayload, encodeErrorDetail } from "./wire/error-detail.ts";
 import { WireWriter } from "./wire/writer.ts";
 
 const codes = Object.keys(ERRORS) as ErrorCode[];
-
-function encode(error: KQueueyError): Uint8Array {
-  const writer = new WireWriter();
-  encodeErrorDetail(writer, error);
-  return writer.take();
-}
 
 describe("the error table", () => {
   test.each(codes)(
@@ -51,26 +49,29 @@ describe("KQueueyError", () => {
 });
 
 describe("errors on the wire", () => {
-  test.each(codes)("%s round-trips with its details through both encodings", (code) => {
+  test.each(codes)("%s round-trips with its details", (code) => {
     const details = { queue: "orders", count: 3, retryAfterMs: 120, leaderUrl: "http://b:9324" };
     const error = new KQueueyError(code, "what was wrong", { details });
     const arrived = { code, message: "what was wrong", details: { ...details, count: "3" } };
-    expect(decodeErrorPayload(encode(error))).toMatchObject(arrived);
-    expect(errorFromDetail(errorToDetail(error))).toMatchObject(arrived);
+    expect(decodeErrorPayload(encodeErrorPayload(error))).toMatchObject(arrived);
   });
 
-  test("the hand-written error codec is compatible with the generated one", () => {
+  test("details arrive as strings, except retryAfterMs, which is rounded up", () => {
     const error = new KQueueyError("THROTTLED", "später", {
       details: { a: "x", b: true, retryAfterMs: 0.2 },
     });
-    const detail = fromBinary(ErrorDetailSchema, encode(error));
-    expect(detail).toEqual(errorToDetail(error));
-    expect(detail.retryAfterMs).toBe(1);
-    expect(decodeErrorPayload(toBinary(ErrorDetailSchema, detail))).toMatchObject({
+    expect(decodeErrorPayload(encodeErrorPayload(error))).toMatchObject({
       code: "THROTTLED",
       message: "später",
       details: { a: "x", b: "true", retryAfterMs: 1 },
     });
+  });
+
+  test("a truncated error payload throws MALFORMED_REQUEST", () => {
+    const truncated = Uint8Array.of(0x0a, 5, 1);
+    expect(() => decodeErrorPayload(truncated)).toThrow(
+      expect.objectContaining({ code: "MALFORMED_REQUEST" }),
+    );
   });
 
   test("an error code from a newer version is preserved in the details", () => {

@@ -11,7 +11,8 @@ export {
 export type { Brand } from "./brand.ts";
 export type { ConditionInfo, ConditionSeverity } from "./conditions.ts";
 export { describeCondition, NODE_CONDITIONS } from "./conditions.ts";
-export { errorFromDetail, errorToDetail } from "./error-detail.ts";
+export { decodeMessage } from "./decode-message.ts";
+export { decodeErrorPayload, encodeErrorPayload, errorToDetail } from "./error-detail.ts";
 export type { ErrorCode, ErrorDetails, ErrorSpec } from "./errors.ts";
 export { ERRORS, isErrorCode, KQueueyError } from "./errors.ts";
 export * from "./gen/kqueuey/v1/cluster_pb.ts";
@@ -57,7 +58,6 @@ export { errorMessage, isRecord } from "./unknown-values.ts";
 export type { ProtocolVersion } from "./version.ts";
 export { PROTOCOL_HISTORY, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from "./version.ts";
 export type { HotAttribute } from "./wire/attributes.ts";
-export { decodeErrorPayload, encodeErrorDetail } from "./wire/error-detail.ts";
 export type { HotPackedMessages, HotReceiptRun, PackedBodies } from "./wire/packed.ts";
 export {
   checkReceiptParts,
@@ -67,21 +67,14 @@ export {
   uuidText,
 } from "./wire/packed.ts";
 export type {
-  HotExtendRequest,
   HotIndexedReceiptResult,
   HotReceiptResult,
-  HotReleaseEntry,
-  HotReleaseRequest,
   HotTombstoneRequest,
 } from "./wire/receipts.ts";
 export {
-  decodeExtendRequest,
   decodeReceiptResponse,
-  decodeReleaseRequest,
   decodeTombstoneRequest,
-  encodeExtendRequest,
   encodeReceiptResponse,
-  encodeReleaseRequest,
   encodeTombstoneRequest,
 } from "./wire/receipts.ts";
 export type {

@@ -50,7 +50,7 @@ export const FRAME_KIND: {
 /** The wire value of a frame kind. */
 export type FrameKind = (typeof FRAME_KIND)[keyof typeof FRAME_KIND];
 
-/** The method numbers. The first five methods have hand-written codecs, and the others use the generated ones. */
+/** The method numbers. The first three methods have hand-written codecs (ADR 10). */
 export const METHOD: {
   readonly send: 1;
   readonly receive: 2;

@@ -1,4 +1,4 @@
-/** Tests that tombstones, extensions and releases each wait for the cluster as long as their own timeout allows. */
+/** Tests the timeouts and durations of tombstones, extensions and releases. Each call waits for its own timeout. */
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import type { Message } from "../api/types.ts";
@@ -69,4 +69,11 @@ test("close() finishes within a minute even if an ack has no timeout", async () 
   note("close", client.close());
   await cluster.advance(61_000);
   expect(ended).toEqual(["close undefined 60000", "ack CANCELLED 60000"]);
+});
+
+test("an extension and a release succeed when their duration has a fraction of a millisecond", async () => {
+  const { client, jobs, messages } = await start(1);
+  expect(await jobs.extend(messages, 60_000.5)).toEqual([{ outcome: "effective" }]);
+  expect(await jobs.release(messages, { delayMs: 0.5 })).toEqual([{ outcome: "effective" }]);
+  await client.close();
 });

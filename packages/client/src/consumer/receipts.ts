@@ -3,15 +3,16 @@
  * Single operations and short lists are combined into shared batches, without a promise per operation. Long lists get
  * their own batches.
  */
+import { create, toBinary } from "@bufbuild/protobuf";
 import {
   decodeReceiptResponse,
-  encodeExtendRequest,
-  encodeReleaseRequest,
+  ExtendRequestSchema,
   encodeTombstoneRequest,
   type HotIndexedReceiptResult,
   KQueueyError,
   METHOD,
   RELAXED_LIMITS,
+  ReleaseRequestSchema,
   type WireWriter,
 } from "@kqueuey/contract";
 import type { CallOptions, ReceiptOutcome } from "../api/types.ts";
@@ -274,28 +275,33 @@ function writeRequest(
       encodeTombstoneRequest(writer, { receiptHandles, runs: runs ?? [], ...head });
       return;
     }
-    case "extend":
-      encodeExtendRequest(writer, {
+    // The API accepts fractions of a millisecond, but the generated codecs accept only integers.
+    case "extend": {
+      const request = create(ExtendRequestSchema, {
         ...head,
         entries: entries.map(({ receipt, ms }) => ({
           receiptHandle: handleOf(receipt),
-          visibilityTimeoutMs: ms,
+          visibilityTimeoutMs: Math.trunc(ms),
         })),
       });
+      writer.raw(toBinary(ExtendRequestSchema, request));
       return;
+    }
     case "release":
-    case "releaseUnprocessed":
-      encodeReleaseRequest(writer, {
+    case "releaseUnprocessed": {
+      const request = create(ReleaseRequestSchema, {
         ...head,
         notBegun: action === "releaseUnprocessed",
-        entries: entries.map(({ receipt, ms, failure, isFinal }) => ({
+        entries: entries.map(({ receipt, ms, failure = "", isFinal = false }) => ({
           receiptHandle: handleOf(receipt),
-          delayMs: ms,
-          ...(failure !== undefined && { failure }),
-          ...(isFinal && { isFinal }),
+          delayMs: Math.trunc(ms),
+          failure,
+          final: isFinal,
         })),
       });
+      writer.raw(toBinary(ReleaseRequestSchema, request));
       return;
+    }
   }
 }
 

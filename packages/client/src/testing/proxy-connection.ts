@@ -8,7 +8,7 @@ import {
   beginFrame,
   decodeFrame,
   ExplainMessageRequestSchema,
-  encodeErrorDetail,
+  encodeErrorPayload,
   FRAME_KIND,
   type Frame,
   type FrameHeader,
@@ -235,7 +235,7 @@ export class ProxyConnection implements StreamSocket {
 
   #replyWithError(header: Omit<FrameHeader, "kind">, error: KQueueyError): void {
     beginFrame(this.#writer, { ...header, kind: FRAME_KIND.error });
-    encodeErrorDetail(this.#writer, error);
+    this.#writer.raw(encodeErrorPayload(error));
     this.#deliver(this.#writer.take());
   }
 

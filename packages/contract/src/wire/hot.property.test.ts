@@ -19,10 +19,8 @@ import {
 import { errorToDetail } from "../error-detail.ts";
 import { ERRORS, type ErrorCode, KQueueyError } from "../errors.ts";
 import {
-  ExtendRequestSchema,
   ReceiveRequestSchema,
   ReceiveResponseSchema,
-  ReleaseRequestSchema,
   SendRequestSchema,
   SendResponseSchema,
   TombstoneRequestSchema,
@@ -31,13 +29,9 @@ import {
 import type { HotAttribute } from "./attributes.ts";
 import type { HotReceiptRun } from "./packed.ts";
 import {
-  decodeExtendRequest,
   decodeReceiptResponse,
-  decodeReleaseRequest,
   decodeTombstoneRequest,
-  encodeExtendRequest,
   encodeReceiptResponse,
-  encodeReleaseRequest,
   encodeTombstoneRequest,
   type HotReceiptResult,
 } from "./receipts.ts";
@@ -292,7 +286,7 @@ describe("receive", () => {
   });
 });
 
-describe("tombstone, extend, release", () => {
+describe("tombstone", () => {
   const head = { queue: text, omitSuccesses: fc.boolean(), requestId: text };
 
   test("tombstone requests round-trip between the hand-written and generated codecs", () => {
@@ -321,44 +315,6 @@ describe("tombstone, extend, release", () => {
         const bytes = written(() => encodeTombstoneRequest(writer, hot));
         expectSame(TombstoneRequestSchema, bytes, expected);
         expect(decodeTombstoneRequest(toBinary(TombstoneRequestSchema, expected))).toEqual(hot);
-      }),
-    );
-  });
-
-  test("extend requests round-trip between the hand-written and generated codecs", () => {
-    const entry = fc.record({ receiptHandle: text, visibilityTimeoutMs: maybe(u32) });
-    fc.assert(
-      fc.property(fc.record({ ...head, entries: fc.array(entry, { maxLength: 8 }) }), (hot) => {
-        const expected = create(ExtendRequestSchema, {
-          ...hot,
-          entries: hot.entries.map(({ receiptHandle, visibilityTimeoutMs: ms }) =>
-            ms === undefined ? { receiptHandle } : { receiptHandle, visibilityTimeoutMs: ms },
-          ),
-        });
-        const bytes = written(() => encodeExtendRequest(writer, hot));
-        expectSame(ExtendRequestSchema, bytes, expected);
-        expect(decodeExtendRequest(toBinary(ExtendRequestSchema, expected))).toEqual(hot);
-      }),
-    );
-  });
-
-  test("release requests round-trip between the hand-written and generated codecs", () => {
-    const failure = fc.string({ minLength: 1, unit: "binary" });
-    const isFinal = fc.constant(true as const);
-    const entry = fc.record(
-      { receiptHandle: text, delayMs: u32, failure, isFinal },
-      { requiredKeys: ["receiptHandle", "delayMs"], noNullPrototype: true },
-    );
-    const entries = fc.array(entry, { maxLength: 8 });
-    fc.assert(
-      fc.property(fc.record({ ...head, entries, notBegun: fc.boolean() }), (hot) => {
-        const expected = create(ReleaseRequestSchema, {
-          ...hot,
-          entries: hot.entries.map(({ isFinal: final = false, ...rest }) => ({ ...rest, final })),
-        });
-        const bytes = written(() => encodeReleaseRequest(writer, hot));
-        expectSame(ReleaseRequestSchema, bytes, expected);
-        expect(decodeReleaseRequest(toBinary(ReleaseRequestSchema, expected))).toEqual(hot);
       }),
     );
   });
@@ -401,8 +357,6 @@ describe("random input", () => {
     ["ReceiveResponse", decodeReceiveResponse, ReceiveResponseSchema],
     ["TombstoneRequest", decodeTombstoneRequest, TombstoneRequestSchema],
     ["TombstoneResponse", decodeReceiptResponse, TombstoneResponseSchema],
-    ["ExtendRequest", decodeExtendRequest, ExtendRequestSchema],
-    ["ReleaseRequest", decodeReleaseRequest, ReleaseRequestSchema],
   ];
   /** Bytes shaped like protobuf fields reach deeper into the decoders than uniform noise does. */
   const fields = fc

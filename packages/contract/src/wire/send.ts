@@ -1,4 +1,5 @@
 /** Hand-written codecs for SendRequest and SendResponse. */
+import { decodeErrorPayload, encodeErrorPayload } from "../error-detail.ts";
 import type { KQueueyError } from "../errors.ts";
 import {
   decodeAttribute,
@@ -6,13 +7,6 @@ import {
   type HotAttribute,
   NO_ATTRIBUTES,
 } from "./attributes.ts";
-import {
-  decodeErrorDetail,
-  type ErrorDetailDraft,
-  encodeErrorDetail,
-  errorFromDraft,
-  newErrorDetailDraft,
-} from "./error-detail.ts";
 import { checkPackedBodies, MESSAGE_ID_BYTES, type PackedBodies, uuidText } from "./packed.ts";
 import { malformed, WireReader } from "./reader.ts";
 import type { WireWriter } from "./writer.ts";
@@ -190,9 +184,7 @@ export function encodeSendResponse(
       writer.textField(2, result.messageId);
       writer.uintField(3, result.sequence);
     } else {
-      const error = writer.begin(4, 200);
-      encodeErrorDetail(writer, result.error);
-      writer.end(error);
+      writer.bytesField(4, encodeErrorPayload(result.error));
     }
     writer.end(mark);
   }
@@ -273,7 +265,7 @@ function decodeSendResult(reader: WireReader): HotIndexedSendResult {
   let index = 0;
   let messageId: string | undefined;
   let sequence: number | undefined;
-  let draft: ErrorDetailDraft | undefined;
+  let error: KQueueyError | undefined;
   while (reader.next()) {
     switch (reader.field) {
       case 1:
@@ -285,19 +277,15 @@ function decodeSendResult(reader: WireReader): HotIndexedSendResult {
       case 3:
         sequence = reader.uint53();
         break;
-      case 4: {
-        const rest = reader.enter();
-        draft ??= newErrorDetailDraft();
-        decodeErrorDetail(reader, draft);
-        reader.leave(rest);
+      case 4:
+        error = decodeErrorPayload(reader.data());
         break;
-      }
       default:
         reader.skip();
     }
   }
   reader.leave(outer);
-  if (draft !== undefined) return { ok: false, index, error: errorFromDraft(draft) };
+  if (error !== undefined) return { ok: false, index, error };
   if (messageId === undefined || sequence === undefined) {
     throw malformed("a send result has neither an id and a sequence nor an error");
   }

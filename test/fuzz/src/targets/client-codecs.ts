@@ -3,7 +3,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { type DescMessage, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
-  decodeErrorPayload,
   decodeFrame,
   decodeReceiptResponse,
   decodeReceiveRequest,
@@ -32,7 +31,6 @@ const CODECS: readonly Codec[] = [
   { what: "send response", schema: undefined, decode: decodeSendResponse },
   { what: "receive response", schema: undefined, decode: decodeReceiveResponse },
   { what: "receipt response", schema: undefined, decode: decodeReceiptResponse },
-  { what: "error", schema: undefined, decode: decodeErrorPayload },
   { what: "frame", schema: undefined, decode: decodeFrame },
 ];
 

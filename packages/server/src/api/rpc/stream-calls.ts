@@ -4,7 +4,7 @@
  * response. All other messages use the generated protobuf codecs.
  */
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { create, toBinary } from "@bufbuild/protobuf";
 import type { Frame, MethodName, WireWriter } from "@kqueuey/contract";
 import {
   CancelMoveTaskRequestSchema,
@@ -15,6 +15,7 @@ import {
   DeleteQueueResponseSchema,
   DescribeQueueRequestSchema,
   DescribeQueueResponseSchema,
+  decodeMessage,
   decodeReceiveRequest,
   decodeSendRequest,
   decodeTombstoneRequest,
@@ -26,8 +27,6 @@ import {
   encodeReceiptResponse,
   encodeReceiveResponse,
   encodeSendResponse,
-  errorMessage,
-  KQueueyError,
   ListMoveTasksRequestSchema,
   ListMoveTasksResponseSchema,
   ListQueueStatsRequestSchema,
@@ -113,12 +112,12 @@ function messageCalls(broker: Broker): Readonly<Record<MessageMethod, StreamCall
       return respondWith((writer) => encodeReceiptResponse(writer, results, request.omitSuccesses));
     },
     async extend(caller, frame) {
-      const request = decode(ExtendRequestSchema, frame.bytes.subarray(frame.payloadStart));
+      const request = decodeMessage(ExtendRequestSchema, frame.bytes, frame.payloadStart);
       const results = await extend(broker, caller, request);
       return respondWith((writer) => encodeReceiptResponse(writer, results, request.omitSuccesses));
     },
     async release(caller, frame) {
-      const request = decode(ReleaseRequestSchema, frame.bytes.subarray(frame.payloadStart));
+      const request = decodeMessage(ReleaseRequestSchema, frame.bytes, frame.payloadStart);
       const results = await release(broker, caller, request);
       return respondWith((writer) => encodeReceiptResponse(writer, results, request.omitSuccesses));
     },
@@ -237,21 +236,8 @@ function schemaCall<I extends DescMessage, O extends DescMessage>(
   call: (caller: Caller, request: MessageShape<I>) => Promise<MessageInitShape<O>>,
 ): StreamCall {
   return async (caller, frame) => {
-    const request = decode(input, frame.bytes.subarray(frame.payloadStart));
+    const request = decodeMessage(input, frame.bytes, frame.payloadStart);
     const bytes = toBinary(output, create(output, await call(caller, request)));
     return respondWith((writer) => writer.raw(bytes));
   };
-}
-
-/** Decodes a protobuf message. Throws MALFORMED_REQUEST if the bytes are invalid. */
-export function decode<S extends DescMessage>(schema: S, bytes: Uint8Array): MessageShape<S> {
-  try {
-    return fromBinary(schema, bytes);
-  } catch (error) {
-    const text = errorMessage(error);
-    throw new KQueueyError(
-      "MALFORMED_REQUEST",
-      `the payload is not a valid ${schema.typeName}: ${text}`,
-    );
-  }
 }

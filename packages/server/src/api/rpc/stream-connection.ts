@@ -18,7 +18,8 @@ import type { Frame, FrameHeader, Method, StreamHello } from "@kqueuey/contract"
 import {
   beginFrame,
   decodeFrame,
-  encodeErrorDetail,
+  decodeMessage,
+  encodeErrorPayload,
   FRAME_BYTES_MAX,
   FRAME_KIND,
   HANDSHAKE_TIMEOUT_MS,
@@ -39,7 +40,6 @@ import { CallAborter, IdentifiedSignal } from "../../broker/call-signal.ts";
 import type { Caller } from "./calls.ts";
 import type { OnFault } from "./connect-services.ts";
 import type { StreamCall, StreamResponse } from "./stream-calls.ts";
-import { decode } from "./stream-calls.ts";
 import type { StreamSocket } from "./stream-socket.ts";
 
 /** Per-connection limits of the stream. */
@@ -243,7 +243,7 @@ export class StreamConnection {
   #onFrame(frame: Frame): void {
     if (this.#state === "handshake") {
       if (frame.kind !== FRAME_KIND.hello) throw malformed("the first frame must be a hello");
-      this.#onHello(decode(StreamHelloSchema, frame.bytes.subarray(frame.payloadStart)));
+      this.#onHello(decodeMessage(StreamHelloSchema, frame.bytes, frame.payloadStart));
       return;
     }
     switch (frame.kind) {
@@ -432,7 +432,7 @@ export class StreamConnection {
       kind: FRAME_KIND.error,
       ...(method === undefined ? {} : { method }),
     };
-    this.#send(header, (writer) => encodeErrorDetail(writer, error));
+    this.#send(header, (writer) => writer.raw(encodeErrorPayload(error)));
   }
 
   /** Sends a connection-level error and closes the connection. */
