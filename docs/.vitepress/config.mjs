@@ -8,7 +8,13 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
 /** The sidebar. A folder stands for all its pages that no entry names, so that a new page is never left out. */
 const SECTIONS = {
-  "Getting started": ["quick-start.md", "concepts.md", "guarantees.md", "glossary.md", "benchmarks.md"],
+  "Getting started": [
+    "quick-start.md",
+    "concepts.md",
+    "guarantees.md",
+    "glossary.md",
+    "benchmarks.md",
+  ],
   Guides: ["guides/workers.md", "guides/"],
   Migrating: ["migrate/sqs.md", "migrate/"],
   Operating: ["operate/install.md", "operate/security.md", "operate/"],

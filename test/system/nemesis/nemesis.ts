@@ -145,7 +145,7 @@ export class Nemesis {
     await this.#testbed.links.heal();
   }
 
-  async #dropPackets({ lossRate: lossRate, durationMs }: FaultOf<"lossy-links">): Promise<void> {
+  async #dropPackets({ lossRate, durationMs }: FaultOf<"lossy-links">): Promise<void> {
     const { ids, links } = this.#testbed;
     for (const id of ids) {
       for (const direction of linksOf(id, ids)) await links.setLink(direction, { lossRate });

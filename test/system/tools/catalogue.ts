@@ -98,7 +98,15 @@ function condaTool(name: string, specification: string): Tool {
     fingerprint: specification,
     requires: [["micromamba", "--version"]],
     install: (folder) =>
-      run("micromamba", ["create", "-y", "-p", join(folder, "env"), "-c", "conda-forge", specification]),
+      run("micromamba", [
+        "create",
+        "-y",
+        "-p",
+        join(folder, "env"),
+        "-c",
+        "conda-forge",
+        specification,
+      ]),
   };
 }
 

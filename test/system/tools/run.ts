@@ -23,7 +23,12 @@ export function run(
   args: readonly string[],
   { cwd = process.cwd(), env }: RunOptions = {},
 ): Promise<RunResult> {
-  const settings = { cwd, env: { ...process.env, ...env }, timeout: TIMEOUT_MS, maxBuffer: 2 ** 24 };
+  const settings = {
+    cwd,
+    env: { ...process.env, ...env },
+    timeout: TIMEOUT_MS,
+    maxBuffer: 2 ** 24,
+  };
   return new Promise((resolve) => {
     execFile(command, args, settings, (error, out, err) =>
       resolve({ ok: error === null, output: `${out}${err}` }),
