@@ -42,11 +42,11 @@ test("the queue commands create, list, show, update, redrive, purge and delete a
   expect(other.code).toBe(5);
 
   expect((await run(["queue", "list"])).stdout).toContain("orders");
-  await run(["queue", "set", "orders", "--delay", "10s"]);
+  await run(["queue", "set", "orders", "--delay", "10m"]);
   const shown = await run(["queue", "show", "orders", "--json"]);
   expect(JSON.parse(shown.stdout)).toMatchObject({
     name: "orders",
-    attributes: { visibilityTimeoutMs: 300_000, delayMs: 10_000 },
+    attributes: { visibilityTimeoutMs: 300_000, delayMs: 600_000 },
     available: 0,
   });
 
