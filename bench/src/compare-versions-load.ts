@@ -15,7 +15,10 @@ import { latency } from "./workloads/latency.ts";
 /** The workloads that can be compared: batches, latency, single messages, and the SQS API over raw HTTP. */
 export type WorkloadName = "W1" | "W2" | "W3" | "W7";
 
-/** A command from the parent: with `target` it connects, and otherwise it measures one sample of `ms`. */
+/**
+ * A command that the parent process sends to this load generator. If `target` is set, the generator connects to that
+ * cluster and prepares the workload `kind`. Otherwise it measures for `ms` milliseconds.
+ */
 export interface LoadCommand {
   readonly target?: Target;
   readonly kind?: WorkloadName | undefined;

@@ -61,55 +61,58 @@ test("without a schema, data is serialised and parsed as JSON", async () => {
   await expect(orders.send({ data: () => 1 })).rejects.toThrow("data is a function; it must be");
 });
 
-describe.each([false, true])("a queue with a schema (async validation: %s)", (isAsync) => {
-  test("valid data is received as the schema's output", async () => {
-    const client = await start();
-    const orders = client.queue("orders", { schema: orderSchema(isAsync) });
-    await orders.send({ data: { id: 7, placedAt }, attributes: { kind: "new" } });
-    const [message] = await orders.receive();
-    expect(message?.data).toEqual({ id: 7, placedAt });
-    expect(message?.attributes).toEqual({ kind: "new" });
-    if (message !== undefined) expectTypeOf(message.data).toEqualTypeOf<Order>();
-    expectTypeOf<{ data: { id: string } }>().not.toExtend<Parameters<typeof orders.send>[0]>();
-    expectTypeOf<string>().not.toExtend<Parameters<typeof orders.send>[0]>();
-  });
-
-  test("invalid data is not sent, and the error gives the path of each issue", async () => {
-    const client = await start();
-    // Drop the schema's types, as a JavaScript caller would.
-    const orders: Queue = client.queue("orders", { schema: orderSchema(isAsync) });
-    const error: unknown = await orders.send({ data: { id: "7" } }).catch((e: unknown) => e);
-    expect(error).toBeInstanceOf(InvalidDataError);
-    expect(error).toMatchObject({
-      code: "INVALID_MESSAGE",
-      message: "the data does not match the schema of orders: id: expected a number (and 1 more)",
-      issues: [{ path: "id" }, { path: "placedAt" }],
+describe.each([false, true])(
+  "schema validation of message data (the validator is asynchronous: %s)",
+  (isAsync) => {
+    test("valid data is received as the schema's output", async () => {
+      const client = await start();
+      const orders = client.queue("orders", { schema: orderSchema(isAsync) });
+      await orders.send({ data: { id: 7, placedAt }, attributes: { kind: "new" } });
+      const [message] = await orders.receive();
+      expect(message?.data).toEqual({ id: 7, placedAt });
+      expect(message?.attributes).toEqual({ kind: "new" });
+      if (message !== undefined) expectTypeOf(message.data).toEqualTypeOf<Order>();
+      expectTypeOf<{ data: { id: string } }>().not.toExtend<Parameters<typeof orders.send>[0]>();
+      expectTypeOf<string>().not.toExtend<Parameters<typeof orders.send>[0]>();
     });
-    await expect(orders.send("raw")).rejects.toThrow("orders has a schema: send { data: … }");
-    const good = { data: { id: 1, placedAt } };
-    const batch = await orders.sendBatch([good, { data: {} }, good], { failures: "return" });
-    expect(batch).toMatchObject({ sent: 2, failures: [{ index: 1 }] });
-  });
 
-  test("an invalid message from another sender fails when the handler reads its data", async () => {
-    const client = await start();
-    await client.queue("orders").sendBatch(['{"id":"x"}', "no JSON"]);
-    const orders = client.queue("orders", { schema: orderSchema(isAsync) });
-    const errors: unknown[] = [];
-    const worker = orders.work((message) => void message.data.id, {
-      onError: (error) => {
-        errors.push(error);
-        if (errors.length === 2) void worker.stop();
-      },
+    test("invalid data is not sent, and the error gives the path of each issue", async () => {
+      const client = await start();
+      // Drop the schema's types, as a JavaScript caller would.
+      const orders: Queue = client.queue("orders", { schema: orderSchema(isAsync) });
+      const error: unknown = await orders.send({ data: { id: "7" } }).catch((e: unknown) => e);
+      expect(error).toBeInstanceOf(InvalidDataError);
+      expect(error).toMatchObject({
+        code: "INVALID_MESSAGE",
+        message: "the data does not match the schema of orders: id: expected a number (and 1 more)",
+        issues: [{ path: "id" }, { path: "placedAt" }],
+      });
+      await expect(orders.send("raw")).rejects.toThrow("orders has a schema: send { data: … }");
+      const good = { data: { id: 1, placedAt } };
+      const batch = await orders.sendBatch([good, { data: {} }, good], { failures: "return" });
+      expect(batch).toMatchObject({ sent: 2, failures: [{ index: 1 }] });
     });
-    await worker.finished;
-    expect(errors[0]).toBeInstanceOf(InvalidDataError);
-    expect(String(errors[0])).toContain(
-      "does not match the schema of orders: id: expected a number",
-    );
-    expect(String(errors[1])).toContain("is not JSON");
-  });
-});
+
+    test("an invalid message from another sender fails when the handler reads its data", async () => {
+      const client = await start();
+      await client.queue("orders").sendBatch(['{"id":"x"}', "no JSON"]);
+      const orders = client.queue("orders", { schema: orderSchema(isAsync) });
+      const errors: unknown[] = [];
+      const worker = orders.work((message) => void message.data.id, {
+        onError: (error) => {
+          errors.push(error);
+          if (errors.length === 2) void worker.stop();
+        },
+      });
+      await worker.finished;
+      expect(errors[0]).toBeInstanceOf(InvalidDataError);
+      expect(String(errors[0])).toContain(
+        "does not match the schema of orders: id: expected a number",
+      );
+      expect(String(errors[1])).toContain("is not JSON");
+    });
+  },
+);
 
 test("without a schema, a type argument sets the type of data", async () => {
   const client = await start();

@@ -101,7 +101,8 @@ describe("FIFO deduplication records", () => {
       sendAt(i * 1_000, 1_000 + i * 30_000);
       expect(driver.machine.checkInvariants()).toBeUndefined();
     }
-    // Ten sends of 1,000 ids are less than five minutes old, and a chunk holds about 2,000.
+    // Of the 60,000 ids, only the last 10,000 are within the five-minute deduplication window. Memory is freed in
+    // chunks of about 2,000 ids, so little more than those 10,000 may remain.
     expect(driver.machine.memory().tableBytes).toBeLessThan(1_500_000);
     const again: TestCommand = {
       op: "sendFifo",

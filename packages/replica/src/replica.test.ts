@@ -445,7 +445,8 @@ describe("a follower", () => {
       const old = { node: three, incarnation: incarnation(1), boot: 5, match: logIndex(2) };
       const vector = [old, { ...old, node: two }];
       const last = { index: logIndex(3), term: term(1) };
-      // The entry with the vector is not committed.
+      // Entry 3 carries the match vector, which records that node 3 acknowledged two entries. The commit index stays at
+      // 2, so the follower must use a vector that is not committed yet.
       it.deliver({
         kind: "append-request",
         ...{ from: two, to: one, term: term(1), prevIndex: logIndex(2), prevTerm: term(1) },

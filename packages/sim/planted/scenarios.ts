@@ -1,5 +1,6 @@
 /**
- * The registry of scripted scenarios. Each drives a cluster into the specific state in which some bug has an effect.
+ * Lists the scripted simulator scenarios by name. Planted bugs are deliberate defects that test whether the simulator
+ * detects them. Each scenario drives a cluster into the rare state in which such a bug causes a failure.
  */
 import type { Scenario } from "../src/run.ts";
 import type { ScenarioName } from "./scenario-name.ts";

@@ -68,7 +68,7 @@ function queueCall(method: string, fields: Readonly<Record<string, unknown>>): P
 }
 
 describe("kqueuey dev", () => {
-  test("dev starts three nodes, keeps data across a restart, resets it with --fresh, and exits with npm", async () => {
+  test("kqueuey dev starts three nodes, keeps their data across a restart, deletes it with --fresh, and stops when its parent npm process exits", async () => {
     const first = dev();
     await ready(first);
     const nodes = nodesInState();

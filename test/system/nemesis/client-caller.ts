@@ -1,4 +1,4 @@
-/** The load's adapter for the KQueuey client library. */
+/** Lets the workload of the fault-injection tests make its calls through the KQueuey client library. */
 import { type Client, createClient, type Message } from "@kqueuey/client";
 import type { Caller, CallerOptions, Outcome, Received } from "./caller.ts";
 

@@ -305,6 +305,6 @@ export class Pool {
 export function unreachableCluster(pool: Pool): KQueueyError {
   return new KQueueyError(
     "UNAVAILABLE",
-    `no node of the cluster can be reached (${pool.describe()})`,
+    `no node of the cluster can be reached (${pool.describe()}); check the endpoints and that the nodes are running`,
   );
 }

@@ -377,7 +377,8 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     const { timeoutMs } = this.#options;
     const last = this.#lastError;
     if (this.#id === undefined && !this.#mayHaveHappened && this.#hasPermit) {
-      // No request is in flight, so the error that prevented it is more informative than a timeout.
+      // No request is in flight and no attempt can have taken effect. Report why the last attempt failed, or that no
+      // node is reachable, because either is more useful than a timeout error.
       this.fail(last ?? unreachableCluster(this.#pool));
       return;
     }

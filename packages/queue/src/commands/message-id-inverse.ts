@@ -96,7 +96,7 @@ function absorb(lanes: Lanes, word: number): void {
   lanes.a ^= word;
 }
 
-/** The inverse of `absorb`, for a known word. */
+/** Undoes `absorb`: given the `word` that was mixed into the hash state `lanes`, restores the earlier state. */
 function unabsorb(lanes: Lanes, word: number, rounds: number): void {
   lanes.a ^= word;
   for (let round = 0; round < rounds; round++) {

@@ -31,7 +31,10 @@ const SAFE_TO_REPEAT: ReadonlySet<number> = new Set([
   COMMAND.sendFifo,
 ]);
 
-/** A generation of the request ledger that accepts no more records. */
+/**
+ * A completed generation (up to one minute of request ids) of the request ledger, the replicated table that recognises
+ * retries.
+ */
 export interface ClosedGeneration {
   /** With `endedAt`, the range of cluster time that contains its records. */
   readonly startedAt: number;

@@ -25,25 +25,28 @@ function idOf(secret: Uint8Array, n: number, queue = QUEUE): Uint8Array {
 test.each<[string, (n: number) => string]>([
   ["messages of the same group", () => "a"],
   ["groups", (n) => `${n}`],
-])("explain counts at most 10,000 %s ahead of a FIFO message", (_, groupOf) => {
-  const driver = new Driver();
-  driver.run([
-    { op: "init", secret: 1 },
-    { op: "create", queue: QUEUE, attributes: { fifo: FIFO } },
-  ]);
-  for (let from = 1; from <= LAST; from += 1_000) {
-    const messages = Array.from({ length: Math.min(1_000, LAST + 1 - from) }, (__, i) => {
-      return { size: 0, group: groupOf(from + i), deduplicationId: `${from + i}` };
+])(
+  "when more than 10,000 %s are ahead of a FIFO message, explain caps the reported count at 10,000",
+  (_, groupOf) => {
+    const driver = new Driver();
+    driver.run([
+      { op: "init", secret: 1 },
+      { op: "create", queue: QUEUE, attributes: { fifo: FIFO } },
+    ]);
+    for (let from = 1; from <= LAST; from += 1_000) {
+      const messages = Array.from({ length: Math.min(1_000, LAST + 1 - from) }, (__, i) => {
+        return { size: 0, group: groupOf(from + i), deduplicationId: `${from + i}` };
+      });
+      driver.run([{ op: "sendFifo", queue: QUEUE, messages }]);
+    }
+    const { machine } = driver;
+    const secret = must(machine.secret, "a secret");
+    const ahead = [1, 2, 10_000, 10_001, LAST].map((n) => {
+      return machine.explain(QUEUE, idOf(secret, n))?.ahead;
     });
-    driver.run([{ op: "sendFifo", queue: QUEUE, messages }]);
-  }
-  const { machine } = driver;
-  const secret = must(machine.secret, "a secret");
-  const ahead = [1, 2, 10_000, 10_001, LAST].map((n) => {
-    return machine.explain(QUEUE, idOf(secret, n))?.ahead;
-  });
-  expect(ahead).toEqual([0, 1, 9_999, 10_000, 10_000]);
-});
+    expect(ahead).toEqual([0, 1, 9_999, 10_000, 10_000]);
+  },
+);
 
 test("the number of messages ahead matches the delivery order when a group is noisy", () => {
   const driver = new Driver();

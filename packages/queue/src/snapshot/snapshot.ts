@@ -89,7 +89,10 @@ function encodeMatches(writer: ByteWriter, vector: MatchVector): void {
   }
 }
 
-/** Fills a new `Core` from checkpoint units. Call `unit` for each unit in any order, then `finish`. */
+/**
+ * Restores the state machine's data (`Core`) from a checkpoint, which consists of separately encoded parts called
+ * units. Call `unit` for each part in any order, then call `finish`.
+ */
 export class CheckpointLoader {
   readonly #core: Core;
   #header: Uint8Array | undefined = undefined;

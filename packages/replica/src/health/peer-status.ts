@@ -20,7 +20,7 @@ export interface NodeReport {
   readonly applied: LogIndex;
   readonly clientUrl: string;
   readonly healthy: boolean;
-  /** The names of the node's conditions, or undefined if it does not report them. */
+  /** The names of the node's active health problems, such as `disk.tight`. Undefined if it does not report them. */
   readonly conditions: readonly string[] | undefined;
   /** The round-trip time to the node. Only the leader measures it. */
   readonly roundTripMs?: number | undefined;

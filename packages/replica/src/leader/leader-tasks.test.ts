@@ -143,7 +143,7 @@ describe("a new cluster", () => {
     },
   );
 
-  test("a later leader does not raise the feature level automatically", () => {
+  test("after a re-election, the leader does not propose the feature level upgrade that only a cluster's first leader makes", () => {
     const leader = new Leader();
     leader.run(0);
     leader.commit();

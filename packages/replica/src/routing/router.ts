@@ -102,7 +102,7 @@ export class Router {
   readonly #calls = new TransientMap<number, Call>();
   /** The calls that are waiting for a leader or for their retry delay. */
   readonly #waiting = new Set<Call>();
-  /** The calls made since the last run started. */
+  /** The calls made since the last `beginRun`. The next `beginRun` moves their deadlines to count from its time. */
   #newCalls: Call[] = [];
   /** The forwarded requests in progress, by peer and serial. */
   readonly #forwarded = new TransientMap<string, Forwarded>();

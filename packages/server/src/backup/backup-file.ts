@@ -121,10 +121,11 @@ export class BackupReader {
     for (;;) {
       const head = await this.#take(KEYS_HEAD_BYTES, TRUNCATED);
       const length = keysLength(head);
-      if (length > KEYS_BYTES_MAX) throw invalidBackup("its deduplication keys are corrupt");
+      if (length > KEYS_BYTES_MAX)
+        throw invalidBackup("its deduplication keys are corrupt; use another backup");
       const frame = Buffer.concat([head, await this.#take(length, TRUNCATED)]);
       if (length > 0 && !isValidKeyFrame(frame))
-        throw invalidBackup("its deduplication keys are corrupt");
+        throw invalidBackup("its deduplication keys are corrupt; use another backup");
       yield frame;
       if (length === 0) return;
     }

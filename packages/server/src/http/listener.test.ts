@@ -406,7 +406,7 @@ describe("delivery tracking on HTTP/1.1", () => {
     return { outcomes, settled: done.promise, value };
   }
 
-  test("a response that was sent is reported as written", async () => {
+  test("when the client receives a response, the listener reports the outcome 'written' to the delivery hooks", async () => {
     const { outcomes, settled, value } = recordingHooks(true);
     const { base } = await start(plain(async () => ({ ...text("fresh"), deliveryHooks: value })));
     expect(await (await fetch(base)).text()).toBe("fresh");

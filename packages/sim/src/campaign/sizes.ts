@@ -10,7 +10,10 @@ import type { WorkloadPlan } from "../workload/plan.ts";
 const FAULTY_MS = [2_000, 4_000, 4_000, 4_000, 4_000, 8_000];
 /** The maximum send rate of a run that is not busy, in messages per second. */
 const RATE_MAX = 40;
-/** The estimated response time of a send, in ms, which adds to a sender's pauses. */
+/**
+ * The estimated response time of a send, in ms. A sender already waits this long between sends, so `throttle` subtracts
+ * it when it computes the pause.
+ */
 const RESPONSE_MS = 15;
 
 /** Generates the plan of a seed, with a size that is also drawn from the seed. */

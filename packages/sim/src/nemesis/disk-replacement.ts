@@ -124,7 +124,7 @@ interface Image {
   readonly image: DiskImage;
   readonly lastIndex: number;
   readonly incarnation: number;
-  /** The voters at the time of the image. */
+  /** The cluster's voters at the time when this copy of the disk was taken. */
   readonly voters: readonly NodeId[];
 }
 

@@ -299,7 +299,7 @@ describe("installing a snapshot", () => {
     expect(lastIndexes).toEqual([3, 12]);
   });
 
-  test("a store without a checkpoint keeps a received one-entry snapshot until it is installed", () => {
+  test("a store that has no checkpoint yet can install a snapshot at log index 1 some time after receiving it", () => {
     const to = new ToyNode(crc32);
     to.start();
     const installer = receive(started(1, 3), to);

@@ -55,7 +55,7 @@ test.each<[string, Request]>([
   ["a size query", (disk, file, done) => disk.size(file, done)],
   ["a listing", (disk, _, done) => disk.list("", done)],
   ["a free space query", (disk, _, done) => disk.freeBytes(done)],
-])("draining does not wait for %s", (_, request) => {
+])("the disk reports that no writes are pending while %s is still in flight", (_, request) => {
   expect(drainStates(request)).toEqual([true, true, true]);
 });
 

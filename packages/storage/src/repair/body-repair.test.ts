@@ -428,7 +428,7 @@ describe("lost bodies", () => {
     ]);
   });
 
-  test("a lost body is no longer listed or retried after it is released", () => {
+  test("once its message is deleted, an unrepairable body is no longer listed as lost or requested from peers", () => {
     const { harness, corrupted } = BodyRepairHarness.withCorruptBody();
     harness.repair(2);
     expect(harness.repairer.lost()).toEqual([corrupted]);

@@ -244,7 +244,8 @@ export class BodyRepairer {
     const isInMemory = records.some(({ offset, bytes }) => {
       return bytes === this.heldRecord({ entry: index, offset });
     });
-    // Nothing depends on the held records any more: compaction copied them along with the entry.
+    // Every record was readable without the repaired copies that are held in memory. Compaction has therefore written
+    // those copies to disk with the entry, and they can be dropped.
     if (missing.length === 0 && !isInMemory) this.#held.delete(index);
     const lost = new Set<number>();
     const next = (at: number): void => {

@@ -317,7 +317,7 @@ export class StreamConnection {
     const { requestId, method } = frame;
     const name = methodName(method);
     if (name === undefined) {
-      const text = `unknown method ${method} in protocol version ${PROTOCOL_VERSION}`;
+      const text = `unknown method ${method} in protocol version ${PROTOCOL_VERSION}: upgrade the server, or use a client of the same version`;
       this.#fail(requestId, new KQueueyError("UNSUPPORTED", text));
       return;
     }

@@ -228,14 +228,17 @@ function queryOf(query: string): Record<string, string | string[]> {
   return Object.fromEntries(values);
 }
 
+const UNEXPECTED_HASH =
+  "the SigV4 library unexpectedly computed a hash for a canonical request: report this as a bug in KQueuey";
+
 /** A placeholder for the hash that the library's constructor requires. The methods used here never call it. */
 class NoHash {
   update(): void {
-    throw new Error("building a canonical request must not compute a hash");
+    throw new Error(UNEXPECTED_HASH);
   }
 
   digest(): Promise<Uint8Array> {
-    return Promise.reject(new Error("building a canonical request must not compute a hash"));
+    return Promise.reject(new Error(UNEXPECTED_HASH));
   }
 }
 
