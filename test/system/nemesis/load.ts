@@ -57,7 +57,6 @@ export class Load {
   readonly #workers: Promise<void>[] = [];
   readonly #corruptBodies: string[] = [];
   readonly #failures = new Map<string, number>();
-  #iterations = 0;
 
   constructor(options: LoadOptions) {
     this.#options = {
@@ -97,11 +96,6 @@ export class Load {
 
   get acknowledgedCount(): number {
     return this.histories.native.acknowledgedCount + this.histories.sqs.acknowledgedCount;
-  }
-
-  /** The number of loop iterations that have completed or failed. */
-  get iterationCount(): number {
-    return this.#iterations;
   }
 
   /** Waits until `count` more sends have been acknowledged. */
@@ -302,7 +296,6 @@ export class Load {
         this.#failures.set(kind, (this.#failures.get(kind) ?? 0) + 1);
         await pause(FAILURE_PAUSE_MS);
       }
-      this.#iterations += 1;
     }
   }
 

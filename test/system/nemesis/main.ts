@@ -29,13 +29,15 @@ const { values } = readFlags(HELP, {
     rounds: { type: "string" },
     seed: { type: "string" },
     faults: { type: "string", default: String(DEFAULT_FAULTS) },
+    // Deprecated alias of --faults.
+    strikes: { type: "string" },
   },
 });
 const first =
   values.seed === undefined
     ? Math.floor(Math.random() * 1_000_000_000)
     : integerFlag("seed", values.seed);
-const faults = integerFlag("faults", values.faults);
+const faults = integerFlag("faults", values.strikes ?? values.faults);
 const minutes =
   values.minutes === undefined
     ? Number.POSITIVE_INFINITY

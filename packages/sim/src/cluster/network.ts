@@ -107,11 +107,6 @@ export class SimNetwork {
     }
   }
 
-  /** True while the node is up. */
-  isAttached(id: NodeId): boolean {
-    return this.#receivers.has(id);
-  }
-
   /** Cuts one direction between two nodes. The returned function restores it. */
   cut(from: NodeId, to: NodeId): () => void {
     const link = this.#link(from, to);
