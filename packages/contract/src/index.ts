@@ -1,6 +1,7 @@
 /**
  * The contract between client and server: schema, errors, limits, ids and the stream protocol. Runs in browsers too.
  */
+
 export type { AccessKey } from "./access-key.ts";
 export {
   ACCESS_KEY_RULE,
@@ -8,6 +9,7 @@ export {
   isAccessKeyId,
   isAccessKeySecret,
 } from "./access-key.ts";
+export { CLUSTER_HEADER, isDowngrade } from "./addressing.ts";
 export type { Brand } from "./brand.ts";
 export type { ConditionInfo, ConditionSeverity } from "./conditions.ts";
 export { describeCondition, NODE_CONDITIONS } from "./conditions.ts";

@@ -4,7 +4,7 @@
  */
 
 /** The protocol version that this code implements. */
-export const PROTOCOL_VERSION = 12;
+export const PROTOCOL_VERSION = 13;
 
 /** The oldest protocol version that this code still supports. */
 export const PROTOCOL_VERSION_MIN = 1;
@@ -78,5 +78,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
     version: 12,
     schemas: "2c29ffd66ad6e8c2",
     summary: "InspectService, with LookService as its deprecated alias.",
+  },
+  {
+    version: 13,
+    schemas: "de1a8357f9c96738",
+    summary: "The cluster's identity and its members in the welcome frame.",
   },
 ];

@@ -284,6 +284,7 @@ export class Admin {
     );
     return {
       clusterId: result.clusterId,
+      ...(result.identity === undefined ? {} : { identity: result.identity }),
       leader: result.leader,
       term: Number(result.term),
       pausedQueues: result.pausedQueues,

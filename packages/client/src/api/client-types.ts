@@ -49,8 +49,9 @@ export interface ClientOptions {
   /** The client's name in the servers' log output. Default: `"kqueuey-js"`. */
   readonly name?: string;
   /**
-   * Whether to connect to nodes that the cluster reports but `endpoints` does not list. Default: `true`. Set it to
-   * `false` behind a proxy.
+   * Whether to connect to nodes that the cluster reports but `endpoints` does not list. Default: `true`. The
+   * client never leaves `https` for `http`, and ignores addresses that lead to another cluster. Set it to `false` to
+   * keep all traffic on a proxy.
    */
   readonly discover?: boolean;
   /** Controls how concurrent sends are batched. */
@@ -267,6 +268,8 @@ export type MoveTaskStatus = "running" | "completed" | "cancelled" | "failed";
 /** The members and the leader of a cluster, from {@link Client.clusterStatus}. */
 export interface ClusterStatus {
   readonly clusterId: string;
+  /** A random value that distinguishes this cluster from others with the same id. Older servers report none. */
+  readonly identity?: string;
   /** The node id of the leader, or `undefined` while there is none. */
   readonly leader: number | undefined;
   /** The current Raft term. */

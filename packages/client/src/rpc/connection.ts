@@ -32,6 +32,8 @@ const PING_BUSY_MS = 2_000;
 const PING_IDLE_MS = 15_000;
 /** The connection is considered dead if a ping gets no response within this time. */
 const PONG_MS = 4_000;
+/** After this process was paused for this long, as a serverless function is, its connections have often been dropped. */
+const LONG_PAUSE_MS = 10_000;
 /** How long a node that announced its shutdown may take to finish the calls in flight. */
 const DRAIN_TIMEOUT_MS = 15_000;
 /** The maximum number of cancelled calls that are tracked for a late response. */
@@ -53,6 +55,8 @@ export type LateResponseCallback = (bytes: Uint8Array | undefined, start: number
 /** The events that a connection reports to its pool. */
 export interface ConnectionEvents {
   ready(connection: Connection): void;
+  /** The node has repeated its welcome frame, because something that the frame reports has changed. */
+  updated(connection: Connection): void;
   /** The node is shutting down, so new calls must use another node. */
   goingAway(connection: Connection, leaderUrl: string | undefined): void;
   /** The node requires a valid access key. A `closed` event follows. */
@@ -95,10 +99,14 @@ export class Connection {
    */
   #stalledSinceMs: number | undefined;
   #pingSentMs: number | undefined;
+  #pongTimeoutMs = PONG_MS;
   #roundTripMs = 0;
   /** This field and the following ones are set from the node's welcome frame. */
   nodeId = 0;
   clusterId = "";
+  /** The cluster's unique identity. It is "" while the node does not know it, and undefined for an older server. */
+  identity: string | undefined;
+  memberUrls: readonly string[] = [];
   leaderUrl: string | undefined;
   /** The feature level that all nodes of the cluster support. It may increase. */
   featureLevel = 0;
@@ -277,8 +285,12 @@ export class Connection {
   #welcome(payload: Uint8Array): void {
     const welcome = fromBinary(StreamWelcomeSchema, payload);
     this.featureLevel = welcome.featureLevel;
-    // The node repeats the welcome frame when the feature level increases.
-    if (this.#state !== "connecting") return;
+    this.identity = welcome.clusterIdentity;
+    this.memberUrls = welcome.memberUrls;
+    if (this.#state !== "connecting") {
+      this.#events.updated(this);
+      return;
+    }
     const expected = this.#config.clusterId;
     if (expected !== undefined && welcome.clusterId !== expected) {
       this.#close(`the node belongs to cluster ${welcome.clusterId}, not to ${expected}`);
@@ -313,10 +325,14 @@ export class Connection {
       this.#close("the node announced that it is shutting down");
       return;
     }
-    if (!hasStalled) {
+    if (nowMs - this.#lastCheckMs >= LONG_PAUSE_MS) {
+      // Responses may be waiting to be read, so the connection is not closed at once. It has until the next check to
+      // deliver a frame.
+      this.#ping(CHECK_INTERVAL_MS / 2);
+    } else if (!hasStalled) {
       const pingedMs = this.#pingSentMs;
-      if (pingedMs !== undefined && nowMs - pingedMs >= PONG_MS) {
-        this.#close(`no response to a ping within ${PONG_MS} ms`);
+      if (pingedMs !== undefined && nowMs - pingedMs >= this.#pongTimeoutMs) {
+        this.#close(`no response to a ping within ${this.#pongTimeoutMs} ms`);
         return;
       }
       const silenceMaxMs = this.#calls.size > 0 ? PING_BUSY_MS : PING_IDLE_MS;
@@ -332,7 +348,8 @@ export class Connection {
     return idle || nowMs - this.#drainingSinceMs >= DRAIN_TIMEOUT_MS;
   }
 
-  #ping(): void {
+  #ping(timeoutMs = PONG_MS): void {
+    this.#pongTimeoutMs = timeoutMs;
     this.#pingSentMs = this.#transport.timers.nowMs();
     this.#socket.ping();
   }

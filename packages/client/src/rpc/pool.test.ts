@@ -54,10 +54,9 @@ test("the pool discovers new nodes however many unreachable ones it has seen", a
     pool.learnLeader("", `http://replaced-${i}.test:9324`);
     await cluster.settle();
   }
-  const known = pool.urls();
-  expect(known).toHaveLength(64);
-  expect(known).toContain(streamUrl("http://replaced-199.test:9324"));
-  expect(known).toContain(urls[0]);
+  expect(pool.describe().split("; ")).toHaveLength(64);
+  expect(pool.describe()).toContain(streamUrl("http://replaced-199.test:9324"));
+  expect(pool.urls()).toEqual(urls);
   pool.close();
 });
 

@@ -2,8 +2,12 @@
  * The connection pool: one connection per known node, opened on first use and reopened with backoff. A call goes to the
  * leader if the pool knows it from an earlier response. Otherwise the call goes to any node, which forwards it to the
  * leader.
+ *
+ * The configured endpoints determine which cluster the pool uses. An address that a node advertises is used only if it
+ * is as secure as the endpoints and leads to the same cluster. The pool connects to the advertised leader at once, and
+ * to the other members only when it needs to fail over.
  */
-import { KQueueyError } from "@kqueuey/contract";
+import { isDowngrade, KQueueyError } from "@kqueuey/contract";
 import type { Transport } from "../api/transport.ts";
 import { Connection } from "./connection.ts";
 import { streamUrl } from "./endpoint.ts";
@@ -40,6 +44,12 @@ interface Node {
   requiresAccessKey: boolean;
   /** Set if this URL is an alias of a node that is already connected. */
   sameAs: Node | undefined;
+  /** Whether the URL is one of the client's endpoints, as opposed to an address that a node advertised. */
+  readonly isConfigured: boolean;
+  /** Whether the URL has ever led to the cluster that the pool was using. */
+  wasAccepted: boolean;
+  /** Whether the latest connection led to another cluster. */
+  isForeign: boolean;
 }
 
 /** Holds the connections to a cluster and routes calls to leaders. */
@@ -51,6 +61,8 @@ export class Pool {
   readonly #waiting = new Set<() => void>();
   #leader: string | undefined;
   #clusterId: string | undefined;
+  /** The cluster's unique identity, or "" while no node has reported one. */
+  #identity = "";
   /** The highest feature level reported on connections that have since closed. */
   #featureLevel = 0;
   #started = false;
@@ -59,7 +71,6 @@ export class Pool {
   constructor(config: PoolConfig, transport: Transport) {
     this.#config = config;
     this.#transport = transport;
-    this.#clusterId = config.clusterId;
     // Start at a random endpoint, so that clients do not all call the first node.
     const { urls } = config;
     const first = Math.floor(transport.random() * urls.length);
@@ -82,6 +93,7 @@ export class Pool {
       if (connection !== avoid) return connection;
       last = connection;
     }
+    this.#connectStandbys();
     return last;
   }
 
@@ -119,13 +131,10 @@ export class Pool {
   /** Records the leader that a node named for a queue, or for the whole cluster if `queue` is "". */
   learnLeader(queue: string, leaderUrl: string): void {
     if (this.#closed) return;
-    const url = streamUrl(leaderUrl);
-    if (url === undefined) return;
-    if (!this.#nodes.has(url)) {
-      if (!this.#config.discover) return;
-      if (this.#nodes.size >= NODES_MAX && !this.#evictUnreachable()) return;
-      this.#connect(this.#add(url));
-    }
+    const node = this.#discover(leaderUrl);
+    if (node === undefined) return;
+    const { url } = node;
+    if (isStandby(node)) this.#connect(node);
     if (queue === "") this.#leader = url;
     else {
       if (this.#leaderOfQueue.size >= LEADERS_MAX) this.#leaderOfQueue.clear();
@@ -142,20 +151,32 @@ export class Pool {
     if (this.#find(this.#leader)?.connection === connection) this.#leader = undefined;
   }
 
-  /** Returns the nodes' WebSocket URLs, with the leader first and unreachable nodes last. */
+  /**
+   * Returns the nodes' WebSocket URLs, with the leader first and unreachable nodes last. An advertised address is
+   * included only once it is known to lead to this cluster.
+   */
   urls(): string[] {
     const leader = this.#find(this.#leader);
     const rank = (node: Node): number => {
       if (node === leader) return 0;
       return node.connection?.usable === true ? 1 : 2;
     };
-    const nodes = [...this.#nodes.values()].filter(({ sameAs }) => sameAs === undefined);
+    const nodes = [...this.#nodes.values()].filter(
+      (node) =>
+        node.sameAs === undefined && !node.isForeign && (node.isConfigured || node.wasAccepted),
+    );
     return nodes.sort((a, b) => rank(a) - rank(b)).map(({ url }) => url);
+  }
+
+  /** Whether any connection accepts calls. */
+  get isConnected(): boolean {
+    return [...this.#nodes.values()].some(({ connection }) => connection?.usable === true);
   }
 
   /** Describes the connection state of each node, for error messages. */
   describe(): string {
-    const parts = [...this.#nodes.values()].map(({ url, reason, connection }) => {
+    const tried = [...this.#nodes.values()].filter((node) => node.isConfigured || !isStandby(node));
+    const parts = tried.map(({ url, reason, connection }) => {
       if (connection?.usable === true) return `${url}: connected`;
       return `${url}: ${reason === "" ? "connecting" : reason}`;
     });
@@ -178,6 +199,32 @@ export class Pool {
     for (const node of [...this.#nodes.values()]) this.#connect(node);
   }
 
+  #connectStandbys(): void {
+    for (const node of this.#nodes.values()) if (isStandby(node)) this.#connect(node);
+  }
+
+  /** Returns the node at an advertised address, and adds it if it is new and the pool may use it. */
+  #discover(clientUrl: string): Node | undefined {
+    const url = streamUrl(clientUrl);
+    if (url === undefined) return undefined;
+    const known = this.#nodes.get(url);
+    if (known !== undefined) return known;
+    if (!this.#config.discover || isDowngrade(this.#config.urls, url)) return undefined;
+    if (this.#nodes.size >= NODES_MAX && !this.#evictUnreachable()) return undefined;
+    return this.#add(url);
+  }
+
+  /** Adds the members that a node reports. If its list is complete, unconnected nodes that it omits are forgotten. */
+  #learnMembers({ memberUrls }: Connection): void {
+    const members = new Set(memberUrls.map((url) => this.#discover(url)));
+    if (memberUrls.length === 0 || memberUrls.includes("")) return;
+    for (const node of this.#nodes.values()) {
+      if (node.isConfigured || node.connection !== undefined || members.has(node)) continue;
+      node.cancelRetry?.();
+      this.#nodes.delete(node.url);
+    }
+  }
+
   #add(url: string): Node {
     const known = this.#nodes.get(url);
     if (known !== undefined) return known;
@@ -190,6 +237,9 @@ export class Pool {
       reason: "",
       requiresAccessKey: false,
       sameAs: undefined,
+      isConfigured: this.#config.urls.includes(url),
+      wasAccepted: false,
+      isForeign: false,
     };
     this.#nodes.set(url, node);
     return node;
@@ -202,7 +252,7 @@ export class Pool {
   #evictUnreachable(): boolean {
     for (const node of this.#nodes.values()) {
       const isGone = node.connection === undefined && node.failures > 0;
-      if (!isGone || this.#config.urls.includes(node.url)) continue;
+      if (!isGone || node.isConfigured) continue;
       node.cancelRetry?.();
       this.#nodes.delete(node.url);
       return true;
@@ -221,10 +271,11 @@ export class Pool {
     node.cancelRetry?.();
     node.cancelRetry = undefined;
     node.requiresAccessKey = false;
-    const { clientName, authorization } = this.#config;
-    const config = { url: node.url, clientName, clusterId: this.#clusterId, authorization };
+    const { clientName, clusterId, authorization } = this.#config;
+    const config = { url: node.url, clientName, clusterId, authorization };
     node.connection = new Connection(config, this.#transport, {
       ready: (connection) => this.#ready(node, connection),
+      updated: (connection) => this.#updated(node, connection),
       goingAway: (connection, leaderUrl) => {
         this.forgetLeader("", connection);
         if (leaderUrl !== undefined) this.learnLeader("", leaderUrl);
@@ -237,15 +288,11 @@ export class Pool {
   }
 
   #ready(node: Node, connection: Connection): void {
+    if (!this.#verify(node, connection)) return;
     node.failures = 0;
     node.reason = "";
     node.requiresAccessKey = false;
-    // The first node to respond fixes the cluster id. Nodes of other clusters are rejected from then on.
-    this.#clusterId ??= connection.clusterId;
-    if (connection.clusterId !== this.#clusterId) {
-      connection.terminate(`the node belongs to another cluster, ${connection.clusterId}`);
-      return;
-    }
+    this.#learnMembers(connection);
     const original = this.#findAlias(node, connection);
     if (original !== undefined) {
       node.sameAs = original;
@@ -254,6 +301,60 @@ export class Pool {
     }
     if (connection.leaderUrl !== undefined) this.learnLeader("", connection.leaderUrl);
     this.#wake();
+  }
+
+  #updated(node: Node, connection: Connection): void {
+    // A new cluster's nodes announce its identity at slightly different times. A discovered node that is first stays
+    // connected, and is verified when an endpoint reports the identity.
+    const isEarly = !node.isConfigured && this.#identity === "";
+    if (isEarly || this.#verify(node, connection)) this.#learnMembers(connection);
+  }
+
+  /** Returns whether the connection leads to the cluster that the pool should use, and closes it if not. */
+  #verify(node: Node, connection: Connection): boolean {
+    const { clusterId, identity = "" } = connection;
+    this.#clusterId ??= clusterId;
+    node.isForeign = !this.#isSameCluster(node, connection);
+    if (node.isForeign && node.isConfigured && node.wasAccepted && this.#isOnlyOption(node)) {
+      // The cluster is gone and its endpoint now serves another one, as it does after a restore.
+      node.isForeign = false;
+      this.#clusterId = clusterId;
+      this.#identity = identity;
+      this.#featureLevel = 0;
+    }
+    if (node.isForeign) {
+      const which = clusterId === this.#clusterId ? `that is also named ${clusterId}` : clusterId;
+      connection.terminate(`the node belongs to another cluster, ${which}`);
+      return false;
+    }
+    node.wasAccepted = true;
+    if (this.#identity !== "" || identity === "") return true;
+    this.#identity = identity;
+    for (const other of [...this.#nodes.values()]) {
+      if (other.connection?.identity) this.#verify(other, other.connection);
+    }
+    return true;
+  }
+
+  #isSameCluster(node: Node, { clusterId, identity }: Connection): boolean {
+    if (clusterId !== this.#clusterId) return false;
+    // Older servers report no identity, so only their cluster id can be compared.
+    if (identity === undefined || identity === this.#identity) return true;
+    // A node that has just started may not know the identity yet. It is used only if it is the last endpoint left.
+    if (identity === "") return node.isConfigured && this.#isOnlyOption(node);
+    if (this.#identity !== "") return false;
+    // While an endpoint that would report an identity has reported none, a discovered node cannot be verified.
+    const isUnconfirmed = (other: Node): boolean =>
+      other.isConfigured && other.connection?.identity === "";
+    return node.isConfigured || ![...this.#nodes.values()].some(isUnconfirmed);
+  }
+
+  /** Whether every other node has been tried, and none of them serves the pool's cluster. */
+  #isOnlyOption(node: Node): boolean {
+    this.#connectStandbys();
+    return [...this.#nodes.values()].every(
+      (other) => other === node || other.connection === undefined || other.failures > 0,
+    );
   }
 
   #wake(): void {
@@ -273,7 +374,7 @@ export class Pool {
 
   #lost(node: Node, reason: string, wasReady: boolean): void {
     const connection = node.connection;
-    if (connection?.clusterId === this.#clusterId) this.#featureLevel = this.featureLevel;
+    if (wasReady && !node.isForeign) this.#featureLevel = this.featureLevel;
     node.connection = undefined;
     node.reason = reason;
     if (this.#closed) return;
@@ -287,9 +388,10 @@ export class Pool {
     }
     // Reconnect quickly to a node that was just connected. The backoff doubles with each consecutive failure.
     const backoffMs = Math.min(RECONNECT_MAX_MS, RECONNECT_FIRST_MS * 2 ** node.failures);
-    node.failures = wasReady ? 0 : node.failures + 1;
+    node.failures = wasReady && !node.isForeign ? 0 : node.failures + 1;
     const delayMs = backoffMs * (0.5 + this.#transport.random() / 2);
     node.cancelRetry = this.#transport.timers.schedule(delayMs, () => this.#connect(node));
+    if (!this.isConnected) this.#connectStandbys();
     if (this.authenticationError() !== undefined) this.#wake();
   }
 
@@ -301,8 +403,17 @@ export class Pool {
   }
 }
 
-/** Creates the error for a call that could not reach any node before its timeout. */
+/** Whether the pool knows the node but has not tried to connect to it. */
+function isStandby({ connection, cancelRetry, sameAs }: Node): boolean {
+  return connection === undefined && cancelRetry === undefined && sameAs === undefined;
+}
+
+/** Creates the error for a call that has had no response from any node. */
 export function unreachableCluster(pool: Pool): KQueueyError {
+  if (pool.isConnected) {
+    const text = `timed out waiting for a response (${pool.describe()}); the node or this process may be overloaded`;
+    return new KQueueyError("DEADLINE_EXCEEDED", text);
+  }
   return new KQueueyError(
     "UNAVAILABLE",
     `no node of the cluster can be reached (${pool.describe()}); check the endpoints and that the nodes are running`,

@@ -316,6 +316,8 @@ export interface ClusterStatus {
   /** The feature level (see docs/internals/levels.md). */
   readonly level: number;
   readonly lastBackup: LastBackup | undefined;
+  /** Distinguishes this cluster from others with the same cluster id. */
+  readonly identity?: string | undefined;
 }
 
 /** The queue, message and cluster operations that the APIs call. */

@@ -31,6 +31,7 @@ import { CATALOGUE } from "./queue-directory.ts";
 import { MoveTasks } from "./queues/move-tasks.ts";
 import { QueueAdmin } from "./queues/queue-admin.ts";
 import { QueuePauses } from "./queues/queue-pauses.ts";
+import { clusterIdentity } from "./settings/cluster-identity.ts";
 import type { ClusterSettings } from "./settings/cluster-settings.ts";
 import { lastBackup } from "./settings/last-backup.ts";
 import { zoneOf } from "./settings/zone-settings.ts";
@@ -225,6 +226,7 @@ export class EngineBroker implements Broker {
       term: role?.term ?? 0,
       pausedQueues: this.#pauses.names,
       level: this.#engine.replica(CATALOGUE)?.machine.level ?? 1,
+      identity: clusterIdentity(this.#deps.settings),
       lastBackup: lastBackup(this.#deps.settings),
       nodes: reports.map((report) => ({
         id: report.id,

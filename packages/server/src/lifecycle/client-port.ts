@@ -4,6 +4,7 @@
  * descriptor limit.
  */
 import { randomUUID } from "node:crypto";
+import type { MonotonicMs } from "@kqueuey/base";
 import { STREAM_PATH } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
 import { ACCESS_PATH_PREFIX, createAccessHandler } from "../api/admin/access-handler.ts";
@@ -21,6 +22,7 @@ import {
   type MembersHandlerDeps,
 } from "../api/admin/members-handler.ts";
 import { createMetricsHandler } from "../api/admin/metrics.ts";
+import { wrongClusterRoute } from "../api/admin/wrong-cluster-route.ts";
 import { createConnectHandler, RPC_PATH_PREFIX } from "../api/rpc/connect-handler.ts";
 import { StreamEndpoint } from "../api/rpc/stream-endpoint.ts";
 import { SQS_LIMITS } from "../api/sqs/limits.ts";
@@ -33,6 +35,7 @@ import { type GuardedPath, PATH_PERMISSIONS } from "../auth/required-permissions
 import type { Broker } from "../broker/broker.ts";
 import { EngineBroker } from "../broker/engine-broker.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
+import { clusterIdentity } from "../broker/settings/cluster-identity.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { builtFiles } from "../host/built-files.ts";
@@ -52,6 +55,7 @@ import {
   type RawRoute,
   type Routes,
 } from "../http/router.ts";
+import { type ClusterDirectory, DirectoryTracker } from "../members/cluster-directory.ts";
 import { Members } from "../members/members.ts";
 import type { CallLog } from "../observe/call-log.ts";
 import { type Conditions, DESCRIPTOR_LIMIT_ADVICE } from "../observe/conditions.ts";
@@ -94,6 +98,7 @@ export class ClientPort {
   readonly #internalBroker: Broker;
   readonly #broker: Broker;
   readonly #origins: Origins;
+  readonly #directory: DirectoryTracker;
   readonly #stream: StreamEndpoint;
   readonly #listener: Listener;
   #streamStopped: Promise<void> | undefined;
@@ -110,6 +115,9 @@ export class ClientPort {
       access.audit.sink = new AuditQueue(auditQueue, this.#internalBroker, deps.logger).enqueue;
     }
     this.#origins = new Origins(config.trustedProxies);
+    const { engine, settings } = deps;
+    const monotonicMs = (): MonotonicMs => nodeClock.monotonicMs();
+    this.#directory = new DirectoryTracker({ engine, settings, monotonicMs });
     this.#stream = this.#makeStream();
     this.#listener = this.#makeListener();
   }
@@ -121,7 +129,9 @@ export class ClientPort {
 
   /** Starts listening and returns the port number. */
   async open(): Promise<number> {
-    return (await this.#listener.listen()).port;
+    const { port } = await this.#listener.listen();
+    this.#directory.start();
+    return port;
   }
 
   /** Tells stream clients to reconnect to another node. */
@@ -135,6 +145,7 @@ export class ClientPort {
    * period.
    */
   async close(graceMs: number): Promise<void> {
+    this.#directory.stop();
     this.#streamStopped ??= this.#stream.stop(graceMs);
     await Promise.all([this.#listener.stop(graceMs), this.#streamStopped]);
   }
@@ -173,8 +184,9 @@ export class ClientPort {
     const { clusterId, nodeId } = this.#config;
     const { clientUrl, engine, leaderUrl, logger } = this.#deps;
     const featureLevel = (): number => engine.replica(CATALOGUE)?.machine.level ?? 1;
+    const directory = (): ClusterDirectory => this.#directory.current;
     return new StreamEndpoint(this.#broker, {
-      node: { clusterId, nodeId, clientUrl, leaderUrl, featureLevel },
+      node: { clusterId, nodeId, clientUrl, leaderUrl, featureLevel, directory },
       onFault: (error, method, requestId) =>
         logger.error("rpc.fault", { requestId, method, error }),
     });
@@ -231,6 +243,7 @@ export class ClientPort {
     ]);
     return {
       requests: [
+        wrongClusterRoute(() => clusterIdentity(settings)),
         pathPrefix(RPC_PATH_PREFIX, rpc),
         ...[...handlers].map(([path, handler]) => this.#guarded(path, handler)),
         {

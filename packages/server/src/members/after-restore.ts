@@ -4,6 +4,7 @@
  */
 import { join } from "node:path";
 import { REMOVED } from "@kqueuey/replica";
+import { clusterIdentity, renewIdentity } from "../broker/settings/cluster-identity.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { readSmallFile, removeSmallFile, writeSmallFile } from "../host/small-files.ts";
 import type { Logger } from "../observe/log.ts";
@@ -38,8 +39,11 @@ export async function clearRestoredMemberRecords(deps: {
     await pause(POLL_INTERVAL_MS);
   }
   const old = [DRAINED, REMOVED, INVITATIONS].flatMap((prefix) => settings.list(prefix));
+  const oldIdentity = clusterIdentity(settings);
   while (readSmallFile(path) !== undefined && !deps.isStopping()) {
     try {
+      // The source cluster may still be running, and clients must be able to tell the two apart.
+      if (oldIdentity !== undefined) await renewIdentity(settings, oldIdentity);
       for (const { name } of old) await settings.delete(name);
       removeSmallFile(path);
       if (old.length > 0) logger.info("restore.members_cleared", { settings: old.length });

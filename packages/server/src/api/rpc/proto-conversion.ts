@@ -315,6 +315,7 @@ export function toStatusResponse(
   return {
     clusterId,
     level,
+    ...(status.identity === undefined ? {} : { identity: status.identity }),
     ...(lastBackup === undefined
       ? {}
       : { lastBackup: { ...lastBackup, madeAtMs: BigInt(lastBackup.madeAtMs) } }),

@@ -37,6 +37,7 @@ import {
 import type { Delivery } from "../../broker/broker.ts";
 import { withCallId } from "../../broker/call-id.ts";
 import { CallAborter, IdentifiedSignal } from "../../broker/call-signal.ts";
+import type { ClusterDirectory } from "../../members/cluster-directory.ts";
 import type { Caller } from "./calls.ts";
 import type { OnFault } from "./connect-services.ts";
 import type { StreamCall, StreamResponse } from "./stream-calls.ts";
@@ -81,6 +82,8 @@ export interface StreamNode {
   readonly leaderUrl: () => string | undefined;
   /** The cluster's feature level, as far as this node knows. */
   readonly featureLevel: () => number;
+  /** The cluster's identity and members. It returns the same object for as long as they do not change. */
+  readonly directory?: () => ClusterDirectory;
 }
 
 /** State shared by all stream connections of a node. */
@@ -93,6 +96,9 @@ export interface StreamContext {
   readonly monotonicMs: () => number;
   readonly onFault: OnFault;
 }
+
+/** The first protocol version whose clients use the identity and the members in a welcome frame. */
+const DIRECTORY_VERSION = 13;
 
 /** WebSocket close codes (RFC 6455, section 7.4.1). */
 const CLOSE = {
@@ -133,6 +139,7 @@ export class StreamConnection {
   #state: "handshake" | "open" | "closed" = "handshake";
   #hello: StreamHello | undefined;
   /** The feature level most recently sent to the client. */
+  #announcedDirectory: ClusterDirectory | undefined;
   #announcedLevel = 0;
   #requestBytes = 0;
   /** When the send buffer became full, or undefined while it is not full. */
@@ -287,19 +294,24 @@ export class StreamConnection {
   }
 
   /**
-   * Sends another welcome frame if the feature level has risen. That happens shortly after a new cluster starts to
-   * accept calls, and when an operator upgrades an existing cluster.
+   * Sends another welcome frame if the members or the identity have changed, or the feature level has risen. The level
+   * rises shortly after a new cluster starts to accept calls, and when an operator upgrades an existing cluster.
    */
   #announceLevel(): void {
     const hello = this.#hello;
     if (hello === undefined || hello.protocolVersion < REPEATED_WELCOME_VERSION) return;
-    if (this.#context.node.featureLevel() > this.#announcedLevel) this.#sendWelcome(hello);
+    const { node } = this.#context;
+    const hasNewDirectory =
+      hello.protocolVersion >= DIRECTORY_VERSION && node.directory?.() !== this.#announcedDirectory;
+    if (hasNewDirectory || node.featureLevel() > this.#announcedLevel) this.#sendWelcome(hello);
   }
 
   #sendWelcome(hello: StreamHello): void {
     const { node, limits } = this.#context;
     const leaderUrl = node.leaderUrl();
+    const directory = node.directory?.();
     this.#announcedLevel = node.featureLevel();
+    this.#announcedDirectory = directory;
     const message = create(StreamWelcomeSchema, {
       protocolVersion: Math.min(hello.protocolVersion, PROTOCOL_VERSION),
       clusterId: node.clusterId,
@@ -307,6 +319,10 @@ export class StreamConnection {
       maxRequestsInFlight: limits.requestsInFlightMax,
       maxFrameBytes: FRAME_BYTES_MAX,
       featureLevel: this.#announcedLevel,
+      ...(directory && {
+        clusterIdentity: directory.identity,
+        memberUrls: [...directory.memberUrls],
+      }),
       ...(leaderUrl === undefined ? {} : { leaderUrl }),
     });
     const payload = toBinary(StreamWelcomeSchema, message);

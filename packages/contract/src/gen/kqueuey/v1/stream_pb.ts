@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/stream.proto.
  */
 export const file_kqueuey_v1_stream: GenFile = /*@__PURE__*/
-  fileDesc("ChdrcXVldWV5L3YxL3N0cmVhbS5wcm90bxIKa3F1ZXVleS52MSJ9CgtTdHJlYW1IZWxsbxIYChBwcm90b2NvbF92ZXJzaW9uGAEgASgNEhwKFHByb3RvY29sX3ZlcnNpb25fbWluGAIgASgNEg4KBmNsaWVudBgDIAEoCRIXCgpjbHVzdGVyX2lkGAQgASgJSACIAQFCDQoLX2NsdXN0ZXJfaWQixgEKDVN0cmVhbVdlbGNvbWUSGAoQcHJvdG9jb2xfdmVyc2lvbhgBIAEoDRISCgpjbHVzdGVyX2lkGAIgASgJEg8KB25vZGVfaWQYAyABKA0SFwoKbGVhZGVyX3VybBgEIAEoCUgAiAEBEh4KFm1heF9yZXF1ZXN0c19pbl9mbGlnaHQYBSABKA0SFwoPbWF4X2ZyYW1lX2J5dGVzGAYgASgNEhUKDWZlYXR1cmVfbGV2ZWwYByABKA1CDQoLX2xlYWRlcl91cmwiRgoMU3RyZWFtR29Bd2F5Eg4KBnJlYXNvbhgBIAEoCRIXCgpsZWFkZXJfdXJsGAIgASgJSACIAQFCDQoLX2xlYWRlcl91cmxiBnByb3RvMw");
+  fileDesc("ChdrcXVldWV5L3YxL3N0cmVhbS5wcm90bxIKa3F1ZXVleS52MSJ9CgtTdHJlYW1IZWxsbxIYChBwcm90b2NvbF92ZXJzaW9uGAEgASgNEhwKFHByb3RvY29sX3ZlcnNpb25fbWluGAIgASgNEg4KBmNsaWVudBgDIAEoCRIXCgpjbHVzdGVyX2lkGAQgASgJSACIAQFCDQoLX2NsdXN0ZXJfaWQijwIKDVN0cmVhbVdlbGNvbWUSGAoQcHJvdG9jb2xfdmVyc2lvbhgBIAEoDRISCgpjbHVzdGVyX2lkGAIgASgJEg8KB25vZGVfaWQYAyABKA0SFwoKbGVhZGVyX3VybBgEIAEoCUgAiAEBEh4KFm1heF9yZXF1ZXN0c19pbl9mbGlnaHQYBSABKA0SFwoPbWF4X2ZyYW1lX2J5dGVzGAYgASgNEhUKDWZlYXR1cmVfbGV2ZWwYByABKA0SHQoQY2x1c3Rlcl9pZGVudGl0eRgIIAEoCUgBiAEBEhMKC21lbWJlcl91cmxzGAkgAygJQg0KC19sZWFkZXJfdXJsQhMKEV9jbHVzdGVyX2lkZW50aXR5IkYKDFN0cmVhbUdvQXdheRIOCgZyZWFzb24YASABKAkSFwoKbGVhZGVyX3VybBgCIAEoCUgAiAEBQg0KC19sZWFkZXJfdXJsYgZwcm90bzM");
 
 /**
  * The client's first frame.
@@ -105,6 +105,21 @@ export type StreamWelcome = Message<"kqueuey.v1.StreamWelcome"> & {
    * @generated from field: uint32 feature_level = 7;
    */
   featureLevel: number;
+
+  /**
+   * A random value that distinguishes this cluster from others with the same cluster_id. It is empty while the node does
+   * not know it, and absent before protocol version 13. When it or member_urls changes, the client gets another welcome.
+   *
+   * @generated from field: optional string cluster_identity = 8;
+   */
+  clusterIdentity?: string | undefined;
+
+  /**
+   * The client URL of each member. An entry is empty while this node does not know that member's URL.
+   *
+   * @generated from field: repeated string member_urls = 9;
+   */
+  memberUrls: string[];
 };
 
 /**

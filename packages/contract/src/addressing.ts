@@ -1,0 +1,16 @@
+/** The rules and HTTP headers which ensure that a request reaches the intended cluster over the intended transport. */
+
+/** The request header with the identity of the intended cluster. A node of another cluster responds with 421. */
+export const CLUSTER_HEADER = "x-kqueuey-cluster";
+
+/**
+ * Whether following an advertised address would leave TLS although the user's endpoints ask for it. A proxy that
+ * terminates TLS is the usual reason: the nodes behind it advertise `http://` addresses.
+ */
+export function isDowngrade(endpoints: readonly string[], advertised: string): boolean {
+  return !usesTls(advertised) && endpoints.some(usesTls);
+}
+
+function usesTls(url: string): boolean {
+  return /^\s*(https|wss):/i.test(url);
+}

@@ -1,0 +1,21 @@
+/**
+ * The cluster's identity: a random value that distinguishes it from other clusters with the same cluster id, such as a
+ * staging copy. Clients compare it before they use an address that a node advertises. It is not a secret.
+ */
+import { randomUUID } from "node:crypto";
+import type { ClusterSettings } from "./cluster-settings.ts";
+
+const SETTING = "cluster/identity";
+
+/** Returns the identity, or undefined if the cluster has none or this node has not applied it yet. */
+export function clusterIdentity(settings: Pick<ClusterSettings, "get">): string | undefined {
+  return settings.get(SETTING);
+}
+
+/** Gives the cluster a new identity if its current identity is still `from`. */
+export async function renewIdentity(
+  settings: Pick<ClusterSettings, "put">,
+  from: string | undefined,
+): Promise<void> {
+  await settings.put(SETTING, randomUUID(), { from });
+}

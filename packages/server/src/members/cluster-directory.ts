@@ -1,0 +1,75 @@
+/**
+ * What a node tells clients about its cluster: the cluster's identity and the members' client URLs. The leader creates
+ * the identity once the cluster is at feature level 2, because older versions would list the setting as a queue.
+ */
+import type { MonotonicMs } from "@kqueuey/base";
+import type { NodeEngine } from "@kqueuey/replica";
+import { CATALOGUE } from "../broker/queue-directory.ts";
+import { clusterIdentity, renewIdentity } from "../broker/settings/cluster-identity.ts";
+import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
+
+const IDENTITY_LEVEL = 2;
+const REFRESH_INTERVAL_MS = 100;
+
+/** The identity and the members of a cluster, as one node knows them. */
+export interface ClusterDirectory {
+  /** Empty while the node does not know the identity. */
+  readonly identity: string;
+  /** An entry is empty while the node does not know that member's URL. */
+  readonly memberUrls: readonly string[];
+}
+
+/** Dependencies of `DirectoryTracker`. */
+export interface DirectoryTrackerDeps {
+  readonly engine: Pick<NodeEngine, "replica" | "reports">;
+  readonly settings: ClusterSettings;
+  monotonicMs(): MonotonicMs;
+}
+
+/** Keeps the directory up to date, so that thousands of connections can check it for changes cheaply. */
+export class DirectoryTracker {
+  readonly #deps: DirectoryTrackerDeps;
+  #current: ClusterDirectory = { identity: "", memberUrls: [] };
+  #timer: NodeJS.Timeout | undefined;
+  #isCreatingIdentity = false;
+
+  constructor(deps: DirectoryTrackerDeps) {
+    this.#deps = deps;
+  }
+
+  /** The same object is returned until something in it changes. */
+  get current(): ClusterDirectory {
+    return this.#current;
+  }
+
+  start(): void {
+    this.#refresh();
+    this.#timer = setInterval(() => this.#refresh(), REFRESH_INTERVAL_MS).unref();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+
+  #refresh(): void {
+    const { engine, monotonicMs, settings } = this.#deps;
+    const identity = clusterIdentity(settings) ?? "";
+    if (identity === "") this.#createIdentity();
+    const memberUrls = engine.reports(monotonicMs()).map(({ clientUrl }) => clientUrl);
+    const known = this.#current;
+    if (identity === known.identity && memberUrls.join() === known.memberUrls.join()) return;
+    this.#current = { identity, memberUrls };
+  }
+
+  #createIdentity(): void {
+    const replica = this.#deps.engine.replica(CATALOGUE);
+    if (this.#isCreatingIdentity || replica?.isLeader !== true) return;
+    if (replica.machine.level < IDENTITY_LEVEL) return;
+    this.#isCreatingIdentity = true;
+    // After a failure, the next refresh tries again.
+    const done = (): void => {
+      this.#isCreatingIdentity = false;
+    };
+    renewIdentity(this.#deps.settings, undefined).then(done, done);
+  }
+}
