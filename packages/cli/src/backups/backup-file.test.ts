@@ -4,7 +4,13 @@ import os from "node:os";
 import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { cliContext } from "../testing/command-line.ts";
-import { openBackupFile, saveBackupFile, teeTo, verifyBackupStream } from "./backup-file.ts";
+import {
+  openBackupFile,
+  resolveBackupFile,
+  saveBackupFile,
+  teeTo,
+  verifyBackupStream,
+} from "./backup-file.ts";
 import { TransferProgress } from "./transfer-progress.ts";
 
 const BACKUP = fs.readFileSync(
@@ -51,4 +57,16 @@ test("a backup stays intact when an earlier backup to the same file is still bei
   await expect(verifyBackupStream(openBackupFile(file), progress)).resolves.toMatchObject({
     bytes: expect.any(Number),
   });
+});
+
+test("a backup follows a symbolic link, and rejects a broken link and a device", () => {
+  const folder = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-file-")));
+  onTestFinished(() => fs.rmSync(folder, { recursive: true, force: true }));
+  const [link, file] = [path.join(folder, "latest.kq"), path.join(folder, "orders.kq")];
+  fs.symlinkSync(file, link);
+  expect(resolveBackupFile(file)).toBe(file);
+  expect(() => resolveBackupFile(link)).toThrow("not a regular file");
+  fs.writeFileSync(file, "");
+  expect(resolveBackupFile(link)).toBe(file);
+  expect(() => resolveBackupFile(os.devNull)).toThrow("not a regular file");
 });

@@ -1,16 +1,71 @@
 /** Reads, writes and verifies a backup that is stored as a single file. */
-import { createReadStream, existsSync } from "node:fs";
+import {
+  createReadStream,
+  existsSync,
+  fstatSync,
+  fsyncSync,
+  lstatSync,
+  realpathSync,
+  statSync,
+  write,
+} from "node:fs";
 import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 import { KQueueyError } from "@kqueuey/contract";
 import { type BackupHead, BackupReader } from "@kqueuey/server";
 import { syncFolder } from "./folder-store.ts";
 import type { TransferProgress } from "./transfer-progress.ts";
 
-/** Opens a backup file as a byte stream. */
+/** The location that stands for standard output or standard input. */
+export const STANDARD_STREAM = "-";
+const STDOUT_FD = 1;
+/** The pause before the next write to a full non-blocking pipe. */
+const PIPE_RETRY_MS = 2;
+
+/** Opens a backup file as a byte stream. `-` is standard input, unless a file has that name. */
 export function openBackupFile(path: string): AsyncIterable<Uint8Array> {
   if (existsSync(path)) return createReadStream(path);
+  if (path === STANDARD_STREAM) return process.stdin;
   throw new KQueueyError("INVALID_ARGUMENT", `${path} does not exist`);
+}
+
+/**
+ * Returns the file that a backup to `path` creates or replaces, which is the target if `path` is a symbolic link.
+ * Throws for a pipe, a device or a broken link, because the backup would replace it instead of writing to it.
+ */
+export function resolveBackupFile(path: string): string {
+  if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return path;
+  if (statSync(path, { throwIfNoEntry: false })?.isFile() === true) return realpathSync(path);
+  const text = `${path} is not a regular file or a link to one: name a file, or use - for standard output`;
+  throw new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+/**
+ * Writes a backup to standard output and verifies it. It bypasses the command's usual output stream, which takes a
+ * closed pipe for success.
+ */
+export async function streamBackupToOutput(
+  source: AsyncIterable<Uint8Array>,
+  progress: TransferProgress,
+): Promise<BackupHead> {
+  const head = await verifyBackupStream(teeTo(source, { write: writeToOutput }), progress);
+  if (fstatSync(STDOUT_FD).isFile()) fsyncSync(STDOUT_FD);
+  return head;
+}
+
+async function writeToOutput(
+  bytes: Uint8Array,
+  from: number,
+): Promise<{ readonly bytesWritten: number }> {
+  try {
+    return await promisify(write)(STDOUT_FD, bytes, from, bytes.length - from);
+  } catch (error) {
+    if (!(error instanceof Error && "code" in error && error.code === "EAGAIN")) throw error;
+    await sleep(PIPE_RETRY_MS);
+    return { bytesWritten: 0 };
+  }
 }
 
 /** Writes and verifies a backup. An existing file is replaced only after the new backup is complete. */

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { constants } from "node:fs";
 import { mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { errorMessage, KQueueyError } from "@kqueuey/contract";
 import { type BackupStore, LOST_AND_FOUND, type StoredFile } from "@kqueuey/server";
 
@@ -41,7 +41,7 @@ export class FolderStore implements BackupStore {
     // The temporary name is unique, because a concurrent backup may write the same chunk and fail halfway.
     const temporaryPath = `${path}.${randomBytes(4).toString("hex")}${TEMPORARY_SUFFIX}`;
     try {
-      await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+      await makeFolder(dirname(path));
       await writeDurably(temporaryPath, bytes);
       await rename(temporaryPath, path);
       await syncFolder(dirname(path));
@@ -52,7 +52,10 @@ export class FolderStore implements BackupStore {
   }
 
   async remove(name: string): Promise<void> {
-    await this.#ignoreMissing(() => rm(join(this.where, name), { force: true }));
+    const path = join(this.where, name);
+    await this.#ignoreMissing(() => rm(path, { force: true }));
+    // A backup's summary must not reappear after a power loss, because its chunk files are removed next.
+    if (name.endsWith(".json")) await this.#ignoreMissing(() => syncFolder(dirname(path)));
   }
 
   async #names(folder: string): Promise<readonly string[]> {
@@ -71,7 +74,19 @@ export class FolderStore implements BackupStore {
 
   #toError(error: unknown): KQueueyError {
     const text = errorMessage(error);
-    return new KQueueyError("INVALID_ARGUMENT", `${this.where} cannot be used: ${text}`);
+    const details = { place: this.where };
+    return new KQueueyError("INVALID_ARGUMENT", `${this.where} cannot be used: ${text}`, {
+      details,
+    });
+  }
+}
+
+/** Creates a folder and its missing parents, so that they survive a power loss. */
+async function makeFolder(path: string): Promise<void> {
+  const first = await mkdir(resolve(path), { recursive: true, mode: 0o700 });
+  if (first === undefined) return;
+  for (let folder = resolve(path); folder.length >= first.length; folder = dirname(folder)) {
+    await syncFolder(dirname(folder));
   }
 }
 

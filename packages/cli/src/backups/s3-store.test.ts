@@ -1,12 +1,15 @@
-/** Tests that the S3 repository retries downloads that stall or break. */
+/** Tests that the S3 repository retries broken downloads and never takes an error for success or for absence. */
+import { createHash } from "node:crypto";
+import dns from "node:dns";
 import type { RequestListener } from "node:http";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { startHttpNode } from "../testing/http-node.ts";
-import { S3Store } from "./s3-store.ts";
+import { type S3Options, S3Store } from "./s3-store.ts";
 
 beforeEach(() => {
   vi.stubEnv("AWS_ACCESS_KEY_ID", "any");
   vi.stubEnv("AWS_SECRET_ACCESS_KEY", "any");
+  vi.stubEnv("AWS_EC2_METADATA_DISABLED", "true");
   vi.stubEnv("AWS_REGION", "us-east-1");
   return () => vi.unstubAllEnvs();
 });
@@ -44,3 +47,104 @@ test.each<[string, RequestListener]>([
   // On a busy machine the second response may time out too.
   expect(requests).toBeGreaterThan(1);
 });
+
+async function open(handler: RequestListener): Promise<S3Store> {
+  const bucket = await startHttpNode(handler);
+  onTestFinished(bucket.close);
+  const { signal } = new AbortController();
+  return S3Store.open({ url: "s3://backups/orders", endpoint: bucket.url, signal });
+}
+
+function listing(isTruncated: boolean, token: string, ...keys: string[]): string {
+  const time = "<LastModified>2026-01-31T12:00:00Z</LastModified>";
+  const rows = keys.map(
+    (key) => `<Contents><Key>orders/${key}</Key><Size>0</Size>${time}</Contents>`,
+  );
+  const next = `<NextContinuationToken>${token}</NextContinuationToken>`;
+  return `<ListBucketResult><IsTruncated>${isTruncated}</IsTruncated>${next}${rows.join("")}</ListBucketResult>`;
+}
+
+test.each(["", "404 page not found", "<html><body>Not Found</body></html>"])(
+  "HTTP 404 with the body %j fails every operation",
+  async (body) => {
+    const store = await open((_, response) => response.writeHead(404).end(body));
+    await expect(store.isEmpty()).rejects.toThrow(store.where);
+    await expect(store.list("backups")).rejects.toThrow(store.where);
+    await expect(store.read("a")).rejects.toThrow(store.where);
+    await expect(store.write("a", CHUNK)).rejects.toThrow(store.where);
+    await expect(store.remove("a")).rejects.toThrow(store.where);
+  },
+);
+
+test("NoSuchKey means absence for a read or a removal, and fails a listing or a write", async () => {
+  const body = "<Error><Code>NoSuchKey</Code></Error>";
+  const store = await open((_, response) => response.writeHead(404).end(body));
+  expect(await store.read("a")).toBeUndefined();
+  await store.remove("a");
+  await expect(store.list("backups")).rejects.toThrow(store.where);
+  await expect(store.write("a", CHUNK)).rejects.toThrow(store.where);
+});
+
+test.each([
+  ["is empty", ""],
+  ["is a web page", "<html><body>Sign in</body></html>"],
+  ["is truncated without a token", listing(true, "", "backups/a")],
+  ["repeats its token", listing(true, "again", "backups/a")],
+  ["has an object without a time", listing(false, "", "backups/a").replace(/<LastM.*fied>/, "")],
+])("a listing fails if the response %s", async (_, body) => {
+  const store = await open((_request, response) => response.end(body));
+  await expect(store.list("backups")).rejects.toThrow(store.where);
+});
+
+test("a listing follows its pages, ends at an empty token and skips folder markers", async () => {
+  const store = await open(({ url = "" }, response) => {
+    if (url.includes("token=more")) response.end(listing(false, "", "backups/b"));
+    else response.end(listing(true, "more", "backups/", "backups/a"));
+  });
+  expect((await store.list("backups")).map(({ name }) => name)).toEqual(["a", "b"]);
+});
+
+test("a prefix that holds only a folder marker is empty", async () => {
+  const store = await open((_, response) => response.end(listing(false, "", "")));
+  expect(await store.isEmpty()).toBe(true);
+});
+
+test("an upload carries Content-MD5, which Object Lock requires", async () => {
+  let md5: unknown;
+  const store = await open(({ headers }, response) => {
+    md5 = headers["content-md5"];
+    response.end();
+  });
+  await store.write("a", CHUNK);
+  expect(md5).toBe(createHash("md5").update(CHUNK).digest("base64"));
+});
+
+test.each<[string, boolean, S3Options["addressing"], string]>([
+  ["AWS_ENDPOINT_URL", false, undefined, "/backups/a"],
+  ["AWS_ENDPOINT_URL", true, undefined, "/a"],
+  ["AWS_ENDPOINT_URL", true, "path", "/backups/a"],
+  ["AWS_ENDPOINT_URL_S3", true, undefined, "/backups/a"],
+  ["AWS_ENDPOINT_URL_S3", true, "virtual", "/a"],
+])(
+  "with %s, a bucket host name that resolves (%s) and the style %s, a request has the path %s",
+  async (variable, resolves, addressing, path) => {
+    const bucket = await startHttpNode(({ url = "" }, response) => response.end(url.split("?")[0]));
+    onTestFinished(bucket.close);
+    const { lookup } = dns;
+    const spy = vi.spyOn(dns, "lookup").mockImplementation((host: string, ...rest: unknown[]) => {
+      const done = rest.at(-1);
+      if (resolves || host === "store.test") Reflect.apply(lookup, dns, ["127.0.0.1", ...rest]);
+      else if (typeof done === "function") done(new Error("ENOTFOUND"));
+    });
+    onTestFinished(() => spy.mockRestore());
+    vi.stubEnv(variable, bucket.url.replace("127.0.0.1", "store.test"));
+    const { signal } = new AbortController();
+    const store = await S3Store.open({
+      url: "s3://backups",
+      endpoint: undefined,
+      addressing,
+      signal,
+    });
+    expect(Buffer.from((await store.read("a")) ?? []).toString()).toBe(path);
+  },
+);

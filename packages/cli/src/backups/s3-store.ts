@@ -2,8 +2,15 @@
  * A backup repository in Amazon S3 or an S3-compatible store. The module is loaded on demand because the AWS SDK is
  * large. Multipart uploads are not needed, because a backup is split into small chunks and each chunk is a separate
  * object.
+ *
+ * Only the S3 error code NoSuchKey means that an object is absent. A bare HTTP 404 may come from a proxy, and is an
+ * error like any other.
  */
+import { createHash } from "node:crypto";
+import dns from "node:dns";
+import { isIP } from "node:net";
 import {
+  type _Object,
   DeleteObjectCommand,
   GetObjectCommand,
   ListObjectsV2Command,
@@ -25,8 +32,10 @@ const DEFAULT_REGION = "us-east-1";
 export interface S3Options {
   /** `s3://bucket/prefix` */
   readonly url: string;
-  /** Defaults to AWS_ENDPOINT_URL_S3, then to Amazon S3. */
+  /** Defaults to the AWS SDK's endpoint settings, then to Amazon S3. */
   readonly endpoint: string | undefined;
+  /** Whether requests name the bucket in their path or in their host name. The default depends on the endpoint. */
+  readonly addressing?: "path" | "virtual" | undefined;
   readonly signal: AbortSignal;
   readonly idleTimeoutMs?: number;
 }
@@ -58,7 +67,14 @@ export class S3Store implements BackupStore {
     // of the command.
     process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
     const endpoint = options.endpoint ?? process.env["AWS_ENDPOINT_URL_S3"];
-    const region = await new S3Client({}).config.region().catch(() => DEFAULT_REGION);
+    const defaults = new S3Client({}).config;
+    const region = await defaults.region().catch(() => DEFAULT_REGION);
+    const addressing =
+      options.addressing ??
+      // S3-compatible stores rarely have a host name per bucket.
+      (endpoint === undefined
+        ? await detectAddressing(options.url, await defaults.serviceConfiguredEndpoint?.())
+        : "path");
     const client = new S3Client({
       region,
       followRegionRedirects: true,
@@ -68,48 +84,65 @@ export class S3Store implements BackupStore {
         // `requestTimeout` would only log a warning instead of failing the request.
         socketTimeout: options.idleTimeoutMs ?? IDLE_TIMEOUT_MS,
       },
-      // Chunks carry their own digests, and other S3 implementations support fewer checksum algorithms.
+      // Uploads carry Content-MD5 instead, which all S3 implementations support and which satisfies Object Lock.
       requestChecksumCalculation: "WHEN_REQUIRED",
       responseChecksumValidation: "WHEN_REQUIRED",
-      // S3-compatible stores rarely have a host name per bucket.
-      ...(endpoint === undefined ? {} : { endpoint, forcePathStyle: true }),
+      forcePathStyle: addressing === "path",
+      ...(endpoint === undefined ? {} : { endpoint }),
     });
     return new S3Store(client, options);
   }
 
   async isEmpty(): Promise<boolean> {
-    const input = { Bucket: this.#bucket, Prefix: this.#prefix, MaxKeys: 1 };
-    const found = await this.#request((options) =>
-      this.#client.send(new ListObjectsV2Command(input), options),
-    );
-    return (found?.Contents ?? []).length === 0;
+    return (await this.#files(this.#prefix).next()).done === true;
   }
 
   async list(folder: string): Promise<readonly StoredFile[]> {
-    const prefix = `${this.#prefix}${folder}/`;
     const files: StoredFile[] = [];
-    let from: string | undefined;
-    do {
+    for await (const file of this.#files(`${this.#prefix}${folder}/`)) files.push(file);
+    return files;
+  }
+
+  /** Yields every object below `prefix`. Throws unless the store confirms that the listing is complete. */
+  async *#files(prefix: string): AsyncGenerator<StoredFile, void> {
+    const tokens = new Set<string>();
+    for (let from: string | undefined; ; ) {
       const input = { Bucket: this.#bucket, Prefix: prefix, ContinuationToken: from };
       const page = await this.#request((options) =>
         this.#client.send(new ListObjectsV2Command(input), options),
       );
-      for (const { Key = "", Size = 0, LastModified } of page?.Contents ?? []) {
-        const name = Key.slice(prefix.length);
-        files.push({ name, bytes: Size, changedAtMs: LastModified?.getTime() ?? 0 });
+      // The SDK parses any successful response, such as a proxy's HTML page, as an empty listing.
+      if ((page.IsTruncated ?? page.KeyCount ?? page.Name) === undefined)
+        throw this.#explain(new Error("its response is not an S3 listing"));
+      for (const object of page.Contents ?? []) {
+        if (!isFolderMarker(object)) yield this.#fileOf(object, prefix);
       }
-      from = page?.NextContinuationToken;
-    } while (from !== undefined);
-    return files;
+      from = page.NextContinuationToken ?? "";
+      if (!(page.IsTruncated ?? from !== "")) return;
+      if (from === "" || tokens.has(from))
+        throw this.#explain(
+          new Error("its listing is truncated and has no new continuation token"),
+        );
+      tokens.add(from);
+    }
+  }
+
+  #fileOf({ Key, Size = 0, LastModified }: _Object, prefix: string): StoredFile {
+    // Without its time, the lock of a running backup would appear to have expired.
+    if (Key?.startsWith(prefix) !== true || LastModified === undefined)
+      throw this.#explain(new Error("its listing has an object without a valid key or time"));
+    return { name: Key.slice(prefix.length), bytes: Size, changedAtMs: LastModified.getTime() };
   }
 
   read(name: string): Promise<Uint8Array | undefined> {
     const command = new GetObjectCommand({ Bucket: this.#bucket, Key: this.#prefix + name });
     return this.#request(async (options) => {
       for (let attempt = 1; ; attempt++) {
-        const { Body } = await this.#client.send(command, options);
+        const response = await this.#client.send(command, options).catch(ignoreNoSuchKey);
+        if (response === undefined) return undefined;
+        if (response.Body === undefined) throw new Error("its response has no body");
         try {
-          return await Body?.transformToByteArray();
+          return await response.Body.transformToByteArray();
         } catch (error) {
           // The SDK retries only until the response begins, so a broken body must be retried here.
           if (attempt === ATTEMPTS_MAX || options.abortSignal.aborted) throw error;
@@ -119,24 +152,24 @@ export class S3Store implements BackupStore {
   }
 
   async write(name: string, bytes: Uint8Array): Promise<void> {
-    const input = { Bucket: this.#bucket, Key: this.#prefix + name, Body: bytes };
+    const ContentMD5 = createHash("md5").update(bytes).digest("base64");
+    const input = { Bucket: this.#bucket, Key: this.#prefix + name, Body: bytes, ContentMD5 };
     await this.#request((options) => this.#client.send(new PutObjectCommand(input), options));
   }
 
   async remove(name: string): Promise<void> {
     const command = new DeleteObjectCommand({ Bucket: this.#bucket, Key: this.#prefix + name });
     // No abort signal: the repository lock must be removed even after Ctrl-C.
-    await this.#request(() => this.#client.send(command));
+    await this.#request(() => this.#client.send(command).catch(ignoreNoSuchKey));
   }
 
-  /** Runs a request and translates its errors. Returns undefined if the object does not exist. */
+  /** Runs a request and translates its errors. */
   async #request<T>(
     run: (options: { readonly abortSignal: AbortSignal }) => Promise<T>,
-  ): Promise<T | undefined> {
+  ): Promise<T> {
     try {
       return await run({ abortSignal: this.#abortSignal });
     } catch (error) {
-      if (nameOf(error) === "NoSuchKey" || nameOf(error) === "NotFound") return undefined;
       if (this.#abortSignal.aborted) throw new KQueueyError("CANCELLED", "interrupted");
       throw this.#explain(error);
     }
@@ -156,6 +189,11 @@ export class S3Store implements BackupStore {
         return [
           "INVALID_ARGUMENT",
           `bucket ${this.#bucket} does not exist: create it or correct its name`,
+        ];
+      case "NotFound":
+        return [
+          "UNAVAILABLE",
+          "the store returned HTTP 404 without an S3 error code: check the endpoint and any proxy in front of it",
         ];
       case "CredentialsProviderError":
         return ["UNAUTHENTICATED", NO_CREDENTIALS];
@@ -183,6 +221,33 @@ const NO_CREDENTIALS =
   "no credentials found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE";
 const DENIED =
   "access denied; the credentials need s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject:";
+
+/**
+ * Selects the addressing style for an endpoint from the SDK's settings. The SDK's default, a host name per bucket, is
+ * kept if that name exists.
+ */
+async function detectAddressing(
+  url: string,
+  endpoint: string | undefined,
+): Promise<"path" | "virtual"> {
+  if (endpoint === undefined || !URL.canParse(endpoint)) return "virtual";
+  const { hostname } = new URL(endpoint);
+  if (isIP(hostname) !== 0 || hostname.startsWith("[")) return "path";
+  return new Promise((resolve) => {
+    const host = `${S3_URL.exec(url)?.[1]}.${hostname}`;
+    dns.lookup(host, {}, (error) => resolve(error === null ? "virtual" : "path"));
+  });
+}
+
+/** Whether this is the empty object that a store's web console creates to represent a folder. */
+function isFolderMarker({ Key, Size = 0 }: _Object): boolean {
+  return Key?.endsWith("/") === true && Size === 0;
+}
+
+function ignoreNoSuchKey(error: unknown): undefined {
+  if (nameOf(error) === "NoSuchKey") return undefined;
+  throw error;
+}
 
 /** Whether the error means unknown, expired or wrong credentials. Stores name such errors in many ways. */
 function isCredentialsError(error: unknown): boolean {

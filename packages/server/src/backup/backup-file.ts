@@ -162,5 +162,7 @@ export class BackupReader {
 const TRUNCATED = "it is truncated";
 
 function invalidBackup(what: string): KQueueyError {
-  return new KQueueyError("MALFORMED_REQUEST", `the backup is not valid: ${what}`);
+  // The detail marks the error as one about a backup, to which the advice about malformed requests does not apply.
+  const details = { place: "backup" };
+  return new KQueueyError("MALFORMED_REQUEST", `the backup is not valid: ${what}`, { details });
 }

@@ -24,7 +24,10 @@ export interface StoredFile {
  */
 export type StoreFolder = "backups" | "pieces" | "running";
 
-/** A flat file store. Failures are KQueueyErrors that name the repository. */
+/**
+ * A flat file store. Failures are KQueueyErrors that name the repository. An implementation must throw when it is in
+ * doubt: it never reports an error as a missing file, as a shorter listing or as a completed write.
+ */
 export interface BackupStore {
   /** The repository's location as the user wrote it. */
   readonly where: string;

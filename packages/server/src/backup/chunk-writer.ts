@@ -2,6 +2,9 @@
  * Writes the data of one incremental backup. The snapshot arrives split into parts of about 16 KiB (see `chunker.ts`).
  * Parts that the backup repository does not have yet are packed into chunk files of a few MiB. The result is a recipe:
  * the list of all parts, in order, with the location of each.
+ *
+ * An existing chunk file is read and checked against its digest before the backup first refers to it. Otherwise one
+ * corrupt file would make every later backup impossible to restore.
  */
 import { createHash } from "node:crypto";
 import { ByteWriter } from "@kqueuey/base";
@@ -14,6 +17,7 @@ import {
   encodePart,
   PartList,
   type Recipe,
+  readIntactChunk,
 } from "./repository-format.ts";
 
 /** A chunk file is closed once it reaches this size. */
@@ -29,6 +33,8 @@ export class ChunkWriter {
   readonly #chunkFiles: { digest: string; length: number }[] = [];
   /** The row of each existing chunk file that this backup references, by digest. */
   readonly #rows = new Map<string, number>();
+  /** The digests of the existing chunk files that turned out to be corrupt or missing. */
+  readonly #corrupt = new Set<string>();
   readonly #writes = new Set<Promise<void>>();
   readonly #written = new Set<string>();
   #open = { row: -1, chunks: [] as Uint8Array[], length: 0 };
@@ -39,13 +45,21 @@ export class ChunkWriter {
     this.#known = known;
   }
 
+  /** The digests of the corrupt or missing chunk files whose parts this backup had to store again. */
+  get corruptChunks(): readonly string[] {
+    return [...this.#corrupt];
+  }
+
   async add(bytes: Uint8Array): Promise<void> {
     const digest = createHash("sha256").update(bytes).digest().subarray(0, DIGEST_BYTES);
     const { length } = bytes;
     const known = this.#known.find(digest);
     if (known !== undefined) {
-      encodePart(this.#parts, { ...known, piece: this.#rowOf(known.piece) });
-      return;
+      const row = this.#rows.get(known.piece.digest) ?? (await this.#reuse(known.piece));
+      if (row !== undefined) {
+        encodePart(this.#parts, { ...known, piece: row });
+        return;
+      }
     }
     if (this.#open.row === -1) {
       this.#open.row = this.#chunkFiles.length;
@@ -76,9 +90,13 @@ export class ChunkWriter {
     this.#known.add(recipe, ({ digest }) => this.#written.has(digest));
   }
 
-  #rowOf(piece: ChunkFile): number {
-    const found = this.#rows.get(piece.digest);
-    if (found !== undefined) return found;
+  /** Adds an existing chunk file to the backup and returns its row, or returns undefined if the file is not intact. */
+  async #reuse(piece: ChunkFile): Promise<number | undefined> {
+    if (this.#corrupt.has(piece.digest)) return undefined;
+    if ((await readIntactChunk(this.#store, piece)) === undefined) {
+      this.#corrupt.add(piece.digest);
+      return undefined;
+    }
     const row = this.#chunkFiles.length;
     this.#chunkFiles.push({ ...piece });
     this.#rows.set(piece.digest, row);

@@ -1,6 +1,9 @@
 /**
  * Prunes a backup repository: removes the backups that the retention rule does not keep, and then the chunk files that
  * no backup needs.
+ *
+ * A prune deletes nothing when in doubt. In particular, a backup's absence from one listing is not taken as proof that
+ * the backup is gone.
  */
 
 import type { BackupStore } from "./backup-store.ts";
@@ -22,7 +25,7 @@ export interface PruneResult {
   readonly backups: readonly string[];
   readonly pieces: number;
   readonly bytes: number;
-  /** True if a concurrent operation prevented the removal of chunk files. The next prune removes them. */
+  /** True if a concurrent operation or an incomplete listing prevented the removal of chunk files. */
   readonly isPartial: boolean;
 }
 
@@ -34,15 +37,17 @@ export async function pruneBackups(
 ): Promise<PruneResult> {
   const lock = await RepositoryLock.acquire(store, "removal");
   try {
-    const { clusterId, id: newestId } = newest;
-    const own = (await readSummaries(store)).filter(
-      ({ summary }) => summary.clusterId === clusterId,
-    );
-    const backups = selectExpired(own, rule, newestId).map(({ summary }) => summary.id);
+    const all = await readSummaries(store);
+    const own = all.filter(({ summary }) => summary.clusterId === newest.clusterId);
+    const latest = own.find(({ summary }) => summary.id === newest.id);
+    // Either the listing is incomplete, or the newest backup was removed or corrupted concurrently.
+    if (latest === undefined) return { backups: [], pieces: 0, bytes: 0, isPartial: true };
+    const backups = selectExpired(own, rule, latest).map(({ summary }) => summary.id);
     for (const id of backups) await store.remove(`backups/${id}.json`);
     if (await lock.hasOthers()) return { backups, pieces: 0, bytes: 0, isPartial: true };
     await lock.removeExpired();
-    return { backups, ...(await removeUnreferenced(store, lock)) };
+    const retained = all.map(({ summary }) => summary.id).filter((id) => !backups.includes(id));
+    return { backups, ...(await removeUnreferenced(store, lock, retained)) };
   } finally {
     await lock.release().catch(() => undefined);
   }
@@ -55,11 +60,8 @@ export async function pruneBackups(
 function selectExpired(
   own: readonly DatedBackup[],
   rule: RetentionRule,
-  newestId: string,
+  newest: DatedBackup,
 ): readonly DatedBackup[] {
-  const newest = own.find(({ summary }) => summary.id === newestId);
-  // The newest backup was removed or corrupted concurrently, so the age of the others cannot be determined.
-  if (newest === undefined) return [];
   const others = own.filter((one) => one !== newest);
   const oldBy = (clock: "nodeMs" | "storedMs"): readonly DatedBackup[] => {
     if ("ageMs" in rule) return others.filter((one) => one[clock] < newest[clock] - rule.ageMs);
@@ -77,21 +79,25 @@ function selectExpired(
 async function removeUnreferenced(
   store: BackupStore,
   lock: RepositoryLock,
+  retained: readonly string[],
 ): Promise<Omit<PruneResult, "backups">> {
   const needed = new Set<string>();
-  const ids = new Set<string>();
   const files = await store.list("backups");
-  for (const { name } of files) {
-    const id = idOf(name);
-    if (id === undefined) continue;
-    ids.add(id);
+  const ids = new Set(files.flatMap(({ name }) => idOf(name) ?? []));
+  if (!retained.every((id) => ids.has(id))) return { pieces: 0, bytes: 0, isPartial: true };
+  const orphans = files.filter(({ name }) => !ids.has(stemOf(name)));
+  for (const id of new Set(orphans.map(({ name }) => stemOf(name)))) {
+    // A summary that can be read but is not listed shows that the listing is incomplete.
+    const summary = await store.read(`backups/${id}.json`);
+    if (summary !== undefined) return { pieces: 0, bytes: 0, isPartial: true };
+  }
+  for (const id of ids) {
     const pieces = await readChunkList(store, id);
     // The chunks that a corrupt backup needs are unknown, so all chunk files are kept until that backup is removed.
     if (pieces === undefined) return { pieces: 0, bytes: 0, isPartial: false };
     for (const { digest } of pieces) needed.add(digest);
   }
-  for (const { name } of files) {
-    if (ids.has(name.replace(/\.\w+$/, ""))) continue;
+  for (const { name } of orphans) {
     if (!(await lock.isHeld())) return { pieces: 0, bytes: 0, isPartial: true };
     await store.remove(`backups/${name}`);
   }
@@ -105,4 +111,8 @@ async function removeUnreferenced(
     bytes += file.bytes;
   }
   return { pieces, bytes, isPartial: false };
+}
+
+function stemOf(name: string): string {
+  return name.replace(/\.\w+$/, "");
 }

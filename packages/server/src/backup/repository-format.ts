@@ -137,6 +137,21 @@ export async function writeBackup(
   await store.write(`backups/${summary.id}.json`, toBytes({ ...body, digest }));
 }
 
+/** Returns the content of a chunk file, or undefined if the file is missing or does not match its digest. */
+export async function readIntactChunk(
+  store: BackupStore,
+  { digest }: ChunkFile,
+): Promise<Uint8Array | undefined> {
+  const bytes = await store.read(`pieces/${digest}`);
+  return bytes !== undefined && digestOf(bytes) === digest ? bytes : undefined;
+}
+
+/** Creates the error for a store whose responses contradict each other. */
+export function inconsistentStoreError(store: BackupStore, what: string): KQueueyError {
+  const text = `${store.where}: ${what}: check the store and any proxy in front of it, then try again`;
+  return new KQueueyError("UNAVAILABLE", text, { details: { place: store.where } });
+}
+
 /** Returns the ids of all backups in the repository, including corrupt ones. */
 export async function listBackupIds(store: BackupStore): Promise<ReadonlySet<string>> {
   const files = await store.list("backups");
@@ -159,8 +174,11 @@ export async function readSummaries(
     const id = idOf(name);
     if (id === undefined) continue;
     const bytes = await store.read(`backups/${name}`);
-    // The backup was pruned after the listing.
-    if (bytes === undefined) continue;
+    if (bytes === undefined) {
+      // Unless the backup was pruned after the listing, skipping it could make a restore select an older one.
+      if (!(await listBackupIds(store)).has(id)) continue;
+      throw inconsistentStoreError(store, `backups/${name} is listed but cannot be read`);
+    }
     const summary = summaryIn(parseObject(bytes));
     if (summary?.id !== id) {
       onCorrupt(id);

@@ -37,7 +37,13 @@ export class RepositoryLock {
 
   static async acquire(store: BackupStore, what: LockKind): Promise<RepositoryLock> {
     const lock = new RepositoryLock(store, `${what}-${randomBytes(8).toString("hex")}`);
-    await lock.#write();
+    try {
+      await lock.#write();
+    } catch (error) {
+      // The store may have written the file although it reported an error.
+      await lock.release().catch(() => undefined);
+      throw error;
+    }
     return lock;
   }
 

@@ -10,10 +10,10 @@ import {
   type BackupSummary,
   type ChunkFile,
   type DatedBackup,
-  digestOf,
   listBackupIds,
   openRepository,
   type Recipe,
+  readIntactChunk,
   readRecipe,
   readSummaries,
 } from "./repository-format.ts";
@@ -137,14 +137,14 @@ async function readChunkFile(
   store: BackupStore,
   piece: ChunkFile | undefined,
 ): Promise<Uint8Array> {
-  const bytes = piece === undefined ? undefined : await store.read(`pieces/${piece.digest}`);
-  if (piece !== undefined && bytes !== undefined && digestOf(bytes) === piece.digest) return bytes;
+  const bytes = piece === undefined ? undefined : await readIntactChunk(store, piece);
+  if (bytes !== undefined) return bytes;
   throw corruptError(store, `chunk ${piece?.digest ?? "?"}`);
 }
 
 function corruptError(store: BackupStore, what: string): KQueueyError {
   const text = `${store.where}: ${what} is corrupt or missing: run kqueuey verify to see which backups are intact`;
-  return new KQueueyError("MALFORMED_REQUEST", text);
+  return new KQueueyError("MALFORMED_REQUEST", text, { details: { place: store.where } });
 }
 
 /** The result of verifying a repository. `whole` lists the intact backups. */
@@ -182,8 +182,7 @@ export async function checkRepository(
   const all = [...users.values()].reduce((sum, { piece }) => sum + piece.length, 0);
   let read = 0;
   for (const { piece, ids } of users.values()) {
-    const bytes = await store.read(`pieces/${piece.digest}`);
-    if (bytes === undefined || digestOf(bytes) !== piece.digest) {
+    if ((await readIntactChunk(store, piece)) === undefined) {
       corruptChunks.set(piece.digest, ids);
       for (const id of ids) lost.add(id);
     }

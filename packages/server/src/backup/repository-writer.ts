@@ -1,6 +1,9 @@
 /**
  * Writes an incremental backup to a backup repository. Data that the previous backup already stored is referenced
  * instead of being written again.
+ *
+ * A backup succeeds only if it can be restored: every reused chunk file has been read and verified, the store lists
+ * every chunk file with its full size, and the metadata has been read back.
  */
 import { randomBytes } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
@@ -12,6 +15,7 @@ import { KnownParts } from "./known-parts.ts";
 import { QueueCounter } from "./queue-counter.ts";
 import {
   type BackupSummary,
+  inconsistentStoreError,
   openRepository,
   type Recipe,
   readRecipe,
@@ -37,6 +41,8 @@ export interface BackupPlan {
   ) => Promise<T>;
   readonly signal: AbortSignal;
   readonly progress: (bytes: number, all: number) => void;
+  /** Called for each corrupt chunk file that was not reused. Older backups that need the file may be unusable. */
+  readonly onCorruptChunk?: (digest: string) => void;
 }
 
 /** What is known about a backup once all its chunk files are written. */
@@ -71,14 +77,39 @@ export async function backUpTo(store: BackupStore, plan: BackupPlan): Promise<Ba
     const summary = summaryOf(written, before, plan.clusterId);
     await lock.check();
     throwIfAborted(plan.signal);
-    await writeBackup(store, summary, written.recipe);
-    if (await lock.isHeld()) return summary;
-    // The lock expired just now, so a concurrent prune may have removed chunk files that this backup needs.
-    await store.remove(`backups/${summary.id}.json`);
-    throw lock.expiredError;
+    await checkChunksListed(store, written.recipe);
+    await commit(store, lock, { summary, recipe: written.recipe });
+    return summary;
   } finally {
     // If this fails, the lock expires by itself.
     await lock.release().catch(() => undefined);
+  }
+}
+
+async function checkChunksListed(store: BackupStore, recipe: Recipe): Promise<void> {
+  const sizes = await chunkSizes(store);
+  const missing = recipe.pieces.find(({ digest, length }) => sizes.get(digest) !== length);
+  if (missing === undefined) return;
+  throw inconsistentStoreError(store, `pieces/${missing.digest} was not stored in full`);
+}
+
+/** Writes the backup's metadata and reads it back. A backup that cannot be confirmed is removed again. */
+async function commit(
+  store: BackupStore,
+  lock: RepositoryLock,
+  { summary, recipe }: { readonly summary: BackupSummary; readonly recipe: Recipe },
+): Promise<void> {
+  const { id } = summary;
+  try {
+    await writeBackup(store, summary, recipe);
+    // If the lock expired just now, a concurrent prune may have removed chunk files that this backup needs.
+    await lock.check();
+    const isListed = (await readSummaries(store)).some((found) => found.summary.id === id);
+    if (!isListed || (await readRecipe(store, id)) === undefined)
+      throw inconsistentStoreError(store, `backup ${id} was written but cannot be read back`);
+  } catch (error) {
+    await store.remove(`backups/${id}.json`).catch(() => undefined);
+    throw error;
   }
 }
 
@@ -105,6 +136,7 @@ async function writeChunks(
     }
     for await (const frame of reader.keys()) await pieces.add(frame);
     const recipe = await pieces.finish();
+    for (const digest of pieces.corruptChunks) plan.onCorruptChunk?.(digest);
     return { head, node: stream.node, counter, recipe };
   } catch (error) {
     await pieces.stop();
@@ -129,14 +161,18 @@ function summaryOf(written: Written, before: RepositoryState, clusterId: string)
 }
 
 async function scanRepository(store: BackupStore, clusterId: string): Promise<RepositoryState> {
-  const files = await store.list("pieces");
-  const pieces = new Map(files.map(({ name, bytes }) => [name, bytes]));
+  const pieces = await chunkSizes(store);
   const known = new KnownParts();
   const own = (await readSummaries(store)).filter(({ summary }) => summary.clusterId === clusterId);
   const last = await newestOf(store, own);
   const recipe = last === undefined ? undefined : await readRecipe(store, last.id);
   if (recipe !== undefined) known.add(recipe, (chunk) => pieces.get(chunk.digest) === chunk.length);
   return { known, node: last?.node, pieces };
+}
+
+async function chunkSizes(store: BackupStore): Promise<ReadonlyMap<string, number>> {
+  const files = await store.list("pieces");
+  return new Map(files.map(({ name, bytes }) => [name, bytes]));
 }
 
 function throwIfAborted(signal: AbortSignal): void {

@@ -1,7 +1,7 @@
 /** `kqueuey backup`: backs up a running cluster to a single file or to a repository of incremental backups. */
 import { constants, setPriority } from "node:os";
 import { resolve } from "node:path";
-import { KQueueyError } from "@kqueuey/contract";
+import { errorMessage, KQueueyError } from "@kqueuey/contract";
 import {
   type BackupStore,
   backUpTo,
@@ -10,10 +10,16 @@ import {
   type RetentionRule,
 } from "@kqueuey/server";
 import type { Command } from "commander";
-import { InvalidArgumentError } from "commander";
+import { InvalidArgumentError, Option } from "commander";
 import { parseDuration } from "../../args/values.ts";
-import { saveBackupFile } from "../../backups/backup-file.ts";
+import {
+  resolveBackupFile,
+  STANDARD_STREAM,
+  saveBackupFile,
+  streamBackupToOutput,
+} from "../../backups/backup-file.ts";
 import { BackupSource } from "../../backups/backup-source.ts";
+import { FolderStore } from "../../backups/folder-store.ts";
 import {
   describeHead,
   describeSummary,
@@ -32,6 +38,7 @@ import type { CliContext } from "../../environment.ts";
 
 interface Options extends ClusterOptions, RepositoryOptions {
   readonly retain?: RetentionRule;
+  readonly format?: "file" | "repository";
 }
 
 /** Registers `kqueuey backup`. */
@@ -47,7 +54,13 @@ export function addBackup(program: Command, context: CliContext): void {
     )
     .argument(
       "<location>",
-      "a file, replaced once the backup is complete; a folder, such as backups/; or s3://bucket/prefix",
+      "a file, replaced once the backup is complete; a folder, such as backups/; s3://bucket/prefix; or - for standard output",
+    )
+    .addOption(
+      new Option(
+        "--format <format>",
+        "one full backup, or incremental backups (default: repository for a folder, a trailing slash or s3://)",
+      ).choices(["file", "repository"]),
     )
     .option(
       "--retain <rule>",
@@ -61,14 +74,35 @@ export function addBackup(program: Command, context: CliContext): void {
     "kqueuey backup orders-$(date +%F).kq --endpoint https://10.0.0.1:9324",
   ]).action(async (path: string, options: Options) => {
     lowerPriority();
-    const repository = await openRepository(context, path, options);
+    const repository = await selectRepository(context, path, options);
     if (repository !== undefined) await backUpToRepository(context, repository, options);
-    else if (options.retain === undefined) await backUpToFile(context, path, options);
-    else {
-      const text = `--retain requires a backup repository, such as the folder ${path}/`;
-      throw new KQueueyError("INVALID_ARGUMENT", text);
-    }
+    else if (path === STANDARD_STREAM) await backUpToOutput(context, options);
+    else await backUpToFile(context, path, options);
   });
+}
+
+/** Returns the repository to back up to, or undefined for a single file. Throws if the options contradict `path`. */
+async function selectRepository(
+  context: CliContext,
+  path: string,
+  options: Options,
+): Promise<BackupStore | undefined> {
+  const { format, retain } = options;
+  const repository = await openRepository(context, path, options);
+  if (repository !== undefined) {
+    if (format !== "file") return repository;
+    const text = `--format file requires a file name, but ${path} is a folder or a bucket`;
+    throw new KQueueyError("INVALID_ARGUMENT", text);
+  }
+  if (format !== "repository" && retain === undefined) return undefined;
+  if (path === STANDARD_STREAM) {
+    const text =
+      "standard output takes one full backup: remove --retain and --format, or name a folder";
+    throw new KQueueyError("INVALID_ARGUMENT", text);
+  }
+  if (format === "repository") return new FolderStore(path);
+  const text = `--retain requires a backup repository, but ${path} names a single file: to create a folder of incremental backups, write ${path}/ or add --format repository`;
+  throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 
 /** Lowers this process's CPU priority, so that a node on the same machine is not slowed down. */
@@ -89,13 +123,43 @@ function parseRetain(text: string): RetentionRule {
   );
 }
 
+/** Streams one full backup to standard output, and prints the result on standard error. */
+async function backUpToOutput(context: CliContext, options: Options): Promise<void> {
+  if (context.outIsTerminal) {
+    const text = "a backup is binary data: redirect standard output to a file or a pipe";
+    throw new KQueueyError("INVALID_ARGUMENT", text);
+  }
+  const cluster = new BackupSource(context, options);
+  const progress = new TransferProgress(context, "copied", options.json);
+  // Written bytes cannot be taken back, so a failure is returned instead of thrown, which would start another attempt.
+  const result = await cluster
+    .withStream(({ node, source }) =>
+      streamBackupToOutput(source, progress).then(
+        (head) => ({ node, head }),
+        (error: unknown) => ({ error }),
+      ),
+    )
+    .finally(() => progress.end());
+  if ("error" in result) {
+    if (context.signal.aborted) throw new KQueueyError("CANCELLED", "interrupted");
+    const text = `the backup on standard output is incomplete (${errorMessage(result.error)}): discard it and try again`;
+    throw new KQueueyError("UNAVAILABLE", text, { details: { place: STANDARD_STREAM } });
+  }
+  const { head, node } = result;
+  await cluster.recordBackup("standard output", head.madeAtMs);
+  const json = { ...headToJson(head), file: STANDARD_STREAM, node };
+  const text = `copied ${describeHead(head)} to standard output\n`;
+  print({ ...context, out: context.err }, options, { json, text });
+}
+
 async function backUpToFile(context: CliContext, file: string, options: Options): Promise<void> {
+  const target = resolveBackupFile(file);
   const cluster = new BackupSource(context, options);
   const progress = new TransferProgress(context, "copied", options.json);
   const { head, node } = await cluster
     .withStream(async ({ node, source }) => ({
       node,
-      head: await saveBackupFile(source, file, progress),
+      head: await saveBackupFile(source, target, progress),
     }))
     .finally(() => progress.end());
   await cluster.recordBackup(resolve(file), head.madeAtMs);
@@ -111,13 +175,21 @@ async function backUpToRepository(
   const cluster = new BackupSource(context, options);
   const clusterId = await cluster.clusterId();
   const progress = new TransferProgress(context, "copied", options.json);
+  const corruptPieces: string[] = [];
   const summary = await backUpTo(repository, {
+    onCorruptChunk: (digest) => corruptPieces.push(digest),
     clusterId,
     withSource: (run, preferred) => cluster.withStream(run, preferred),
     signal: context.signal,
     progress: (bytes, all) => progress.show(bytes, all),
   }).finally(() => progress.end());
   await cluster.recordBackup(repository.where, Date.parse(summary.madeAt));
+  if (corruptPieces.length > 0 && options.json !== true) {
+    const found = pluralize(corruptPieces.length, "corrupt chunk");
+    context.err(
+      `kqueuey: found ${found} and stored the data again; run kqueuey verify to check the older backups\n`,
+    );
+  }
   const { retain } = options;
   const removed =
     retain === undefined ? undefined : await pruneBackups(repository, retain, summary);
@@ -126,6 +198,7 @@ async function backUpToRepository(
   const json = {
     ...summary,
     place: repository.where,
+    ...(corruptPieces.length === 0 ? {} : { corruptPieces }),
     ...(removed === undefined ? {} : { removed }),
   };
   print(context, options, { json, text });
@@ -133,9 +206,7 @@ async function backUpToRepository(
 
 function describeRemoval({ backups, pieces, bytes, isPartial }: PruneResult): string {
   if (backups.length === 0 && pieces === 0) return "";
-  const later = isPartial
-    ? "; their space will be freed later because another backup is running"
-    : "";
+  const later = isPartial ? "; a later backup will free their space" : "";
   const freed = isPartial ? "" : `, freed ${formatMib(bytes)}`;
   return `removed ${pluralize(backups.length, "older backup")}${freed}${later}\n`;
 }

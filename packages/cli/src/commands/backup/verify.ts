@@ -74,9 +74,7 @@ async function verifyRepository(
   if (damaged.length > 0) {
     lines.push(`${pluralize(damaged.length, "backup")} cannot be restored: ${damaged.join(", ")}`);
     for (const chunk of pieces) lines.push(`  corrupt or missing: pieces/${chunk}`);
-    lines.push(
-      "Delete the corrupt files. The next `kqueuey backup` rewrites those that it still needs.",
-    );
+    lines.push("Take a new backup now. `kqueuey backup` never reuses corrupt files.");
   }
   print(context, options, {
     json: { whole: ids, damaged, damagedPieces: pieces },
