@@ -86,3 +86,37 @@ test("node arguments accept spaces and bracketed IPv6 addresses, and reject malf
   }
   expect(() => parseNodeNames(["1", "1=a"])).toThrow("twice");
 });
+
+test("a renewal without arguments keeps the existing nodes and their names", async () => {
+  await setUp().run("certs", "--out", folder, "1=10.0.0.1,kq1.example.org", "7=[fd00::7]");
+  const before = [1, 7].map(certificateOf);
+  expect((await setUp().run("certs", "--out", folder)).code).toBe(0);
+  const after = [1, 7].map(certificateOf);
+  expect(after.map((each) => each.subjectAltName)).toEqual(
+    before.map((each) => each.subjectAltName),
+  );
+  expect(after[1]?.serialNumber).not.toBe(before[1]?.serialNumber);
+  expect(existsSync(join(folder, "node-2"))).toBe(false);
+});
+
+test("a node id alone keeps its names, and a new list replaces them and says so", async () => {
+  await setUp().run("certs", "--out", folder, "1=10.0.0.1");
+  await setUp().run("certs", "--out", folder, "1");
+  const { out } = await setUp().run("certs", "--out", folder, "1=10.0.0.2");
+  expect(out).toContain("no longer valid for 10.0.0.1\n");
+});
+
+test("existing node certificates are not replaced with those of a new CA", async () => {
+  await setUp().run("certs", "--out", folder, "1");
+  for (const name of ["ca.crt", "ca.key"]) rmSync(join(folder, name));
+  const { code, err } = await setUp().run("certs", "--out", folder);
+  expect([code, err]).toEqual([2, expect.stringContaining("ca.key is missing")]);
+});
+
+test("an expired CA signs nothing", async () => {
+  const { certificate, key } = await makeAuthority("KQueuey", Date.now() - 4_000 * 86_400_000);
+  writeFileSync(join(folder, "ca.crt"), certificate);
+  writeFileSync(join(folder, "ca.key"), key);
+  const { code, err } = await setUp().run("certs", "--out", folder);
+  expect([code, err]).toEqual([2, expect.stringContaining("the CA expired")]);
+});

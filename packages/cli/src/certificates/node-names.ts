@@ -1,5 +1,11 @@
-/** Parses the node arguments of `kqueuey certs`: `1`, or `1=10.0.0.1,kq1.example.org`. */
-import { isIP } from "node:net";
+/**
+ * Determines the nodes and names that `kqueuey certs` certifies: from its arguments (`1`, or
+ * `1=10.0.0.1,kq1.example.org`) and from the certificates that it renews.
+ */
+import { X509Certificate } from "node:crypto";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { isIP, SocketAddress } from "node:net";
+import { join } from "node:path";
 import { UsageError } from "../args/usage-error.ts";
 
 /** A node and the names that its certificate must cover. */
@@ -31,4 +37,30 @@ export function parseNodeNames(texts: readonly string[]): readonly NodeNames[] {
   const twice = ids.find((id, at) => ids.indexOf(id) !== at);
   if (twice !== undefined) throw new UsageError(`node ${twice} is listed twice`);
   return nodes;
+}
+
+/** Returns the ids of the nodes that have a certificate in the output directory, in ascending order. */
+export function certifiedNodes(out: string): readonly number[] {
+  return readdirSync(out)
+    .filter((name) => /^node-[1-9]\d*$/.test(name) && existsSync(join(out, name, "tls.crt")))
+    .map((name) => Number(name.slice("node-".length)))
+    .sort((a, b) => a - b);
+}
+
+/** Returns the host names and addresses of a node's existing certificate, or undefined if it cannot be read. */
+export function certifiedHosts(out: string, id: number): readonly string[] | undefined {
+  try {
+    const pem = readFileSync(join(out, `node-${id}`, "tls.crt"));
+    return (new X509Certificate(pem).subjectAltName ?? "").split(", ").flatMap((entry) => {
+      const host = /^(?:DNS|IP Address):(.+)$/.exec(entry)?.[1];
+      return host === undefined ? [] : [canonicalHost(host)];
+    });
+  } catch {
+    return undefined;
+  }
+}
+
+/** Shortens an IPv6 address, so that equal addresses compare equal. */
+export function canonicalHost(host: string): string {
+  return isIP(host) === 6 ? new SocketAddress({ address: host, family: "ipv6" }).address : host;
 }

@@ -1,13 +1,29 @@
 /**
  * Loads a certificate directory in the layout of Kubernetes' cert-manager and `kqueuey certs`: `tls.crt` (this node's
- * certificate chain), `tls.key` and `ca.crt` (the trusted CA). Renewed files are picked up without a restart. Unusable
- * files are reported, and the previous certificates stay in use.
+ * certificate chain), `tls.key` and `ca.crt` (the trusted CA). Renewed files are picked up without a restart.
+ *
+ * A reload never replaces working certificates with ones that clients or peers would reject. At startup there is
+ * nothing to fall back on, so the files are used if they can be loaded at all, and their problems are reported.
  */
-import { X509Certificate } from "node:crypto";
+import { createPrivateKey, type X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createSecureContext } from "node:tls";
 import { errorMessage, KQueueyError } from "@kqueuey/contract";
+import {
+  type CertificateChain,
+  coversHost,
+  isIssuedBy,
+  parseCertificates,
+  pathOf,
+  problemsOf,
+} from "./certificate-chain.ts";
+import { nodeClock } from "./clock.ts";
+
+/** Warn two weeks before expiry, which leaves time for a manual renewal. */
+const EXPIRY_WARNING_MS_MAX = 14 * 86_400_000;
+/** Short-lived certificates get a shorter warning. Automatic renewal usually happens when a third is left. */
+const EXPIRY_WARNING_LIFETIME_SHARE = 1 / 4;
 
 /** The PEM contents of a certificate directory. */
 export interface Credentials {
@@ -15,8 +31,11 @@ export interface Credentials {
   readonly key: Buffer;
   /** Undefined if client certificates are not required. */
   readonly ca: Buffer | undefined;
-  /** The wall-clock time in ms at which the certificate or the CA expires, whichever is first. */
+  readonly chain: CertificateChain;
+  /** The wall-clock time in ms at which the certificate or one of its issuers expires, whichever is first. */
   readonly expiresAtMs: number;
+  /** The wall-clock time in ms from which a renewal is overdue. */
+  readonly warnAtMs: number;
 }
 
 /** The directory to load, and the callbacks for successful and failed reloads. */
@@ -24,6 +43,8 @@ export interface CertificateFolderOptions {
   readonly directory: string;
   /** Whether the other side must present a certificate too (mTLS). */
   readonly isMutual: boolean;
+  /** The name or address under which others verify this node. A renewal must not drop it. */
+  readonly host?: string | undefined;
   onChanged(credentials: Credentials): void;
   onReloadFailed(error: Error): void;
 }
@@ -45,12 +66,21 @@ export class CertificateFolder {
     return this.#credentials;
   }
 
-  /** Reads the directory again and switches to its credentials if they have changed. */
+  /** The reasons why clients or peers would reject the current credentials. */
+  get problems(): readonly string[] {
+    return problemsOf(this.#credentials.chain, nodeClock.nowMs()).map(({ text }) => text);
+  }
+
+  /** Reads the directory again and switches to its credentials if they have changed and are acceptable. */
   reload(): void {
     try {
+      const { directory, host } = this.#options;
       const now = readCredentials(this.#options);
+      const isChanged = !isSame(now, this.#credentials);
+      const why = isChanged ? regressionOf(this.#credentials.chain, now.chain, host) : undefined;
+      if (why !== undefined) throw new KQueueyError("CONFIG_INVALID", `${directory}: ${why}`);
       this.#lastError = "";
-      if (isSame(now, this.#credentials)) return;
+      if (!isChanged) return;
       this.#credentials = now;
       this.#options.onChanged(now);
     } catch (error) {
@@ -62,29 +92,59 @@ export class CertificateFolder {
   }
 }
 
+/** Returns why `next` would lock out clients or peers that accept `current`, or undefined if it would not. */
+function regressionOf(
+  current: CertificateChain,
+  next: CertificateChain,
+  host: string | undefined,
+): string | undefined {
+  const nowMs = nodeClock.nowMs();
+  const known = new Set(problemsOf(current, nowMs).map(({ kind }) => kind));
+  const added = problemsOf(next, nowMs).find(({ kind }) => !known.has(kind));
+  if (added !== undefined) return added.text;
+  // The remaining checks are only likely signs of a lockout, which is certain with an expired certificate.
+  if (known.has("dates")) return undefined;
+  if (host !== undefined && coversHost(current.leaf, host) && !coversHost(next.leaf, host))
+    return `tls.crt is no longer valid for ${host}`;
+  const lacksIssuer =
+    pathOf(next, nowMs).length === 1 &&
+    current.intermediates.some((each) => isIssuedBy(next.leaf, each) && !isIssuedBy(each, each));
+  return lacksIssuer ? "tls.crt no longer includes its intermediate certificate" : undefined;
+}
+
 function readCredentials({
   directory,
   isMutual,
 }: Pick<CertificateFolderOptions, "directory" | "isMutual">): Credentials {
-  const read = (name: string): Buffer => {
+  const attempt = <T>(failure: string, step: () => T): T => {
     try {
-      return readFileSync(join(directory, name));
+      return step();
     } catch (error) {
-      throw invalid(directory, `${name} cannot be read`, error);
+      throw invalid(directory, failure, error);
     }
   };
+  const read = (name: string): Buffer =>
+    attempt(`${name} cannot be read`, () => readFileSync(join(directory, name)));
   const cert = read("tls.crt");
   const key = read("tls.key");
   const ca = isMutual ? read("ca.crt") : undefined;
-  try {
+  const [leaf, ...intermediates] = attempt("tls.crt is invalid", () => parseCertificates(cert));
+  const trusted = ca && attempt("ca.crt is invalid", () => parseCertificates(ca));
+  attempt("tls.crt and tls.key do not match or are not PEM", () => {
     createSecureContext({ cert, key, ...(ca === undefined ? {} : { ca }) });
-  } catch (error) {
-    throw invalid(directory, "tls.crt and tls.key do not match or are not PEM", error);
-  }
-  const expiries = [cert, ...(ca === undefined ? [] : [ca])].map((pem) =>
-    Date.parse(new X509Certificate(pem).validTo),
-  );
-  return { cert, key, ca, expiresAtMs: Math.min(...expiries) };
+    // OpenSSL compares the two only if their keys have the same type.
+    if (!leaf.checkPrivateKey(createPrivateKey(key))) throw new Error("the key types differ");
+  });
+  const chain = { leaf, intermediates, trusted };
+  const path = pathOf(chain, nodeClock.nowMs());
+  const expiresAtMs = Math.min(...path.map(({ validTo }) => Date.parse(validTo)));
+  return { cert, key, ca, chain, expiresAtMs, warnAtMs: Math.min(...path.map(warnAtMsOf)) };
+}
+
+function warnAtMsOf({ validFrom, validTo }: X509Certificate): number {
+  const endMs = Date.parse(validTo);
+  const shareMs = (endMs - Date.parse(validFrom)) * EXPIRY_WARNING_LIFETIME_SHARE;
+  return endMs - Math.min(EXPIRY_WARNING_MS_MAX, shareMs);
 }
 
 function invalid(directory: string, what: string, cause: unknown): KQueueyError {

@@ -5,10 +5,13 @@ import { nodeClock } from "../host/clock.ts";
 import type { Certificate } from "../http/listener.ts";
 import type { Conditions } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
-import { OptionalTlsSockets, type PeerSockets, TlsSockets } from "../transport/peer-sockets.ts";
+import {
+  certifiedName,
+  OptionalTlsSockets,
+  type PeerSockets,
+  TlsSockets,
+} from "../transport/peer-sockets.ts";
 
-/** Warn two weeks before expiry. That leaves time for a manual renewal, and automatic renewal happens much earlier. */
-const EXPIRY_WARNING_MS = 14 * 86_400_000;
 const RELOAD_INTERVAL_MS = 60_000;
 
 /** Holds the current certificates, polls their directories and raises a condition before they expire. */
@@ -24,7 +27,10 @@ export class NodeTls {
 
   /** Throws CONFIG_INVALID if a configured directory has no usable certificate. */
   constructor(
-    config: Pick<ServerConfig, "clientTlsDirectory" | "peerTlsDirectory" | "tlsOptional">,
+    config: Pick<
+      ServerConfig,
+      "clientTlsDirectory" | "peerTlsDirectory" | "tlsOptional" | "nodeId" | "clientUrl"
+    >,
     deps: { readonly conditions: Conditions; readonly logger: Logger },
   ) {
     this.#conditions = deps.conditions;
@@ -38,6 +44,7 @@ export class NodeTls {
       const folder = new CertificateFolder({
         directory,
         isMutual,
+        host: isMutual ? certifiedName(config.nodeId) : advertisedHost(config.clientUrl),
         onChanged: (credentials) => {
           logger.info("certificate.renewed", { directory, endsAt: dateOf(credentials) });
           renewed(credentials);
@@ -49,6 +56,7 @@ export class NodeTls {
           });
         },
       });
+      for (const why of folder.problems) logger.error("certificate.invalid", { directory, why });
       this.#folders.push(folder);
       return folder;
     };
@@ -85,8 +93,8 @@ export class NodeTls {
   reload(): void {
     for (const folder of this.#folders) folder.reload();
     const { expiresAtMs } = this;
-    const expiresSoon =
-      expiresAtMs !== undefined && expiresAtMs - nodeClock.nowMs() < EXPIRY_WARNING_MS;
+    const nowMs = nodeClock.nowMs();
+    const expiresSoon = this.#folders.some(({ credentials }) => nowMs >= credentials.warnAtMs);
     const fields = expiresAtMs === undefined ? {} : { endsAt: dateOf({ expiresAtMs }) };
     this.#conditions.set("certificate.ends", expiresSoon, fields);
   }
@@ -94,6 +102,13 @@ export class NodeTls {
 
 const OPTIONAL_ADVICE =
   "plaintext is accepted as well as TLS: once all nodes have certificates and all clients use https, do a rolling restart without tlsOptional";
+
+/** Returns the host of the client URL, unless it is a loopback address, which is usually just the default. */
+function advertisedHost(clientUrl: string | undefined): string | undefined {
+  const host =
+    clientUrl === undefined ? undefined : new URL(clientUrl).hostname.replace(/^\[|\]$/g, "");
+  return host === "127.0.0.1" || host === "::1" || host === "localhost" ? undefined : host;
+}
 
 function dateOf({ expiresAtMs }: Pick<Credentials, "expiresAtMs">): string {
   return new Date(expiresAtMs).toISOString();

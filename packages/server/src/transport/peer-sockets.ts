@@ -45,6 +45,8 @@ export class TlsSockets implements PeerSockets {
   /** Called with the reason when a TLS handshake with a peer fails. */
   readonly #onUntrusted: (error: Error) => void;
   #server: tls.Server | undefined;
+  /** Shared by all connections, because building a context for each attempt is expensive. */
+  #context: tls.SecureContext | undefined;
 
   constructor(credentials: () => Credentials, onUntrusted: (error: Error) => void) {
     this.#credentials = credentials;
@@ -57,7 +59,8 @@ export class TlsSockets implements PeerSockets {
 
   dial({ to, host, port, lookup }: Dial): Socket {
     const servername = certifiedName(to);
-    const socket = tls.connect({ ...this.#tlsOptions(), host, port, lookup, servername });
+    const secureContext = this.#secureContext();
+    const socket = tls.connect({ secureContext, host, port, lookup, servername });
     socket.setNoDelay(true);
     // Errors before the TCP connection is established are not certificate problems.
     socket.once("connect", () => socket.on("error", (error) => this.#reportIfTlsError(error)));
@@ -66,16 +69,28 @@ export class TlsSockets implements PeerSockets {
 
   listen(accept: (socket: Socket) => void): Server {
     const server = tls.createServer(
-      { ...this.#tlsOptions(), requestCert: true, noDelay: true },
+      {
+        ...this.#tlsOptions(),
+        requestCert: true,
+        noDelay: true,
+        // A server's own context ignores `allowPartialTrustChain`. Peers always send a server name.
+        SNICallback: (_, done) => done(null, this.#secureContext()),
+      },
       accept,
     );
-    server.on("tlsClientError", (error) => this.#reportIfTlsError(error));
+    server.on("tlsClientError", (error, socket) => {
+      // When Node rejects a peer's certificate, the error says only that the connection was closed.
+      const reason: unknown = socket.authorizationError;
+      if (typeof reason !== "string") this.#reportIfTlsError(error);
+      else this.#onUntrusted(new Error(`this node rejected a peer's certificate: ${reason}`));
+    });
     this.#server = server;
     return server;
   }
 
   /** Uses the current certificates for new connections. */
   renew(): void {
+    this.#context = undefined;
     this.#server?.setSecureContext(this.#tlsOptions());
   }
 
@@ -83,6 +98,15 @@ export class TlsSockets implements PeerSockets {
     const certificate =
       socket instanceof tls.TLSSocket ? socket.getPeerX509Certificate() : undefined;
     return certificate?.checkHost(certifiedName(id), { subject: "never" }) !== undefined;
+  }
+
+  #secureContext(): tls.SecureContext {
+    // A partial chain lets ca.crt be an intermediate CA, without the root that issued it.
+    this.#context ??= tls.createSecureContext({
+      allowPartialTrustChain: true,
+      ...this.#tlsOptions(),
+    });
+    return this.#context;
   }
 
   #tlsOptions(): tls.SecureContextOptions {

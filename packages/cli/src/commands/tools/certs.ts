@@ -1,10 +1,17 @@
 /** `kqueuey certs`: creates a private CA and TLS certificates for a cluster's nodes. */
+import { X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import type { KeyPair } from "../../certificates/authority.ts";
-import { parseNodeNames } from "../../certificates/node-names.ts";
+import {
+  canonicalHost,
+  certifiedHosts,
+  certifiedNodes,
+  type NodeNames,
+  parseNodeNames,
+} from "../../certificates/node-names.ts";
 import { exampleText, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 
@@ -15,6 +22,7 @@ interface Options {
 }
 
 const DAYS_MAX = 3_650;
+const DEFAULT_NODES = [1, 2, 3];
 const NO_PAIR =
   "ca.crt and ca.key are not a matching pair from `kqueuey certs`: restore the original files, " +
   "or choose an empty directory with --out";
@@ -27,13 +35,13 @@ export function addCerts(program: Command, context: CliContext): void {
     .description(
       "Creates one directory per node with the certificate that it presents to clients and peers. " +
         "The first run also creates a private CA, ca.crt, which signs them. Later runs reuse that CA " +
-        "to renew certificates or to add nodes. Keep ca.key secret.",
+        "to renew certificates or to add nodes. A node keeps its names unless you list new ones. " +
+        "Keep ca.key secret.",
     )
-    .argument("[nodes...]", "node ids, each optionally with its host names and addresses", [
-      "1",
-      "2",
-      "3",
-    ])
+    .argument(
+      "[nodes...]",
+      "node ids, each optionally with its host names and addresses (default: the nodes in the output directory, or 1 2 3)",
+    )
     .option("--out <path>", "output directory", "certs")
     .option("--days <count>", "validity period in days", parseDays, 730)
     .option("--json", "print JSON")
@@ -46,36 +54,62 @@ export function addCerts(program: Command, context: CliContext): void {
         "NODE_EXTRA_CA_CERTS=certs/ca.crt kqueuey queue list --endpoint https://10.0.0.1:9324",
       ]),
     )
-    .action(async (texts: readonly string[], options: Options) => {
-      const nodes = parseNodeNames(texts);
-      const { issueCertificate, isAuthority, makeAuthority } = await import(
-        "../../certificates/authority.ts"
-      );
-      const nowMs = Date.now();
-      const { out, days } = options;
-      mkdirSync(out, { recursive: true, mode: 0o700 });
-      const authority = readAuthority(out) ?? (await makeAuthority("KQueuey", nowMs));
-      if (!isAuthority(authority)) throw new UsageError(`${out}: ${NO_PAIR}`);
-      writePair(out, { certificate: "ca.crt", key: "ca.key" }, authority);
-      const created: {
-        readonly node: number;
-        readonly directory: string;
-        readonly names: string[];
-      }[] = [];
-      for (const { id, hosts } of nodes) {
-        const names = [`node-${id}`, ...hosts, "localhost", "127.0.0.1", "::1"];
-        const directory = join(out, `node-${id}`);
-        mkdirSync(directory, { recursive: true, mode: 0o700 });
-        const pair = await issueCertificate(authority, names, { nowMs, days });
-        write(join(directory, "ca.crt"), authority.certificate);
-        writePair(directory, { certificate: "tls.crt", key: "tls.key" }, pair);
-        created.push({ node: id, directory, names });
-      }
-      const lines = created.map(
-        ({ directory, names }) => `created ${directory} for ${names.join(", ")}`,
-      );
-      print(context, options, { json: created, text: `${lines.join("\n")}\n` });
-    });
+    .action((texts: readonly string[], options: Options) =>
+      issue(context, parseNodeNames(texts), options),
+    );
+}
+
+async function issue(
+  context: CliContext,
+  listed: readonly NodeNames[],
+  options: Options,
+): Promise<void> {
+  const { issueCertificate, isAuthority, makeAuthority } = await import(
+    "../../certificates/authority.ts"
+  );
+  const nowMs = Date.now();
+  const { out, days } = options;
+  mkdirSync(out, { recursive: true, mode: 0o700 });
+  const authority = readAuthority(out) ?? (await makeAuthority("KQueuey", nowMs));
+  if (!isAuthority(authority)) throw new UsageError(`${out}: ${NO_PAIR}`);
+  const { validTo } = new X509Certificate(authority.certificate);
+  if (Date.parse(validTo) <= nowMs)
+    throw new UsageError(
+      `${out}: the CA expired on ${validTo}: choose an empty directory with --out`,
+    );
+  const created = planCertificates(out, listed);
+  writePair(out, { certificate: "ca.crt", key: "ca.key" }, authority);
+  const lines: string[] = [];
+  for (const { node, directory, names } of created) {
+    const dropped = (certifiedHosts(out, node) ?? []).filter((host) => !names.includes(host));
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    const pair = await issueCertificate(authority, names, { nowMs, days });
+    write(join(directory, "ca.crt"), authority.certificate);
+    writePair(directory, { certificate: "tls.crt", key: "tls.key" }, pair);
+    const note = dropped.length === 0 ? "" : `; it is no longer valid for ${dropped.join(", ")}`;
+    lines.push(`created ${directory} for ${names.join(", ")}${note}`);
+  }
+  print(context, options, { json: created, text: `${lines.join("\n")}\n` });
+}
+
+/** Returns the certificates to issue. Nodes and names that the arguments leave open are those already in `out`. */
+function planCertificates(
+  out: string,
+  listed: readonly NodeNames[],
+): readonly { readonly node: number; readonly directory: string; readonly names: string[] }[] {
+  const existing = certifiedNodes(out);
+  const ids = existing.length > 0 ? existing : DEFAULT_NODES;
+  const nodes = listed.length > 0 ? listed : ids.map((id) => ({ id, hosts: [] }));
+  return nodes.map(({ id, hosts }) => {
+    const directory = join(out, `node-${id}`);
+    const kept = hosts.length === 0 && existing.includes(id) ? certifiedHosts(out, id) : hosts;
+    if (kept === undefined) {
+      const text = `the names in ${join(directory, "tls.crt")} cannot be read: list them, as in ${id}=10.0.0.1`;
+      throw new UsageError(text);
+    }
+    const names = [`node-${id}`, ...kept.map(canonicalHost), "localhost", "127.0.0.1", "::1"];
+    return { node: id, directory, names: [...new Set(names)] };
+  });
 }
 
 function parseDays(text: string): number {
@@ -85,12 +119,13 @@ function parseDays(text: string): number {
 }
 
 /**
- * Reads the existing CA, if there is one. Throws if only one of its two files exists, because running nodes would not
- * trust a newly created CA.
+ * Reads the existing CA, if there is one. Throws if a file of it is missing although the other one or a node's
+ * certificate exists, because running nodes would not trust a newly created CA.
  */
 function readAuthority(out: string): KeyPair | undefined {
   const [certificate, key] = [join(out, "ca.crt"), join(out, "ca.key")];
-  if (!existsSync(certificate) && !existsSync(key)) return undefined;
+  if (!existsSync(certificate) && !existsSync(key) && certifiedNodes(out).length === 0)
+    return undefined;
   if (!existsSync(certificate) || !existsSync(key)) {
     const missing = existsSync(key) ? certificate : key;
     throw new UsageError(
