@@ -58,6 +58,23 @@ test.each<[object, readonly boolean[]]>([
   [{ Action: "sns:Publish" }, UNKNOWN],
   [{ Action: undefined, NotAction: "sqs:ReceiveMessage" }, MATCHES],
   [{ Action: undefined, NotAction: "sqs:Send*" }, NO_MATCH],
+  [{ Action: "sqs:*Batch" }, MATCHES],
+  [{ Principal: { AWS: "arn:aws:iam::000000000000:user/*" } }, UNKNOWN],
+  [{ Principal: { AWS: "arn:aws:iam::000000000000:user/sho?" } }, UNKNOWN],
+  [{ Principal: { AWS: "arn:aws:iam::000000000000:*" } }, UNKNOWN],
+  [{ Resource: "arn:aws:sqs:*:123456789012:orders" }, MATCHES],
+  [{ Resource: "arn:aws-cn:sqs:cn-north-1:123456789012:ord*" }, MATCHES],
+  [{ Resource: "arn:aws:sqs:eu-west-1:*" }, MATCHES],
+  [{ Resource: "arn:aws:sqs:eu-west-1:123456789012:bill*" }, NO_MATCH],
+  [{ Resource: "arn:aws:sns:eu-west-1:123456789012:orders" }, NO_MATCH],
+  [{ Resource: "arn:aws:sqs:orders" }, UNKNOWN],
+  [{ Resource: "orders" }, UNKNOWN],
+  [{ Resource: "https://localhost:9324/000000000000/orders" }, UNKNOWN],
+  [{ Resource: `arn:aws:sqs:*:*:\${aws:username}` }, UNKNOWN],
+  [{ Condition: { Bool: { "aws:SecureTransport": "False" } } }, MATCHES],
+  [{ Condition: { Bool: { "aws:SecureTransport": "no" } } }, UNKNOWN],
+  [{ Condition: { Bool: { "aws:SecureTransport": [] } } }, UNKNOWN],
+  [{ Condition: { StringEquals: { "aws:SourceAccount": { toString: 1 } } } }, UNKNOWN],
   [{ Resource: undefined }, MATCHES],
   [{ Resource: "*" }, MATCHES],
   [{ Resource: "arn:aws:sqs:*:*:ord*" }, MATCHES],
@@ -103,6 +120,12 @@ test("a condition on an unknown client address or unknown TLS state never allows
   expect(evaluate({ Condition: isSecure }, overrides)).toEqual(UNKNOWN);
   const isInternal = { IpAddress: { "aws:SourceIp": "10.0.0.0/8" } };
   expect(evaluate({ Condition: isInternal }, overrides)).toEqual(UNKNOWN);
+});
+
+test("a pattern for batch actions covers only the actions that have a batch form", () => {
+  const policy = evaluatorFor({ Effect: "Allow", Action: "sqs:*Batch" });
+  const actions = ["DeleteMessage", "PurgeQueue", "ReceiveMessage"];
+  expect(actions.filter((action) => policy.allows(SHOP, [action]))).toEqual(["DeleteMessage"]);
 });
 
 test("an unparsable policy denies everything", () => {

@@ -4,9 +4,10 @@
  * Allow grants nothing and a Deny still applies.
  */
 import { BlockList, isIP, isIPv6 } from "node:net";
-import { parseRanges } from "../../config/parse.ts";
+import type { AddressRange } from "../../config/parse.ts";
 import { isJsonRecord, type JsonRecord } from "../../http/json.ts";
-import { parsePolicy, resourceOfSqsArn } from "./policy-document.ts";
+import { type PolicyCondition, parseConditions } from "./policy-conditions.ts";
+import { parsePolicy } from "./policy-document.ts";
 import { isStatement } from "./policy-validation.ts";
 
 /** The caller that a policy is evaluated for. */
@@ -83,14 +84,13 @@ function not(match: Match): Match {
 function readStatement(statement: unknown, resource: PolicyResource): Statement {
   const isAllow = isJsonRecord(statement) && statement["Effect"] === "Allow";
   if (!isJsonRecord(statement) || !isStatement(statement)) return { isAllow, tests: [UNKNOWN] };
-  const { Condition: condition } = statement;
   return {
     isAllow,
     tests: [
       readPrincipals(statement, { isAllow, account: resource.account }),
       readActions(statement),
       readResources(statement, resource),
-      ...(condition === undefined ? [] : readConditions(condition)),
+      ...parseConditions(statement).map(readCondition),
     ],
   };
 }
@@ -99,24 +99,52 @@ function stringsOf(value: unknown): readonly string[] {
   return (Array.isArray(value) ? value : [value]).filter((text) => typeof text === "string");
 }
 
+/** The actions that have a batch form. A batch action is equivalent to its single-message action. */
+const BATCHED_ACTIONS: readonly string[] = [
+  "SendMessage",
+  "DeleteMessage",
+  "ChangeMessageVisibility",
+];
+
 function readActions(statement: JsonRecord): Matcher {
   const isNegated = "NotAction" in statement;
   const patterns = stringsOf(statement[isNegated ? "NotAction" : "Action"]).map((text) =>
-    // A batch action is equivalent to its single-message action.
-    globOf(text.replace(/^sqs:/i, "").replace(/Batch$/i, "")),
+    globOf(text.replace(/^sqs:/i, "")),
   );
-  return (_caller, action) => patterns.some((isLike) => isLike(action)) !== isNegated;
+  // The results are kept because list calls evaluate other tenants' policies, whose patterns may be slow to match.
+  const known = new Map<string, boolean>();
+  return (_caller, action) => {
+    let isMatch = known.get(action);
+    if (isMatch === undefined) {
+      const names = BATCHED_ACTIONS.includes(action) ? [action, `${action}Batch`] : [action];
+      isMatch = patterns.some((isLike) => names.some(isLike)) !== isNegated;
+      known.set(action, isMatch);
+    }
+    return isMatch;
+  };
 }
 
-function readResources(statement: JsonRecord, { account, region, queue }: PolicyResource): Matcher {
+function readResources(statement: JsonRecord, resource: PolicyResource): Matcher {
   const isNegated = "NotResource" in statement;
-  const resources = stringsOf(statement[isNegated ? "NotResource" : "Resource"] ?? "*");
-  const arn = `arn:aws:sqs:${region}:${account}:${queue}`;
-  // As elsewhere, an ARN with another region or account still refers to the queue of that name.
-  const isThisQueue = resources.some(
-    (text) => globOf(text)(arn) || resourceOfSqsArn(text) === queue,
-  );
-  return () => isThisQueue !== isNegated;
+  const texts = stringsOf(statement[isNegated ? "NotResource" : "Resource"] ?? "*");
+  const isThisQueue = any(texts.map((text) => matchesResource(text, resource)));
+  return () => (isNegated ? not(isThisQueue) : isThisQueue);
+}
+
+/** Whether the pattern `text` covers the queue. As elsewhere, an ARN's partition, region and account are ignored. */
+function matchesResource(text: string, { account, region, queue }: PolicyResource): Match {
+  if (globOf(text)(`arn:aws:sqs:${region}:${account}:${queue}`)) return true;
+  // Policy variables are not supported.
+  if (/\$\{/.test(text)) return undefined;
+  const [scheme = "", , service = "", ...rest] = text.split(":");
+  const last = rest.at(-1);
+  // A plain queue name or a queue URL is not a resource, but its author evidently meant some queue.
+  if (last === undefined || !globOf(scheme)("arn")) return text.includes("*") ? false : undefined;
+  if (!globOf(service)("sqs")) return false;
+  if (rest.length === 3) return globOf(last)(queue);
+  // In a shorter ARN, an asterisk has to stand for the missing parts.
+  const asterisk = last.indexOf("*");
+  return rest.length < 3 && asterisk >= 0 ? globOf(last.slice(asterisk))(queue) : undefined;
 }
 
 /**
@@ -186,6 +214,8 @@ function matchesPrincipal(
   scope: PrincipalScope & { readonly matchesAccount: boolean },
 ): Match {
   if (text === "*") return true;
+  // AWS has no wildcards or variables within a principal.
+  if (/[*?$]/.test(text)) return undefined;
   const [, account = text, root, user] = IDENTITY.exec(text) ?? [];
   if (!/^\d{12}$/.test(account)) return undefined;
   const isAccount = root !== undefined || account === text;
@@ -194,42 +224,25 @@ function matchesPrincipal(
   return isAccount ? scope.matchesAccount : user === id;
 }
 
-function readConditions(condition: unknown): readonly Matcher[] {
-  if (!isJsonRecord(condition)) return [UNKNOWN];
-  return Object.entries(condition).flatMap(([operator, keys]): readonly Matcher[] =>
-    isJsonRecord(keys)
-      ? Object.entries(keys).map(([key, value]) => readCondition(operator, key, valuesOf(value)))
-      : [UNKNOWN],
-  );
-}
-
-/** Converts condition values to strings, because numbers and booleans may be unquoted. */
-function valuesOf(value: unknown): readonly string[] {
-  return (Array.isArray(value) ? value : [value]).map(String);
-}
-
-function readCondition(operator: string, key: string, values: readonly string[]): Matcher {
-  switch (`${operator} ${key.toLowerCase()}`) {
-    case "Bool aws:securetransport":
+function readCondition(condition: PolicyCondition): Matcher {
+  switch (condition.kind) {
+    case "transport":
       return ({ isEncrypted }) =>
-        isEncrypted === undefined ? undefined : values.includes(String(isEncrypted));
-    case "IpAddress aws:sourceip":
-      return readRanges(values);
-    case "NotIpAddress aws:sourceip": {
-      const isWithin = readRanges(values);
-      return (caller, action) => not(isWithin(caller, action));
+        isEncrypted === undefined ? undefined : condition.values.includes(isEncrypted);
+    case "address": {
+      const isWithin = readRanges(condition.ranges);
+      return condition.isNegated ? (caller, action) => not(isWithin(caller, action)) : isWithin;
     }
-    default:
+    case "unsupported":
+    case "malformed":
       return UNKNOWN;
   }
 }
 
-function readRanges(values: readonly string[]): Matcher {
-  const ranges = parseRanges(values.join(","));
-  if (!ranges.ok || ranges.value.length === 0) return UNKNOWN;
+function readRanges(ranges: readonly AddressRange[]): Matcher {
   const list = new BlockList();
   const familyOf = (address: string): "ipv4" | "ipv6" => (isIPv6(address) ? "ipv6" : "ipv4");
-  for (const { address, prefix } of ranges.value) {
+  for (const { address, prefix } of ranges) {
     list.addSubnet(address, prefix, familyOf(address));
   }
   return ({ from }) =>

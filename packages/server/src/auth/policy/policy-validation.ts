@@ -1,5 +1,6 @@
 /** Validates the structure of a queue's access policy as Amazon SQS does, and normalizes policies for comparison. */
 import { isJsonRecord, type JsonRecord } from "../../http/json.ts";
+import { parseConditions } from "./policy-conditions.ts";
 import type { Policy } from "./policy-document.ts";
 
 const VERSIONS: readonly unknown[] = [undefined, "2008-10-17", "2012-10-17"];
@@ -23,7 +24,12 @@ export function isAccessPolicy({ document, statements }: Policy): boolean {
     hasOnly(document, DOCUMENT) &&
     VERSIONS.includes(document["Version"]) &&
     statements.length > 0 &&
-    statements.every((statement) => isJsonRecord(statement) && isStatement(statement))
+    statements.every(
+      (statement) =>
+        isJsonRecord(statement) &&
+        isStatement(statement) &&
+        parseConditions(statement).every(({ kind }) => kind !== "malformed"),
+    )
   );
 }
 
