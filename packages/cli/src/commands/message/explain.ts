@@ -8,6 +8,7 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
+import { escapeControls } from "../../render/table.ts";
 
 /** Registers `kqueuey message explain`. */
 export function addMessageExplain(parent: Command, context: CliContext): void {
@@ -28,7 +29,7 @@ export function addMessageExplain(parent: Command, context: CliContext): void {
       client.explainMessage(queue, id, { signal: context.signal }),
     );
     const next = nextStep(queue, explanation);
-    const text = `${explanation.text}\n${next === undefined ? "" : `next: ${next}\n`}`;
+    const text = `${escapeControls(explanation.text)}\n${next === undefined ? "" : `next: ${next}\n`}`;
     print(context, options, { json: { messageId: id, ...explanation, next }, text });
   });
 }
