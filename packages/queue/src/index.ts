@@ -155,6 +155,7 @@ export {
   MOVE_RATE_MAX,
   MOVE_STEP_MS,
   MOVE_TASKS_MAX,
+  MOVES_RUNNING_MAX,
   SESSION_WINDOW,
 } from "./limits.ts";
 export type { QueueView } from "./machine.ts";

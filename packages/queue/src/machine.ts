@@ -276,6 +276,11 @@ export class QueueMachine {
     return this.#core.queues.get(queueId)?.attributes;
   }
 
+  /** Returns one of a queue's `extra` attributes without building a `QueueView`. */
+  extraAttribute(queueId: QueueId, name: string): string | undefined {
+    return this.#core.queues.get(queueId)?.extra.get(name);
+  }
+
   /**
    * Whether the replicated state has the request id of a validated command, so that the command would count as a retry.
    */
@@ -422,6 +427,13 @@ export class QueueMachine {
   moveTasks(queueId: QueueId): readonly MoveTaskView[] | undefined {
     if (!this.#core.queues.has(queueId)) return undefined;
     return viewTasks(this.#core.moves.of(queueId));
+  }
+
+  /** Returns the names of the queues that have a running move task. */
+  runningMoveSources(): readonly string[] {
+    return this.#core.moves.running.flatMap(
+      ({ source }) => this.#core.queues.get(source)?.name ?? [],
+    );
   }
 
   /**

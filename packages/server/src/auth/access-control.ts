@@ -10,11 +10,18 @@ import type { AuthMode } from "../config/spec.ts";
 import type { Connection } from "../http/exchange.ts";
 import type { Guard, RequestCredentials } from "../http/guard.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
+import type { Authorizer } from "./authorizer.ts";
 import { type CatchUpGate, notCaughtUpError } from "./catch-up-gate.ts";
-import type { Authorizer } from "./guarded-broker.ts";
 import { ALL_RIGHTS, type Rights } from "./key-rights.ts";
-import { hasSecret, type KeySource, type LoadedKey, validSecrets } from "./keys/loaded-key.ts";
+import {
+  expiredPrincipal,
+  hasSecret,
+  type KeySource,
+  type LoadedKey,
+  validSecrets,
+} from "./keys/loaded-key.ts";
 import { ConnectionLimiter } from "./limits/connection-limiter.ts";
+import { checkMoveShare } from "./limits/move-share.ts";
 import type { QueueQuota } from "./limits/queue-quota.ts";
 import { RateLimiter } from "./limits/rate-limiter.ts";
 import type { PolicyEvaluator } from "./policy/policy-evaluator.ts";
@@ -39,6 +46,8 @@ export interface AccessControlDeps {
   readonly keys: KeySource;
   /** Returns a queue's access policy, or undefined if it has none. */
   readonly policyOf: (queue: string) => PolicyEvaluator | undefined;
+  /** Returns the names of the queues that have a running move task. */
+  readonly runningMoveSources: () => readonly string[];
   readonly audit: AuditLog;
   readonly catchUp: CatchUpGate;
   /** The wall clock. */
@@ -97,14 +106,14 @@ export class AccessControl implements Authorizer {
     if (this.auth === "off") return undefined;
     this.#authenticate ??= this.#makeAuthenticator();
     const authenticate = await this.#authenticate;
-    const id = await authenticate(request).catch((error: unknown) => {
+    const signer = await authenticate(request).catch((error: unknown) => {
       const answer = error instanceof SignatureError ? error.kind : "INTERNAL";
       const what = request.header("x-amz-target") ?? "SQS";
       this.audit.recordRejection({ who: ANONYMOUS, from: request.from, what, answer });
       throw error;
     });
-    if (id !== undefined) this.#countConnection(id, request.connection);
-    return id;
+    if (signer !== undefined) this.#countConnection(signer.principal, request.connection);
+    return signer;
   };
 
   /**
@@ -145,21 +154,24 @@ export class AccessControl implements Authorizer {
    */
   connectionCallerOf(
     credentials: RequestCredentials,
-  ): Pick<CallContext, "principal" | "from" | "isEncrypted"> {
+  ): Pick<CallContext, "principal" | "currentPrincipal" | "from" | "isEncrypted"> {
     const { from, isEncrypted } = credentials;
     const id = this.identify(credentials);
     if (id === ANONYMOUS) return { principal: id, from, isEncrypted };
     const { secret } = parseAuthorization(credentials.authorization ?? "");
     const { keys, wallMs } = this.#deps;
+    const currentPrincipal = (): string => {
+      const key = keys.get(id);
+      const isValid =
+        key === undefined || validSecrets(key, wallMs()).some(({ text }) => text === secret);
+      return !isValid ? expiredPrincipal(id) : id;
+    };
     return {
       from,
       isEncrypted,
+      currentPrincipal,
       get principal() {
-        const key = keys.get(id);
-        const isValid =
-          key === undefined || validSecrets(key, wallMs()).some(({ text }) => text === secret);
-        if (!isValid) return `${id} (old secret)`; // No key can have this id, so authorization fails.
-        return id;
+        return currentPrincipal();
       },
     };
   }
@@ -188,16 +200,20 @@ export class AccessControl implements Authorizer {
     }
     const policy = this.#deps.policyOf(queue);
     const actions = CALL_ACTIONS[call];
-    if (policy?.denies(context, actions) === true) {
-      const text = `The access key ${principal} is denied ${actions[0]} by the policy of queue ${queue}.`;
-      return new KQueueyError("ACCESS_DENIED", text, { details: { right: required, queue } });
-    }
+    if (policy?.denies(context, actions) === true) return policyDenial(principal, call, queue);
     const rejection = checkPermission(principal, rights, { required, queue });
     if (rejection === undefined || policy === undefined) return rejection;
     // A policy that allows any action on a queue also makes the queue visible.
     const granted =
       required === "see" ? GRANTABLE : actions.filter((each) => GRANTABLE.includes(each));
     return policy.allows(context, granted) ? undefined : rejection;
+  }
+
+  findDenial(context: CallContext, call: keyof Broker, queue: string): KQueueyError | undefined {
+    const policy = this.#deps.policyOf(queue);
+    if (policy === undefined || this.#rightsOf(context.principal)?.isAll === true) return undefined;
+    const isDenied = policy.denies(context, CALL_ACTIONS[call]);
+    return isDenied ? policyDenial(context.principal, call, queue) : undefined;
   }
 
   consumeRateLimit({ principal }: CallContext, bytes: number): KQueueyError | undefined {
@@ -223,9 +239,32 @@ export class AccessControl implements Authorizer {
   visibilityFilter(context: CallContext): ((queue: string) => boolean) | undefined {
     const rights = this.#rightsOf(context.principal);
     if (rights === undefined) return () => false;
-    if (rights.seesAll) return undefined;
+    if (rights.isAll) return undefined;
     const { policyOf } = this.#deps;
-    return (queue) => rights.sees(queue) || policyOf(queue)?.allows(context, GRANTABLE) === true;
+    // This is the decision of `authorize` for `describeQueue`, without building an error for each hidden queue.
+    return (queue) => {
+      const policy = policyOf(queue);
+      const isGranted = rights.sees(queue) || policy?.allows(context, GRANTABLE) === true;
+      return isGranted && policy?.denies(context, CALL_ACTIONS.describeQueue) !== true;
+    };
+  }
+
+  hasClusterWideRight({ principal }: CallContext): boolean {
+    return this.#rightsOf(principal)?.seesAll === true;
+  }
+
+  manages({ principal }: CallContext, queue: string): boolean {
+    return this.#rightsOf(principal)?.allows("manage", queue) === true;
+  }
+
+  admitMoveTask(context: CallContext, queue: string): KQueueyError | undefined {
+    if (this.#rightsOf(context.principal)?.allows("manage") === true) return undefined;
+    // A manager is not charged for queues that only a policy opens to it, because any tenant can write such a policy.
+    const isOwn = this.manages(context, queue)
+      ? (source: string) => this.manages(context, source)
+      : (source: string) => this.authorize(context, "startMoveTask", source) === undefined;
+    const running = this.#deps.runningMoveSources();
+    return checkMoveShare(context.principal, { queue, running, isOwn });
   }
 
   queueQuotaOf({ principal }: CallContext): QueueQuota | undefined {
@@ -285,6 +324,12 @@ function parseAuthorization(authorization: string): {
   const decoded = isPlain ? text : isEncoded ? Buffer.from(text, "base64").toString() : "";
   const colon = decoded.indexOf(":");
   return { id: decoded.slice(0, Math.max(0, colon)), secret: decoded.slice(colon + 1) };
+}
+
+function policyDenial(principal: string, call: keyof Broker, queue: string): KQueueyError {
+  const text = `The access key ${principal} is denied ${CALL_ACTIONS[call][0]} by the policy of queue ${queue}.`;
+  const details = { right: CALL_PERMISSIONS[call], queue };
+  return new KQueueyError("ACCESS_DENIED", text, { details });
 }
 
 function checkPermission(

@@ -2,32 +2,17 @@
  * Wraps the broker with authorization, rate limits, queue quotas and auditing. All APIs call the broker through this
  * wrapper, so it is the only place where broker calls are checked against the caller's rights.
  */
-import type { KQueueyError } from "@kqueuey/contract";
-import type { Broker, CallContext, NewMessage } from "../broker/broker.ts";
-import { CreateQueueSerializer, checkQueueQuota, type QueueQuota } from "./limits/queue-quota.ts";
+import type { Broker, CallContext } from "../broker/broker.ts";
+import type { Authorizer } from "./authorizer.ts";
+import { CallSerializer } from "./limits/call-serializer.ts";
+import { checkQueueQuota } from "./limits/queue-quota.ts";
+import { failureBytes, messageBytes, queueTextBytes } from "./limits/sent-bytes.ts";
+import { authorizeRedrive, authorizeSource, authorizeTarget } from "./move-authorization.ts";
+import { scanQueueNames } from "./queue-scan.ts";
 import { CALL_PERMISSIONS } from "./required-permissions.ts";
 import { listVisibleQueueStats } from "./visible-queue-stats.ts";
 
-/** The access control decisions that the wrapper needs. */
-export interface Authorizer {
-  /** Set while the node has not yet caught up with its cluster. Calls wait for it before they are authorized. */
-  readonly pending: Promise<void> | undefined;
-  /** Returns the error if the caller may not make the call, and undefined if it may. */
-  authorize(context: CallContext, call: keyof Broker, queue?: string): KQueueyError | undefined;
-  /** Charges one call and `bytes` of messages to the caller's rate limits. Returns THROTTLED if a limit is exceeded. */
-  consumeRateLimit(context: CallContext, bytes: number): KQueueyError | undefined;
-  /** Records the outcome of an administrative call, or a rejection, in the audit log. */
-  recordAudit(
-    context: CallContext,
-    what: keyof Broker,
-    on: string | undefined,
-    error?: unknown,
-  ): void;
-  /** Returns a predicate for the queues that the caller may see, or undefined if it may see all. */
-  visibilityFilter(context: CallContext): ((queue: string) => boolean) | undefined;
-  /** The caller's queue quota, or undefined if it has none. */
-  queueQuotaOf(context: CallContext): QueueQuota | undefined;
-}
+type TargetQueues = readonly (string | undefined)[];
 
 type QueueCall = Exclude<keyof Broker, "listQueues" | "listQueueStats" | "clusterStatus">;
 
@@ -45,11 +30,17 @@ type GuardCall = <Rest extends unknown[], T>(
   name: QueueCall,
   call: Call<Rest, T>,
   targetsOf?: ((...rest: Rest) => TargetQueues) | undefined,
-  /** The message bytes that the call counts against the rate limit. */
+  /** The bytes that the call counts against the rate limit. */
   sizeOf?: (...rest: Rest) => number,
 ) => Call<Rest, T>;
 
-function createCallGuard(authorizer: Authorizer): GuardCall {
+/**
+ * The requests that a list call has already charged to the rate limit. One SQS request may list queues many times and
+ * then start a move task, all with the same context, and it counts as one call.
+ */
+type ChargedRequests = WeakSet<CallContext>;
+
+function createCallGuard(authorizer: Authorizer, charged: ChargedRequests): GuardCall {
   return (name, call, targetsOf, sizeOf) => {
     const required = CALL_PERMISSIONS[name];
     const checked: typeof call = (context, queue, ...rest) => {
@@ -63,7 +54,7 @@ function createCallGuard(authorizer: Authorizer): GuardCall {
         authorizer.recordAudit(context, name, queue, rejection);
         return Promise.reject(rejection);
       }
-      if (required !== "see") {
+      if (required !== "see" && !(name === "startMoveTask" && charged.has(context))) {
         const throttled = authorizer.consumeRateLimit(context, sizeOf?.(...rest) ?? 0);
         if (throttled !== undefined) return Promise.reject(throttled);
       }
@@ -86,23 +77,29 @@ function createCallGuard(authorizer: Authorizer): GuardCall {
 
 /** Returns a broker that checks every call with `authorizer`. */
 export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
-  const guarded = createCallGuard(authorizer);
+  const charged: ChargedRequests = new WeakSet();
+  const guarded = createCallGuard(authorizer, charged);
   return {
-    createQueue: guarded("createQueue", createWithinQuota(broker, authorizer), ({ attributes }) => [
-      attributes.deadLetter?.queue,
-    ]),
+    ...guardClusterCalls(broker, authorizer, charged),
+    createQueue: guarded(
+      "createQueue",
+      createWithinQuota(broker, authorizer),
+      ({ attributes }) => [attributes.deadLetter?.queue],
+      queueTextBytes,
+    ),
     describeQueue: guarded("describeQueue", (...args) => broker.describeQueue(...args)),
-    listQueues: async (context, options) => {
-      const sees = await visibilityFilterFor(authorizer, context, "listQueues");
-      if (sees === undefined) return broker.listQueues(context, options);
-      return listVisibleQueues(broker, context, { ...options, sees });
-    },
     setQueueAttributes: guarded(
       "setQueueAttributes",
       (...args) => broker.setQueueAttributes(...args),
       ({ attributes }) => [attributes.deadLetter?.queue],
+      queueTextBytes,
     ),
-    replaceText: guarded("replaceText", (...args) => broker.replaceText(...args)),
+    replaceText: guarded(
+      "replaceText",
+      (...args) => broker.replaceText(...args),
+      undefined,
+      ({ to }) => Buffer.byteLength(to),
+    ),
     deleteQueue: guarded("deleteQueue", (...args) => broker.deleteQueue(...args)),
     purgeQueue: guarded("purgeQueue", (...args) => broker.purgeQueue(...args)),
     pauseQueue: guarded("pauseQueue", (...args) => broker.pauseQueue(...args)),
@@ -115,45 +112,127 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
       authorizer.recordAudit(context, "peekMessages", page.queue, rejection);
       throw rejection;
     }),
-    explainMessage: guarded("explainMessage", (...args) => broker.explainMessage(...args)),
-    listQueueStats: async (context, query) => {
-      const sees = await visibilityFilterFor(authorizer, context, "listQueueStats");
-      if (sees === undefined) return broker.listQueueStats(context, query);
-      return listVisibleQueueStats(broker, context, { ...query, sees });
-    },
+    explainMessage: guarded("explainMessage", (context, queue, messageId) =>
+      broker.explainMessage(
+        context,
+        queue,
+        messageId,
+        (holder) => authorizer.authorize(context, "peekMessages", holder) === undefined,
+      ),
+    ),
     startMoveTask: guarded(
       "startMoveTask",
-      (...args) => broker.startMoveTask(...args),
+      startAuthorizedMove(broker, authorizer),
       ({ destination }) => [destination],
     ),
     listMoveTasks: guarded("listMoveTasks", (...args) => broker.listMoveTasks(...args)),
     cancelMoveTask: guarded("cancelMoveTask", (...args) => broker.cancelMoveTask(...args)),
-    send: guarded("send", (...args) => broker.send(...args), undefined, bytesOf),
+    send: guarded("send", (...args) => broker.send(...args), undefined, messageBytes),
     sendPacked: guarded(
       "sendPacked",
       (...args) => broker.sendPacked(...args),
       undefined,
       ({ bytes }) => bytes.length,
     ),
-    receive: guarded("receive", (...args) => broker.receive(...args)),
+    receive: guarded("receive", receiveWhileAuthorized(broker, authorizer)),
     tombstone: guarded("tombstone", (...args) => broker.tombstone(...args)),
     tombstoneRuns: guarded("tombstoneRuns", (...args) => broker.tombstoneRuns(...args)),
     extend: guarded("extend", (...args) => broker.extend(...args)),
-    release: guarded("release", (...args) => broker.release(...args)),
+    release: guarded(
+      "release",
+      (...args) => broker.release(...args),
+      undefined,
+      (...[entries]) => failureBytes(entries),
+    ),
+  };
+}
+
+/** Guards the calls that are not about one queue. Their results omit the queues that the caller may not describe. */
+function guardClusterCalls(
+  broker: Broker,
+  authorizer: Authorizer,
+  charged: ChargedRequests,
+): Omit<Broker, QueueCall> {
+  const admit = async (
+    context: CallContext,
+    name: "listQueues" | "listQueueStats",
+  ): Promise<ReturnType<Authorizer["visibilityFilter"]>> => {
+    await authorizer.pending;
+    authorizeOrThrow(authorizer, context, name);
+    const throttled = charged.has(context) ? undefined : authorizer.consumeRateLimit(context, 0);
+    if (throttled !== undefined) throw throttled;
+    charged.add(context);
+    return authorizer.visibilityFilter(context);
+  };
+  return {
+    listQueues: async (context, options) => {
+      const sees = await admit(context, "listQueues");
+      if (sees === undefined) return broker.listQueues(context, options);
+      const visible: string[] = [];
+      for await (const names of scanQueueNames(broker, context, options)) {
+        visible.push(...names.filter(sees));
+        if (visible.length >= options.limit) break;
+      }
+      return visible.slice(0, options.limit);
+    },
+    listQueueStats: async (context, query) => {
+      const sees = await admit(context, "listQueueStats");
+      if (sees === undefined) return broker.listQueueStats(context, query);
+      return listVisibleQueueStats(broker, context, { sees, ...query });
+    },
     clusterStatus: async (context) => {
       authorizeOrThrow(authorizer, context, "clusterStatus");
       const status = await broker.clusterStatus(context);
       const sees = authorizer.visibilityFilter(context);
       if (sees === undefined) return status;
       const pausedQueues = status.pausedQueues.filter(sees);
-      return { ...status, pausedQueues, lastBackup: undefined };
+      const lastBackup = authorizer.hasClusterWideRight(context) ? status.lastBackup : undefined;
+      return { ...status, pausedQueues, lastBackup };
     },
+  };
+}
+
+/**
+ * Authorizes a receive again when its messages arrive. While a long poll waits, its key may be revoked, its secret may
+ * expire or the queue's policy may change. The messages then return to the queue, and the receive is not counted.
+ */
+function receiveWhileAuthorized(broker: Broker, authorizer: Authorizer): Broker["receive"] {
+  return (context, queue, options) =>
+    broker.receive(context, queue, options).then((delivery) => {
+      const principal = context.currentPrincipal?.() ?? context.principal;
+      const current = principal === context.principal ? context : { ...context, principal };
+      const rejection = authorizer.authorize(current, "receive", queue);
+      if (rejection === undefined) return delivery;
+      delivery.undelivered();
+      authorizer.recordAudit(current, "receive", queue, rejection);
+      throw rejection;
+    });
+}
+
+/** Starts a move task if the caller may do everything that the task does, and has not used up its share of tasks. */
+function startAuthorizedMove(broker: Broker, authorizer: Authorizer): Broker["startMoveTask"] {
+  const serializer = new CallSerializer();
+  return async (context, queue, options) => {
+    if (authorizer.visibilityFilter(context) === undefined) {
+      return broker.startMoveTask(context, queue, options);
+    }
+    const { destination } = options;
+    let rejection = authorizeSource(authorizer, context, { queue, destination });
+    if (destination === undefined) {
+      rejection ??= await authorizeRedrive({ broker, authorizer }, context, queue);
+    }
+    if (rejection !== undefined) throw rejection;
+    return serializer.run(context.principal, async () => {
+      const overLimit = authorizer.admitMoveTask(context, queue);
+      if (overLimit !== undefined) throw overLimit;
+      return broker.startMoveTask(context, queue, options);
+    });
   };
 }
 
 /** Wraps `createQueue` with the caller's queue quota. */
 function createWithinQuota(broker: Broker, authorizer: Authorizer): Broker["createQueue"] {
-  const serializer = new CreateQueueSerializer();
+  const serializer = new CallSerializer();
   return (context, queue, options) => {
     const quota = authorizer.queueQuotaOf(context);
     if (quota === undefined) return broker.createQueue(context, queue, options);
@@ -162,16 +241,6 @@ function createWithinQuota(broker: Broker, authorizer: Authorizer): Broker["crea
       return broker.createQueue(context, queue, options);
     });
   };
-}
-
-async function visibilityFilterFor(
-  authorizer: Authorizer,
-  context: CallContext,
-  name: "listQueues" | "listQueueStats",
-): Promise<ReturnType<Authorizer["visibilityFilter"]>> {
-  await authorizer.pending;
-  authorizeOrThrow(authorizer, context, name);
-  return authorizer.visibilityFilter(context);
 }
 
 /** Authorizes a call that is not about one queue. Audits and throws the rejection. */
@@ -184,51 +253,4 @@ function authorizeOrThrow(
   if (rejection === undefined) return;
   authorizer.recordAudit(context, name, undefined, rejection);
   throw rejection;
-}
-
-function bytesOf(messages: readonly NewMessage[]): number {
-  return messages.reduce((sum, { body }) => sum + body.length, 0);
-}
-
-type TargetQueues = readonly (string | undefined)[];
-
-/**
- * Authorizes making `queue` a dead-letter queue or the destination of a move task. Either the right `send` or the right
- * `manage` on `queue` is enough, because a queue's manager decides what goes into it.
- */
-function authorizeTarget(
-  authorizer: Authorizer,
-  context: CallContext,
-  queue: string,
-): KQueueyError | undefined {
-  const rejection = authorizer.authorize(context, "send", queue);
-  if (
-    rejection === undefined ||
-    authorizer.authorize(context, "setQueueAttributes", queue) === undefined
-  ) {
-    return undefined;
-  }
-  return rejection;
-}
-
-/** The number of names fetched per step while filtering the queue list. */
-const SCAN_PAGE_SIZE = 1_000;
-
-/** Like `listQueues`, but omits the queues that the caller may not see and still fills the page. */
-async function listVisibleQueues(
-  broker: Broker,
-  context: CallContext,
-  options: Parameters<Broker["listQueues"]>[1] & { readonly sees: (queue: string) => boolean },
-): Promise<readonly string[]> {
-  const { prefix, limit, sees } = options;
-  const visible: string[] = [];
-  let { after } = options;
-  while (visible.length < limit) {
-    const names = await broker.listQueues(context, { prefix, after, limit: SCAN_PAGE_SIZE });
-    for (const name of names) if (sees(name)) visible.push(name);
-    const last = names.at(-1);
-    if (last === undefined || names.length < SCAN_PAGE_SIZE) break;
-    after = last;
-  }
-  return visible.slice(0, limit);
 }

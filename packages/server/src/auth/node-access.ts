@@ -1,6 +1,7 @@
 /** Assembles a node's access control from its key file, the cluster's keys, the queue policies and the audit log. */
 import { errorMessage } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { formatAddress } from "../config/parse.ts";
 import { readSealingKeys } from "../config/sealing-keys.ts";
@@ -68,6 +69,7 @@ export class NodeAccess {
         account: config.sqsAccount,
         region: config.sqsRegion,
       }).of,
+      runningMoveSources: () => deps.engine.replica(CATALOGUE)?.machine.runningMoveSources() ?? [],
       catchUp: new CatchUpGate(isCaughtUp, config.requestTimeoutMs),
       wallMs,
     });

@@ -2,40 +2,65 @@
  * Lists queue statistics for a caller whose access key may see only some queues. Pages and totals cover only those
  * queues.
  */
-import type { CallContext } from "../broker/broker.ts";
-import type {
-  InspectApi,
-  QueueStats,
-  QueueStatsPage,
-  QueueStatsQuery,
-} from "../broker/inspect-api.ts";
+import type { Broker, CallContext } from "../broker/broker.ts";
+import type { QueueStats, QueueStatsPage, QueueStatsQuery } from "../broker/inspect-api.ts";
+import { checkStatsQuery } from "../broker/inspector.ts";
+import { scanQueueNames } from "./queue-scan.ts";
 
-/** The number of queues fetched per step. */
-const SCAN_PAGE_SIZE = 1_000;
+/** The number of queues per request to the leader. It is large because each request makes a pass over all queues. */
+const QUEUES_PER_REQUEST = 10_000;
 
-/** Lists the statistics of the queues for which `query.sees` is true. */
+/** The value by which each order sorts. Queues with equal values are sorted by name, as the leader sorts them. */
+const SORT_VALUES: Readonly<
+  Record<ReturnType<typeof checkStatsQuery>, (stats: QueueStats) => number>
+> = {
+  name: () => 0,
+  available: (stats) => stats.available,
+  in_flight: (stats) => stats.inFlight,
+  delayed: (stats) => stats.delayed,
+  // Each request measures ages at its own time, and the leader knows them only to the second.
+  oldest: (stats) => Math.ceil(stats.oldestMs / 1_000),
+  sent: (stats) => stats.sentPerSecond,
+  received: (stats) => stats.receivedPerSecond,
+  deleted: (stats) => stats.deletedPerSecond,
+};
+
+/** Lists the statistics of the queues for which `query.sees` is true. The leader is asked only about those queues. */
 export async function listVisibleQueueStats(
-  broker: Pick<InspectApi, "listQueueStats">,
+  broker: Pick<Broker, "listQueues" | "listQueueStats">,
   context: CallContext,
-  query: QueueStatsQuery & { readonly sees: (queue: string) => boolean },
+  { sees, ...query }: QueueStatsQuery & { readonly sees: (queue: string) => boolean },
 ): Promise<QueueStatsPage> {
-  const { sees, offset, limit, ...order } = query;
-  const fetchVisible = async (
-    filter: Pick<QueueStatsQuery, "search" | "queues">,
-  ): Promise<QueueStats[]> => {
-    const all: QueueStats[] = [];
-    for (let from = 0; ; from += SCAN_PAGE_SIZE) {
-      const pageQuery = { ...order, ...filter, offset: from, limit: SCAN_PAGE_SIZE };
-      const { queues } = await broker.listQueueStats(context, pageQuery);
-      for (const stats of queues) if (sees(stats.queue)) all.push(stats);
-      if (queues.length < SCAN_PAGE_SIZE) return all;
-    }
-  };
-  const found = await fetchVisible(order);
-  const isSearch = query.search !== "" || query.queues.length > 0;
-  const all = isSearch ? await fetchVisible({ search: "", queues: [] }) : found;
+  const sort = checkStatsQuery(query);
+  const visible: string[] = [];
+  let queueCount = 0;
+  for await (const names of scanQueueNames(broker, context)) {
+    visible.push(...names.filter(sees));
+    queueCount += names.length;
+  }
+  if (visible.length === queueCount) {
+    // Nothing is hidden, so the leader's own page and totals apply, unless queues were created or deleted meanwhile.
+    const page = await broker.listQueueStats(context, query);
+    if (page.queueCount === queueCount && page.queues.every(({ queue }) => sees(queue)))
+      return page;
+  }
+  const all: QueueStats[] = [];
+  for (let from = 0; from < visible.length; from += QUEUES_PER_REQUEST) {
+    const queues = visible.slice(from, from + QUEUES_PER_REQUEST);
+    const order = { sort: "name", descending: false, offset: 0, limit: queues.length };
+    all.push(...(await broker.listQueueStats(context, { search: "", queues, ...order })).queues);
+  }
+  const search = query.search.toLowerCase();
+  const wanted = new Set(query.queues);
+  const found = all.filter(
+    ({ queue }) => queue.toLowerCase().includes(search) && (wanted.size === 0 || wanted.has(queue)),
+  );
+  const sortValue = SORT_VALUES[sort];
+  // `found` is in name order, and sorting is stable.
+  if (sort === "name" && query.descending) found.reverse();
+  found.sort((a, b) => (sortValue(a) - sortValue(b)) * (query.descending ? -1 : 1));
   return {
-    queues: found.slice(offset, offset + limit),
+    queues: found.slice(query.offset, query.offset + query.limit),
     found: found.length,
     total: totalOf(all),
     queueCount: all.length,

@@ -5,6 +5,11 @@ import type { CallSignal } from "./call-signal.ts";
 export interface CallContext {
   /** "anonymous" while authentication is off. */
   readonly principal: string;
+  /**
+   * Returns the principal as of now, for calls that wait. Once the secret that the caller presented is no longer valid,
+   * it returns a name that no access key has.
+   */
+  readonly currentPrincipal?: (() => string) | undefined;
   /** The caller's network address, if known. */
   readonly from?: string | undefined;
   /** Whether the call arrived over TLS, at this node or at a trusted proxy, if known. */

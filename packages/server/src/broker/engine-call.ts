@@ -95,7 +95,7 @@ export function rejectionError(reason: RejectionReason, queue: string): KQueueyE
     case "limit-reached":
       return new KQueueyError(
         "LIMIT_REACHED",
-        `queue ${queue} has reached a limit: too many tags or stored attributes, concurrent move tasks, message groups or deduplication ids`,
+        `queue ${queue} has reached a limit: too many tags or stored attributes, message groups or deduplication ids`,
       );
     case "task-running":
       return new KQueueyError(

@@ -116,6 +116,12 @@ export interface QueueStatsPage {
 /** The broker's read-only calls. */
 export interface InspectApi {
   peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage>;
-  explainMessage(context: CallContext, queue: string, messageId: string): Promise<Explanation>;
+  /** The text omits the message's failure reason and group id if `mayRead` is false for the queue that holds it. */
+  explainMessage(
+    context: CallContext,
+    queue: string,
+    messageId: string,
+    mayRead?: (queue: string) => boolean,
+  ): Promise<Explanation>;
   listQueueStats(context: CallContext, query: QueueStatsQuery): Promise<QueueStatsPage>;
 }

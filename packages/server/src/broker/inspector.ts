@@ -40,6 +40,10 @@ const ORDERS: Readonly<Record<PeekedState, PeekOrder>> = {
   dead_letters: "all",
 };
 const NO_BYTES: Uint8Array = new Uint8Array(0);
+/** The maximum number of queue names in a statistics query. The peer protocol counts them in 16 bits. */
+const STATS_NAMES_MAX = 65_535;
+/** No queue name is this long. Longer texts are cut to this length to fit the peer protocol, and still match nothing. */
+const UNMATCHABLE_LENGTH = 128;
 
 type ResponseOf<Kind extends InspectResult["kind"]> = Extract<InspectResult, { kind: Kind }>;
 
@@ -76,7 +80,12 @@ export class Inspector implements InspectApi {
     });
   }
 
-  explainMessage(context: CallContext, queue: string, id: string): Promise<Explanation> {
+  explainMessage(
+    context: CallContext,
+    queue: string,
+    id: string,
+    mayRead: (queue: string) => boolean = () => true,
+  ): Promise<Explanation> {
     const bytes = messageIdBytes(id);
     if (bytes === undefined) {
       const text = `"${id.slice(0, 100)}" is not a message id: expected a UUID as returned by send or peek`;
@@ -90,16 +99,21 @@ export class Inspector implements InspectApi {
       const { message: seen, blocker, waiting, lastReceiveAgoMs } = response;
       const { deadLetterQueue: deadLetterQueueId, ...why } = response.why;
       const pausedAtMs = this.#pauses.pausedAtMs(queueId);
+      const message = seen && (await this.#toPeekedMessage(context, location, seen));
+      const deadLetterQueue =
+        deadLetterQueueId &&
+        (await this.#calls.directory.nameAtLeader(
+          { group, queueId: deadLetterQueueId },
+          context.signal,
+        ));
+      const isReadable = mayRead(deadLetterQueue ?? queue);
       return buildExplanation({
         ...why,
-        message: seen && (await this.#toPeekedMessage(context, location, seen)),
+        message: isReadable
+          ? message
+          : message && { ...message, lastFailure: undefined, groupId: undefined },
         blocker: blocker && this.#summarize(group, blocker),
-        deadLetterQueue:
-          deadLetterQueueId &&
-          (await this.#calls.directory.nameAtLeader(
-            { group, queueId: deadLetterQueueId },
-            context.signal,
-          )),
+        deadLetterQueue,
         pausedForMs: pausedAtMs && this.#deps.wallMs() - pausedAtMs,
         waiting,
         lastReceiveAgoMs,
@@ -108,12 +122,10 @@ export class Inspector implements InspectApi {
   }
 
   async listQueueStats(context: CallContext, query: QueueStatsQuery): Promise<QueueStatsPage> {
-    const sort = QUEUE_STATS_SORTS.find((each) => each === query.sort);
-    if (sort === undefined) {
-      const text = `sort is "${query.sort}"; it must be one of ${QUEUE_STATS_SORTS.join(", ")}`;
-      throw new KQueueyError("INVALID_ARGUMENT", text);
-    }
-    const statsQuery = { ...query, kind: "stats", sort, names: query.queues } as const;
+    const sort = checkStatsQuery(query);
+    const search = query.search.slice(0, UNMATCHABLE_LENGTH);
+    const names = query.queues.map((name) => name.slice(0, UNMATCHABLE_LENGTH));
+    const statsQuery = { ...query, kind: "stats", sort, search, names } as const;
     const response = await this.#query(context, { group: CATALOGUE }, statsQuery);
     if (response.kind !== "stats") throw unexpectedResponse(response, "");
     const nowMs = this.#clusterNow(CATALOGUE) ?? 0;
@@ -217,6 +229,18 @@ export class Inspector implements InspectApi {
   #clusterNow(group: GroupId): number | undefined {
     return this.#calls.engine.clusterNow(group, this.#deps.monotonicMs());
   }
+}
+
+/** Returns the sort key of a statistics query. Throws INVALID_ARGUMENT if the query is invalid. */
+export function checkStatsQuery(query: QueueStatsQuery): (typeof QUEUE_STATS_SORTS)[number] {
+  if (query.queues.length > STATS_NAMES_MAX) {
+    const text = `queues has ${query.queues.length} names; the maximum is ${STATS_NAMES_MAX}`;
+    throw new KQueueyError("INVALID_ARGUMENT", text);
+  }
+  const sort = QUEUE_STATS_SORTS.find((each) => each === query.sort);
+  if (sort !== undefined) return sort;
+  const text = `sort is "${query.sort}"; it must be one of ${QUEUE_STATS_SORTS.join(", ")}`;
+  throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 
 function unexpectedResponse(

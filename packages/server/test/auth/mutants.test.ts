@@ -79,7 +79,7 @@ const MUTANTS: readonly NamedMutant[] = [
   {
     name: "queue lists are not filtered",
     file: "auth/access-control.ts",
-    guard: "rights.seesAll",
+    guard: "rights.sees(queue) || policy?.allows(context, GRANTABLE) === true",
     replacement: "true",
     detectedBy: "ListQueues omits the queues that a key may not see",
   },

@@ -145,8 +145,7 @@ export function createAdministration(broker: Broker): Administration {
       return { changed: await broker.pauseQueue(contextFor(caller, queue, ""), queue, false) };
     },
     async clusterStatus(caller) {
-      const { principal, signal } = caller;
-      return toStatusResponse(await broker.clusterStatus({ principal, signal }));
+      return toStatusResponse(await broker.clusterStatus(caller));
     },
   };
 }

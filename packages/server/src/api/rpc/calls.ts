@@ -44,6 +44,7 @@ import { checkTags } from "./tag-validation.ts";
 /** The caller of one call. The transport creates one per call. */
 export interface Caller {
   readonly principal: string;
+  readonly currentPrincipal?: CallContext["currentPrincipal"];
   /** The caller's remote address, if known. */
   readonly from?: string | undefined;
   /** Whether the call arrived over TLS, if known. */
@@ -64,8 +65,8 @@ export function checkQueueName(queue: string): void {
 /** Validates the queue name and the request id, and builds the call's context. */
 export function contextFor(caller: Caller, queue: string, requestId: string): CallContext {
   checkQueueName(queue);
-  const { principal, from, isEncrypted, signal } = caller;
-  if (requestId === "") return { principal, from, isEncrypted, signal };
+  const { principal, currentPrincipal, from, isEncrypted, signal } = caller;
+  if (requestId === "") return { principal, currentPrincipal, from, isEncrypted, signal };
   // The UTF-8 length is at most three times the UTF-16 length, so short ids need no counting.
   if (requestId.length * 3 > REQUEST_ID_BYTES.max && utf8Length(requestId) > REQUEST_ID_BYTES.max) {
     throw new KQueueyError(
@@ -73,7 +74,7 @@ export function contextFor(caller: Caller, queue: string, requestId: string): Ca
       `request_id has ${utf8Length(requestId)} bytes; it must have ${REQUEST_ID_BYTES.min} to ${REQUEST_ID_BYTES.max}`,
     );
   }
-  return { principal, from, isEncrypted, signal, requestId };
+  return { principal, currentPrincipal, from, isEncrypted, signal, requestId };
 }
 
 function utf8Length(text: string): number {
@@ -315,11 +316,7 @@ export async function listQueues(
   // A prefix may end in the middle of ".fifo".
   if (prefix !== "") checkQueueName(prefix.replace(/(?<=.)\.(?:f|fi|fif)?$/, ""));
   if (after !== "") checkQueueName(after);
-  const { principal, from, signal } = caller;
-  const names = await broker.listQueues(
-    { principal, from, signal },
-    { prefix, after, limit: limit + 1 },
-  );
+  const names = await broker.listQueues(caller, { prefix, after, limit: limit + 1 });
   const queues = names.slice(0, limit);
   return { queues, nextAfter: names.length > limit ? queues.at(-1) : undefined };
 }

@@ -82,13 +82,13 @@ export function createInspection(broker: Broker): Inspection {
         ...(deadLetterQueue === undefined ? {} : { deadLetterQueue }),
       };
     },
-    async listQueueStats({ principal, from, signal }, request) {
+    async listQueueStats(caller, request) {
       const { search, descending, offset } = request;
       const sort = request.sort === "" ? "name" : request.sort;
       const limit = request.limit === 0 ? STATS_LIMIT_DEFAULT : request.limit;
       checkRange("limit", limit, RELAXED_LIMITS.listLimit);
       const query = { search, queues: request.queues, sort, descending, offset, limit };
-      const page = await broker.listQueueStats({ principal, from, signal }, query);
+      const page = await broker.listQueueStats(caller, query);
       const { found, queueCount } = page;
       const queues = page.queues.map(toQueueStats);
       return { queues, found, queueCount, total: toQueueStats(page.total) };

@@ -354,8 +354,8 @@ export class StreamConnection {
     this.#calls.set(requestId, call);
     this.#requestBytes += call.bytes;
     this.#applyBackpressure();
-    const { principal, from, isEncrypted } = this.#caller;
-    calls[name]({ principal, from, isEncrypted, signal }, frame)
+    const { principal, currentPrincipal, from, isEncrypted } = this.#caller;
+    calls[name]({ principal, currentPrincipal, from, isEncrypted, signal }, frame)
       .then((response) => this.#onResponse(requestId, METHOD[name], response))
       .catch((error: unknown) => {
         this.#endCall(requestId);

@@ -4,7 +4,7 @@
  * as the sender.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import type { Authenticate } from "../../auth/sigv4/authenticator.ts";
+import type { Authenticate, Signer } from "../../auth/sigv4/authenticator.ts";
 import type { Broker, CallContext } from "../../broker/broker.ts";
 import { CALL_ID_HEADER, callIdOf } from "../../broker/call-id.ts";
 import { IdentifiedSignal } from "../../broker/call-signal.ts";
@@ -68,10 +68,10 @@ export function createSqsApi(deps: SqsDeps, overrides: Partial<SqsSettings> = {}
       const protocol = protocolOf(request);
       try {
         const { authenticate } = deps;
-        const principal = (authenticate && (await authenticate(request))) ?? senderOf(request);
+        const signer = authenticate && (await authenticate(request));
         const call: SqsCall = {
           broker: deps.broker,
-          context: contextOf(request, principal, requestId),
+          context: contextOf(request, signer, requestId),
           digests: deps.digests,
           identity: settings,
           limits: settings.limits,
@@ -179,11 +179,12 @@ async function namesMissingQueue(call: SqsCall, input: Members): Promise<boolean
   }
 }
 
-function contextOf(request: PlainRequest, principal: string, callId: string): CallContext {
+function contextOf(request: PlainRequest, signer: Signer | undefined, callId: string): CallContext {
   const invocation = request.header("amz-sdk-invocation-id");
   const isUsable = invocation !== undefined && /^[!-~]{1,64}$/.test(invocation);
   return {
-    principal,
+    principal: signer?.principal ?? senderOf(request),
+    currentPrincipal: signer?.currentPrincipal,
     from: request.from,
     isEncrypted: request.origin.startsWith("https:"),
     // The SDK uses one invocation id for a call and all its retries, so it serves as the request id for deduplication.

@@ -47,6 +47,11 @@ export function validSecrets(key: LoadedKey | undefined, nowMs: number): readonl
     : secrets;
 }
 
+/** The principal of a caller whose secret is no longer valid. No key can have this id, so authorization fails. */
+export function expiredPrincipal(id: string): string {
+  return `${id} (old secret)`;
+}
+
 const DUMMY_SECRET = loadSecret("");
 
 /**

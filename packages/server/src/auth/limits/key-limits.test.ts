@@ -127,6 +127,10 @@ test("concurrent CreateQueue calls cannot exceed a key's quota", async () => {
   const guarded = guardBroker(broker, {
     pending: undefined,
     authorize: () => undefined,
+    findDenial: () => undefined,
+    manages: () => true,
+    hasClusterWideRight: () => true,
+    admitMoveTask: () => undefined,
     consumeRateLimit: () => undefined,
     recordAudit: () => undefined,
     visibilityFilter: () => undefined,

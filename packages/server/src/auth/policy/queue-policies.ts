@@ -2,20 +2,16 @@
  * Looks up the access policy of a queue in this node's replica and caches it in compiled form, so that a policy is
  * parsed again only when it changes.
  */
-import type { GroupId } from "@kqueuey/base";
 import type { NodeEngine } from "@kqueuey/replica";
 import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { PolicyEvaluator, type PolicyResource } from "./policy-evaluator.ts";
 
-/** The maximum number of cached queues. */
+/** The maximum number of cached policies. */
 const CACHE_MAX = 20_000;
 
 interface CacheEntry {
-  readonly group: GroupId;
-  readonly machine: unknown;
-  readonly changes: number;
-  readonly text: string | undefined;
-  readonly evaluator: PolicyEvaluator | undefined;
+  readonly text: string;
+  readonly evaluator: PolicyEvaluator;
 }
 
 /** Looks up the compiled policy of a queue. */
@@ -31,33 +27,15 @@ export class QueuePolicies {
 
   /** The policy of `queue`, or undefined if the queue has none or does not exist. */
   readonly of = (queue: string): PolicyEvaluator | undefined => {
-    const cached = this.#cache.get(queue);
-    const machine = cached === undefined ? undefined : this.#engine.replica(cached.group)?.machine;
-    if (cached === undefined || machine === undefined) return this.#refresh(queue, cached);
-    // Installing a snapshot replaces the state machine and resets its change counter, so both are compared.
-    const isSame = machine === cached.machine && machine.queueChanges === cached.changes;
-    return isSame ? cached.evaluator : this.#refresh(queue, cached);
-  };
-
-  #refresh(queue: string, cached: CacheEntry | undefined): PolicyEvaluator | undefined {
     const entry = this.#engine.replica(CATALOGUE)?.machine.findQueue(queue);
     const machine = entry && this.#engine.replica(entry.group)?.machine;
-    if (entry === undefined || machine === undefined) return undefined;
-    const text = machine.describe(entry.queueId)?.extra.get("Policy");
-    const evaluator = text === cached?.text ? cached?.evaluator : this.#compile(text, queue);
+    const text = entry && machine?.extraAttribute(entry.queueId, "Policy");
+    if (text === undefined) return undefined;
+    const cached = this.#cache.get(queue);
+    if (cached?.text === text) return cached.evaluator;
+    const evaluator = new PolicyEvaluator(text, { queue, ...this.#identity });
     if (this.#cache.size >= CACHE_MAX) this.#cache.clear();
-    const { group } = entry;
-    this.#cache.set(queue, {
-      group,
-      machine,
-      changes: machine.queueChanges,
-      text,
-      evaluator,
-    });
+    this.#cache.set(queue, { text, evaluator });
     return evaluator;
-  }
-
-  #compile(text: string | undefined, queue: string): PolicyEvaluator | undefined {
-    return text === undefined ? undefined : new PolicyEvaluator(text, { ...this.#identity, queue });
-  }
+  };
 }

@@ -10,17 +10,22 @@ import {
   KEY_TYPE_IDENTIFIER,
   SignatureV4Base,
 } from "@smithy/signature-v4";
+import type { CallContext } from "../../broker/call-context.ts";
 import { echo } from "../../http/echo.ts";
 import type { PlainRequest } from "../../http/exchange.ts";
 import { decodeQuery } from "../../http/query-string.ts";
+import { expiredPrincipal } from "../keys/loaded-key.ts";
 import { formatAmzDate, parseAmzDate, readSignature, type Signature } from "./signature.ts";
 import { malformedQuery, SignatureError } from "./signature-error.ts";
 
+/** The access key that signed a request. */
+export type Signer = Pick<CallContext, "principal" | "currentPrincipal">;
+
 /**
- * Returns the id of the access key that signed the request, or undefined if no signature is required. Throws
+ * Returns the access key that signed the request, or undefined if no signature is required. Throws
  * `SignatureError` if the request is not validly signed.
  */
-export type Authenticate = (request: PlainRequest) => Promise<string | undefined>;
+export type Authenticate = (request: PlainRequest) => Promise<Signer | undefined>;
 
 /** The dependencies of `createAuthenticator`. */
 export interface AuthenticatorDeps {
@@ -73,7 +78,11 @@ export function createAuthenticator(options: AuthenticatorDeps): Authenticate {
       // Cache the key only after a match. Otherwise an attacker could fill or flush the cache with invented scopes.
       if (signingKeys.size >= SIGNING_KEYS_MAX) signingKeys.clear();
       signingKeys.set(keyName, key);
-      return accessKeyId;
+      const currentPrincipal = (): string =>
+        options.secretsOf(accessKeyId).includes(secret)
+          ? accessKeyId
+          : expiredPrincipal(accessKeyId);
+      return { principal: accessKeyId, currentPrincipal };
     }
     throw mismatch();
   };

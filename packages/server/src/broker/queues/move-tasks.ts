@@ -6,7 +6,12 @@
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { MoveOutcome, MoveTaskView } from "@kqueuey/queue";
-import { encodeCancelMove, encodeSetQueue, encodeStartMove } from "@kqueuey/queue";
+import {
+  encodeCancelMove,
+  encodeSetQueue,
+  encodeStartMove,
+  MOVES_RUNNING_MAX,
+} from "@kqueuey/queue";
 import type { Broker, CallContext, MoveTask } from "../broker.ts";
 import {
   callEngine,
@@ -151,7 +156,11 @@ export class MoveTasks {
     to: { readonly group: GroupId; readonly queue: string },
     command: Uint8Array,
   ): Promise<MoveOutcome> {
-    const outcome = await this.#calls.command(context, to, command);
+    const outcome = await this.#calls.commandUnless("limit-reached", context, { command, ...to });
+    if (outcome === undefined) {
+      const text = `the cluster has reached its limit of ${MOVES_RUNNING_MAX} running move tasks: wait for one to finish, or cancel one`;
+      throw new KQueueyError("LIMIT_REACHED", text);
+    }
     if (outcome.kind !== "move")
       throw new KQueueyError(
         "INTERNAL",

@@ -36,6 +36,7 @@ import { CATALOGUE } from "../queue-directory.ts";
 import { contentOfValues } from "../request-ids.ts";
 import { differingAttribute, NUMERIC_ATTRIBUTES } from "./existing-queue.ts";
 import type { QueuePauses } from "./queue-pauses.ts";
+import { allowsSource } from "./redrive-allow-policy.ts";
 
 type CreateOptions = Parameters<Broker["createQueue"]>[2];
 type SetOptions = Parameters<Broker["setQueueAttributes"]>[2];
@@ -70,6 +71,7 @@ export class QueueAdmin {
     }
     const { ids } = this.#calls;
     const changes = await this.#engineChanges(options.attributes, context.signal, name);
+    await this.#checkRedriveAllowed(name, changes, context.signal);
     const attributes: EngineAttributes = { ...DEFAULT_ATTRIBUTES, ...changes };
     const extra = new Map(Object.entries(options.extra).filter(([, text]) => text !== ""));
     const tags = new Map(Object.entries(options.tags));
@@ -135,6 +137,7 @@ export class QueueAdmin {
 
   async set(context: CallContext, name: string, options: SetOptions): Promise<void> {
     const attributes = await this.#engineChanges(options.attributes, context.signal);
+    await this.#checkRedriveAllowed(name, attributes, context.signal);
     const extra = new Map<string, string | undefined>();
     for (const [key, text] of Object.entries(options.extra)) {
       extra.set(key, text === "" ? undefined : text);
@@ -248,6 +251,25 @@ export class QueueAdmin {
         );
       });
     return { ...result, deadLetter: { queueId, group, maximumReceives } };
+  }
+
+  /** Throws INVALID_ATTRIBUTE if `source` gets a new dead-letter queue whose RedriveAllowPolicy excludes it. */
+  async #checkRedriveAllowed(
+    source: string,
+    { deadLetter }: EngineChanges,
+    signal: CallSignal,
+  ): Promise<void> {
+    if (deadLetter === undefined || deadLetter.queueId === SELF_QUEUE_ID) return;
+    const { directory } = this.#calls;
+    const target = await directory.viewAtLeader(deadLetter, signal);
+    if (target === undefined || target.name === source) return;
+    if (allowsSource(target.extra.get("RedriveAllowPolicy"), source)) return;
+    // The policy does not affect existing sources, whose applications may repeat their configuration at every start.
+    const existing = directory.findLocal(source);
+    const current = existing && (await directory.viewAtLeader(existing, signal));
+    if (current?.attributes.deadLetter?.queueId === target.id) return;
+    const text = `the RedriveAllowPolicy of queue ${target.name} does not accept dead letters from ${source}: change that policy, or use another dead-letter queue`;
+    throw new KQueueyError("INVALID_ATTRIBUTE", text);
   }
 
   async #description(view: QueueView, signal: CallSignal): Promise<QueueDescription> {

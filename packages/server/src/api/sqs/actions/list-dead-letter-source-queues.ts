@@ -1,4 +1,5 @@
 /** The SQS ListDeadLetterSourceQueues action. */
+import { KQueueyError } from "@kqueuey/contract";
 import type { SqsAction, SqsCall } from "../call.ts";
 import { queueNameOf, queueUrl } from "../queue-url.ts";
 import { readPage, toPage } from "../validation/paging.ts";
@@ -37,7 +38,9 @@ export async function sourcesOf(
   for (;;) {
     const listing = { prefix: "", after, limit: SCAN_PAGE_SIZE };
     const names = await call.broker.listQueues(call.context, listing);
-    const queues = await Promise.all(names.map((name) => findQueue(call, name)));
+    const queues = await Promise.all(
+      names.map((name) => findQueue(call, name).catch(skipIfDenied)),
+    );
     for (const queue of queues) {
       if (queue?.attributes.deadLetter?.queue !== target) continue;
       sources.push(queue.name);
@@ -47,4 +50,10 @@ export async function sourcesOf(
     if (names.length < SCAN_PAGE_SIZE || last === undefined) return sources;
     after = last;
   }
+}
+
+/** A queue's policy may change after the queue was listed. Another tenant's Deny must not fail this caller's request. */
+function skipIfDenied(error: unknown): undefined {
+  if (KQueueyError.is(error) && error.code === "ACCESS_DENIED") return undefined;
+  throw error;
 }

@@ -7,6 +7,7 @@ import type {
   QueueAttributes,
   QueueDescription,
 } from "../../../broker/broker.ts";
+import { allowsSource } from "../../../broker/queues/redrive-allow-policy.ts";
 import type { SqsCall, SqsIdentity } from "../call.ts";
 import { invalidAttributeValue, invalidParameter, unknownAttribute } from "../errors.ts";
 import { isWithinRange, type SqsLimits, type SqsRange } from "../limits.ts";
@@ -21,7 +22,6 @@ import {
 } from "./fifo-attributes.ts";
 import { checkPolicyCounts } from "./queue-policy.ts";
 import {
-  allowsSource,
   checkRedriveAllowPolicy,
   parseRedrivePolicy,
   redrivePolicyText,

@@ -109,18 +109,3 @@ export function checkRedriveAllowPolicy(text: string): void {
     throw invalid(`The maximum number of source queue ARNs you can specify is ${SOURCE_ARNS_MAX}.`);
   }
 }
-
-/**
- * Whether a dead-letter queue with the RedriveAllowPolicy `text` (undefined if it has none) accepts messages from
- * `source`.
- */
-export function allowsSource(text: string | undefined, source: string): boolean {
-  const policy = text === undefined ? undefined : parseObject(text);
-  if (policy === undefined) return true;
-  const { redrivePermission: permission, sourceQueueArns: arns } = policy;
-  if (permission !== "byQueue") return permission !== "denyAll";
-  return (
-    Array.isArray(arns) &&
-    arns.some((arn) => typeof arn === "string" && queueNameOfArn(arn) === source)
-  );
-}

@@ -1,0 +1,33 @@
+/** The interface between the guarded broker, which applies access control, and `AccessControl`, which decides. */
+import type { KQueueyError } from "@kqueuey/contract";
+import type { Broker, CallContext } from "../broker/broker.ts";
+import type { QueueQuota } from "./limits/queue-quota.ts";
+
+/** The access control decisions that `guardBroker` needs. */
+export interface Authorizer {
+  /** Set while the node has not yet caught up with its cluster. Calls wait for it before they are authorized. */
+  readonly pending: Promise<void> | undefined;
+  /** Returns the error if the caller may not make the call, and undefined if it may. */
+  authorize(context: CallContext, call: keyof Broker, queue?: string): KQueueyError | undefined;
+  /** Returns the error if the queue's policy denies the call to the caller, whatever the caller's rights are. */
+  findDenial(context: CallContext, call: keyof Broker, queue: string): KQueueyError | undefined;
+  /** Whether the caller has the right `manage` on the queue, regardless of the queue's policy. */
+  manages(context: CallContext, queue: string): boolean;
+  /** Whether the caller has a right that is not limited to some queues. */
+  hasClusterWideRight(context: CallContext): boolean;
+  /** Returns LIMIT_REACHED if a move task for the queue would exceed the caller's share of running tasks. */
+  admitMoveTask(context: CallContext, queue: string): KQueueyError | undefined;
+  /** Charges one call and `bytes` of messages to the caller's rate limits. Returns THROTTLED if a limit is exceeded. */
+  consumeRateLimit(context: CallContext, bytes: number): KQueueyError | undefined;
+  /** Records the outcome of an administrative call, or a rejection, in the audit log. */
+  recordAudit(
+    context: CallContext,
+    what: keyof Broker,
+    on: string | undefined,
+    error?: unknown,
+  ): void;
+  /** Returns a predicate for the queues that the caller may describe, or undefined if nothing can be hidden from it. */
+  visibilityFilter(context: CallContext): ((queue: string) => boolean) | undefined;
+  /** The caller's queue quota, or undefined if it has none. */
+  queueQuotaOf(context: CallContext): QueueQuota | undefined;
+}
