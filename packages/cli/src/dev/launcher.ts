@@ -7,16 +7,17 @@
  */
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { KQueueyError } from "@kqueuey/contract";
-import { findLockHolder } from "@kqueuey/server";
+import { findLockHolder, isMarkedRemoved } from "@kqueuey/server";
 import { CommandExit } from "../cluster/cluster-command.ts";
 import { whenAborted } from "../commands/node/serve.ts";
 import type { CliContext } from "../environment.ts";
 import { EXIT_CODE } from "../errors/exit-code.ts";
 import { renderJson } from "../render/json.ts";
+import { shellWord } from "../render/shell-word.ts";
 import { lastErrorLine, logTail } from "./log-tail.ts";
 import { joinedNodes } from "./members.ts";
 import { type NodeProcess, startNode } from "./node-process.ts";
-import type { DevPlan } from "./plan.ts";
+import type { DevPlan, PlannedNode } from "./plan.ts";
 import { checkPorts } from "./ports.ts";
 import { DEV_STATE, processStart, removeState, runningLauncher, writeState } from "./state-file.ts";
 import { welcomeText } from "./welcome.ts";
@@ -60,7 +61,9 @@ export async function runDev(
     child.ended.then((how) => {
       if (stopping) return;
       publish();
-      if (serving || !hasConfigError(child)) reportExit(context, child, how);
+      if (isRemoved(child.node)) {
+        if (serving) context.err(`\nkqueuey: node ${child.node.id} was removed from the cluster\n`);
+      } else if (serving || !hasConfigError(child)) reportExit(context, child, how);
     }),
   );
   const configFailure = new Promise<NodeProcess>((resolve) => {
@@ -80,8 +83,9 @@ export async function runDev(
       serving = true;
       if (options.json) context.out(renderJson(stateOf(plan, processes)));
       else {
-        const leader = await leaderOf(context, plan);
-        context.out(welcomeText(plan, { leader, dataDir: options.dataDir }));
+        const current = { ...plan, nodes: plan.nodes.filter((node) => !isRemoved(node)) };
+        const leader = await leaderOf(context, current);
+        context.out(welcomeText(current, { leader, dataDir: options.dataDir }));
       }
       await Promise.race([allEnded, interrupted]);
     } else if (first === "late") throw notReady(plan);
@@ -136,16 +140,23 @@ function stateOf(
   return {
     clusterId: plan.clusterId,
     launcher: { pid: process.pid, startedAt: processStart(process.pid) },
-    nodes: processes.map(({ node, pid, running, command }) => ({
-      id: node.id,
-      pid: running ? (pid ?? null) : null,
-      clientUrl: node.clientUrl,
-      peerAddress: node.peerAddress,
-      dataDirectory: node.dataDirectory,
-      logFile: node.logFile,
-      command,
-    })),
+    nodes: processes
+      .filter(({ node }) => !isRemoved(node))
+      .map(({ node, pid, running, command }) => ({
+        id: node.id,
+        pid: running ? (pid ?? null) : null,
+        clientUrl: node.clientUrl,
+        peerAddress: node.peerAddress,
+        dataDirectory: node.dataDirectory,
+        logFile: node.logFile,
+        command,
+      })),
   };
+}
+
+/** A node that was replaced while it was down learns of its removal only at its next start, and then exits. */
+function isRemoved(node: PlannedNode): boolean {
+  return isMarkedRemoved(node.dataDirectory);
 }
 
 function reportExit(context: CliContext, child: NodeProcess, how: string): void {
@@ -154,13 +165,8 @@ function reportExit(context: CliContext, child: NodeProcess, how: string): void 
     `\nkqueuey: node ${node.id} (pid ${child.pid ?? "none"}) exited: ${how}. Last lines of ` +
       `${node.logFile}:\n${logTail(node.logFile, LOG_LINES_SHOWN)}  The other nodes keep running. ` +
       "To restart all nodes, press Ctrl-C and run `kqueuey dev`. To restart only node " +
-      `${node.id}:\n    ${child.command.map(quoted).join(" ")}\n`,
+      `${node.id}:\n    ${child.command.map(shellWord).join(" ")}\n`,
   );
-}
-
-/** Quotes a word for the shell, because paths may contain spaces. */
-function quoted(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
 /** Whether the node exited because its configuration or data is unusable, which a restart would not fix. */
