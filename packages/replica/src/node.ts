@@ -299,6 +299,11 @@ export class NodeEngine {
     );
   }
 
+  /** Returns the latest known status of the other nodes. Unlike `reports`, it does not call the host's `conditions`. */
+  peerReports(nowMs: MonotonicMs): readonly NodeReport[] {
+    return this.#addressBook.others.map((id) => this.#peers.report(id, nowMs));
+  }
+
   /** All members, including this node, and their addresses. */
   get members(): readonly MemberAddress[] {
     return this.#addressBook.members;

@@ -8,9 +8,10 @@
 import { createHash } from "node:crypto";
 import { nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type { NodeEvents } from "@kqueuey/replica";
+import type { NodeEvents, NodeReport } from "@kqueuey/replica";
 import { NodeEngine } from "@kqueuey/replica";
 import type { DiskResult, OpenRejection, SyncMode } from "@kqueuey/storage";
+import { peerExposureWarning } from "./auth/exposure-warning.ts";
 import { NodeAccess } from "./auth/node-access.ts";
 import { CATALOGUE } from "./broker/queue-directory.ts";
 import { ReplicatedSettings } from "./broker/settings/replicated-settings.ts";
@@ -37,7 +38,11 @@ import { createPeerPort, peersOf } from "./lifecycle/peer-port.ts";
 import { drainNode, type ShutdownSteps } from "./lifecycle/shutdown.ts";
 import { clearRestoredMemberRecords } from "./members/after-restore.ts";
 import { DrainController } from "./members/drain-controller.ts";
+import { checkFounding } from "./members/founding-check.ts";
+import { Members } from "./members/members.ts";
+import { PeerReadiness } from "./members/peer-readiness.ts";
 import { isMarkedRemoved, markRemoved, REMOVED_TEXT } from "./members/removed-marker.ts";
+import { Replacements } from "./members/replacements.ts";
 import { ZoneRegistrar } from "./members/zones.ts";
 import { CallLog } from "./observe/call-log.ts";
 import {
@@ -109,7 +114,9 @@ class ServerNode implements RunningServer {
   readonly #engine: NodeEngine;
   readonly #settings: ReplicatedSettings;
   readonly #draining: DrainController;
+  readonly #members: Members;
   readonly #peers: Transport;
+  readonly #peerReadiness: PeerReadiness;
   readonly #clients: ClientPort;
   readonly #disk: NodeDisk;
   readonly #monitor: NodeMonitor;
@@ -120,6 +127,8 @@ class ServerNode implements RunningServer {
   #syncMode: SyncMode = "dsync";
   #stopping: Promise<void> | undefined;
   #hasFailed = false;
+  /** False while the settings may still hold the invitations of the cluster that a backup was taken from. */
+  #areMemberRecordsCurrent = false;
 
   constructor({ config, joins = false, logger, version = "unknown" }: StartOptions) {
     this.#config = config;
@@ -159,24 +168,13 @@ class ServerNode implements RunningServer {
       logger,
       onAcceptError: this.#acceptFailed,
       onRemoved: () => this.#onRemoved(),
+      onRejected: (rejection) => this.#peerReadiness.onRejected(rejection),
     });
+    this.#peerReadiness = this.#makePeerReadiness();
+    this.#members = this.#makeMembers();
     this.#clients = this.#makeClientPort();
     this.#encryption.onRenewed = (certificate) => this.#clients.renew(certificate);
-    this.#monitor = new NodeMonitor({
-      engine: this.#engine,
-      driver: this.#driver,
-      conditions: this.#conditions,
-      draining: this.#draining,
-      zone: new ZoneRegistrar(
-        { id: config.nodeId, zone: config.zone },
-        { engine: this.#engine, settings: this.#settings, logger },
-      ),
-      startReserve: this.#startReserve,
-      encryption: this.#encryption,
-      access: this.#access,
-      logger,
-      electionTimeoutMs: config.electionTimeoutMs,
-    });
+    this.#monitor = this.#makeMonitor();
   }
 
   get clientUrl(): string {
@@ -200,6 +198,7 @@ class ServerNode implements RunningServer {
       this.#fatal("another process took over the data directory"),
     );
     await this.#measureDisk();
+    if (!this.#joins) await checkFounding(this.#config);
     this.#driver.start({
       run: (now, wall) => {
         this.#engine.run(now, wall);
@@ -217,6 +216,8 @@ class ServerNode implements RunningServer {
       logger: this.#logger,
       isLoaded: () => this.#engine.phase === "running",
       isStopping: () => this.#stopping !== undefined,
+    }).then(() => {
+      this.#areMemberRecordsCurrent = true;
     });
     const { clientUrl, peerAddress } = this;
     this.#logger.info("node.started", {
@@ -227,6 +228,8 @@ class ServerNode implements RunningServer {
       storageDirectory,
       pid: process.pid,
     });
+    const advice = peerExposureWarning(this.#config);
+    if (advice !== undefined) this.#logger.warn("peers.plaintext", { peerAddress, advice });
   }
 
   reload(): void {
@@ -291,11 +294,62 @@ class ServerNode implements RunningServer {
     };
   }
 
+  #makePeerReadiness(): PeerReadiness {
+    const { bootstrap, nodeId: self } = this.#config;
+    const engine = this.#engine;
+    return new PeerReadiness({
+      transport: this.#peers,
+      otherVoters: () =>
+        (engine.replica(CATALOGUE)?.raft.status().membership.members ?? [])
+          .filter(({ id, role }) => id !== self && role === "voter")
+          .map(({ id }) => id),
+      mayBeStray: () => !bootstrap && engine.members.length === 1,
+      monotonicMs: () => nodeClock.monotonicMs(),
+    });
+  }
+
+  #makeMembers(): Members {
+    return new Members({
+      clusterId: this.#config.clusterId,
+      engine: this.#engine,
+      settings: this.#settings,
+      security: this.#access,
+      monotonicMs: () => nodeClock.monotonicMs(),
+      wallMs: () => nodeClock.nowMs(),
+    });
+  }
+
+  #makeMonitor(): NodeMonitor {
+    const [config, logger] = [this.#config, this.#logger];
+    const replacements = new Replacements(this.#members, logger);
+    return new NodeMonitor({
+      engine: this.#engine,
+      driver: this.#driver,
+      conditions: this.#conditions,
+      draining: this.#draining,
+      zone: new ZoneRegistrar(
+        { id: config.nodeId, zone: config.zone },
+        { engine: this.#engine, settings: this.#settings, logger },
+      ),
+      replacements: {
+        check: async () => {
+          if (this.#areMemberRecordsCurrent) await replacements.check();
+        },
+      },
+      startReserve: this.#startReserve,
+      encryption: this.#encryption,
+      access: this.#access,
+      logger,
+      electionTimeoutMs: config.electionTimeoutMs,
+    });
+  }
+
   #makeClientPort(): ClientPort {
     const engine = this.#engine;
     return new ClientPort(this.#config, {
       engine,
       settings: this.#settings,
+      members: this.#members,
       conditions: this.#conditions,
       access: this.#access,
       certificate: this.#encryption.certificate,
@@ -382,11 +436,18 @@ class ServerNode implements RunningServer {
 
   #unreadyReason(): string | undefined {
     if (this.#stopping !== undefined) return "stopping";
-    if (this.#draining.isDrained) {
+    if (this.#draining.isOutOfService(this.#peerReports)) {
       return `drained by an operator: undo with kqueuey cluster drain ${this.#config.nodeId} --undo`;
     }
-    return this.#engine.unreadyReason();
+    return (
+      this.#engine.unreadyReason() ??
+      this.#peerReadiness.unreadyReason() ??
+      this.#access.unreadyReason(this.#peerReports)
+    );
   }
+
+  readonly #peerReports = (): readonly NodeReport[] =>
+    this.#engine.peerReports(nodeClock.monotonicMs());
 
   #leaderUrl(): string | undefined {
     const leader = this.#engine.replica(CATALOGUE)?.role.leader ?? 0;

@@ -96,6 +96,7 @@ test("replacing a dead node and removing the leader under load loses no message"
   await waitForMoreSends();
   const tokenReuser = serve([
     ...joinFlags.slice(0, 4),
+    ...["--client-listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"],
     "--storage-directory",
     join(cluster.folder, "other"),
   ]);

@@ -1,4 +1,4 @@
-/** Warns the operator when a node's client port is reachable without authentication or encryption. */
+/** Warns the operator when a port of the node is reachable without authentication or encryption. */
 
 import { isLoopback } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
@@ -23,4 +23,13 @@ export function exposureWarning({
   }
   if (isLoopback(clientListen.host)) return undefined;
   return "authentication is off, so anyone who can reach this address can use every queue: run kqueuey cluster secure, or restrict access with a firewall";
+}
+
+/** Returns the warning for a peer port that other machines can use without a certificate, or undefined. */
+export function peerExposureWarning({
+  peerListen,
+  peerTlsDirectory,
+}: Pick<ServerConfig, "peerListen" | "peerTlsDirectory">): string | undefined {
+  if (peerTlsDirectory !== undefined || isLoopback(peerListen.host)) return undefined;
+  return "the peer port checks no access keys, so anyone who can reach it can read and change all data: set --peer-tls-directory, or restrict access with a firewall";
 }

@@ -1,12 +1,19 @@
 /** Assembles a node's access control from its key file, the cluster's keys, the queue policies and the audit log. */
 import { errorMessage } from "@kqueuey/contract";
-import type { NodeEngine } from "@kqueuey/replica";
+import type { NodeEngine, NodeReport } from "@kqueuey/replica";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
+import { requireSettingsLevel } from "../broker/settings/feature-level.ts";
 import { formatAddress } from "../config/parse.ts";
 import { readSealingKeys } from "../config/sealing-keys.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { nodeClock } from "../host/clock.ts";
+import {
+  type NodeSecurity,
+  securityFlags,
+  securityMismatches,
+  securityOf,
+} from "../members/node-security.ts";
 import type { Conditions } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
 import { AccessControl } from "./access-control.ts";
@@ -35,6 +42,7 @@ export class NodeAccess {
   readonly #config: ServerConfig;
   readonly #logger: Logger;
   readonly #conditions: Conditions;
+  readonly #settings: ClusterSettings;
   readonly #fileKeys: KeyFile;
   readonly #clusterKeys: ClusterKeys;
 
@@ -45,6 +53,7 @@ export class NodeAccess {
     this.#config = config;
     this.#logger = logger;
     this.#conditions = conditions;
+    this.#settings = settings;
     this.#fileKeys = new KeyFile(config.accessKeysFile, logger);
     const changes = createChangeCounter(deps.engine);
     this.#clusterKeys = new ClusterKeys({
@@ -55,7 +64,8 @@ export class NodeAccess {
         conditions.record("keys.sealed", { key, advice: UNDECRYPTABLE_ADVICE }),
     });
     const [fileKeys, keys] = [this.#fileKeys, this.#clusterKeys];
-    this.keys = new KeyAdmin({ settings, keys, fileKeys, wallMs });
+    const requireLevel = (): void => requireSettingsLevel(deps.engine, "securing the cluster");
+    this.keys = new KeyAdmin({ settings, keys, fileKeys, wallMs, requireLevel });
     const isCaughtUp = createCatchUpCheck(deps.engine, () => nodeClock.monotonicMs());
     const audit = new AuditLog({ node: config.nodeId, logger, wallMs });
     this.access = new AccessControl({
@@ -86,6 +96,35 @@ export class NodeAccess {
     const advice = exposureWarning({ ...this.#config, auth });
     const address = formatAddress(this.#config.clientListen);
     this.#conditions.set("auth.open", advice !== undefined, { address, auth, advice });
+    const key = auth === "off" ? undefined : this.#clusterKeys.findUndecryptable()?.id;
+    if (key !== undefined)
+      this.#conditions.record("keys.sealed", { key, advice: UNDECRYPTABLE_ADVICE });
+  }
+
+  /**
+   * Returns a reason if this node would reject valid access keys for lack of a sealing key. If all other nodes, whose
+   * reports `peers` returns, have the same problem, the node stays ready for the keys that it can still verify.
+   */
+  unreadyReason(peers: () => readonly NodeReport[]): string | undefined {
+    const found = this.access.auth === "off" ? undefined : this.#clusterKeys.findUndecryptable();
+    if (found === undefined) return undefined;
+    const verifiesNone = found.isAll && this.#config.accessKeysFile === undefined;
+    const isUnaffected = ({ conditions }: NodeReport): boolean =>
+      conditions?.includes("keys.sealed") === false;
+    if (!verifiesNone && !peers().some(isUnaffected)) return undefined;
+    return "cannot verify access keys: give this node the same sealingKeyFile as the other nodes";
+  }
+
+  /** Lists what the joining node `id` must change in its security settings to match this node's. */
+  joinProblems(id: number, security: NodeSecurity): readonly string[] {
+    const own = securityOf(this.#config, this.#clusterKeys.requiredFingerprints);
+    const isSecured = this.#settings.get(SECURED_SETTING) !== undefined;
+    return securityMismatches({ id, ...security }, { isSecured, ...own });
+  }
+
+  /** Returns the arguments of `kqueuey serve` that give the new node `id` this node's security settings. */
+  joinFlags(id: number): readonly string[] {
+    return securityFlags(this.#config, id);
   }
 
   /** Reloads the access key file and the sealing key file. */

@@ -319,7 +319,7 @@ const shape = {
     argument: undefined,
     fallback: "false",
     form: "true or false",
-    doc: "Bootstrap a new cluster from an empty directory even if a minority of the peers is unreachable. Has no effect if a reachable peer has data.",
+    doc: "Bootstrap a new cluster from an empty directory even if a minority of the peers is unreachable. Has no effect if a reachable peer has data. For a single node, it skips the check that no other cluster has a member at its peer address.",
   }),
   logLevel: choiceKey<LogLevel>(
     ["silent", "error", "warn", "info", "debug"],

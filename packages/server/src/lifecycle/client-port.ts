@@ -56,7 +56,7 @@ import {
   type Routes,
 } from "../http/router.ts";
 import { type ClusterDirectory, DirectoryTracker } from "../members/cluster-directory.ts";
-import { Members } from "../members/members.ts";
+import type { Members } from "../members/members.ts";
 import type { CallLog } from "../observe/call-log.ts";
 import { type Conditions, DESCRIPTOR_LIMIT_ADVICE } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
@@ -70,6 +70,7 @@ type HealthSources = Parameters<typeof createHealthHandlers>[0];
 export interface ClientPortDeps {
   readonly engine: NodeEngine;
   readonly settings: ClusterSettings;
+  readonly members: Members;
   readonly conditions: Conditions;
   readonly access: Pick<NodeAccess, "access" | "keys">;
   readonly certificate: Certificate | undefined;
@@ -258,15 +259,7 @@ export class ClientPort {
   }
 
   #membersHandlerDeps(): MembersHandlerDeps {
-    const { engine, leaderUrl, settings } = this.#deps;
-    const { clusterId } = this.#config;
-    const members = new Members({
-      clusterId,
-      engine,
-      settings,
-      monotonicMs: () => nodeClock.monotonicMs(),
-      wallMs: () => nodeClock.nowMs(),
-    });
+    const { leaderUrl, members } = this.#deps;
     return { members, leaderUrl };
   }
 

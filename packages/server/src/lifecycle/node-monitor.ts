@@ -8,6 +8,7 @@ import { CATALOGUE } from "../broker/queue-directory.ts";
 import { nodeClock } from "../host/clock.ts";
 import type { StartReserve } from "../host/start-reserve.ts";
 import type { DrainController } from "../members/drain-controller.ts";
+import type { Replacements } from "../members/replacements.ts";
 import type { ZoneRegistrar } from "../members/zones.ts";
 import { type Conditions, DISK_FULL } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
@@ -31,6 +32,7 @@ export interface NodeMonitorDeps {
   readonly conditions: Conditions;
   readonly draining: DrainController;
   readonly zone: ZoneRegistrar;
+  readonly replacements: Pick<Replacements, "check">;
   readonly startReserve: StartReserve;
   readonly encryption: NodeTls;
   readonly access: NodeAccess;
@@ -65,6 +67,7 @@ export class NodeMonitor {
     conditions.set("messages.lost", count > 0, { count, advice: LOST_MESSAGES_ADVICE });
     draining.check();
     zone.check();
+    void this.#deps.replacements.check();
     encryption.tick();
     access.tick();
     conditions.tick();

@@ -10,7 +10,7 @@ import { nodeRandom } from "../host/random.ts";
 import type { Logger } from "../observe/log.ts";
 import { PeerLog } from "../observe/peer-log.ts";
 import type { PeerSockets } from "../transport/peer-sockets.ts";
-import { type PeerAddress, Transport } from "../transport/transport.ts";
+import { type PeerAddress, type PeerRejection, Transport } from "../transport/transport.ts";
 
 const MIB = 1_048_576;
 /** A peer frame holds one Raft entry (at most 8 MiB) or one response, plus encoding overhead. */
@@ -34,6 +34,8 @@ export interface PeerPortDeps {
   onAcceptError(error: Error): void;
   /** Called when a peer reports that this node was removed from the cluster. */
   onRemoved(): void;
+  /** Called when either side rejects a handshake. */
+  onRejected(rejection: PeerRejection): void;
 }
 
 /** Returns the addresses of the other members. Members without a valid address are omitted. */
@@ -95,6 +97,7 @@ export function createPeerPort(config: ServerConfig, deps: PeerPortDeps): Transp
       },
       onRejected: (rejection) => {
         log.rejected(rejection);
+        deps.onRejected(rejection);
         if (rejection.by === "them" && rejection.verdict === "removed-node") deps.onRemoved();
       },
       onAcceptError,

@@ -1,4 +1,5 @@
 /** Tests that drained nodes give up leadership. */
+import { monotonic } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { DRAINED, DrainController } from "./drain-controller.ts";
@@ -28,4 +29,19 @@ test("with two of three nodes drained, leadership moves to the third and stays t
 test("the leader keeps its role if all nodes are drained", async () => {
   const leaders = await leadersWhile(1, 2, 3);
   expect(new Set(leaders).size).toBe(1);
+});
+
+test("drained nodes return to service while the only undrained node is down", async () => {
+  const cluster = new MemoryCluster({ nodes: 3 });
+  const { id, engine, settings } = cluster.leader;
+  const undrained = cluster.follower;
+  for (const node of cluster.nodes) {
+    if (node !== undrained) await settings.put(DRAINED + node.id, "yes");
+  }
+  const controller = new DrainController(id, { engine, settings });
+  const peers = () => engine.peerReports(monotonic(cluster.time.nowMs));
+  expect(controller.isOutOfService(peers)).toBe(true);
+  undrained.crash();
+  cluster.advance(5_000);
+  expect(controller.isOutOfService(peers)).toBe(false);
 });

@@ -1,13 +1,19 @@
 /**
  * Enforces an operator's drain on this node: a drained node gives up leadership and fails its readiness check, so that
- * load balancers route clients elsewhere.
+ * load balancers route clients elsewhere. If no other node can serve them, a drained node is ready again.
  */
-import type { NodeEngine } from "@kqueuey/replica";
+import type { NodeEngine, NodeReport } from "@kqueuey/replica";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
+import { UNREADY } from "../observe/conditions.ts";
 
 /** The prefix of the settings that mark a node id as drained. */
 export const DRAINED = "drained/";
+
+/** Returns true if the node is reachable and reports that it is ready. */
+export function isServing({ healthy, role, conditions = [] }: NodeReport): boolean {
+  return healthy && role !== "unknown" && !conditions.includes(UNREADY);
+}
 
 /** Watches this node's drain setting. */
 export class DrainController {
@@ -28,8 +34,13 @@ export class DrainController {
     deps.settings.onChange(() => this.check());
   }
 
-  get isDrained(): boolean {
-    return this.#isNodeDrained(this.#nodeId);
+  /**
+   * Returns true if this node is drained and one of the other nodes, whose reports `peers` returns, can take its
+   * clients.
+   */
+  isOutOfService(peers: () => readonly NodeReport[]): boolean {
+    if (!this.#isNodeDrained(this.#nodeId)) return false;
+    return peers().some((peer) => isServing(peer) && !this.#isNodeDrained(peer.id));
   }
 
   /**
@@ -37,7 +48,8 @@ export class DrainController {
    * voter would transfer it away again.) The node stays leader while there is no such voter. Call it periodically.
    */
   check(): void {
-    if (!this.isDrained || this.#engine.replica(CATALOGUE)?.isLeader !== true) return;
+    if (!this.#isNodeDrained(this.#nodeId)) return;
+    if (this.#engine.replica(CATALOGUE)?.isLeader !== true) return;
     this.#engine.schedule(() => {
       const raft = this.#engine.replica(CATALOGUE)?.raft;
       const candidates = (raft?.status().peers ?? []).filter(

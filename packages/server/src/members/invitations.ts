@@ -68,11 +68,34 @@ export class Invitations {
     return encodeToken({ clusterId, id, secret });
   }
 
+  /** The invitations that have been redeemed. */
+  get redeemed(): readonly Invitation[] {
+    return this.#all().flatMap(([, each]) => (each.takenBy === undefined ? [] : [each]));
+  }
+
+  /** Returns the invitation that `redeem` would redeem, or throws the same error, without using the token up. */
+  verify(token: string, takenBy: string): Invitation {
+    return this.#find(token, takenBy).invitation;
+  }
+
   /**
    * Redeems an invitation for the data directory `takenBy`. The same directory may retry. Throws if the token is
    * invalid, expired or already used.
    */
   async redeem(token: string, takenBy: string): Promise<Invitation> {
+    const { name, text, invitation } = this.#find(token, takenBy);
+    if (invitation.takenBy === takenBy) return invitation;
+    const taken = { ...invitation, takenBy };
+    if (await this.#deps.settings.put(name, JSON.stringify(taken), { from: text })) return taken;
+    // The invitation was redeemed concurrently, possibly by the same directory retrying after a lost response. Check it
+    // again.
+    return this.redeem(token, takenBy);
+  }
+
+  #find(
+    token: string,
+    takenBy: string,
+  ): { readonly name: string; readonly text: string; readonly invitation: Invitation } {
     const { clusterId, settings, wallMs } = this.#deps;
     const { clusterId: tokenClusterId, id, secret } = decodeToken(token);
     if (tokenClusterId !== clusterId) {
@@ -89,18 +112,17 @@ export class Invitations {
     ) {
       throw denied("the invitation is unknown to this cluster");
     }
-    if (invitation.takenBy === takenBy) return invitation;
+    const found = { name: INVITATIONS + id, text, invitation };
+    if (invitation.takenBy === takenBy) return found;
     if (invitation.takenBy !== undefined) {
-      throw denied(
-        `the invitation was already used by the machine that became node ${invitation.node}`,
+      const { node } = invitation;
+      throw new KQueueyError(
+        "ACCESS_DENIED",
+        `the invitation was already used by the machine that became node ${node}: if that node has lost its data, run kqueuey cluster replace ${node}; to add another node, run kqueuey cluster invite`,
       );
     }
     if (wallMs() > invitation.endsMs) throw denied("the invitation has expired");
-    const taken = { ...invitation, takenBy };
-    if (await settings.put(INVITATIONS + id, JSON.stringify(taken), { from: text })) return taken;
-    // The invitation was redeemed concurrently, possibly by the same directory retrying after a lost response. Check it
-    // again.
-    return this.redeem(token, takenBy);
+    return found;
   }
 
   #all(): readonly (readonly [string, Invitation])[] {

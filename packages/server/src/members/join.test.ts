@@ -1,10 +1,13 @@
 /** Tests the retries of a joining node against a stubbed `fetch`. */
 import fs from "node:fs";
+import net from "node:net";
 import os from "node:os";
 import path from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { loadConfig } from "../config/load.ts";
 import { joinCluster } from "./join.ts";
+
+const ANY_PORTS = { clientListen: "127.0.0.1:0", peerListen: "127.0.0.1:0" };
 
 function emptyDirectory(): string {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-join-"));
@@ -21,6 +24,7 @@ test("a joining node retries after 429, 502 and 504 responses", async () => {
     join: "http://balancer.example",
     token: "kqj_word",
     storageDirectory: emptyDirectory(),
+    ...ANY_PORTS,
   };
   const { config } = loadConfig({ flags, env: {}, readFile: () => "" });
   const responses = [429, 502, 504].map((status) => new Response("<h1>Later</h1>", { status }));
@@ -48,7 +52,7 @@ test("a joining node tries the next address when the first one times out", async
     throw new DOMException("The operation was aborted due to timeout", "TimeoutError");
   });
   const join = "http://first.example,http://second.example";
-  const flags = { join, token: "kqj_word", storageDirectory };
+  const flags = { join, token: "kqj_word", storageDirectory, ...ANY_PORTS };
   const { config } = loadConfig({ flags, env: {}, readFile: () => "" });
   expect(await joinCluster(config)).toMatchObject({ clusterId: "orders", nodeId: 4 });
   const failure = await joinCluster({
@@ -57,4 +61,40 @@ test("a joining node tries the next address when the first one times out", async
     join: ["http://first.example", "http://third.example"],
   }).catch((error: unknown) => error);
   expect(String(failure)).toContain("could not join the cluster through http://third.example");
+});
+
+function configWith(changes: Readonly<Record<string, string>>) {
+  const flags = { token: "kqj_word", storageDirectory: emptyDirectory(), ...ANY_PORTS, ...changes };
+  return loadConfig({ flags, env: {}, readFile: () => "" }).config;
+}
+
+test("a node with an occupied port or a missing certificate does not ask to join", async () => {
+  const other = net.createServer();
+  await new Promise<void>((resolve) => other.listen(0, "127.0.0.1", resolve));
+  onTestFinished(() => void other.close());
+  const address = other.address();
+  const clientListen = `127.0.0.1:${typeof address === "object" ? address?.port : 0}`;
+  const fetch = vi.fn();
+  vi.stubGlobal("fetch", fetch);
+  const join = "http://first.example";
+  await expect(joinCluster(configWith({ join, clientListen }))).rejects.toThrow("is in use");
+  const peerTlsDirectory = emptyDirectory();
+  await expect(joinCluster(configWith({ join, peerTlsDirectory }))).rejects.toThrow("tls.crt");
+  expect(fetch).not.toHaveBeenCalled();
+});
+
+test("a token without a join address does not bootstrap a new cluster", async () => {
+  await expect(joinCluster(configWith({}))).rejects.toThrow("join is required with token");
+});
+
+test("a joining node does not follow https to http, and gives up on an untrusted certificate", async () => {
+  const cause = Object.assign(new Error("self-signed"), { code: "SELF_SIGNED_CERT_IN_CHAIN" });
+  const origins: string[] = [];
+  vi.stubGlobal("fetch", async (url: URL) => {
+    if (origins.push(url.origin) > 1) throw new TypeError("fetch failed", { cause });
+    return Response.json({ leader: "http://leader.example" }, { status: 421 });
+  });
+  const join = "https://first.example";
+  await expect(joinCluster(configWith({ join }))).rejects.toThrow("TLS certificate failed");
+  expect(origins).toEqual([join, join]);
 });

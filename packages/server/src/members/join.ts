@@ -11,6 +11,15 @@ import { formatAddress, isWildcard, type PeerConfig, parseAddress } from "../con
 import type { ServerConfig } from "../config/spec.ts";
 import { configInvalid } from "../config/startup-errors.ts";
 import { readSmallFile, writeSmallFile } from "../host/small-files.ts";
+import { hasIdentity } from "./founding-check.ts";
+import {
+  type HttpResponse,
+  isCertificateError,
+  ownAuthorities,
+  type PostOptions,
+  postJson,
+} from "./join-http.ts";
+import { preflight } from "./join-preflight.ts";
 import type { JoinResponse } from "./members.ts";
 
 const FILE = "joined.json";
@@ -65,10 +74,14 @@ export async function joinCluster(config: ServerConfig): Promise<ServerConfig | 
   const path = join(config.storageDirectory, FILE);
   const known = read(path);
   if (known?.welcome !== undefined) return configFor(config, known.welcome);
-  if (config.join === undefined) return undefined;
-  // The directory already belongs to a cluster.
-  if (readSmallFile(join(config.storageDirectory, "node.meta")) !== undefined) return undefined;
+  if (hasIdentity(config.storageDirectory)) return undefined;
   const { token } = config;
+  if (config.join === undefined) {
+    if (token === undefined || config.peers.length > 1) return undefined;
+    throw configInvalid(
+      "join is required with token: without it, the node would bootstrap a new cluster instead of joining one",
+    );
+  }
   if (token === undefined)
     throw configInvalid("token is required with join: create one with kqueuey cluster invite");
   const address = config.peerAddress ?? config.peerListen;
@@ -78,6 +91,7 @@ export async function joinCluster(config: ServerConfig): Promise<ServerConfig | 
       `peerAddress is required when peerListen is ${listens}: set it to the address at which the other nodes reach this one`,
     );
   }
+  const security = await preflight(config);
   const directory = known?.directory ?? randomBytes(12).toString("hex");
   const draft = {
     directory,
@@ -86,9 +100,9 @@ export async function joinCluster(config: ServerConfig): Promise<ServerConfig | 
   };
   write(path, draft);
   const welcome = await requestJoin(config.join, {
-    token,
-    directory,
-    peerAddress: formatAddress(address),
+    body: JSON.stringify({ token, directory, peerAddress: formatAddress(address), security }),
+    authorities: ownAuthorities(config),
+    timeoutMs: JOIN_TIMEOUT_MS,
   });
   write(path, { ...draft, welcome });
   return configFor(config, welcome);
@@ -110,12 +124,10 @@ function configFor(
   return { ...config, clusterId, nodeId, peers };
 }
 
-async function requestJoin(
-  urls: readonly string[],
-  request: Readonly<Record<string, string>>,
-): Promise<JoinResponse> {
+async function requestJoin(urls: readonly string[], request: PostOptions): Promise<JoinResponse> {
   const untilMs = performance.now() + JOIN_TIMEOUT_MS;
   const tried = new Set<string>();
+  const untrusted = new Set<string>();
   let candidates = urls;
   for (let at = 0; ; at++) {
     const url = candidates[at % candidates.length] ?? "";
@@ -126,6 +138,8 @@ async function requestJoin(
     // Only the leader admits nodes, and other nodes redirect to it. Keep the configured URLs as well, because the
     // leader may be down by the time it is contacted.
     const { leader, why } = result;
+    if (result.isUntrusted === true) untrusted.add(url);
+    if (urls.every((each) => untrusted.has(each))) throw joinFailed(url, why);
     candidates = leader === undefined ? urls : [leader, ...urls];
     if (performance.now() > untilMs) {
       // One unresponsive address can use up the whole timeout, so the addresses not yet tried still get one attempt.
@@ -147,30 +161,35 @@ const RETRYABLE_STATUSES: ReadonlySet<number> = new Set([421, 429, 502, 503, 504
 type JoinResult =
   | { readonly kind: "welcome"; readonly welcome: JoinResponse }
   | { readonly kind: "rejected"; readonly why: string }
-  | { readonly kind: "retry"; readonly why: string; readonly leader: string | undefined };
+  | {
+      readonly kind: "retry";
+      readonly why: string;
+      readonly leader: string | undefined;
+      readonly isUntrusted?: boolean;
+    };
 
-async function post(url: URL, request: Readonly<Record<string, string>>): Promise<JoinResult> {
-  let status: number;
-  let text: string;
+async function post(url: URL, request: PostOptions): Promise<JoinResult> {
+  let response: HttpResponse;
   try {
-    const headers = { "content-type": "application/json" };
-    const body = JSON.stringify(request);
-    const signal = AbortSignal.timeout(JOIN_TIMEOUT_MS);
-    const response = await fetch(url, { method: "POST", headers, body, signal });
-    status = response.status;
-    text = await response.text();
+    response = await postJson(url, request);
   } catch (error) {
-    const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
-    return { kind: "retry", why: `it is unreachable (${String(cause)})`, leader: undefined };
+    const isUntrusted = isCertificateError(error);
+    const why = isUntrusted
+      ? `its TLS certificate failed verification (${String(error)}): use an address that the certificate names, and put the cluster's ca.crt in the directory of --client-tls-directory`
+      : `it is unreachable (${String(error)})`;
+    return { kind: "retry", why, leader: undefined, isUntrusted };
   }
+  const { status, text } = response;
   const parsedBody = parse(text);
   if (status === 200) {
     const welcome = welcomeSchema.safeParse(parsedBody);
     if (welcome.success) return { kind: "welcome", welcome: welcome.data };
   }
   const { message = text.trim(), leader } = errorSchema.safeParse(parsedBody).data ?? {};
+  // The token is a secret, so a request that was sent over TLS is never repeated in plaintext.
+  const isDowngrade = url.protocol === "https:" && leader?.startsWith("https:") === false;
   return RETRYABLE_STATUSES.has(status)
-    ? { kind: "retry", why: message, leader }
+    ? { kind: "retry", why: message, leader: isDowngrade ? undefined : leader }
     : { kind: "rejected", why: message };
 }
 

@@ -6,6 +6,7 @@ import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { Invitations } from "./invitations.ts";
 import { MemberChanges } from "./member-changes.ts";
 import { Members } from "./members.ts";
+import { Replacements } from "./replacements.ts";
 
 function membersOf(cluster: MemoryCluster): Members {
   const { engine, settings } = cluster.leader;
@@ -13,6 +14,10 @@ function membersOf(cluster: MemoryCluster): Members {
     clusterId: "prod",
     engine,
     settings,
+    security: {
+      joinProblems: (_id, { auth }) => (auth === "off" ? ["set --auth"] : []),
+      joinFlags: () => [],
+    },
     monotonicMs: () => monotonic(cluster.time.nowMs),
     wallMs: () => cluster.nowMs(),
   });
@@ -68,8 +73,10 @@ async function inviteFourth() {
   return { cluster, newcomer, replaced, request };
 }
 
-test("replacing a node clears its drain and zone settings, also when the join is retried", async () => {
+test("replacing a dead node clears its drain and zone settings, also when the join is retried", async () => {
   const { cluster, newcomer, replaced, request } = await inviteFourth();
+  cluster.nodes.find(({ id }) => id === replaced)?.crash();
+  cluster.advance(5_000);
   const { settings } = cluster.leader;
   const settingNames = [`drained/${replaced}`, `zones/${replaced}`];
   const members = membersOf(cluster);
@@ -78,6 +85,43 @@ test("replacing a node clears its drain and zone settings, also when the join is
     expect(await members.join(request)).toMatchObject({ nodeId: newcomer });
     expect(settingNames.map((name) => settings.get(name))).toEqual([undefined, undefined]);
   }
+});
+
+test("a healthy node is not removed while its successor has not started", async () => {
+  const { cluster, newcomer, replaced, request } = await inviteFourth();
+  cluster.nodes.find(({ id }) => id === newcomer)?.crash();
+  const members = membersOf(cluster);
+  await members.join(request);
+  cluster.advance(5_000);
+  await new Replacements(members, { info: () => undefined, warn: () => undefined }).check();
+  const roleOf = (node: number) => members.list().find(({ id }) => id === node)?.role;
+  expect([roleOf(replaced), roleOf(newcomer)]).toEqual(["voter", "joining"]);
+});
+
+test.each(["follower", "leader"] as const)(
+  "any leader removes a replaced %s once its successor votes",
+  async (role) => {
+    const cluster = new MemoryCluster({ nodes: 4 });
+    const { settings } = cluster.leader;
+    const replaces = cluster[role].id;
+    const node = cluster.nodes.find(({ id, leads }) => !leads && id !== replaces)?.id ?? 0;
+    const invitations = new Invitations({ clusterId: "prod", settings, wallMs: () => 0 });
+    await invitations.redeem(await invitations.create({ node, replaces, endsMs: 1 }), "a");
+    const logger = { info: () => undefined, warn: () => undefined };
+    for (let step = 0; step < 2; step++) {
+      await new Replacements(membersOf(cluster), logger).check();
+      cluster.advance(1_000);
+    }
+    expect(cluster.leader.settings.get(REMOVED + replaces)).toBe("yes");
+  },
+);
+
+test("a node with mismatched security settings is not admitted, and its token stays valid", async () => {
+  const { cluster, newcomer, request } = await inviteFourth();
+  const members = membersOf(cluster);
+  const security = { clientTls: "off", peerTls: "off", auth: "off", sealingKeys: [] } as const;
+  await expect(members.join({ security, ...request })).rejects.toThrow("set --auth");
+  expect(await members.join({ ...request, directory: "b" })).toMatchObject({ nodeId: newcomer });
 });
 
 test("a node that was removed cannot rejoin with its old invitation", async () => {

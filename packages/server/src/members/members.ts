@@ -10,10 +10,12 @@ import { LEVEL_2, type NodeEngine, REMOVED } from "@kqueuey/replica";
 import { callEngine } from "../broker/engine-call.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
+import { requireSettingsLevel } from "../broker/settings/feature-level.ts";
 import { deleteZone, zoneOf } from "../broker/settings/zone-settings.ts";
-import { DRAINED } from "./drain-controller.ts";
+import { DRAINED, isServing } from "./drain-controller.ts";
 import { type Invitation, Invitations } from "./invitations.ts";
 import { MemberChanges } from "./member-changes.ts";
+import type { NodeSecurity } from "./node-security.ts";
 import { zoneRisk } from "./zones.ts";
 
 /** A member as the leader sees it. */
@@ -55,6 +57,8 @@ interface JoinRequest {
   readonly token: string;
   readonly directory: string;
   readonly peerAddress: string;
+  /** Undefined if the node runs an older version. */
+  readonly security?: NodeSecurity | undefined;
 }
 
 /** The response to a joining node. */
@@ -72,6 +76,12 @@ export interface MembersDeps {
   readonly clusterId: string;
   readonly engine: NodeEngine;
   readonly settings: ClusterSettings;
+  readonly security: {
+    /** Lists what the joining node `id` must change in its security settings. */
+    joinProblems(id: number, security: NodeSecurity): readonly string[];
+    /** Returns the arguments of `kqueuey serve` that give the new node `id` the cluster's security settings. */
+    joinFlags(id: number): readonly string[];
+  };
   monotonicMs(): MonotonicMs;
   wallMs(): number;
 }
@@ -168,13 +178,18 @@ export class Members {
   async invite(options: {
     readonly lastsMs: number;
     readonly replaces?: number | undefined;
-  }): Promise<{ readonly token: string; readonly nodeId: number; readonly endsMs: number }> {
+  }): Promise<{
+    readonly token: string;
+    readonly nodeId: number;
+    readonly endsMs: number;
+    readonly flags: readonly string[];
+  }> {
     const { replaces } = options;
     if (replaces !== undefined) this.#requireMember(replaces);
     const node = this.#nextId();
     const endsMs = this.#deps.wallMs() + options.lastsMs;
     const token = await this.#invitations.create({ node, replaces, endsMs });
-    return { token, nodeId: node, endsMs };
+    return { token, nodeId: node, endsMs, flags: this.#deps.security.joinFlags(node) };
   }
 
   /** Admits a node that presents a valid token. The node may retry if the response was lost. */
@@ -185,9 +200,20 @@ export class Members {
   async #join(joinRequest: JoinRequest): Promise<JoinResponse> {
     const { clusterId, engine } = this.#deps;
     const { directory, peerAddress, token } = joinRequest;
-    const taken = this.#memberAt(peerAddress);
+    this.#checkJoin(this.#invitations.verify(token, directory), joinRequest);
     const invitation = await this.#invitations.redeem(token, directory);
     const id = nodeId(invitation.node);
+    engine.addressBook.introduce({ id, address: peerAddress });
+    this.#introduced.set(id, peerAddress);
+    await this.#admit(id, invitation);
+    const others = engine.members.filter((each) => each.id !== id);
+    const all = [...others, { id, address: peerAddress }];
+    const members = all.map((each) => ({ id: each.id, peerAddress: each.address }));
+    return { clusterId, nodeId: id, members };
+  }
+
+  /** Throws if the invited node cannot join as it is configured. The token then remains valid. */
+  #checkJoin({ node: id, replaces }: Invitation, { peerAddress, security }: JoinRequest): void {
     if (this.#isRemoved(id)) {
       const why = `the invitation was for node ${id}, which has since been removed`;
       throw new KQueueyError(
@@ -195,21 +221,32 @@ export class Members {
         `${why}: create a new one with kqueuey cluster invite`,
       );
     }
-    if (taken !== undefined && taken !== id && taken !== invitation.replaces) {
-      const why = `node ${taken} already uses the peer address ${peerAddress}`;
-      throw new KQueueyError(
-        "INVALID_ARGUMENT",
-        `${why}: give the joining node its own --peer-listen`,
-      );
+    const problems = security === undefined ? [] : this.#deps.security.joinProblems(id, security);
+    if (problems.length > 0) {
+      const text = `node ${id} was not admitted, and the token is still valid: ${problems.join("; ")}`;
+      throw new KQueueyError("INVALID_ARGUMENT", text);
     }
-    engine.addressBook.introduce({ id, address: peerAddress });
-    this.#introduced.set(id, peerAddress);
-    await this.#admit(id, invitation);
-    if (invitation.replaces !== undefined) await this.#clearSettings(invitation.replaces);
-    const others = engine.members.filter((each) => each.id !== id);
-    const all = [...others, { id, address: peerAddress }];
-    const members = all.map((each) => ({ id: each.id, peerAddress: each.address }));
-    return { clusterId, nodeId: id, members };
+    const taken = this.#memberAt(peerAddress);
+    if (taken === undefined || taken === id) return;
+    const why = `node ${taken} already uses the peer address ${peerAddress}`;
+    const next = "give the joining node its own --peer-listen";
+    if (taken !== replaces) throw new KQueueyError("INVALID_ARGUMENT", `${why}: ${next}`);
+    // A node that has just stopped still counts as healthy for a moment, so the joining node retries.
+    if (this.#isHealthy(taken))
+      throw new KQueueyError("UNAVAILABLE", `${why}: stop it, or ${next}`);
+  }
+
+  /** On the leader, returns a replacement whose successor votes and is ready while the old node is still a member. */
+  dueReplacement(): { readonly replaced: number; readonly successor: number } | undefined {
+    const { engine, monotonicMs } = this.#deps;
+    if (engine.replica(CATALOGUE)?.isLeader !== true) return undefined;
+    for (const { node: successor, replaces: replaced } of this.#invitations.redeemed) {
+      if (replaced === undefined || !this.#isMember(replaced)) continue;
+      const report = engine.reports(monotonicMs()).find(({ id }) => id === successor);
+      const isReady = report !== undefined && isServing(report);
+      if (isReady && this.#voters().includes(successor)) return { replaced, successor };
+    }
+    return undefined;
   }
 
   #memberAt(peerAddress: string): NodeId | undefined {
@@ -279,6 +316,7 @@ export class Members {
       await settings.delete(DRAINED + id);
       return;
     }
+    requireSettingsLevel(this.#deps.engine, "draining a node");
     if (this.#serving().every((each) => each.id === id)) {
       const why = `no other node could serve clients while node ${id} is drained`;
       throw new KQueueyError("UNSAFE", `${why}: first bring another node back or undo its drain`);
@@ -303,12 +341,17 @@ export class Members {
     await deleteZone(settings, id);
   }
 
+  /**
+   * Adds the node. A node that it replaces is removed in the same change only if it is down. A healthy one keeps its
+   * vote until `Replacements` removes it.
+   */
   async #admit(id: NodeId, { replaces }: Invitation): Promise<void> {
-    const { members } = this.#changes.status().membership;
-    const isMember = (node: number): boolean => members.some((each) => each.id === node);
     const add = { kind: "add", id } as const;
-    if (replaces === undefined || !isMember(replaces)) await this.#changes.apply([add]);
-    else await this.#applyRemoval(replaces, [{ kind: "remove", id: nodeId(replaces) }, add]);
+    if (replaces !== undefined && this.#isMember(replaces) && !this.#isHealthy(replaces)) {
+      const remove = { kind: "remove", id: nodeId(replaces) } as const;
+      await this.#applyRemoval(replaces, this.#isMember(id) ? [remove] : [remove, add]);
+    } else await this.#changes.apply([add]);
+    if (replaces !== undefined && !this.#isMember(replaces)) await this.#clearSettings(replaces);
   }
 
   /**
@@ -333,10 +376,16 @@ export class Members {
     return members.filter(({ role }) => role === "voter").map(({ id }) => id);
   }
 
+  #isMember(id: number): boolean {
+    return this.#changes.status().membership.members.some((member) => member.id === id);
+  }
+
+  #isHealthy(id: number): boolean {
+    return this.list().some((each) => each.id === id && each.healthy);
+  }
+
   #isRemoved(id: number): boolean {
-    const { members } = this.#changes.status().membership;
-    const isMember = members.some((member) => member.id === id);
-    return !isMember && this.#deps.settings.get(REMOVED + id) !== undefined;
+    return !this.#isMember(id) && this.#deps.settings.get(REMOVED + id) !== undefined;
   }
 
   #requireMember(id: number): void {

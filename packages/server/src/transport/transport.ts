@@ -198,6 +198,11 @@ export class Transport implements Net {
     return this.#links.get(key(peer, "main"))?.isUp ?? false;
   }
 
+  /** Returns true if the peer has an open connection to this node. `isUp` is about the opposite direction. */
+  isConnectedFrom(peer: NodeId): boolean {
+    return this.#incoming.has(key(peer, "main"));
+  }
+
   /** Ends every connection and stops listening. */
   async close(): Promise<void> {
     if (this.#closed) return;

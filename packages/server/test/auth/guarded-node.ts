@@ -3,7 +3,9 @@ import type { KeyAdmin } from "../../src/auth/keys/key-admin.ts";
 import { NodeAccess } from "../../src/auth/node-access.ts";
 import { loadConfig } from "../../src/config/load.ts";
 import type { ServerConfig } from "../../src/config/spec.ts";
+import { nodeClock } from "../../src/host/clock.ts";
 import { ClientPort } from "../../src/lifecycle/client-port.ts";
+import { Members } from "../../src/members/members.ts";
 import { Conditions } from "../../src/observe/conditions.ts";
 import { createLogger } from "../../src/observe/log.ts";
 import { Histogram } from "../../src/observe/metrics/histogram.ts";
@@ -33,9 +35,18 @@ export async function startGuardedNode(changes: Partial<ServerConfig> = {}): Pro
   });
   const conditions = new Conditions(logger, () => 0);
   const access = new NodeAccess(config, { engine, settings, conditions, logger });
+  const clock = { monotonicMs: () => nodeClock.monotonicMs(), wallMs: () => nodeClock.nowMs() };
+  const members = new Members({
+    clusterId: config.clusterId,
+    engine,
+    settings,
+    security: access,
+    ...clock,
+  });
   const port = new ClientPort(config, {
     engine,
     settings,
+    members,
     conditions,
     access,
     certificate: undefined,

@@ -10,6 +10,7 @@ import { addClusterOptions, type ClusterOptions, print } from "../../cluster/clu
 import { type ClusterNode, callMembersApi, listNodes } from "../../cluster/members-api.ts";
 import type { CliContext } from "../../environment.ts";
 import { CLEAR_LINE, truncateToScreen } from "../../render/progress.ts";
+import { shellWord } from "../../render/shell-word.ts";
 import { formatCount, formatTime } from "../../render/table.ts";
 
 const node = countParser(1, 65_535);
@@ -46,8 +47,8 @@ export function addClusterReplace(parent: Command, context: CliContext): void {
     .command("replace")
     .summary("replace a failed or retiring node")
     .description(
-      "Prints the command to run on the new machine. When the new node joins, the old node is " +
-        "removed permanently; until then nothing changes. The old node may already be down.",
+      "Prints the command to run on the new machine. A running node is removed permanently once " +
+        "the new node is a voter. A node that is down is removed as soon as the new node joins.",
     )
     .argument("<node>", "id of the node to replace (see kqueuey cluster nodes)", node)
     .addOption(expiry())
@@ -151,11 +152,17 @@ async function invite(
 ): Promise<void> {
   const { nodes } = await listNodes(context, options);
   const request = { action: "invite", lastsMs: options.expires, ...(replaces && { replaces }) };
-  const { token, nodeId, endsMs } = await callMembersApi(context, options, request);
+  const { token, nodeId, endsMs, flags } = await callMembersApi(context, options, request);
   const ends = formatTime(Number(endsMs));
   // In a clone of the repository the program is only available through npx.
   const program = context.env["npm_command"] === "exec" ? "npx kqueuey" : "kqueuey";
-  const newNode = { program, token: String(token), id: Number(nodeId), replaces };
+  const newNode = {
+    program,
+    token: String(token),
+    id: Number(nodeId),
+    replaces,
+    flags: Array.isArray(flags) ? flags.map(String) : [],
+  };
   const { command, notes } = joinCommand(nodes, newNode);
   const replacement = replaces === undefined ? "" : ` and replaces node ${replaces}`;
   const first = `Run this on the new machine before ${ends}; it joins as node ${nodeId}${replacement}:`;
@@ -224,9 +231,11 @@ function joinCommand(
     readonly token: string;
     readonly id: number;
     readonly replaces: number | undefined;
+    /** The arguments that give the node the cluster's security settings. */
+    readonly flags: readonly string[];
   },
 ): { readonly command: string; readonly notes: readonly string[] } {
-  const { program, token, id, replaces } = newNode;
+  const { program, token, id, replaces, flags } = newNode;
   const leader =
     nodes.find(({ role }) => role === "leader")?.clientUrl ?? nodes[0]?.clientUrl ?? "";
   const ports = nodes.flatMap(({ clientUrl, peerAddress }) => [
@@ -244,6 +253,15 @@ function joinCommand(
   const notes = isLocal
     ? []
     : ["Replace HOST with the address at which peers and clients reach the new machine."];
+  if (flags.length > 0) {
+    lines.push(...flagLines(flags));
+    const certificate = flags.some((flag) => flag.endsWith("-tls-directory"))
+      ? ` The certificate must be the new node's own: issue it with kqueuey certs ${id}=${host}.`
+      : "";
+    notes.push(
+      `The security settings are the leader's: put the files at these paths first, or change the paths.${certificate}`,
+    );
+  }
   const zone = emptiestZone(nodes, replaces);
   if (zone !== undefined) {
     lines.push(`--zone ${zone}`);
@@ -252,6 +270,15 @@ function joinCommand(
     );
   }
   return { command: `  ${lines.join(" \\\n    ")}`, notes };
+}
+
+/** Quotes the arguments, and puts each flag on a line of its own. */
+function flagLines(words: readonly string[]): readonly string[] {
+  const lines: string[] = [];
+  for (const word of words) {
+    lines.push(word.startsWith("--") ? shellWord(word) : `${lines.pop()} ${shellWord(word)}`);
+  }
+  return lines;
 }
 
 /** Returns the zone with the fewest nodes, or undefined if the nodes have no zones. */

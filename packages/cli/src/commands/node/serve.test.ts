@@ -24,6 +24,7 @@ test("a joining node handles SIGHUP as a reload, and exits on SIGTERM without wa
   const address = cluster.address();
   const port = typeof address === "object" ? address?.port : undefined;
   const flags = ["--join", `http://127.0.0.1:${port}`, "--token", "kqj_x"];
+  flags.push("--client-listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0");
   const ended = await t.run("serve", ...flags, "--storage-directory", directory);
   expect(ended).toEqual({ code: 0, out: "", err: "" });
   expect(steps).toEqual(["is a service", "asks to join"]);

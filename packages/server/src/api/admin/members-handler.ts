@@ -8,6 +8,7 @@ import * as z from "zod";
 import type { PlainHandler, PlainRequest } from "../../http/exchange.ts";
 import { isJson, json, parseJson } from "../../http/json.ts";
 import type { Members } from "../../members/members.ts";
+import { nodeSecuritySchema } from "../../members/node-security.ts";
 
 const MINUTE_MS = 60_000;
 const INVITATION_MS = 60 * MINUTE_MS;
@@ -30,6 +31,7 @@ const joinRequestSchema = z.object({
   token: z.string().max(1_000),
   directory: z.string().min(1).max(100),
   peerAddress: z.string().min(1).max(300),
+  security: nodeSecuritySchema.optional(),
 });
 
 /** Dependencies of the membership handlers. */

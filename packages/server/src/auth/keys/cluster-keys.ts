@@ -14,6 +14,8 @@ import { SealingKey } from "./sealing-key.ts";
 const GENERATED_SEALING_KEY = "access/sealing";
 /** The size of the cache of decrypted keys. */
 const CACHE_MAX = 20_000;
+/** Finds the sealing key's fingerprint in a stored key without parsing it. The current secret precedes the old one. */
+const FINGERPRINT_PATTERN = /"secret":"(\w+)\./;
 
 interface CacheEntry {
   /** The value of `changes` when this entry was last validated. */
@@ -48,12 +50,17 @@ export class ClusterKeys implements KeySource {
   readonly #cache = new Map<string, CacheEntry>();
   #sealingKeys: readonly SealingKey[];
   #generated: { readonly text: string; readonly keys: readonly SealingKey[] } | undefined;
+  /** The cached result of `#usedFingerprints`, until a setting changes. */
+  #used: Map<string, string> | undefined;
 
   constructor(options: ClusterKeysDeps) {
     this.#settings = options.settings;
     this.#sealingKeys = options.sealingKeys;
     this.#onUndecryptable = options.onUndecryptable;
     this.#changes = options.changes;
+    options.settings.onChange(() => {
+      this.#used = undefined;
+    });
   }
 
   /** Replaces the operator's sealing keys and clears the cache. */
@@ -97,6 +104,33 @@ export class ClusterKeys implements KeySource {
    */
   get isSealedByOperator(): boolean {
     return this.#sealingKeys.length > 0;
+  }
+
+  /** The fingerprints of the operator's sealing keys that another node needs: the first one, and those in use. */
+  get requiredFingerprints(): readonly string[] {
+    const used = this.#usedFingerprints();
+    const own = this.#sealingKeys.map(({ fingerprint }) => fingerprint);
+    return own.filter((fingerprint, index) => index === 0 || used.has(fingerprint));
+  }
+
+  /** Returns an access key whose sealing key this node lacks, and whether that is true of all stored keys. */
+  findUndecryptable(): { readonly id: string; readonly isAll: boolean } | undefined {
+    const used = this.#usedFingerprints();
+    const own = this.#decryptionKeys().map(({ fingerprint }) => fingerprint);
+    const missing = [...used].filter(([fingerprint]) => !own.includes(fingerprint));
+    const [first] = missing;
+    return first && { id: first[1], isAll: missing.length === used.size };
+  }
+
+  /** Maps the fingerprint of each sealing key that encrypted a stored secret to the id of one such access key. */
+  #usedFingerprints(): ReadonlyMap<string, string> {
+    if (this.#used !== undefined) return this.#used;
+    this.#used = new Map();
+    for (const { name, value } of this.#settings.list(KEY_PREFIX)) {
+      const fingerprint = FINGERPRINT_PATTERN.exec(value)?.[1];
+      if (fingerprint !== undefined) this.#used.set(fingerprint, name.slice(KEY_PREFIX.length));
+    }
+    return this.#used;
   }
 
   /** The sealing key that encrypts new secrets. Generates the cluster's own key if necessary. */

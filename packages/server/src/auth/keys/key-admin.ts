@@ -59,6 +59,8 @@ export interface KeyAdminDeps {
   readonly fileKeys: KeySource;
   /** The wall clock. */
   readonly wallMs: () => number;
+  /** Throws if a node could still be rolled back to a version that ignores `SECURED_SETTING`. */
+  readonly requireLevel?: () => void;
 }
 
 /** The administrative operations on the cluster's access keys. */
@@ -206,6 +208,7 @@ export class KeyAdmin {
         "this cluster is already secured and requires access keys",
       );
     }
+    if (settings.get(SECURED_SETTING) === undefined) this.#deps.requireLevel?.();
     const fields = { allow: [ALL], createdBy: by };
     const key = former ?? (await this.#create(id, fields, suppliedSecret ?? newSecret()));
     // Write the setting only if it is absent. A concurrent call may already have written it, and overwriting it would

@@ -8,6 +8,7 @@ import type { NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import type { ClusterSettings } from "../settings/cluster-settings.ts";
+import { requireSettingsLevel } from "../settings/feature-level.ts";
 
 const PREFIX = "paused/";
 
@@ -47,6 +48,7 @@ export class QueuePauses {
     return this.#calls.onQueue(context, queue, async (location) => {
       // The local replica may be stale and still list a queue that was deleted.
       await this.#calls.confirmLocation(context, queue, location);
+      if (isPaused) requireSettingsLevel(this.#engine, "pausing a queue");
       const name = `${PREFIX}${location.queueId}`;
       const isChanged = isPaused
         ? await this.#settings.put(name, String(this.#wallMs()), { from: undefined })

@@ -1,0 +1,35 @@
+/** Tests the readiness of a node that lacks a sealing key. */
+import { monotonic } from "@kqueuey/base";
+import { expect, test, vi } from "vitest";
+import { loadConfig } from "../config/load.ts";
+import { Conditions } from "../observe/conditions.ts";
+import { createLogger } from "../observe/log.ts";
+import { MemoryCluster } from "../testing/memory-cluster.ts";
+import { KEY_PREFIX } from "./keys/key-record.ts";
+import { SealingKey } from "./keys/sealing-key.ts";
+import { NodeAccess } from "./node-access.ts";
+
+test("a node that lacks a sealing key is not ready, unless it verifies some keys and no peer does better", async () => {
+  const cluster = new MemoryCluster({ nodes: 3 });
+  const { engine, settings } = cluster.leader;
+  const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
+  const logger = createLogger({ level: "silent", format: "json", fields: {} });
+  const conditions = new Conditions(logger, () => 0);
+  const access = new NodeAccess(config, { engine, settings, conditions, logger });
+  const reasonWith = (...names: readonly string[]): string | undefined =>
+    access.unreadyReason(() =>
+      engine
+        .peerReports(monotonic(cluster.time.nowMs))
+        .map((report) => ({ ...report, conditions: names })),
+    );
+  const secret = new SealingKey("another node's key").encrypt("secret", "shop");
+  await settings.put(`${KEY_PREFIX}shop`, JSON.stringify({ allow: [], secret, createdAtMs: 0 }));
+  // Without authentication, the node verifies no keys anyway.
+  expect(reasonWith()).toBeUndefined();
+
+  await access.keys.secure("admin", "test");
+  await vi.waitFor(() => expect(reasonWith()).toContain("sealingKeyFile"), { timeout: 20_000 });
+  expect(reasonWith("keys.sealed")).toBeUndefined();
+  await settings.delete(`${KEY_PREFIX}admin`);
+  await vi.waitFor(() => expect(reasonWith("keys.sealed")).toBeDefined(), { timeout: 20_000 });
+});

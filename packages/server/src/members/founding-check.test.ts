@@ -1,0 +1,53 @@
+/** Tests that a node with an empty directory does not bootstrap a cluster where peers expect a member. */
+import fs from "node:fs";
+import net from "node:net";
+import os from "node:os";
+import path from "node:path";
+import tls from "node:tls";
+import { incarnation, nodeId } from "@kqueuey/base";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { loadConfig } from "../config/load.ts";
+import { encodeHello, PEER_PROTOCOL_VERSION } from "../transport/handshake.ts";
+import { checkFounding } from "./founding-check.ts";
+
+const host = "127.0.0.1";
+
+async function freePort(): Promise<number> {
+  const server = net.createServer();
+  await new Promise<void>((resolve) => server.listen(0, host, resolve));
+  const address = server.address();
+  await new Promise((resolve) => server.close(resolve));
+  return typeof address === "object" ? (address?.port ?? 0) : 0;
+}
+
+const hello = encodeHello({
+  protocol: PEER_PROTOCOL_VERSION,
+  clusterId: new Uint8Array(16),
+  from: nodeId(2),
+  to: nodeId(4),
+  incarnation: incarnation(1),
+  channel: "main",
+  nonce: 1,
+});
+
+test.each([
+  ["in plaintext", (port: number) => net.connect({ host, port }).end(hello)],
+  ["over TLS", (port: number) => tls.connect({ host, port, servername: "node-4" })],
+])("an empty node that a peer dials %s refuses to bootstrap", async (_how, dial) => {
+  const port = await freePort();
+  const storageDirectory = fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-founding-"));
+  const flags = { storageDirectory, peerListen: `${host}:${port}` };
+  const { config } = loadConfig({ flags, env: {}, readFile: () => "" });
+  // The node listens until a peer connects, however slow the machine is.
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  const redial = setInterval(() => dial(port).on("error", () => undefined), 20);
+  onTestFinished(() => {
+    clearInterval(redial);
+    vi.useRealTimers();
+    fs.rmSync(storageDirectory, { recursive: true });
+  });
+  await expect(checkFounding(config)).rejects.toThrow("run kqueuey cluster replace 4");
+  await checkFounding({ ...config, bootstrap: true });
+  fs.writeFileSync(path.join(storageDirectory, "node.meta"), "");
+  await checkFounding(config);
+});
