@@ -2,13 +2,18 @@
 import { type DescMessage, fromBinary, type MessageShape } from "@bufbuild/protobuf";
 import { KQueueyError } from "./errors.ts";
 import { errorMessage } from "./unknown-values.ts";
+import { checkMessage } from "./wire/message-check.ts";
 
-/** Decodes a message from `start` on. Throws MALFORMED_REQUEST if the bytes are invalid. */
+/**
+ * Decodes a message from `start` on. Throws MALFORMED_REQUEST for invalid bytes, and BATCH_TOO_LARGE for too many
+ * fields.
+ */
 export function decodeMessage<S extends DescMessage>(
   schema: S,
   bytes: Uint8Array,
   start = 0,
 ): MessageShape<S> {
+  checkMessage(schema, bytes, start);
   try {
     return fromBinary(schema, bytes.subarray(start));
   } catch (error) {

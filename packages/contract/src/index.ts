@@ -60,6 +60,7 @@ export { errorMessage, isRecord } from "./unknown-values.ts";
 export type { ProtocolVersion } from "./version.ts";
 export { PROTOCOL_HISTORY, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from "./version.ts";
 export type { HotAttribute } from "./wire/attributes.ts";
+export { checkMessage, REQUEST_OBJECTS_MAX } from "./wire/message-check.ts";
 export type { HotPackedMessages, HotReceiptRun, PackedBodies } from "./wire/packed.ts";
 export {
   checkReceiptParts,
@@ -68,6 +69,7 @@ export {
   RECEIPT_PART_BYTES,
   uuidText,
 } from "./wire/packed.ts";
+export { requestTooComplex } from "./wire/reader.ts";
 export type {
   HotIndexedReceiptResult,
   HotReceiptResult,

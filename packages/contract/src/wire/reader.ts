@@ -1,9 +1,11 @@
 /**
  * Reads protobuf fields from untrusted bytes. Invalid input throws MALFORMED_REQUEST and never any other error. Unknown
  * fields are skipped, as protobuf requires. Numbers above 2^53 - 1 are rejected, because JavaScript cannot represent
- * them exactly.
+ * them exactly. A reader for a request also counts its fields, and throws BATCH_TOO_LARGE before a decoder has built
+ * more objects than a valid request needs.
  */
 import { KQueueyError } from "../errors.ts";
+import { RELAXED_LIMITS } from "../limits.ts";
 
 declare const TextDecoder: new (
   label: string,
@@ -13,12 +15,20 @@ declare const TextDecoder: new (
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** Groups (wire types 3 and 4) nest at most this deep in an unknown field. */
 const GROUP_DEPTH_MAX = 32;
+/**
+ * The maximum number of fields in a request, including nested fields and the values of packed lists. The largest valid
+ * request, a send of 1,000 messages with ten attributes each, has about 46,000.
+ */
+const REQUEST_FIELDS_MAX = 65_536;
+/** More fields than any frame can hold. Unlike `Infinity`, it keeps the counter a small integer. */
+const UNLIMITED_FIELDS = 0x3fff_ffff;
 
 /** Iterates over the fields of one message. `enter` and `leave` narrow the range to a nested message. */
 export class WireReader {
   readonly #bytes: Uint8Array;
   #at: number;
   #end: number;
+  #fieldsLeft = UNLIMITED_FIELDS;
   /** Field number of the tag read last. */
   field = 0;
   /** Wire type of the tag read last. */
@@ -28,6 +38,13 @@ export class WireReader {
     this.#bytes = bytes;
     this.#at = start;
     this.#end = end;
+  }
+
+  /** Creates a reader for a client's request, which may have at most `REQUEST_FIELDS_MAX` fields. */
+  static forRequest(bytes: Uint8Array, start: number): WireReader {
+    const reader = new WireReader(bytes, start);
+    reader.#fieldsLeft = REQUEST_FIELDS_MAX;
+    return reader;
   }
 
   /** Reads the next tag into `field` and `wireType`; false at the end of the message. */
@@ -97,6 +114,7 @@ export class WireReader {
     // Every value ends with a byte below 0x80.
     let count = 0;
     for (let at = this.#at; at < end; at++) if ((this.#bytes[at] ?? 0) < 0x80) count += 1;
+    this.#countFields(count);
     const values = new Uint32Array(count);
     for (let i = 0; this.#at < end; i++) values[i] = this.#varint32();
     this.#end = outer;
@@ -129,6 +147,22 @@ export class WireReader {
   /** Skips the field whose tag was just read. */
   skip(): void {
     this.#skip(this.wireType, this.field, 0);
+  }
+
+  /** Skips the field whose tag was just read, which must have the given wire type. */
+  skipAs(wireType: number): void {
+    this.#expect(wireType);
+    this.skip();
+  }
+
+  /** Skips a packed list whose values have the given wire type. Each value counts as a field. */
+  skipPacked(wireType: number): void {
+    const outer = this.enter();
+    while (this.#at < this.#end) {
+      this.#countFields(1);
+      this.#skip(wireType, this.field, 0);
+    }
+    this.leave(outer);
   }
 
   #skip(wireType: number, field: number, depth: number): void {
@@ -170,6 +204,11 @@ export class WireReader {
     throw malformed("a group has no end tag");
   }
 
+  #countFields(count: number): void {
+    this.#fieldsLeft -= count;
+    if (this.#fieldsLeft < 0) throw requestTooComplex(`${REQUEST_FIELDS_MAX} fields`);
+  }
+
   #expect(wireType: number): void {
     if (this.wireType !== wireType) {
       throw malformed(`field ${this.field} has wire type ${this.wireType} instead of ${wireType}`);
@@ -195,6 +234,7 @@ export class WireReader {
 
   /** Reads a tag. Unlike other 32-bit varints, an oversized tag is rejected instead of truncated. */
   #tag(): number {
+    this.#countFields(1);
     let byte = this.#byte();
     let tag = byte & 0x7f;
     for (let shift = 7; byte >= 0x80; shift += 7) {
@@ -239,6 +279,16 @@ function appended(before: Uint32Array, values: Uint32Array): Uint32Array {
 /** Creates the MALFORMED_REQUEST error that all decoders throw. */
 export function malformed(reason: string): KQueueyError {
   return new KQueueyError("MALFORMED_REQUEST", `malformed protobuf message: ${reason}`);
+}
+
+/** Creates the error for a request that exceeds `limit`, such as "65536 fields", and is therefore not decoded. */
+export function requestTooComplex(limit: string): KQueueyError {
+  const entriesMax = RELAXED_LIMITS.batchEntries.max;
+  return new KQueueyError(
+    "BATCH_TOO_LARGE",
+    `the request has more than ${limit}. Split it into batches of at most ${entriesMax} entries`,
+    { details: { entriesMax } },
+  );
 }
 
 function decodeUtf8(bytes: Uint8Array): string {

@@ -36,7 +36,7 @@ export function encodeTombstoneRequest(writer: WireWriter, request: HotTombstone
 
 /** Reads a TombstoneRequest from `start` on. Throws MALFORMED_REQUEST. */
 export function decodeTombstoneRequest(bytes: Uint8Array, start = 0): HotTombstoneRequest {
-  const reader = new WireReader(bytes, start);
+  const reader = WireReader.forRequest(bytes, start);
   const receiptHandles: string[] = [];
   const runs: HotReceiptRun[] = [];
   let queue = "";

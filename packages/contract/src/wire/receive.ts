@@ -66,7 +66,7 @@ export function encodeReceiveRequest(writer: WireWriter, request: HotReceiveRequ
 
 /** Reads a ReceiveRequest from `start` on. Throws MALFORMED_REQUEST. */
 export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRequest {
-  const reader = new WireReader(bytes, start);
+  const reader = WireReader.forRequest(bytes, start);
   let queue = "";
   let maxMessages = 0;
   let visibilityTimeoutMs: number | undefined;

@@ -110,7 +110,7 @@ export function encodePackedSendRequest(
 
 /** Reads a SendRequest from `start` on. Throws MALFORMED_REQUEST. */
 export function decodeSendRequest(bytes: Uint8Array, start = 0): HotSendRequest {
-  const reader = new WireReader(bytes, start);
+  const reader = WireReader.forRequest(bytes, start);
   const messages: HotNewMessage[] = [];
   let queue = "";
   let omitSuccesses = false;

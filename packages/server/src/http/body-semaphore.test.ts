@@ -73,6 +73,32 @@ test("a large body that waits too long for a permit gets a 503", async () => {
   expect(await Promise.all(first)).toEqual([200, 200]);
 });
 
+test.each([1, 100_000])(
+  "a sender that trickles after %i bytes does not block a large body, and still completes",
+  async (firstBytes) => {
+    const { port, inFlight } = await start({ largeBodyWaitMs: 600_000 });
+    const headers = { "content-length": 250_000 };
+    const slow = http.request({ port, method: "POST", agent: false, headers });
+    const slowStatus = new Promise((resolve) => {
+      slow.on("response", (response) => resolve(response.resume().statusCode));
+    });
+    slow.write(Buffer.alloc(firstBytes));
+    let sentBytes = firstBytes;
+    const trickle = setInterval(() => {
+      slow.write("x");
+      sentBytes += 1;
+    }, 50);
+    await until(() => sentBytes > firstBytes);
+    const fastStatus = send(port, 100_000);
+    await until(() => inFlight.length === 1).finally(() => clearInterval(trickle));
+    slow.end(Buffer.alloc(250_000 - sentBytes));
+    inFlight.shift()?.();
+    await until(() => inFlight.length === 1);
+    inFlight.shift()?.();
+    expect([await fastStatus, await slowStatus]).toEqual([200, 200]);
+  },
+);
+
 test("when a waiter times out, a smaller request behind it is admitted immediately", () => {
   vi.useFakeTimers();
   const semaphore = new BodySemaphore(10, 20);

@@ -1,5 +1,6 @@
 /** Reads a request body into memory, within a per-request limit and a budget that all requests share. */
 
+import { type BodyBudget, Upload } from "./body-budget.ts";
 import type { BodySemaphore, ReleasePermit } from "./body-semaphore.ts";
 import type { BodyRejection } from "./exchange.ts";
 import type { HttpLimits } from "./limits.ts";
@@ -18,39 +19,22 @@ export type BodyResult =
   | { readonly kind: "rejected"; readonly rejection: BodyRejection }
   | { readonly kind: "gone" };
 
-/** Limits the total size of the request bodies in flight on all connections. */
-export class BodyBudget {
-  readonly #bytesMax: number;
-  #bytes = 0;
-
-  constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
-  }
-
-  /** Reserves `bytes`. Returns false, and reserves nothing, if they do not fit. */
-  take(bytes: number): boolean {
-    if (this.#bytes + bytes > this.#bytesMax) return false;
-    this.#bytes += bytes;
-    return true;
-  }
-
-  release(bytes: number): void {
-    this.#bytes -= bytes;
-  }
-}
-
 /** The limits that all request bodies share. */
 export interface SharedBodyLimits {
   readonly budget: BodyBudget;
   readonly semaphore: BodySemaphore;
 }
 
-/** A larger body needs a permit from the semaphore. */
+/** A body needs a permit from the semaphore once more than this many bytes have arrived. */
 const LARGE_BYTES = 65_536;
 /** The size assumed for a large body without a Content-Length. */
 const UNDECLARED_BYTES = 1_048_576;
-/** A sender that stalls for this long loses its permit, so that it does not block others. */
-const STALLED_MS = 3_000;
+/**
+ * A sender that delivers fewer than `PACE_BYTES_MIN` in one interval (1 MiB per second) loses its permit, so that it
+ * does not block others. Its upload continues, and it requests another permit when the body is complete.
+ */
+const PACE_INTERVAL_MS = 250;
+const PACE_BYTES_MIN = 262_144;
 
 /**
  * Reads the body to its end. Bytes beyond `bodyBytesMax` are read and discarded, because a client that is still writing
@@ -75,16 +59,17 @@ export function readBody(
 class BodyReader {
   readonly #request: NodeRequest;
   readonly #limits: HttpLimits;
-  readonly #shared: SharedBodyLimits;
+  readonly #semaphore: BodySemaphore;
   readonly #resolve: (result: BodyResult) => void;
-  readonly #chunks: Buffer[] = [];
+  readonly #declaredBytes: number;
+  readonly #upload: Upload;
   #bytesSeen = 0;
-  #bytesReserved = 0;
   #rejection: BodyRejection | undefined;
+  #hasEnded = false;
   #isSettled = false;
-  #hasRequestedPermit = false;
+  #permit: "unneeded" | "waiting" | "held" | "lost" = "unneeded";
   #releasePermit: ReleasePermit | undefined;
-  #stallTimer: NodeJS.Timeout | undefined;
+  #paceTimer: NodeJS.Timeout | undefined;
 
   constructor(
     request: NodeRequest,
@@ -93,19 +78,25 @@ class BodyReader {
   ) {
     this.#request = request;
     this.#limits = limits;
-    this.#shared = rest.shared;
+    this.#semaphore = rest.shared.semaphore;
     this.#resolve = rest.resolve;
+    this.#declaredBytes = Number(request.headers["content-length"]);
+    this.#upload = new Upload(rest.shared.budget, this.#declaredBytes);
   }
 
   start(): void {
     const request = this.#request;
-    const declared = Number(request.headers["content-length"]);
     // Both events can also follow "end", in which case they are ignored.
-    request.on("error", () => this.#settle({ kind: "gone" }));
-    request.on("close", () => this.#settle({ kind: "gone" }));
-    request.on("end", () => this.#ended());
-    if (declared > this.#limits.bodyBytesMax) this.#reject(this.#tooLarge);
-    else if (declared > LARGE_BYTES) this.#acquirePermit(declared);
+    const onGone = (): void => {
+      if (!this.#hasEnded) this.#settle({ kind: "gone" });
+    };
+    request.on("error", onGone);
+    request.on("close", onGone);
+    request.on("end", () => {
+      this.#hasEnded = true;
+      this.#complete();
+    });
+    if (this.#declaredBytes > this.#limits.bodyBytesMax) this.#reject(this.#tooLarge);
     request.on("data", (chunk: Buffer) => this.#read(chunk));
   }
 
@@ -118,51 +109,62 @@ class BodyReader {
     const { bodyBytesMax } = this.#limits;
     if (this.#bytesSeen > bodyBytesMax * 4) this.#request.destroy();
     if (this.#rejection !== undefined) return;
-    this.#stallTimer?.refresh();
-    if (this.#bytesSeen > bodyBytesMax) {
-      this.#reject(this.#tooLarge);
-    } else if (this.#shared.budget.take(chunk.length)) {
-      this.#bytesReserved += chunk.length;
-      this.#chunks.push(chunk);
-      if (this.#bytesSeen > LARGE_BYTES && !this.#hasRequestedPermit)
-        this.#acquirePermit(UNDECLARED_BYTES);
-    } else {
-      this.#reject({ reason: "busy" });
+    if (this.#bytesSeen > bodyBytesMax) this.#reject(this.#tooLarge);
+    else if (!this.#upload.add(chunk)) this.#reject(BUSY);
+    else if (this.#bytesSeen > LARGE_BYTES && this.#permit === "unneeded") {
+      this.#acquirePermit(this.#declaredBytes || UNDECLARED_BYTES);
     }
   }
 
   /** Pauses the request until the permit is granted. */
   #acquirePermit(bytes: number): void {
-    const request = this.#request;
-    this.#hasRequestedPermit = true;
-    let isWaiting = true;
-    this.#shared.semaphore.acquire(bytes, (release) => {
-      isWaiting = false;
+    this.#permit = "waiting";
+    this.#request.pause();
+    this.#semaphore.acquire(bytes, (release) => {
       if (this.#isSettled) {
         release?.();
         return;
       }
-      if (release === undefined) this.#reject({ reason: "busy" });
-      else {
-        this.#releasePermit = release;
-        this.#stallTimer = setTimeout(release, STALLED_MS);
-      }
-      request.resume();
+      this.#permit = release === undefined ? "lost" : "held";
+      this.#releasePermit = release;
+      if (release === undefined) this.#reject(BUSY);
+      else if (!this.#hasEnded) this.#watchPace();
+      if (this.#hasEnded) this.#complete();
+      else this.#request.resume();
     });
-    if (isWaiting) request.pause();
+  }
+
+  #watchPace(): void {
+    const bytesBefore = this.#bytesSeen;
+    const check = (): void => {
+      if (this.#isSettled) return;
+      if (this.#bytesSeen - bytesBefore >= PACE_BYTES_MIN) {
+        this.#watchPace();
+        return;
+      }
+      this.#permit = "lost";
+      this.#releasePermit?.();
+    };
+    // The check runs after the next poll for I/O, so that a delay of this process is not blamed on the sender.
+    this.#paceTimer = setTimeout(() => setImmediate(check), PACE_INTERVAL_MS);
   }
 
   #reject(rejection: BodyRejection): void {
     this.#rejection = rejection;
-    this.#chunks.length = 0;
+    this.#upload.release();
+    this.#releasePermit?.();
   }
 
-  #ended(): void {
-    const rejection = this.#rejection;
-    if (rejection !== undefined) this.#settle({ kind: "rejected", rejection });
-    else {
-      const bytes = joined(this.#chunks, this.#bytesSeen);
-      this.#settle({ kind: "read", bytes, releasePermit: this.#releasePermit });
+  /** Settles a body whose last byte has arrived, as soon as it has the permit that it needs. */
+  #complete(): void {
+    if (this.#rejection !== undefined) {
+      this.#settle({ kind: "rejected", rejection: this.#rejection });
+    } else if (this.#permit === "lost") {
+      this.#acquirePermit(this.#bytesSeen);
+    } else if (this.#permit !== "waiting") {
+      const bytes = this.#upload.finish();
+      if (bytes === undefined) this.#settle({ kind: "rejected", rejection: BUSY });
+      else this.#settle({ kind: "read", bytes, releasePermit: this.#releasePermit });
     }
   }
 
@@ -170,15 +172,16 @@ class BodyReader {
     // Resolving a promise twice is harmless, but Node tracks each further attempt, so avoid it.
     if (this.#isSettled) return;
     this.#isSettled = true;
-    clearTimeout(this.#stallTimer);
+    clearTimeout(this.#paceTimer);
     if (result.kind !== "read") {
-      this.#shared.budget.release(this.#bytesReserved);
+      this.#upload.release();
       this.#releasePermit?.();
     }
     this.#resolve(result);
   }
 }
 
+const BUSY: BodyRejection = { reason: "busy" };
 const EMPTY_BODY: BodyResult = { kind: "read", bytes: new Uint8Array(0) };
 
 /** Whether an HTTP/1.1 request's headers announce no body. HTTP/2 signals that by ending the stream instead. */
@@ -188,9 +191,4 @@ function hasNoBody(request: NodeRequest): boolean {
     request.headers["content-length"] === undefined &&
     request.headers["transfer-encoding"] === undefined
   );
-}
-
-function joined(chunks: readonly Buffer[], length: number): Uint8Array {
-  const [first] = chunks;
-  return chunks.length === 1 && first !== undefined ? first : Buffer.concat(chunks, length);
 }

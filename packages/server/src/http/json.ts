@@ -1,5 +1,6 @@
 /** JSON request and response bodies for plain handlers. */
 import type { PlainRequest, PlainResponse } from "./exchange.ts";
+import { hasTooManyValues } from "./json-size.ts";
 
 /** Creates an uncached JSON response. */
 export function json(status: number, value: unknown): PlainResponse {
@@ -15,8 +16,9 @@ export function isJson(request: PlainRequest): boolean {
   return /^application\/json\b/i.test(request.header("content-type") ?? "");
 }
 
-/** Parses a UTF-8 JSON body. Returns undefined if it is invalid. */
+/** Parses a UTF-8 JSON body. Returns undefined if it is invalid or has too many values. */
 export function parseJson(body: Uint8Array): unknown {
+  if (hasTooManyValues(body)) return undefined;
   try {
     return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(body));
   } catch {

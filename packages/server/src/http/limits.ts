@@ -7,8 +7,7 @@ export interface HttpLimits {
   /** The maximum total size of the bodies being read or handled. Beyond it, new bodies are rejected as "busy". */
   readonly bodyBytesInFlightMax: number;
   /**
-   * The maximum total size of large bodies (over 64 KiB), counted from their first byte until their response. Further
-   * large bodies wait.
+   * The maximum total size of large bodies (over 64 KiB), counted until their response. Further large bodies wait.
    */
   readonly largeBodyBytesMax: number;
   /** How long a large body waits before it is rejected as "busy". */

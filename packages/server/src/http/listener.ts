@@ -14,7 +14,8 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import { KQueueyError } from "@kqueuey/contract";
 import { CallAborter } from "../broker/call-signal.ts";
 import type { AddressRange } from "../config/parse.ts";
-import { BodyBudget, readBody, type SharedBodyLimits } from "./body.ts";
+import { readBody, type SharedBodyLimits } from "./body.ts";
+import { BodyBudget } from "./body-budget.ts";
 import { BodySemaphore } from "./body-semaphore.ts";
 import type { BodyRejection, PlainResponse, RequestHead } from "./exchange.ts";
 import { connectionOf } from "./guard.ts";

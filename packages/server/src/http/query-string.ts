@@ -10,12 +10,12 @@ export function decodeQuery(query: string, malformed: CreateError): [string, str
   if (query === "") return [];
   const pairs: [string, string][] = [];
   let from = 0;
-  while (from < query.length) {
+  for (let count = 0; from < query.length; count++) {
+    if (count === PARAMETERS_MAX) throw malformed("The request has too many parameters.");
     const end = query.indexOf("&", from);
     const pair = query.slice(from, end < 0 ? query.length : end);
     from = end < 0 ? query.length : end + 1;
     if (pair === "") continue;
-    if (pairs.length === PARAMETERS_MAX) throw malformed("The request has too many parameters.");
     const equals = pair.indexOf("=");
     const name = equals < 0 ? pair : pair.slice(0, equals);
     pairs.push([
@@ -27,11 +27,22 @@ export function decodeQuery(query: string, malformed: CreateError): [string, str
 }
 
 function decode(text: string, malformed: CreateError): string {
-  const spaced = text.includes("+") ? text.replaceAll("+", " ") : text;
+  const spaced = text.includes("+") ? withSpaces(text) : text;
   if (!spaced.includes("%")) return spaced;
   try {
     return decodeURIComponent(spaced);
   } catch {
     throw malformed("A parameter is not percent-encoded UTF-8.");
   }
+}
+
+const PLUS = 0x2b;
+const SPACE = 0x20;
+
+/** Replaces each plus sign with a space. `replaceAll` allocates for every match, which is too slow for a long text. */
+function withSpaces(text: string): string {
+  if (text.length < 64) return text.replaceAll("+", " ");
+  const bytes = Buffer.from(text);
+  for (let at = 0; at < bytes.length; at++) if (bytes[at] === PLUS) bytes[at] = SPACE;
+  return bytes.toString();
 }

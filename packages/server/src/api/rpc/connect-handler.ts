@@ -5,9 +5,9 @@
  * `ErrorDetail` that says how to fix the request.
  */
 import { gunzipSync } from "node:zlib";
-import { Code, ConnectError, createConnectRouter, createContextValues } from "@connectrpc/connect";
+import { createConnectRouter, createContextValues } from "@connectrpc/connect";
 import type {
-  Compression,
+  UniversalHandler,
   UniversalHandlerFn,
   UniversalServerResponse,
 } from "@connectrpc/connect/protocol";
@@ -19,13 +19,14 @@ import {
 import { ERRORS, errorMessage, KQueueyError } from "@kqueuey/contract";
 import type { Broker, Delivery } from "../../broker/broker.ts";
 import { CALL_ID_HEADER, callIdOf } from "../../broker/call-id.ts";
-import { BodyBudget } from "../../http/body.ts";
+import { BodyBudget, Upload } from "../../http/body-budget.ts";
 import { CHALLENGE } from "../../http/guard.ts";
 import { HTTP_LIMITS } from "../../http/limits.ts";
 import type { NodeHandler, NodeRequest, NodeResponse } from "../../http/node-types.ts";
-import { setWriteTimeout } from "../../http/respond.ts";
+import { isGone, setWriteTimeout } from "../../http/respond.ts";
 import type { Caller } from "./calls.ts";
-import { addErrorDetail, connectErrorJson, toConnectError } from "./connect-errors.ts";
+import { addErrorDetail, connectErrorJson } from "./connect-errors.ts";
+import { capTimeout, checkedBody } from "./connect-request.ts";
 import {
   CALL_ID,
   CALLER,
@@ -52,35 +53,17 @@ export interface ConnectOptions {
   readonly identify?: (request: NodeRequest) => Omit<Caller, "signal">;
 }
 
-/** The longest timeout that a client may set on a call. */
-const CALL_TIMEOUT_MS_MAX = 300_000;
-
-/** Gzip that reports a truncated body as a client error. The library reports it as an internal error. */
-const GZIP: Compression = {
-  ...compressionGzip,
-  decompress: async (bytes, bytesMax) => {
-    try {
-      return await compressionGzip.decompress(bytes, bytesMax);
-    } catch (error) {
-      if (!(error instanceof ConnectError) || error.code !== Code.Internal) throw error;
-      const text = "the request body is not a complete gzip stream";
-      throw new ConnectError(text, Code.InvalidArgument, undefined, undefined, error);
-    }
-  },
-};
-
 /** Creates the handler for all paths under `RPC_PATH_PREFIX`. */
 export function createConnectHandler(broker: Broker, options: ConnectOptions): NodeHandler {
   const router = createConnectRouter({
-    acceptCompression: [GZIP],
+    acceptCompression: [compressionGzip],
     readMaxBytes: options.bodyBytesMax,
-    maxTimeoutMs: CALL_TIMEOUT_MS_MAX,
     // Otherwise a misspelt field would be silently ignored, and the call would do something unintended.
     jsonOptions: { ignoreUnknownFields: false, alwaysEmitImplicit: true },
   });
   const { onFault, stopping = new AbortController().signal } = options;
   registerServices(router, broker, { onFault, stopping });
-  const handlers = new Map<string, UniversalHandlerFn>();
+  const handlers = new Map<string, UniversalHandler>();
   for (const handler of router.handlers) handlers.set(handler.requestPath, handler);
   const budget = new BodyBudget(options.bodyBytesInFlightMax);
   return (request, response) => {
@@ -98,7 +81,7 @@ export function createConnectHandler(broker: Broker, options: ConnectOptions): N
 interface Exchange {
   readonly request: NodeRequest;
   readonly response: NodeResponse;
-  readonly handler: UniversalHandlerFn;
+  readonly handler: UniversalHandler | UniversalHandlerFn;
   readonly budget: BodyBudget;
   readonly limits: { readonly bodyBytesMax: number; readonly writeTimeoutMs: number };
   readonly identify: ConnectOptions["identify"];
@@ -116,47 +99,38 @@ async function serve(exchange: Exchange): Promise<void> {
   try {
     if (identify !== undefined) values.set(CALLER, identify(request));
     const universal = universalRequestFromNodeRequest(request, response, undefined, values);
-    const body = countedBody(request, response, exchange.budget);
+    capTimeout(universal.header);
+    const body = "method" in handler ? bodyOf(exchange, handler, universal.header) : universal.body;
     reply = await withErrorDetail(await handler({ ...universal, body }));
   } catch (error) {
     reply = KQueueyError.is(error)
       ? errorResponse(ERRORS[error.code].http, error)
       : errorResponse(400, malformedHead(error));
   }
+  // nginx buffers responses by default, which would hold back the messages of a stream.
+  if ("method" in handler && handler.method.methodKind !== "unary") {
+    response.setHeader("x-accel-buffering", "no");
+  }
   await drainBody(request, limits.bodyBytesMax);
   setWriteTimeout(response, limits.writeTimeoutMs);
   await universalResponseToNodeResponse(reply, response);
 }
 
+/** The request's checked body, which is charged to the budget until the response closes. */
+function bodyOf(
+  { request, response, budget, limits }: Exchange,
+  { method }: UniversalHandler,
+  header: Headers,
+): AsyncIterable<Uint8Array> {
+  const upload = new Upload(budget, Number(request.headers["content-length"]));
+  if (isGone(response)) upload.release();
+  else response.once("close", () => upload.release());
+  return checkedBody({ request, method, upload, bodyBytesMax: limits.bodyBytesMax }, header);
+}
+
 function malformedHead(error: unknown): KQueueyError {
   const text = errorMessage(error);
   return new KQueueyError("MALFORMED_REQUEST", `invalid request line or headers: ${text}`);
-}
-
-/**
- * Yields the body's chunks and charges them to the budget, throwing THROTTLED if it runs out. The bytes are released
- * when the response closes.
- */
-async function* countedBody(
-  request: NodeRequest,
-  response: NodeResponse,
-  budget: BodyBudget,
-): AsyncGenerator<Uint8Array> {
-  let taken = 0;
-  let isClosed = false;
-  response.once("close", () => {
-    isClosed = true;
-    budget.release(taken);
-  });
-  // Iterating over the request directly would destroy it and its socket if the loop exits early.
-  for await (const chunk of request.iterator({ destroyOnReturn: false })) {
-    if (!(chunk instanceof Uint8Array)) continue;
-    if (!isClosed) {
-      if (!budget.take(chunk.length)) throw throttled();
-      taken += chunk.length;
-    }
-    yield chunk;
-  }
 }
 
 /**
@@ -175,13 +149,6 @@ function drainBody(request: NodeRequest, bodyBytesMax: number): Promise<void> {
     request.on("error", () => resolve());
     request.on("close", () => resolve());
   });
-}
-
-function throttled(): Error {
-  const error = new KQueueyError("THROTTLED", "too many request bytes are in flight; retry later", {
-    details: { retryAfterMs: 100 },
-  });
-  return toConnectError(error, new AbortController().signal);
 }
 
 /** Reports to a delivery whether its whole response was written to the socket. */

@@ -1,4 +1,5 @@
 /** Registers the native API's services with a Connect router, which serves JSON (for curl), gRPC and gRPC-Web. */
+import { setMaxListeners } from "node:events";
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { ConnectRouter, ContextKey, HandlerContext, ServiceImpl } from "@connectrpc/connect";
 import { createContextKey } from "@connectrpc/connect";
@@ -68,6 +69,8 @@ export function registerServices(
 ): void {
   const run: Run = async (context, call) => {
     const callId = context.values.get(CALL_ID);
+    // One call may wait for many engine requests at once. Each adds a listener and removes it when it completes.
+    setMaxListeners(0, context.signal);
     try {
       const signal = new IdentifiedSignal(context.signal, callId);
       return await call({ ...context.values.get(CALLER), signal });

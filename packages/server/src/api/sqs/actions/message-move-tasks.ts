@@ -119,9 +119,13 @@ export function formatTask(identity: SqsIdentity, source: string, task: MoveTask
   };
 }
 
+/** Far more than any valid handle needs. A longer string is not parsed. */
+const HANDLE_CHARACTERS_MAX = 4_096;
+
 /** Reads and decodes `TaskHandle`. Throws InvalidParameterValue if it is malformed. */
 export function readTaskHandle(input: Members): TaskHandle {
-  const bytes = decodeBase64(requiredString(input, "TaskHandle"));
+  const encoded = requiredString(input, "TaskHandle");
+  const bytes = encoded.length > HANDLE_CHARACTERS_MAX ? undefined : decodeBase64(encoded);
   const text = bytes === undefined ? undefined : decodeUtf8(bytes);
   const handle = text === undefined ? undefined : parseHandle(text);
   if (handle !== undefined) return handle;

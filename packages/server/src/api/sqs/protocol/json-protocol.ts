@@ -5,9 +5,9 @@
 import { decodeUtf8 } from "@kqueuey/base";
 import type { PlainRequest, PlainResponse, RequestHead } from "../../../http/exchange.ts";
 import { isJsonRecord } from "../../../http/json.ts";
+import { hasTooManyValues } from "../../../http/json-size.ts";
 import { SqsError } from "../errors.ts";
 import type { Members } from "../validation/input.ts";
-import { hasTooManyValues } from "./json-size.ts";
 import type { Protocol, ResponseTarget } from "./protocol.ts";
 
 const CONTENT_TYPE = "application/x-amz-json-1.0";

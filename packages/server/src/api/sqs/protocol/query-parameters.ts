@@ -10,6 +10,8 @@ import { SqsError } from "../errors.ts";
 
 /** "SendMessageBatchRequestEntry.1.MessageAttribute.1.Value.StringListValue.1" has seven segments. */
 const SEGMENTS_MAX = 10;
+/** The size of the tree. A batch of 1,000 messages with ten attributes each has about 65,000 nodes. */
+const NODES_MAX = 80_000;
 
 /** One segment of the parameter names, with its value (if any) and the segments that follow it. */
 export interface ParameterNode {
@@ -20,11 +22,11 @@ export interface ParameterNode {
 /** Parses a request's parameters. Those in the body take precedence over those in the query string. */
 export function readParameters(request: PlainRequest): ParameterNode {
   const root = makeNode();
-  addAll(root, request.query);
+  const nodes = addAll(root, request.query, 0);
   if (isForm(request)) {
     const text = decodeUtf8(request.body);
     if (text === undefined) throw malformed("The body is not valid UTF-8.");
-    addAll(root, text);
+    addAll(root, text, nodes);
   }
   return root;
 }
@@ -38,23 +40,33 @@ function isForm(request: PlainRequest): boolean {
   return request.body.length > 0 && request.method !== "GET";
 }
 
-function addAll(root: ParameterNode, query: string): void {
-  for (const [name, value] of decodeQuery(query, malformed)) add(root, name, value);
+/** Adds the parameters to a tree of `nodesBefore` nodes, and returns its new size. */
+function addAll(root: ParameterNode, query: string, nodesBefore: number): number {
+  let nodes = nodesBefore;
+  for (const [name, value] of decodeQuery(query, malformed)) {
+    nodes += add(root, name, value);
+    if (nodes > NODES_MAX) throw malformed("The request has too many parameters.");
+  }
+  return nodes;
 }
 
-function add(root: ParameterNode, name: string, value: string): void {
+/** Adds one parameter, and returns the number of new nodes. */
+function add(root: ParameterNode, name: string, value: string): number {
   const segments = name.split(".", SEGMENTS_MAX + 1);
   if (segments.length > SEGMENTS_MAX) throw malformed("A parameter's name has too many parts.");
   let node = root;
+  let added = 0;
   for (const segment of segments) {
     let child = node.children.get(segment);
     if (child === undefined) {
       child = makeNode();
       node.children.set(segment, child);
+      added += 1;
     }
     node = child;
   }
   node.value = value;
+  return added;
 }
 
 function makeNode(): ParameterNode {

@@ -11,7 +11,8 @@ export function readSystemSelection(input: Members): SystemSelection {
   const names = newer.length > 0 ? newer : stringList(input, "AttributeNames");
   if (names.length === 0) return () => false;
   if (names.includes("All")) return () => true;
-  return (name) => names.includes(name);
+  const selected = new Set(names);
+  return (name) => selected.has(name);
 }
 
 /** Filters message attributes down to those that `MessageAttributeNames` selects. */
@@ -30,9 +31,12 @@ export function readAttributeSelection(input: Members): AttributeSelection {
     return (attributes) => attributes;
   }
   const exact = new Set(names);
-  const prefixes = names.filter((name) => name.endsWith(".*")).map((name) => name.slice(0, -2));
-  return (attributes) =>
-    attributes.filter(
-      ({ name }) => exact.has(name) || prefixes.some((prefix) => name.startsWith(prefix)),
-    );
+  const prefixes = new Set(
+    names.filter((name) => name.endsWith(".*")).map((name) => name.slice(0, -2)),
+  );
+  // One lookup per distinct length keeps the cost independent of the number of prefixes in the request.
+  const lengths = [...new Set(Array.from(prefixes, (prefix) => prefix.length))];
+  const hasPrefix = (name: string): boolean =>
+    lengths.some((length) => length <= name.length && prefixes.has(name.slice(0, length)));
+  return (attributes) => attributes.filter(({ name }) => exact.has(name) || hasPrefix(name));
 }

@@ -1,0 +1,51 @@
+/**
+ * Bounds the memory that parsing a JSON body can take. A mebibyte of "[[[[" or "{},{}," parses into hundreds of
+ * mebibytes of objects, whereas a mebibyte of string stays a mebibyte. The values are therefore counted before the body
+ * is parsed.
+ */
+
+/** The largest legitimate request, a batch of 1,000 messages with ten attributes each, has about 50,000 values. */
+export const JSON_VALUES_MAX = 100_000;
+
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+const COMMA = 0x2c;
+const OPENING_BRACKET = 0x5b;
+const OPENING_BRACE = 0x7b;
+
+/**
+ * Whether `json` has more than `JSON_VALUES_MAX` values, or more than `objectsMax` objects and arrays. The input does
+ * not have to be valid JSON.
+ */
+export function hasTooManyValues(json: Uint8Array, objectsMax: number = JSON_VALUES_MAX): boolean {
+  // Every value takes at least one byte, so a short body needs no scan.
+  if (json.length <= objectsMax) return false;
+  let values = 0;
+  let objects = 0;
+  let strings = 0;
+  for (let at = 0; at < json.length; at++) {
+    const byte = json[at];
+    if (byte === QUOTE) {
+      // Each value has at most a name and a text. Only invalid JSON has more strings.
+      strings += 1;
+      if (strings > 2 * JSON_VALUES_MAX) return true;
+      at = endOfString(json, at + 1);
+    } else if (byte === COMMA || byte === OPENING_BRACKET || byte === OPENING_BRACE) {
+      values += 1;
+      if (byte !== COMMA) objects += 1;
+      if (values > JSON_VALUES_MAX || objects > objectsMax) return true;
+    }
+  }
+  return false;
+}
+
+/** The index of the quote that closes the string starting at `from`. */
+function endOfString(json: Uint8Array, from: number): number {
+  // A native search is much faster for a long string, but its call costs too much to repeat for millions of quotes.
+  const quote = json.indexOf(QUOTE, from);
+  if (quote < 0) return json.length;
+  if (json[quote - 1] !== BACKSLASH) return quote;
+  let at = from;
+  while (at < json.length && json[at] !== QUOTE) at += json[at] === BACKSLASH ? 2 : 1;
+  return at;
+}
