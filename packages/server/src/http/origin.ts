@@ -1,8 +1,8 @@
 /**
  * Determines the URL by which a client reached this node, so that the URLs in responses are reachable for that client.
  * The host normally comes from the Host header. A proxy that terminates TLS or rewrites the host reports the originals
- * in `Forwarded` (RFC 7239) or in `X-Forwarded-Proto` and `X-Forwarded-Host`, and a stripped path prefix in
- * `X-Forwarded-Prefix`. Any client can forge these headers, so they are honoured only from trusted proxies.
+ * in `Forwarded` (RFC 7239) or in `X-Forwarded-Proto`, `X-Forwarded-Host` and `X-Forwarded-Port`, and a stripped path
+ * prefix in `X-Forwarded-Prefix`. Any client can forge these headers, so they are honoured only from trusted proxies.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { BlockList, isIP, isIPv6, type Socket } from "node:net";
@@ -87,11 +87,33 @@ export class Origins {
     if (from === undefined || !this.#trusts(from)) return {};
     const forwarded = String(standard ?? "");
     return {
-      proto: parameterOf(forwarded, "proto") ?? firstOf(proto),
-      host: parameterOf(forwarded, "host") ?? firstOf(host),
+      proto: agreedProto(parameterOf(forwarded, "proto"), firstOf(proto)),
+      host: parameterOf(forwarded, "host") ?? withPort(firstOf(host), request),
       prefix: prefix === undefined ? undefined : prefixOf(String(prefix)),
     };
   }
+}
+
+/**
+ * A proxy that sets one of the two headers passes on the client's own value of the other, so the request counts as
+ * encrypted only if both say so.
+ */
+function agreedProto(standard: string | undefined, legacy: string | undefined): string | undefined {
+  if (standard === undefined || legacy === undefined) return standard ?? legacy;
+  return standard.toLowerCase() === legacy.toLowerCase() ? standard : "http";
+}
+
+/** Adds the client's port to an `X-Forwarded-Host` that lacks it, as nginx's `$host` does. */
+function withPort(host: string | undefined, request: AddressedRequest): string | undefined {
+  if (host === undefined || /:\d+$/.test(host)) return host;
+  const { headers, socket } = request;
+  const port = firstOf(headers["x-forwarded-port"]);
+  const direct = String(headers.host ?? headers[":authority"] ?? "");
+  const [, directName, directPort] = /^(.*?)(?::(\d+))?$/.exec(direct) ?? [];
+  // A `Host` with the same name is the client's own, unless the proxy has replaced it with this node's address.
+  const isPreserved = directName?.toLowerCase() === host.toLowerCase();
+  if (isPreserved && directPort !== String(socket.localPort)) return direct;
+  return port === undefined || !/^(?!80$|443$)\d{1,5}$/.test(port) ? host : `${host}:${port}`;
 }
 
 function schemeOf({ socket }: AddressedRequest, reported: Forwarded): "http" | "https" {
