@@ -176,7 +176,7 @@ describe("a leader", () => {
     const { replies } = it.submit(receiveOf(QUEUE, 5_000));
     const about = { requestId: NO_REQUEST_ID, queueId: QUEUE };
     it.submit({ kind: "command", command: encoded(encodeDeleteQueue, about) });
-    expect(replies).toMatchObject([{ outcome: { reason: "queue-not-found" } }]);
+    expect(replies).toMatchObject([{ outcome: { reason: "queue-deleted" } }]);
   });
 
   test("undo makes a grant's messages available again and ignores an empty grant", () => {

@@ -248,7 +248,7 @@ describe("ten thousand long polls", () => {
     bench.delete(QUIET);
     bench.pass(1);
     bench.pass(WAIT_MS);
-    const gone = { kind: "outcome", outcome: { kind: "rejected", reason: "queue-not-found" } };
+    const gone = { kind: "outcome", outcome: { kind: "rejected", reason: "queue-deleted" } };
     expect(bench.replies).toEqual(Array.from({ length: POLLS }, () => gone));
     expect(bench.proposals).toBe(0);
   });

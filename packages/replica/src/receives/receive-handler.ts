@@ -170,7 +170,7 @@ export class ReceiveHandler {
       this.#waiters.reserve(waiter, available);
       this.#propose(receive);
     } else if (machine.describe(queue) === undefined) {
-      ticket.reply(notFound());
+      ticket.reply(rejected("queue-not-found"));
     } else if (request.waitMs === 0) {
       ticket.reply(emptyGrant(queue));
     } else if (this.#waiters.full) {
@@ -249,7 +249,8 @@ export class ReceiveHandler {
       // Delete it first, because the steps below may mark the queue again.
       this.#woken.delete(queue);
       if (this.#waiters.isAwaited(queue) && machine.attributes(queue) === undefined) {
-        for (const waiter of this.#waiters.takeAllOf(queue)) this.#reply(waiter, notFound());
+        for (const waiter of this.#waiters.takeAllOf(queue))
+          this.#reply(waiter, rejected("queue-deleted"));
       }
       while (!this.#deps.paused.has(queue)) {
         const available = machine.receivable(queue) + this.#waiters.incoming(queue);
@@ -474,8 +475,8 @@ function textOf(bytes: Uint8Array): string {
   return text;
 }
 
-function notFound(): EngineReply {
-  return { kind: "outcome", outcome: { kind: "rejected", reason: "queue-not-found" } };
+function rejected(reason: "queue-not-found" | "queue-deleted"): EngineReply {
+  return { kind: "outcome", outcome: { kind: "rejected", reason } };
 }
 
 /** Builds an empty response. */

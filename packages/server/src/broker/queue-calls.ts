@@ -96,8 +96,8 @@ export class QueueCalls {
           continue;
         }
         if (isFresh || !KQueueyError.is(error) || error.code !== "QUEUE_NOT_FOUND") throw error;
-        const fresh = await this.directory.findAtLeader(queue, caller.signal);
-        if (fresh.queueId === location.queueId) throw error;
+        const fresh = await this.directory.findAtLeader(queue, caller.signal).catch(ignoreNotFound);
+        if (fresh === undefined || fresh.queueId === location.queueId) throw error;
         location = fresh;
         context = caller;
         isFresh = true;
@@ -168,4 +168,9 @@ export class QueueCalls {
     if (reply.kind !== "outcome") throw unexpectedReply(reply);
     return reply.outcome;
   }
+}
+
+function ignoreNotFound(error: unknown): undefined {
+  if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return undefined;
+  throw error;
 }

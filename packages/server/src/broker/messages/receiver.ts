@@ -135,8 +135,13 @@ export class Receiver {
         throw unexpectedReply(reply);
       const { reason } = reply.outcome;
       const error = rejectionError(reason, queue);
+      const isWaitOver =
+        reason === "queue-deleted" || (reason === "in-flight-limit" && leftMs === 0);
+      // The detail `waitMs` marks an error that ended a wait, which the SQS API reports as an empty response.
+      if (isWaitOver && waitMs > 0) {
+        throw new KQueueyError(error.code, error.message, { details: { waitMs } });
+      }
       if (reason !== "in-flight-limit" || waitMs === 0) throw error;
-      if (leftMs === 0) throw new KQueueyError(error.code, error.message, { details: { waitMs } });
       await this.#pause(Math.min(leftMs, IN_FLIGHT_RETRY_MS));
       // At shutdown the engine ends the long polls that wait inside it. This poll waits here instead, so it must check
       // for shutdown itself.

@@ -4,7 +4,7 @@ import { parsePolicy, STATEMENTS_MAX } from "../../../auth/policy/policy-documen
 import { NO_OUTPUT, type SqsAction } from "../call.ts";
 import { invalidParameter, missingParameter } from "../errors.ts";
 import { queueArn, queueNameOf } from "../queue-url.ts";
-import { type Members, requiredString, stringList } from "../validation/input.ts";
+import { hasMember, type Members, requiredString, stringList } from "../validation/input.ts";
 import { ACTIONS_MAX, checkCount, checkPolicyCounts } from "../validation/queue-policy.ts";
 import { editPolicy, emptyPolicy, hasLabel, mayBeRetry, policyText } from "./policy-edits.ts";
 
@@ -77,8 +77,8 @@ function readStatement(
   target: { readonly arn: string; readonly label: string },
 ): Members {
   const accounts = stringList(input, "AWSAccountIds");
-  if (accounts.length === 0) throw missingParameter("AWSAccountIds");
-  if (!accounts.every((account) => /^\d{12}$/.test(account))) {
+  if (!hasMember(input, "AWSAccountIds")) throw missingParameter("AWSAccountIds");
+  if (accounts.length === 0 || !accounts.every((account) => /^\d{12}$/.test(account))) {
     const shown = `[${accounts.join(", ")}]`;
     throw invalidParameter("PrincipalId", shown, "Unable to verify.");
   }

@@ -134,6 +134,15 @@ describe("AddPermission", () => {
     expect((await add({ [member]: null })).output).toEqual(errorOutput(MISSING, message));
   });
 
+  test("AddPermission rejects an empty list of accounts as an invalid value", async () => {
+    expect((await add({ AWSAccountIds: [] })).output).toEqual(
+      errorOutput(
+        INVALID,
+        "Value [] for parameter PrincipalId is invalid. Reason: Unable to verify.",
+      ),
+    );
+  });
+
   test.each(["11111111111", "1111111111111", "abc", ""])(
     "AddPermission rejects the account id %j",
     async (account) => {

@@ -240,6 +240,16 @@ describe("long polling", () => {
     expect(await poll).toEqual({});
   });
 
+  test("a long poll returns empty when its queue is deleted, and the next one fails", async () => {
+    const poll = receive({ WaitTimeSeconds: 20 });
+    await sqs.call("GetQueueAttributes", { QueueUrl: url });
+    await sqs.call("DeleteQueue", { QueueUrl: url });
+    expect(await poll).toEqual({});
+    expect(await receive({ WaitTimeSeconds: 20 })).toMatchObject({
+      __type: expect.stringContaining("QueueDoesNotExist"),
+    });
+  });
+
   test("the queue's wait time is the default, and WaitTimeSeconds 0 overrides it", async () => {
     const slow = await sqs.createQueue("slow", { ReceiveMessageWaitTimeSeconds: "20" });
     expect((await sqs.call("ReceiveMessage", { QueueUrl: slow, WaitTimeSeconds: 0 })).text).toBe(

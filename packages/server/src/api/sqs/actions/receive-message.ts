@@ -43,8 +43,8 @@ export const receiveMessage: SqsAction = async (call, input) => {
 };
 
 /**
- * Returns undefined if a long poll timed out while the queue was at its in-flight limit. A short poll gets the
- * OverLimit error instead.
+ * Returns undefined if a long poll timed out while the queue was at its in-flight limit, or if the queue was
+ * deleted during the wait. A short poll gets an error instead.
  */
 async function receiveOrWait(
   call: SqsCall,
@@ -54,8 +54,8 @@ async function receiveOrWait(
   try {
     return await call.broker.receive(call.context, queue, options);
   } catch (error) {
-    if (!KQueueyError.is(error) || error.code !== "LIMIT_REACHED") throw error;
-    if (error.details["waitMs"] === undefined) throw error;
+    if (!KQueueyError.is(error) || error.details["waitMs"] === undefined) throw error;
+    if (error.code !== "LIMIT_REACHED" && error.code !== "QUEUE_NOT_FOUND") throw error;
     return undefined;
   }
 }
