@@ -80,6 +80,8 @@ export interface ServerConfig {
   readonly sqsUrl: string | undefined;
   /** The proxies whose forwarding headers are trusted. */
   readonly trustedProxies: readonly AddressRange[];
+  /** The origins whose web pages may call the node. */
+  readonly allowedOrigins: readonly string[] | undefined;
   /** Whether an SQS request that uses a queue creates it. */
   readonly createQueuesOnUse: boolean;
   /** Maximum number of concurrent client connections. */
@@ -399,7 +401,13 @@ const shape = {
     argument: "<list>",
     fallback: "127.0.0.0/8,::1",
     form: RANGES_FORM,
-    doc: "The proxies whose Forwarded, X-Forwarded-Proto, X-Forwarded-Host, X-Forwarded-Prefix and X-Forwarded-For headers are trusted for the client's URL and address. These headers are ignored from any other source.",
+    doc: "The proxies whose Forwarded, X-Forwarded-Proto, X-Forwarded-Host, X-Forwarded-Port, X-Forwarded-Prefix and X-Forwarded-For headers are trusted for the client's URL and address. These headers are ignored from any other source.",
+  }),
+  allowedOrigins: key(optional(parseUrls), {
+    argument: "<urls>",
+    fallback: undefined,
+    form: "a comma-separated list of origins, such as https://app.example.org",
+    doc: "The origins whose web pages may call this node from a browser. By default only the node's own console may. SDKs and other programs are not affected.",
   }),
   createQueuesOnUse: key(parseBoolean, {
     argument: undefined,

@@ -1,5 +1,4 @@
 /** Wraps routes with an authorization check, for handlers that do not authenticate their callers themselves. */
-import { STATUS_CODES } from "node:http";
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import type { Connection, PlainRequest, PlainResponse } from "./exchange.ts";
 import type { NodeRequest } from "./node-types.ts";
@@ -110,11 +109,7 @@ export function guardUpgrade<Caller>(
       try {
         caller = identify(request);
       } catch (error) {
-        const { status, headers, body } = errorResponse(error);
-        const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
-        const first = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n`;
-        const last = `connection: close\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n`;
-        rejectUpgrade(socket, `${first}${lines.join("")}${last}${String(body)}`);
+        rejectUpgrade(socket, errorResponse(error));
         return;
       }
       handle(caller, request, socket, head);

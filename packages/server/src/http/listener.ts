@@ -17,6 +17,7 @@ import type { AddressRange } from "../config/parse.ts";
 import { readBody, type SharedBodyLimits } from "./body.ts";
 import { BodyBudget } from "./body-budget.ts";
 import { BodySemaphore } from "./body-semaphore.ts";
+import type { CrossOriginPolicy } from "./cross-origin.ts";
 import type { BodyRejection, PlainResponse, RequestHead } from "./exchange.ts";
 import { connectionOf } from "./guard.ts";
 import { readHead } from "./head.ts";
@@ -40,6 +41,8 @@ export interface ListenerOptions {
   readonly limits?: Partial<HttpLimits>;
   /** The proxies whose forwarding headers are trusted. None by default. */
   readonly trustedProxies?: readonly AddressRange[];
+  /** Screens requests from browsers. Without it, every request reaches its handler. */
+  readonly crossOrigin?: CrossOriginPolicy;
   /** If set, connections must use TLS with this certificate. */
   readonly certificate?: Certificate;
   /** Also accepts plaintext connections when a certificate is set. */
@@ -290,9 +293,15 @@ class HttpListener implements Listener {
     this.#pipelined.watch(request, response);
     const head = readHead(request);
     const route = findRoute(this.#routes, head);
-    if (route === undefined) {
+    const policy = route?.onGet === "static" ? undefined : this.#options.crossOrigin;
+    const cors = policy?.corsHeaders(head);
+    if (cors !== undefined) {
+      for (const [name, value] of Object.entries(cors)) response.setHeader(name, value);
+    }
+    const intercepted = policy?.intercept(head, route?.onGet === "acts");
+    if (route === undefined || intercepted !== undefined) {
       request.resume();
-      this.#respond(response, NOT_FOUND);
+      this.#respond(response, intercepted ?? NOT_FOUND);
     } else if (route.kind === "plain") {
       this.#handlePlain(request, response, { route, head }).catch((error: unknown) =>
         this.#fail(response, error, head),
@@ -360,20 +369,20 @@ class HttpListener implements Listener {
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     this.#pending.removeUpgraded(socket);
     socket.on("error", () => socket.destroy());
-    const { path } = readHead(request);
-    const route = this.#routes.upgrades.find((candidate) => candidate.path === path);
-    if (route === undefined || this.#draining) {
-      const status = this.#draining ? "503 Service Unavailable" : "404 Not Found";
-      const lines = `HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`;
-      rejectUpgrade(socket, lines);
-    } else {
-      route.handle(request, socket, head);
-    }
+    const requestHead = readHead(request);
+    const route = this.#routes.upgrades.find(({ path }) => path === requestHead.path);
+    const rejection = this.#draining
+      ? STOPPING
+      : this.#options.crossOrigin?.intercept(requestHead, true);
+    if (route === undefined || rejection !== undefined)
+      rejectUpgrade(socket, rejection ?? NOT_FOUND);
+    else route.handle(request, socket, head);
   }
 }
 
 const TEXT = { "Content-Type": "text/plain; charset=utf-8" };
 const NOT_FOUND: PlainResponse = { status: 404, headers: TEXT, body: "Not found.\n" };
+const STOPPING: PlainResponse = { status: 503, headers: TEXT, body: "The node is stopping.\n" };
 const FAILED: PlainResponse = { status: 500, headers: TEXT, body: "Internal server error.\n" };
 const CANCELLED: PlainResponse = { status: 499, headers: TEXT, body: "The call was cancelled.\n" };
 

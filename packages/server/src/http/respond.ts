@@ -3,6 +3,7 @@
  * socket, so that undelivered messages can return to their queue.
  */
 
+import { STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import type { PlainResponse } from "./exchange.ts";
 import type { NodeResponse } from "./node-types.ts";
@@ -70,9 +71,12 @@ function whenSocketAssigned(response: NodeResponse, run: () => void): void {
  * Writes the response to a rejected upgrade and destroys the socket. No server manages such a socket, so it would
  * otherwise stay open as long as the client wishes.
  */
-export function rejectUpgrade(socket: Duplex, result: string): void {
+export function rejectUpgrade(socket: Duplex, { status, headers, body }: PlainResponse): void {
+  const all = { ...headers, connection: "close", "content-length": Buffer.byteLength(body) };
+  const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\r\n`);
   socket.once("finish", () => socket.destroy());
-  socket.end(result);
+  socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines.join("")}\r\n`);
+  socket.end(body);
 }
 
 function write(response: NodeResponse, result: PlainResponse, options: RespondOptions): void {

@@ -4,17 +4,25 @@ import type { Duplex } from "node:stream";
 import type { PlainHandler, RequestHead } from "./exchange.ts";
 import type { NodeHandler } from "./node-types.ts";
 
-/** A route whose handler works on plain values. The listener reads the bounded body and writes the response. */
-export interface PlainRoute {
-  readonly kind: "plain";
+/** What every route for requests has. */
+interface RequestRoute {
   readonly matches: (head: RequestHead) => boolean;
+  /**
+   * What a GET request does, if it does not simply read data: "static" serves files to which any page may link, and
+   * "acts" changes state or starts expensive work.
+   */
+  readonly onGet?: "static" | "acts";
+}
+
+/** A route whose handler works on plain values. The listener reads the bounded body and writes the response. */
+export interface PlainRoute extends RequestRoute {
+  readonly kind: "plain";
   readonly handler: PlainHandler;
 }
 
 /** A route whose handler works on Node's own request and response, and must bound what it reads itself. */
-export interface RawRoute {
+export interface RawRoute extends RequestRoute {
   readonly kind: "raw";
-  readonly matches: (head: RequestHead) => boolean;
   readonly handle: NodeHandler;
 }
 

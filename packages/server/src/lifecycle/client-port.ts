@@ -26,7 +26,8 @@ import { wrongClusterRoute } from "../api/admin/wrong-cluster-route.ts";
 import { createConnectHandler, RPC_PATH_PREFIX } from "../api/rpc/connect-handler.ts";
 import { StreamEndpoint } from "../api/rpc/stream-endpoint.ts";
 import { SQS_LIMITS } from "../api/sqs/limits.ts";
-import { createSqsApi, isSqsRequest } from "../api/sqs/sqs-api.ts";
+import { createSqsApi } from "../api/sqs/sqs-api.ts";
+import { withSqsRoutes } from "../api/sqs/sqs-routes.ts";
 import { AuditQueue } from "../auth/audit/audit-queue.ts";
 import { auditAdmissions, auditMutations } from "../auth/audit/http-audit.ts";
 import { guardBroker } from "../auth/guarded-broker.ts";
@@ -37,12 +38,14 @@ import { EngineBroker } from "../broker/engine-broker.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import { clusterIdentity } from "../broker/settings/cluster-identity.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
+import { isLoopback } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { builtFiles } from "../host/built-files.ts";
 import { nodeClock } from "../host/clock.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { connectionsFor, descriptorsMax } from "../host/descriptors.ts";
 import { nodeDigests } from "../host/digests.ts";
+import { CrossOriginPolicy } from "../http/cross-origin.ts";
 import type { PlainHandler, RequestHead } from "../http/exchange.ts";
 import { credentialsOf, guardPlain, guardRaw, guardUpgrade } from "../http/guard.ts";
 import { type Certificate, createListener, type Listener } from "../http/listener.ts";
@@ -201,6 +204,7 @@ export class ClientPort {
       {
         ...clientListen,
         trustedProxies,
+        crossOrigin: this.#crossOriginPolicy(),
         ...(certificate === undefined ? {} : { certificate }),
         allowsPlaintext: this.#config.tlsOptional,
         limits: { connectionsMax, bodyBytesMax },
@@ -210,6 +214,18 @@ export class ClientPort {
       },
       this.#routes(),
     );
+  }
+
+  #crossOriginPolicy(): CrossOriginPolicy {
+    const { allowedOrigins = [], clientListen, clientUrl, peers, sqsUrl } = this.#config;
+    const { access } = this.#deps.access;
+    const urls = [clientUrl, sqsUrl, ...peers.map((peer) => peer.clientUrl)];
+    return new CrossOriginPolicy({
+      allowedOrigins,
+      ownUrls: urls.filter((url) => url !== undefined),
+      listensOnLoopback: isLoopback(clientListen.host),
+      isOpen: () => access.auth !== "all",
+    });
   }
 
   #routes(): Routes {
@@ -246,13 +262,15 @@ export class ClientPort {
       requests: [
         wrongClusterRoute(() => clusterIdentity(settings)),
         pathPrefix(RPC_PATH_PREFIX, rpc),
-        ...[...handlers].map(([path, handler]) => this.#guarded(path, handler)),
-        {
-          kind: "plain",
-          matches: isConsoleRequest,
-          handler: createConsoleHandler(builtFiles(CONSOLE_FOLDERS)),
-        },
-        { kind: "plain", matches: isSqsRequest, handler: this.#makeSqs() },
+        ...withSqsRoutes(this.#makeSqs(), [
+          ...[...handlers].map(([path, handler]) => this.#guarded(path, handler)),
+          {
+            kind: "plain",
+            matches: isConsoleRequest,
+            onGet: "static",
+            handler: createConsoleHandler(builtFiles(CONSOLE_FOLDERS)),
+          },
+        ]),
       ],
       upgrades: [stream],
     };
@@ -270,7 +288,7 @@ export class ClientPort {
     const matches = (head: RequestHead): boolean => head.path.startsWith(path);
     if (typeof handler === "function") {
       const isExactPath = (head: RequestHead): boolean => head.path === path;
-      const route: RawRoute = { kind: "raw", matches: isExactPath, handle: handler };
+      const route: RawRoute = { kind: "raw", matches: isExactPath, onGet: "acts", handle: handler };
       const audited = auditAdmissions(guard, access);
       return guardRaw(route, (request) => audited(credentialsOf(request, this.#origins)));
     }
