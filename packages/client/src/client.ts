@@ -38,6 +38,7 @@ import type {
 } from "./api/inspect-types.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./api/standard-schema.ts";
 import type { CallOptions, Queue } from "./api/types.ts";
+import { contained } from "./async/warning.ts";
 import { RenewalThread } from "./leases/renewal-thread.ts";
 import { senderConfig } from "./producer/sender.ts";
 import { ClientQueue, type QueueDeps } from "./queue.ts";
@@ -163,7 +164,12 @@ class ClusterClient implements Client {
       timeoutMs: checkRange("timeoutMs", options.timeoutMs ?? 30_000, 1, 2 ** 31 - 1),
       maxCallsInFlight: checkRange("maxCallsInFlight", options.maxCallsInFlight ?? 256, 1, 1_024),
     };
-    this.#rpc = new RpcClient(this.#pool, transport, limits, options.onWaiting);
+    this.#rpc = new RpcClient(
+      this.#pool,
+      transport,
+      limits,
+      options.onWaiting && contained(options.onWaiting),
+    );
     this.#ids = new RequestIds(transport);
     this.#admin = new Admin(this.#rpc, this.#ids);
     this.#inspector = new Inspector(this.#admin);

@@ -151,6 +151,7 @@ export class ClientQueue implements Queue {
     const context = { queue: name, receipts: this.#receipts, timers };
     this.#receiver = new Receiver(context, rpc, ids);
     this.#deps = {
+      queue: name,
       timers,
       receiver: this.#receiver,
       receipts: this.#receipts,

@@ -53,6 +53,8 @@ test("a handler's span continues the sender's trace and is the parent of the han
   const traceId = checkout?.spanContext().traceId;
   expect(sent?.parentSpanContext?.spanId).toBe(checkout?.spanContext().spanId);
   expect(failed?.parentSpanContext?.spanId).toBe(sent?.spanContext().spanId);
+  expect(failed?.links.map(({ context }) => context.spanId)).toEqual([sent?.spanContext().spanId]);
+  expect(failed?.attributes["error.type"]).toBe("Error");
   expect(failed?.status).toEqual({
     code: openTelemetry.SpanStatusCode.ERROR,
     message: "no money",

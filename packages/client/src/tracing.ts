@@ -3,12 +3,13 @@
  * context is propagated in message attributes named after the W3C Trace Context headers, as in the instrumentation of
  * the AWS SDKs.
  */
-import { errorMessage, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
+import { isRecord, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { NewMessage } from "./api/new-message.ts";
 import type { Handler, SendBatchResult, Sent } from "./api/types.ts";
 import { isPromiseLike } from "./async/promise-like.ts";
 import { InvalidMessage } from "./validation/data-schema.ts";
 import { isAbort } from "./worker/active-handlers.ts";
+import { failureText } from "./worker/failure-text.ts";
 
 /** The methods of an OpenTelemetry span that the client uses. */
 export interface TelemetrySpan {
@@ -46,6 +47,7 @@ export interface OpenTelemetry {
   readonly trace: {
     getTracer(name: string): TelemetryTracer;
     setSpan(context: object, span: TelemetrySpan): object;
+    getSpanContext?(context: object): object | undefined;
   };
 }
 
@@ -110,7 +112,9 @@ export class Tracing {
         "messaging.message.id": id,
         "messaging.message.delivery_count": receiveCount,
       };
-      const options = { kind: SpanKind.CONSUMER, attributes };
+      const sender = trace.getSpanContext?.(sent);
+      const links = sender === undefined ? [] : [{ context: sender }];
+      const options = { kind: SpanKind.CONSUMER, attributes, links };
       const span = trace.getTracer(TRACER).startSpan(`process ${queue}`, options, sent);
       return context.with(trace.setSpan(sent, span), async () => {
         try {
@@ -148,10 +152,29 @@ export class Tracing {
   }
 
   #fail(span: TelemetrySpan, error: unknown): void {
-    const message = errorMessage(error);
-    span.recordException(error instanceof Error ? error : message);
+    const { type, message, exception } = describeError(error);
+    span.setAttribute("error.type", type);
+    span.recordException(exception);
     span.setStatus({ code: this.#api.SpanStatusCode.ERROR, message });
   }
+}
+
+/** Describes any thrown value for a span. The conventions use `_OTHER` for an error whose type is unknown. */
+function describeError(error: unknown): {
+  type: string;
+  message: string;
+  exception: Error | string;
+} {
+  try {
+    if (error instanceof Error) {
+      const type = KQueueyError.is(error) ? error.code : error.name;
+      return { type, message: error.message, exception: error };
+    }
+  } catch {
+    // The error's getters or proxy traps threw, so it is described like a value that is not an error.
+  }
+  const message = failureText(error);
+  return { type: "_OTHER", message, exception: message };
 }
 
 /** Returns span attributes that follow OpenTelemetry's semantic conventions for messaging. */

@@ -44,7 +44,10 @@ export interface BodyMessage extends MessageOptions {
 
 /** A message whose body is a value serialised as JSON. */
 export interface DataMessage<Data> extends MessageOptions {
-  /** Any JSON-serialisable value. Consumers read it as `message.data`. */
+  /**
+   * Any JSON-serialisable value. Consumers read it as `message.data`. The rules of `JSON.stringify` apply: a `Set` or
+   * `Map` arrives as `{}`, `NaN` and `Infinity` as `null`, and a `Date` as a string.
+   */
   readonly data: Data;
   readonly body?: undefined;
 }

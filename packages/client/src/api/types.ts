@@ -196,7 +196,8 @@ export interface WorkOptions {
   readonly waitMs?: number;
   /**
    * The time limit of a handler in milliseconds. When it elapses, the attempt counts as failed: the worker calls
-   * `onError`, aborts the handler's signal and stops renewing the lease. Default: no limit.
+   * `onError`, aborts the handler's signal and stops renewing the lease. A handler that is still running five seconds
+   * later gives up its concurrency slot as soon as the worker has no other. Default: no limit.
    */
   readonly handlerTimeoutMs?: number | undefined;
   /**
@@ -207,7 +208,10 @@ export interface WorkOptions {
   readonly blockedMaxMs?: number;
   /** The backoff before a failed message is retried. Default: 1 s, doubling with each delivery up to 5 minutes. */
   readonly retry?: RetryDelays;
-  /** Returns the retry delay in milliseconds for a failed message. Use either this option or `retry`. */
+  /**
+   * Returns the retry delay in milliseconds for a failed message. A delay above 900,000 is shortened to that limit and
+   * reported to `onError`. Use either this option or `retry`.
+   */
   readonly retryDelayMs?: (message: Message, error: unknown) => number;
   /**
    * What happens to a message whose body is not JSON or does not match the queue's schema.
@@ -220,15 +224,15 @@ export interface WorkOptions {
   readonly invalidData?: "retry" | "dead-letter";
   /**
    * Converts a handler's error to the text that is stored with the message as `message.lastError`. The default text has
-   * the error's name, message and cause, without the stack and with passwords and tokens redacted. Return `undefined`
-   * to store nothing.
+   * the error's name, code, message and causes, without the stack and with passwords and tokens redacted. Return
+   * `undefined` to store nothing.
    */
   readonly errorText?: (error: unknown) => string | undefined;
   /**
    * Called when a handler throws, when a lease is lost while its handler runs, when a receive, acknowledgement or
    * release fails, and when a handler finishes after its lease has expired. It is not called for a handler that is
    * aborted because the worker stops, even if the handler rethrows the abort reason of the `signal` option. By default
-   * errors are emitted as process warnings.
+   * errors are emitted as process warnings, and so is an exception or rejection of this callback.
    */
   readonly onError?: (error: unknown, message: Message | undefined) => void;
   /** Aborting the signal stops the worker, like {@link Worker.stop}. */

@@ -1,6 +1,36 @@
-/** Emits a process warning for an error that has no listener, or that a listener itself threw. */
+/** Emits process warnings for errors that have no listener, or that a listener itself threw. */
+import { inspect } from "node:util";
+import { isPromiseLike } from "./promise-like.ts";
 
-export function warn(error: unknown): void {
-  const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-  process.emitWarning(text, "KQueueyWorkerWarning");
+/** Emits `error` with its stack trace, after `context` if that is given. It never throws. */
+export function warn(error: unknown, context?: string): void {
+  const text = printable(error);
+  process.emitWarning(context === undefined ? text : `${context}: ${text}`, "KQueueyWorkerWarning");
+}
+
+/** If a callback returned a promise that nothing awaits, turns its rejection into a warning. */
+export function warnIfRejected(result: unknown): void {
+  if (isPromiseLike(result)) Promise.resolve(result).catch(warn);
+}
+
+/** Wraps a listener so that its exception or rejection becomes a warning and cannot end the process. */
+export function contained<Args extends readonly unknown[]>(
+  listener: (...args: Args) => unknown,
+): (...args: Args) => void {
+  return (...args) => {
+    try {
+      warnIfRejected(listener(...args));
+    } catch (thrown) {
+      warn(thrown);
+    }
+  };
+}
+
+function printable(error: unknown): string {
+  try {
+    if (error instanceof Error) return `${error.stack ?? error.message}`;
+    return typeof error === "string" ? error : inspect(error, { depth: 0 });
+  } catch {
+    return "an error that cannot be converted to text";
+  }
 }

@@ -74,6 +74,8 @@ const SHORT_LIST_MAX = 64;
 const PENDING_BYTES_MAX = 67_108_864;
 /** The approximate size of one receipt in a request. */
 const RECEIPT_BYTES = 55;
+/** How long `idle` waits after a worker has already used up its stop timeout. */
+const LIMITED_DRAIN_MS = 1_000;
 const BATCHES: BatcherConfig = {
   maxEntries: BATCH_MAX,
   maxBytes: Number.POSITIVE_INFINITY,
@@ -95,6 +97,8 @@ export class Receipts {
    * beyond their timeouts.
    */
   readonly #awaited = new Map<string, Batcher<AwaitedEntry>>();
+  /** The number of `limitDrain` calls whose entries are still pending. */
+  #drainLimits = 0;
 
   /** `deferMs` is how long a tombstone that no caller awaits may be deferred to share a batch. */
   constructor(queue: string, rpc: RpcClient, ids: RequestIds, deferMs = 0) {
@@ -215,11 +219,27 @@ export class Receipts {
    * enough for an entry with that timeout to be queued and then sent.
    */
   async idle(): Promise<void> {
-    const { timers, timeoutMs } = this.#rpc;
-    const batchers = [...Object.values(this.#batchers), ...this.#awaited.values()];
-    const all = Promise.all(batchers.map((batcher) => batcher.idle()));
-    const whenIdle = (resolve: () => void): void => void all.then(resolve);
-    await withDeadline<void>(timers, { timeoutMs: 2 * timeoutMs }, whenIdle).catch(noop);
+    const timeoutMs = this.#drainLimits > 0 ? LIMITED_DRAIN_MS : 2 * this.#rpc.timeoutMs;
+    const whenIdle = (resolve: () => void): void => void this.#whenIdle().then(resolve);
+    await withDeadline<void>(this.#rpc.timers, { timeoutMs }, whenIdle).catch(noop);
+  }
+
+  /**
+   * Makes `idle` wait only briefly until the entries that are pending now have completed. A worker calls this when its
+   * stop timeout has elapsed, so that closing the client does not wait for the same entries again.
+   */
+  limitDrain(): void {
+    this.#drainLimits += 1;
+    void this.#whenIdle().then(() => {
+      this.#drainLimits -= 1;
+    });
+  }
+
+  /** Lease renewals are not awaited, because they are of no use to a client that is closing. */
+  #whenIdle(): Promise<unknown> {
+    const { tombstone, release, releaseUnprocessed } = this.#batchers;
+    const batchers = [tombstone, release, releaseUnprocessed, ...this.#awaited.values()];
+    return Promise.all(batchers.map((batcher) => batcher.idle()));
   }
 
   #runBatch(

@@ -10,8 +10,13 @@ import type { LeaseManager } from "../leases/lease-manager.ts";
  */
 export function isAbort(error: unknown, reason: unknown): boolean {
   if (error === reason && reason !== undefined) return true;
-  if (KQueueyError.is(error)) return error.code === "CANCELLED";
-  return isRecord(error) && error["name"] === "AbortError";
+  try {
+    if (KQueueyError.is(error)) return error.code === "CANCELLED";
+    return isRecord(error) && error["name"] === "AbortError";
+  } catch {
+    // The error's getters or proxy traps threw.
+    return false;
+  }
 }
 
 /** One running handler and its context. The signal is created on first use, because most handlers never read it. */
@@ -20,6 +25,7 @@ export class ActiveHandler implements HandlerContext {
   /** When the handler started, in monotonic milliseconds. It is 0 on standard queues, which do not need it. */
   readonly startedMs: number;
   readonly #leases: LeaseManager;
+  /** Cancels the timer for the timeout or, after the timeout, for abandoning the handler. */
   cancelTimeout: (() => void) | undefined;
   /** Why the handler was aborted, if it was. */
   abortReason: KQueueyError | undefined;

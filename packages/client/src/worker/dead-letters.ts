@@ -10,6 +10,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { DeadLetterPolicy, QueueDescription } from "../api/client-types.ts";
 import type { AttributeValue, NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
+import type { WorkOptions } from "../api/types.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { truncateFailure } from "./failure-text.ts";
 
@@ -130,6 +131,21 @@ export class DeadLetters {
       },
     );
     return this.#fetch;
+  }
+}
+
+/** Returns the reason for dead-lettering a message whose handler threw `error`, or undefined to retry it. */
+export function deadLetterReason(
+  { dataError }: DeliveredMessage,
+  error: unknown,
+  invalidData: WorkOptions["invalidData"],
+): string | undefined {
+  if (invalidData === "dead-letter" && error === dataError) return dataError?.message;
+  try {
+    return DeadLetter.is(error) ? `${error.message}` : undefined;
+  } catch {
+    // The error's getters or proxy traps threw.
+    return undefined;
   }
 }
 

@@ -11,6 +11,13 @@ test.each([
     `TypeError: fetch failed: ${REFUSED.message}`,
   ],
   [new Error("two\n  lines\u0007"), "Error: two lines"],
+  [
+    new TypeError("fetch failed", { cause: new AggregateError([REFUSED, REFUSED]) }),
+    `TypeError: fetch failed: ${REFUSED.message}`,
+  ],
+  [new AggregateError([REFUSED]), `AggregateError: ${REFUSED.message}`],
+  [{ code: "PGRST301", message: "JWT expired" }, "PGRST301: JWT expired"],
+  [{ status: 500, card: "4242" }, "an object with the properties [status, card]"],
   ["a string", "a string"],
   [undefined, "undefined"],
   [new Error("postgres://shop:pa55@db/orders is down"), "Error: postgres://…@db/orders is down"],

@@ -2,6 +2,7 @@
  * Formats an error as `message.lastError`. The text is stored with the message, on disk and in backups, so it is short,
  * has no stack trace, and has anything that looks like a secret redacted.
  */
+import { isRecord } from "@kqueuey/contract";
 
 /** The maximum length that the cluster stores, in UTF-8 bytes. */
 export const FAILURE_BYTES_MAX = 256;
@@ -18,13 +19,60 @@ const SECRETS: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** Returns a redacted one-line summary, such as `TypeError: fetch failed: connect ECONNREFUSED 127.0.0.1:3000`. */
+/** The maximum number of errors in one text: the error itself, its causes and the members of an `AggregateError`. */
+const ERRORS_MAX = 5;
+
+/**
+ * Returns a redacted one-line summary, such as `TypeError: fetch failed: connect ECONNREFUSED 127.0.0.1:3000`. It
+ * accepts any thrown value and never throws.
+ */
 export function failureText(error: unknown): string {
-  const cause = error instanceof Error ? error.cause : undefined;
-  const causeText = cause instanceof Error && cause.message !== "" ? `: ${cause.message}` : "";
-  let text = `${String(error)}${causeText}`.slice(0, SCANNED_MAX);
+  let text = summarise(error);
   for (const [secret, replacement] of SECRETS) text = text.replace(secret, replacement);
   return truncateFailure(text);
+}
+
+/** Joins the descriptions of an error and its causes, and skips those that the text already contains. */
+function summarise(error: unknown): string {
+  const errors = [error];
+  let text = "";
+  try {
+    // The loop also visits the causes that it appends.
+    for (const one of errors) {
+      const part = describe(one, text === "").slice(0, SCANNED_MAX);
+      if (!text.includes(part)) text = text === "" ? part : `${text}: ${part}`;
+      errors.push(...causesOf(one).slice(0, ERRORS_MAX - errors.length));
+    }
+  } catch {
+    // A getter or proxy trap threw. The text so far is still useful.
+    text ||= "an error that cannot be converted to text";
+  }
+  return text.slice(0, SCANNED_MAX);
+}
+
+/** Only the name, code and message are read, because other properties may hold the user's data. */
+function describe(error: unknown, isOutermost: boolean): string {
+  if (!isRecord(error)) return String(error);
+  const { name, code, message } = error;
+  const text = typeof message === "string" ? message.slice(0, SCANNED_MAX) : "";
+  const hasCode = typeof code === "string" || typeof code === "number";
+  const parts = [
+    isOutermost && typeof name === "string" ? name : "",
+    hasCode && !text.includes(`${code}`) ? `${code}` : "",
+    text,
+  ].filter((part) => part !== "");
+  if (parts.length > 0 || !isOutermost) return parts.join(": ");
+  const custom = "toString" in error && error.toString !== Object.prototype.toString;
+  return custom
+    ? String(error)
+    : `an object with the properties [${Object.keys(error).join(", ")}]`;
+}
+
+function causesOf(error: unknown): unknown[] {
+  if (!isRecord(error)) return [];
+  const { cause, errors } = error;
+  const members: unknown[] = Array.isArray(errors) ? errors.slice(0, ERRORS_MAX) : [];
+  return [cause, ...members].filter((one) => typeof one === "string" || isRecord(one));
 }
 
 /** Collapses the text to one line and truncates it to the stored length. */

@@ -34,7 +34,10 @@ interface PollTarget {
   /** Set for FIFO queues only. */
   readonly groups: GroupSequencer | undefined;
   readonly groupPrefetch: GroupPrefetch;
+  /** Returns the number of concurrency slots that handlers occupy. */
   running(): number;
+  /** Whether every slot is occupied by a handler that ignored its timeout. */
+  isStuck(): boolean;
   waiting(): number;
   /** Returns the total number of handlers that have finished, successfully or not. */
   done(): number;
@@ -142,7 +145,7 @@ export class Poller {
 
   /** Starts one poll. Returns false if none is needed now. */
   #pollOnce(freePolls: number): boolean {
-    if (this.#isStopped || this.#isPausing) return false;
+    if (this.#isStopped || this.#isPausing || this.#worker.isStuck()) return false;
     const worker = this.#worker;
     const { groups } = worker;
     const wanted = groups === undefined ? this.#pollSize(freePolls) : this.#fifoPollSize(groups);

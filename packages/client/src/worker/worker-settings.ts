@@ -1,10 +1,11 @@
 /** Validates a worker's options and fills in the defaults. */
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Message, WorkOptions } from "../api/types.ts";
-import { warn } from "../async/warning.ts";
+import { contained, warn } from "../async/warning.ts";
 import { retryDelaysOf } from "../consumer/retry-delays.ts";
 import { BLOCKED_MAX_MS } from "../leases/lease-manager.ts";
 import { checkRange } from "../validation/arguments.ts";
+import { DeadLetter } from "./dead-letters.ts";
 import { failureText } from "./failure-text.ts";
 
 const TIMER_MAX_MS = 2 ** 31 - 1;
@@ -21,13 +22,18 @@ export interface WorkerSettings {
   readonly retryDelayMs: (message: Message, error: unknown) => number;
   readonly invalidData: "retry" | "dead-letter";
   readonly errorText: (error: unknown) => string | undefined;
+  /** Never throws. */
   readonly onError: (error: unknown, message: Message | undefined) => void;
   readonly signal: AbortSignal | undefined;
   readonly stopTimeoutMs: number;
 }
 
 /** Resolves the options. `random` returns numbers in [0, 1). Throws INVALID_ARGUMENT. */
-export function settingsOf(options: WorkOptions, random: () => number): WorkerSettings {
+export function settingsOf(
+  queue: string,
+  options: WorkOptions,
+  random: () => number,
+): WorkerSettings {
   const concurrency = checkRange("concurrency", options.concurrency ?? 10, 1, 10_000);
   const { prefetch } = options;
   if (prefetch !== undefined) checkRange("prefetch", prefetch, 0, 10_000);
@@ -55,8 +61,14 @@ export function settingsOf(options: WorkOptions, random: () => number): WorkerSe
     retryDelayMs: retryDelaysOf(options, random),
     invalidData: options.invalidData ?? "retry",
     errorText: options.errorText ?? failureText,
-    onError: options.onError ?? warn,
+    onError: contained(options.onError ?? ((error, message) => warnOfError(queue, error, message))),
     signal: options.signal,
     stopTimeoutMs: checkRange("stopTimeoutMs", options.stopTimeoutMs ?? 30_000, 0, TIMER_MAX_MS),
   };
+}
+
+/** The default `onError`. A `DeadLetter` is deliberate, so its stack trace is omitted. */
+function warnOfError(queue: string, error: unknown, message: Message | undefined): void {
+  const delivery = message && `, message ${message.id}, attempt ${message.receiveCount}`;
+  warn(DeadLetter.is(error) ? failureText(error) : error, `queue ${queue}${delivery ?? ""}`);
 }

@@ -10,22 +10,24 @@
 import { KQueueyError } from "@kqueuey/contract";
 import type { Handler, Message, Worker, WorkerStats, WorkOptions } from "../api/types.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
+import { CallerContext } from "../async/caller-context.ts";
 import { noop } from "../async/noop.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
-import { warn } from "../async/warning.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
 import type { Receipts } from "../consumer/receipts.ts";
 import type { Receiver } from "../consumer/receiver.ts";
 import { LeaseManager, type LeaseManagerDeps } from "../leases/lease-manager.ts";
 import { ActiveHandler, ActiveHandlers, isAbort } from "./active-handlers.ts";
-import { DeadLetter, type DeadLetters, finalReason } from "./dead-letters.ts";
+import { type DeadLetters, deadLetterReason, finalReason } from "./dead-letters.ts";
 import { FailurePolicy } from "./failure-policy.ts";
 import { GroupPrefetch } from "./group-prefetch.ts";
 import { GroupSequencer } from "./group-sequencer.ts";
+import { OverdueHandlers } from "./overdue-handlers.ts";
 import { Poller } from "./poller.ts";
 import { PrefetchTuner, SURPLUS_MS } from "./prefetch.ts";
 import { Settlements } from "./settlements.ts";
+import { TimeSlice } from "./time-slice.ts";
 import { settingsOf, type WorkerSettings } from "./worker-settings.ts";
 
 /**
@@ -44,6 +46,7 @@ const INTERRUPTED = "the worker stopped while processing this message";
 
 /** The collaborators of a worker. */
 export interface WorkerDeps extends LeaseManagerDeps {
+  readonly queue: string;
   readonly receipts: Receipts;
   readonly receiver: Pick<Receiver, "receive" | "drained">;
   readonly deadLetters: DeadLetters;
@@ -64,8 +67,9 @@ export class QueueWorker implements Worker {
   readonly #leases: LeaseManager;
   readonly #poller: Poller;
   readonly #running = new ActiveHandlers();
-  /** The running handlers that have lost their lease or timed out. */
-  readonly #overdue = new Set<ActiveHandler>();
+  readonly #overdue: OverdueHandlers;
+  readonly #timeSlice: TimeSlice;
+  readonly #context = new CallerContext();
   readonly #failurePolicy: FailurePolicy;
   readonly #settlements: Settlements;
   /** The messages that can start as soon as a handler is free. */
@@ -93,7 +97,7 @@ export class QueueWorker implements Worker {
 
   constructor(handler: Handler, options: WorkOptions, deps: WorkerDeps) {
     this.#handler = handler;
-    this.#settings = settingsOf(options, deps.random);
+    this.#settings = settingsOf(deps.queue, options, deps.random);
     this.#deps = deps;
     this.#groups = deps.isFifo ? new GroupSequencer() : undefined;
     const { prefetch, concurrency } = this.#settings;
@@ -105,7 +109,13 @@ export class QueueWorker implements Worker {
       (message, error) => this.#onLeaseLost(message, error),
       leaseOptions,
     );
-    this.#failurePolicy = new FailurePolicy(this.#settings, (error, message) =>
+    this.#overdue = new OverdueHandlers(concurrency, {
+      timers: deps.timers,
+      isFull: () => this.#occupiedSlots >= concurrency,
+      abandoned: (running) => this.#onAbandoned(running),
+    });
+    this.#timeSlice = new TimeSlice(deps.timers, () => this.#resume());
+    this.#failurePolicy = new FailurePolicy(this.#settings, this.#context, (error, message) =>
       this.#report(error, message),
     );
     this.#settlements = new Settlements({
@@ -122,7 +132,8 @@ export class QueueWorker implements Worker {
       prefetchTuner: this.#prefetchTuner,
       groups: this.#groups,
       groupPrefetch: this.#groupPrefetch,
-      running: () => this.#running.size,
+      running: () => this.#occupiedSlots,
+      isStuck: () => this.#overdue.isStuck,
       waiting: () => this.#waiting.length,
       done: () => this.#completed + this.#failed,
       hasLastAttempt: () => this.#hasLastAttempt(),
@@ -161,6 +172,10 @@ export class QueueWorker implements Worker {
     return this.stop();
   }
 
+  get #occupiedSlots(): number {
+    return this.#running.size - this.#overdue.freedSlots;
+  }
+
   #pollFailed(error: unknown): void {
     if (this.#stopping) this.#finishIfDone();
     else if (this.#deps.isClosed()) {
@@ -170,7 +185,7 @@ export class QueueWorker implements Worker {
   }
 
   #deliver(messages: readonly DeliveredMessage[], requested: number): void {
-    if (this.#stopping) {
+    if (this.#stopping || this.#overdue.isStuck) {
       for (const message of messages) this.#releaseUnprocessed(message);
       this.#finishIfDone();
       return;
@@ -178,7 +193,7 @@ export class QueueWorker implements Worker {
     const nowMs = this.#deps.timers.nowMs();
     // An aborted handler may still be running when its message is redelivered. A second handler must not start for the
     // same message.
-    const overdue = new Set([...this.#overdue].map(({ message }) => message.id));
+    const overdue = this.#overdue.messageIds();
     // Append all messages to their groups first, so that releasing a message also releases the later messages of its
     // group.
     const groups = this.#groups;
@@ -197,7 +212,7 @@ export class QueueWorker implements Worker {
     }
     const { concurrency, visibilityTimeoutMs } = this.#settings;
     if (this.#hasLastAttempt()) {
-      const free = Math.max(0, concurrency - this.#running.size);
+      const free = Math.max(0, concurrency - this.#occupiedSlots);
       for (const message of this.#waiting.splice(free)) this.#releaseUnprocessed(message);
       this.#releaseBlocked();
     }
@@ -243,8 +258,9 @@ export class QueueWorker implements Worker {
    */
   #hasLastAttempt(): boolean {
     const { deadLetters } = this.#deps;
-    for (const { message } of this.#running.all)
-      if (deadLetters.isLastAttempt(message)) return true;
+    for (const running of this.#running.all)
+      if (!this.#overdue.isAbandoned(running) && deadLetters.isLastAttempt(running.message))
+        return true;
     return this.#waiting.some((message) => deadLetters.isLastAttempt(message));
   }
 
@@ -253,7 +269,7 @@ export class QueueWorker implements Worker {
     this.#removeFromGroup(message);
     const running = this.#running.of(message);
     if (running !== undefined) {
-      this.#overdue.add(running);
+      this.#overdue.lostLease(running);
       running.abort(error);
       this.#report(error, running.message);
       return;
@@ -298,7 +314,13 @@ export class QueueWorker implements Worker {
   #startHandlers(): void {
     if (this.#starting) return;
     this.#starting = true;
-    while (this.#running.size < this.#settings.concurrency) {
+    const { concurrency } = this.#settings;
+    while (this.#occupiedSlots < concurrency && this.#waiting.length > 0) {
+      if (!this.#timeSlice.hasTimeLeft()) {
+        // The next handler may block for longer than the leases of the finished messages last.
+        this.#deps.receipts.flush();
+        break;
+      }
       const message = this.#waiting.shift();
       if (message === undefined) break;
       if (this.#leases.isSafe(message)) this.#startHandler(message);
@@ -308,6 +330,21 @@ export class QueueWorker implements Worker {
       }
     }
     this.#starting = false;
+    this.#overdue.reclaimSlots();
+  }
+
+  #resume(): void {
+    this.#startHandlers();
+    this.#poller.fill();
+  }
+
+  #onAbandoned({ message, abortReason }: ActiveHandler): void {
+    if (!message.settled && abortReason?.code !== "RECEIPT_STALE")
+      this.#retry(message, abortReason);
+    if (this.#overdue.isStuck) {
+      this.#releaseWaiting();
+      this.#report(this.#overdue.stuckError(), undefined);
+    } else this.#resume();
   }
 
   #startHandler(message: DeliveredMessage): void {
@@ -329,30 +366,36 @@ export class QueueWorker implements Worker {
         const text = `the handler timed out after ${handlerTimeoutMs} ms (handlerTimeoutMs)`;
         const details = { handlerTimeoutMs, messageId: message.id };
         const error = new KQueueyError("DEADLINE_EXCEEDED", text, { details });
-        this.#overdue.add(running);
         this.#failed += 1;
         this.#report(error, message);
         running.abort(error);
+        this.#overdue.timedOut(running);
       });
     }
     if (this.#settings.invalidData === "dead-letter" && message.dataError !== undefined) {
       this.#handlerThrew(running, message.dataError);
       return;
     }
-    let result: Promise<void> | void;
+    let promise: Promise<void> | undefined;
     try {
-      result = this.#handler(message, running);
+      promise = this.#context.run(this.#callHandler, message, running);
     } catch (error) {
       this.#handlerThrew(running, error);
       return;
     }
-    if (isPromiseLike(result)) {
-      Promise.resolve(result).then(
+    if (promise !== undefined) {
+      promise.then(
         () => this.#handlerReturned(running),
         (error: unknown) => this.#handlerThrew(running, error),
       );
     } else this.#handlerReturned(running);
   }
+
+  /** Returns undefined if the handler is synchronous. A thenable's own code also runs in the handler's context. */
+  readonly #callHandler = (message: Message, running: ActiveHandler): Promise<void> | undefined => {
+    const result = this.#handler(message, running);
+    return isPromiseLike(result) ? Promise.resolve(result) : undefined;
+  };
 
   #handlerReturned(running: ActiveHandler): void {
     const { message } = running;
@@ -375,7 +418,7 @@ export class QueueWorker implements Worker {
     if (isInterrupted && !message.settled) this.#release(message, 0, INTERRUPTED);
     // A message whose lease is lost may already belong to another worker, so it is not released.
     else if (!message.settled && abortReason?.code !== "RECEIPT_STALE") {
-      const reason = this.#deadLetterReason(message, error);
+      const reason = deadLetterReason(message, error, this.#settings.invalidData);
       if (reason !== undefined) {
         this.#deadLetter(running, reason, error);
         return;
@@ -390,14 +433,6 @@ export class QueueWorker implements Worker {
     if (!this.#stopping || (abortReason !== undefined && abortReason.code !== "CANCELLED"))
       return false;
     return isAbort(error, abortReason ?? this.#settings.signal?.reason);
-  }
-
-  /** Returns the reason for dead-lettering the message, or undefined if it should be retried. */
-  #deadLetterReason(message: DeliveredMessage, error: unknown): string | undefined {
-    if (DeadLetter.is(error)) return error.message;
-    const { dataError } = message;
-    if (this.#settings.invalidData !== "dead-letter" || error !== dataError) return undefined;
-    return dataError?.message;
   }
 
   /**
@@ -436,8 +471,7 @@ export class QueueWorker implements Worker {
       this.#groupPrefetch.recordDuration(this.#deps.timers.nowMs() - running.startedMs);
       if (this.#groupPrefetch.isSlow) this.#releaseBlocked();
     }
-    this.#startHandlers();
-    this.#poller.fill();
+    this.#resume();
   }
 
   #release(message: DeliveredMessage, delayMs: number, failure?: string): void {
@@ -460,12 +494,17 @@ export class QueueWorker implements Worker {
 
   #report(error: unknown, message: Message | undefined): void {
     if (this.#stopped) return;
-    try {
-      this.#settings.onError(error, message);
-    } catch (thrown) {
-      // An `onError` callback that throws must not stop the worker, so its error becomes a process warning.
-      warn(thrown);
-    }
+    this.#context.run(this.#settings.onError, error, message);
+  }
+
+  /** Releases every message that no handler has started. */
+  #releaseWaiting(): void {
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const end of this.#heldBack.values()) end();
+    for (const message of [...waiting, ...this.#heldBack.keys()]) this.#releaseUnprocessed(message);
+    this.#releaseBlocked();
+    this.#heldBack.clear();
   }
 
   #beginStop(): void {
@@ -474,12 +513,7 @@ export class QueueWorker implements Worker {
     this.#endSignal();
     this.#cancelSurplus?.();
     this.#poller.stop();
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const end of this.#heldBack.values()) end();
-    for (const message of [...waiting, ...this.#heldBack.keys()]) this.#releaseUnprocessed(message);
-    this.#releaseBlocked();
-    this.#heldBack.clear();
+    this.#releaseWaiting();
     this.#settlements.flush();
     const { timers, receiver } = this.#deps;
     const { stopTimeoutMs } = this.#settings;
@@ -514,6 +548,9 @@ export class QueueWorker implements Worker {
     this.#stopped = true;
     this.#cancelAbort();
     this.#cancelEnd();
+    if (this.#settlements.pending > 0 || this.#running.size > 0) this.#deps.receipts.limitDrain();
+    // The timers of handlers that are still running would keep the process alive.
+    for (const running of this.#running.all) running.cancelTimeout?.();
     this.#running.clear();
     this.#leases.close();
     this.#finish();
