@@ -12,7 +12,7 @@ import {
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
 import { Admin } from "./admin/admin.ts";
-import { ATTRIBUTE_NAMES, checkAttributes } from "./admin/attributes.ts";
+import { ATTRIBUTE_NAMES, checkAttributes, rejectUnknownAttributes } from "./admin/attributes.ts";
 import { ensureQueue } from "./admin/ensure-queue.ts";
 import { Inspector } from "./admin/inspect.ts";
 import type {
@@ -60,6 +60,7 @@ import {
   invalidValue,
   isFunction,
   isString,
+  normalise,
   oneOf,
   type RulesOf,
   rejectMisplacedOptions,
@@ -121,7 +122,9 @@ const QUEUES_MAX = 10_000;
 export function createClient(options: ClientOptions): Client {
   // JavaScript callers may omit the options.
   const given: Partial<ClientOptions> | undefined = options;
-  return new ClusterClient({ ...given, endpoints: checkEndpoints(given?.endpoints) });
+  return new ClusterClient(
+    normalise({ ...given, endpoints: checkEndpoints(given?.endpoints) }, CLIENT),
+  );
 }
 
 class ClusterClient implements Client {
@@ -185,13 +188,13 @@ class ClusterClient implements Client {
     };
   }
 
-  queue<Data = unknown>(name: string): Queue<Data>;
   queue<S extends StandardSchema>(
     name: string,
     options: { readonly schema: S },
   ): Queue<InputOf<S>, OutputOf<S>, never>;
-  queue(name: string, options: { readonly schema?: unknown } = {}): Queue {
-    checkOptions("queue", options, { schema: checkedLater });
+  queue<Data = unknown>(name: string): Queue<Data>;
+  queue(name: string, given: { readonly schema?: unknown } = {}): Queue {
+    const options = checkOptions("queue", given, { schema: checkedLater });
     const queue = this.#queue(name);
     if (options.schema === undefined) return queue;
     return new TypedQueue(queue, new DataSchema(name, options.schema));
@@ -208,56 +211,60 @@ class ClusterClient implements Client {
 
   async createQueue(
     name: string,
-    options: CreateQueueOptions = {},
+    given: CreateQueueOptions = {},
   ): Promise<{ readonly created: boolean }> {
-    checkCreation("createQueue", name, options);
-    return this.#admin.createQueue(checkQueueName(name), options);
+    const { attributes = {}, ...options } = checkCreation("createQueue", name, given);
+    return this.#admin.createQueue(name, {
+      attributes: checkAttributes(name, attributes),
+      ...options,
+    });
   }
 
-  async ensureQueue(name: string, options: EnsureQueueOptions = {}): Promise<EnsuredQueue> {
-    checkCreation("ensureQueue", name, options);
+  async ensureQueue(name: string, given: EnsureQueueOptions = {}): Promise<EnsuredQueue> {
+    const { attributes = {}, ...options } = checkCreation("ensureQueue", name, given);
+    rejectUnknownAttributes(attributes);
     const { timers, timeoutMs } = this.#rpc;
     const deps = { admin: this.#admin, timers, timeoutMs: options.timeoutMs ?? timeoutMs };
-    return ensureQueue(deps, checkQueueName(name), options);
+    return ensureQueue(deps, name, { attributes: checkAttributes(name, attributes), ...options });
   }
 
-  async describeQueue(name: string, options: CallOptions = {}): Promise<QueueDescription> {
-    checkOptions("describeQueue", options, CALL_RULES);
+  async describeQueue(name: string, given: CallOptions = {}): Promise<QueueDescription> {
+    const options = checkOptions("describeQueue", given, CALL_RULES);
     return this.#admin.describeQueue(checkQueueName(name), options);
   }
 
-  async listQueues(options: ListQueuesOptions = {}): Promise<QueuePage> {
-    checkOptions("listQueues", options, LIST_QUEUES);
+  async listQueues(given: ListQueuesOptions = {}): Promise<QueuePage> {
+    const options = checkOptions("listQueues", given, LIST_QUEUES);
     return this.#admin.listQueues(options);
   }
 
   async setQueueAttributes(
     name: string,
     changes: QueueAttributeChanges,
-    options: CallOptions = {},
+    given: CallOptions = {},
   ): Promise<void> {
-    checkOptions("setQueueAttributes", options, CALL_RULES);
-    checkAttributes(checkQueueName(name), changes);
-    await this.#admin.setQueueAttributes(checkQueueName(name), changes, options);
+    const options = checkOptions("setQueueAttributes", given, CALL_RULES);
+    const queue = checkQueueName(name);
+    await this.#admin.setQueueAttributes(queue, checkAttributes(queue, changes), options);
   }
 
-  async deleteQueue(name: string, options: CallOptions = {}): Promise<void> {
-    checkOptions("deleteQueue", options, CALL_RULES);
+  async deleteQueue(name: string, given: CallOptions = {}): Promise<void> {
+    const options = checkOptions("deleteQueue", given, CALL_RULES);
     await this.#admin.deleteQueue(checkQueueName(name), options);
   }
 
-  async purgeQueue(name: string, options: CallOptions = {}): Promise<void> {
-    checkOptions("purgeQueue", options, CALL_RULES);
+  async purgeQueue(name: string, given: CallOptions = {}): Promise<void> {
+    const options = checkOptions("purgeQueue", given, CALL_RULES);
     await this.#admin.purgeQueue(checkQueueName(name), options);
   }
 
-  async pauseQueue(name: string, options: CallOptions = {}): Promise<{ changed: boolean }> {
-    checkOptions("pauseQueue", options, CALL_RULES);
+  async pauseQueue(name: string, given: CallOptions = {}): Promise<{ changed: boolean }> {
+    const options = checkOptions("pauseQueue", given, CALL_RULES);
     return { changed: await this.#admin.pauseQueue(checkQueueName(name), true, options) };
   }
 
-  async resumeQueue(name: string, options: CallOptions = {}): Promise<{ changed: boolean }> {
-    checkOptions("resumeQueue", options, CALL_RULES);
+  async resumeQueue(name: string, given: CallOptions = {}): Promise<{ changed: boolean }> {
+    const options = checkOptions("resumeQueue", given, CALL_RULES);
     return { changed: await this.#admin.pauseQueue(checkQueueName(name), false, options) };
   }
 
@@ -279,30 +286,30 @@ class ClusterClient implements Client {
 
   async startMoveTask(
     name: string,
-    options: StartMoveTaskOptions = {},
+    given: StartMoveTaskOptions = {},
   ): Promise<{ readonly taskId: string }> {
-    checkOptions("startMoveTask", options, START_MOVE_TASK);
+    const options = checkOptions("startMoveTask", given, START_MOVE_TASK);
     return this.#admin.startMoveTask(checkQueueName(name), options);
   }
 
-  async listMoveTasks(name: string, options: CallOptions = {}): Promise<readonly MoveTask[]> {
-    checkOptions("listMoveTasks", options, CALL_RULES);
+  async listMoveTasks(name: string, given: CallOptions = {}): Promise<readonly MoveTask[]> {
+    const options = checkOptions("listMoveTasks", given, CALL_RULES);
     return this.#admin.listMoveTasks(checkQueueName(name), options);
   }
 
   async cancelMoveTask(
     name: string,
     taskId: string,
-    options: CallOptions = {},
+    given: CallOptions = {},
   ): Promise<{ readonly moved: number }> {
-    checkOptions("cancelMoveTask", options, CALL_RULES);
+    const options = checkOptions("cancelMoveTask", given, CALL_RULES);
     if (typeof taskId !== "string")
       throw invalidValue("taskId", taskId, "a string: the id that startMoveTask returned");
     return this.#admin.cancelMoveTask(checkQueueName(name), taskId, options);
   }
 
-  async clusterStatus(options: CallOptions = {}): Promise<ClusterStatus> {
-    checkOptions("clusterStatus", options, CALL_RULES);
+  async clusterStatus(given: CallOptions = {}): Promise<ClusterStatus> {
+    const options = checkOptions("clusterStatus", given, CALL_RULES);
     return this.#admin.clusterStatus(options);
   }
 
@@ -345,22 +352,22 @@ function checkAccessKey(accessKey: unknown): void {
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 
-/** Validates the arguments of `createQueue` and `ensureQueue`. */
-function checkCreation(
+/** Validates the arguments of `createQueue` and `ensureQueue`, except the attributes, and returns the options to use. */
+function checkCreation<Options extends CreateQueueOptions | EnsureQueueOptions>(
   call: string,
   name: unknown,
-  options: CreateQueueOptions | EnsureQueueOptions,
-): void {
+  given: Options,
+): Partial<Options> {
   const queue = checkQueueName(name);
-  if (isRecord(options)) {
-    rejectMisplacedOptions(options, ATTRIBUTE_NAMES, `${call}("${queue}", { attributes: { … } })`);
+  if (isRecord(given)) {
+    rejectMisplacedOptions(given, ATTRIBUTE_NAMES, `${call}("${queue}", { attributes: { … } })`);
   }
-  checkOptions(call, options, CREATION);
-  if (options.attributes !== undefined) checkAttributes(queue, options.attributes);
-  if (!("tags" in options) || options.tags === undefined) return;
+  const options = checkOptions(call, given, CREATION);
+  if (!("tags" in options) || options.tags === undefined) return options;
   if (!isRecord(options.tags))
     throw invalidValue("tags", options.tags, 'an object, such as { team: "shop" }');
   for (const [tag, text] of Object.entries(options.tags)) {
     if (typeof text !== "string") throw invalidValue(`tags.${tag}`, text, "a string");
   }
+  return options;
 }

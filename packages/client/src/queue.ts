@@ -88,6 +88,7 @@ const WORK: RulesOf<WorkOptions> = {
   onError: isFunction,
   stopTimeoutMs: checkedLater,
 };
+const DELAY_EXAMPLE = "such as { data: …, delayMs: 5000 }";
 const MESSAGE_OPTIONS = [
   "delayMs",
   "groupId",
@@ -167,14 +168,13 @@ export class ClientQueue implements Queue {
     if (options === undefined) return this.#send(message, {});
     try {
       if (isRecord(options)) {
-        const advice = "it in the message, such as { data: …, delayMs: 5000 }";
-        rejectMisplacedOptions(options, MESSAGE_OPTIONS, advice);
+        rejectMisplacedOptions(options, MESSAGE_OPTIONS, `it in the message, ${DELAY_EXAMPLE}`);
+        rejectMisplacedOptions(options, ["delay"], `delayMs in the message, ${DELAY_EXAMPLE}`);
       }
-      checkOptions("send", options, CALL_RULES);
+      return this.#send(message, checkOptions("send", options, CALL_RULES));
     } catch (error) {
       return Promise.reject(error);
     }
-    return this.#send(message, options);
   }
 
   #send(message: NewMessage, options: CallOptions): Promise<Sent> {
@@ -184,9 +184,9 @@ export class ClientQueue implements Queue {
 
   async sendBatch(
     messages: Iterable<NewMessage> | AsyncIterable<NewMessage | InvalidMessage>,
-    options: SendBatchOptions = {},
+    given: SendBatchOptions = {},
   ): Promise<SendBatchResult> {
-    checkOptions("sendBatch", options, SEND_BATCH);
+    const options = checkOptions("sendBatch", given, SEND_BATCH);
     checkMessageCollection(messages);
     if (this.#tracing === undefined) return this.#sender.sendMany(messages, options);
     return this.#tracing.sendMany(this.name, messages, (traced) =>
@@ -194,16 +194,16 @@ export class ClientQueue implements Queue {
     );
   }
 
-  async receive(options: ReceiveOptions = {}): Promise<DeliveredMessage[]> {
-    checkOptions("receive", options, RECEIVE);
+  async receive(given: ReceiveOptions = {}): Promise<DeliveredMessage[]> {
+    const options = checkOptions("receive", given, RECEIVE);
     return this.#receiver.receive(options);
   }
 
   async tombstone(
     receipts: readonly Receipt[],
-    options: CallOptions = {},
+    given: CallOptions = {},
   ): Promise<ReceiptOutcome[]> {
-    checkOptions("tombstone", options, CALL_RULES);
+    const options = checkOptions("tombstone", given, CALL_RULES);
     const outcomes = await this.#receipts.all("tombstone", entriesOf(receipts, 0), options);
     notifyEffective(receipts, outcomes, (message) => message.done(true));
     return outcomes;
@@ -211,11 +211,11 @@ export class ClientQueue implements Queue {
 
   async extend(
     receipts: readonly Receipt[],
-    visibilityTimeoutMs: number,
-    options: CallOptions = {},
+    leaseMs: number,
+    given: CallOptions = {},
   ): Promise<ReceiptOutcome[]> {
-    checkOptions("extend", options, CALL_RULES);
-    checkLease(visibilityTimeoutMs);
+    const options = checkOptions("extend", given, CALL_RULES);
+    const visibilityTimeoutMs = checkLease(leaseMs);
     const entries = entriesOf(receipts, visibilityTimeoutMs);
     const sentMs = this.#deps.timers.nowMs();
     const outcomes = await this.#receipts.all("extend", entries, options);
@@ -225,9 +225,9 @@ export class ClientQueue implements Queue {
 
   async release(
     receipts: readonly Receipt[],
-    options: CallOptions & { readonly delayMs?: number } = {},
+    given: CallOptions & { readonly delayMs?: number } = {},
   ): Promise<ReceiptOutcome[]> {
-    checkOptions("release", options, RELEASE_RULES);
+    const options = checkOptions("release", given, RELEASE_RULES);
     const entries = entriesOf(receipts, options.delayMs ?? 0);
     const outcomes = await this.#receipts.all("release", entries, options);
     notifyEffective(receipts, outcomes, (message) => message.done(false));
@@ -235,11 +235,11 @@ export class ClientQueue implements Queue {
   }
 
   /** `prepare` processes received messages before the handler sees them. */
-  work(handler: Handler, options: WorkOptions = {}, prepare?: PrepareMessages): Worker {
+  work(handler: Handler, given: WorkOptions = {}, prepare?: PrepareMessages): Worker {
     if (typeof handler !== "function") {
       throw invalidValue("the handler", handler, "a function, such as async (message) => { … }");
     }
-    checkOptions("work", options, WORK);
+    const options = checkOptions("work", given, WORK);
     const traced = this.#tracing?.handler(handler) ?? handler;
     const worker = new QueueWorker(traced, options, this.#depsWith(prepare));
     this.#workers.add(worker);
@@ -248,10 +248,10 @@ export class ClientQueue implements Queue {
   }
 
   messages(
-    options: MessagesOptions = {},
+    given: MessagesOptions = {},
     prepare?: PrepareMessages,
   ): AsyncGenerator<Message, void, undefined> {
-    checkOptions("messages", options, MESSAGES);
+    const options = checkOptions("messages", given, MESSAGES);
     return iterateMessages(this.#depsWith(prepare), options, this.#iterations);
   }
 

@@ -17,6 +17,7 @@ import type {
   WorkOptions,
 } from "./api/types.ts";
 import type { DeliveredMessage } from "./consumer/delivered-message.ts";
+import { checkMessageOptions } from "./producer/outgoing-message.ts";
 import type { ClientQueue } from "./queue.ts";
 import { checkMessageCollection, describeValue } from "./validation/arguments.ts";
 import { type DataSchema, InvalidMessage } from "./validation/data-schema.ts";
@@ -94,6 +95,7 @@ export class TypedQueue implements Queue {
       throw new KQueueyError("INVALID_MESSAGE", text, { details: { queue: this.name } });
     }
     const { data, ...options } = message;
+    checkMessageOptions(options);
     return { ...options, body: await this.#schema.write(data) };
   }
 

@@ -22,9 +22,11 @@ import {
   checkValues,
   integerInRange,
   invalidValue,
+  normalise,
   oneOf,
   type Rules,
 } from "../validation/arguments.ts";
+import { warnUnknownOptions } from "../validation/unknown-options.ts";
 
 const CODE = { code: "INVALID_ATTRIBUTE" } as const;
 
@@ -65,35 +67,49 @@ const FIFO_DEFAULTS: FifoAttributes = {
   contentBasedDeduplication: false,
 };
 
-/** Throws INVALID_ATTRIBUTE for attributes that the server would reject. */
-export function checkAttributes(queue: string, attributes: unknown): void {
-  if (!isRecord(attributes)) {
-    const expected = "an object, such as { visibilityTimeoutMs: 60000 }";
-    throw invalidValue("attributes", attributes, expected, CODE.code);
-  }
+/** Throws INVALID_ATTRIBUTE if `attributes` has a property that is not a queue attribute. */
+export function rejectUnknownAttributes(attributes: unknown): void {
+  if (!isRecord(attributes)) return;
   const unknown = Object.keys(attributes).find((name) => !ATTRIBUTE_NAMES.includes(name));
-  if (unknown !== undefined) {
-    const text = `unknown queue attribute ${unknown}; valid attributes are ${ATTRIBUTE_NAMES.join(", ")}`;
-    throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: unknown } });
+  if (unknown === undefined) return;
+  const text = `unknown queue attribute ${unknown}; valid attributes are ${ATTRIBUTE_NAMES.join(", ")}`;
+  throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: unknown } });
+}
+
+/**
+ * Returns the attributes to use. Throws INVALID_ATTRIBUTE for values that the server would reject, and warns about
+ * unknown properties.
+ */
+export function checkAttributes<Attributes extends object>(
+  queue: string,
+  given: Attributes,
+): Attributes {
+  if (!isRecord(given)) {
+    const expected = "an object, such as { visibilityTimeoutMs: 60000 }";
+    throw invalidValue("attributes", given, expected, CODE.code);
   }
+  warnUnknownOptions("attributes", given, { ...NUMBERS, ...OBJECTS });
+  const attributes = normalise(given, NUMBERS);
   checkValues(attributes, NUMBERS, CODE);
+  const objects: Record<string, unknown> = {};
   for (const [name, example] of Object.entries(OBJECTS)) {
     const value = attributes[name];
     if (value === undefined || (value === null && name === "deadLetter")) continue;
-    if (!isRecord(value))
+    if (value !== null && !isRecord(value))
       throw invalidValue(name, value, `an object, such as ${example}`, CODE.code);
-    checkObject(name, value);
+    objects[name] = value === null ? undefined : checkObject(name, value);
   }
-  if (attributes["fifo"] === undefined || isFifoQueueName(queue)) return;
+  if (objects["fifo"] === undefined || isFifoQueueName(queue)) return { ...attributes, ...objects };
   const text = `the fifo attribute requires a queue name that ends with .fifo: name it ${queue}.fifo, or omit fifo`;
   throw new KQueueyError("INVALID_QUEUE_NAME", text, { details: { queue } });
 }
 
-function checkObject(name: string, value: Readonly<Record<string, unknown>>): void {
-  const options = { prefix: `${name}.`, ...CODE };
-  if (name === "fifo") checkValues(value, FIFO, options);
-  else if (name === "fairness") checkValues(value, FAIRNESS, { required: true, ...options });
-  else checkValues(value, DEAD_LETTER, { required: true, ...options });
+function checkObject(name: string, given: Readonly<Record<string, unknown>>): object {
+  const options = { prefix: `${name}.`, required: name !== "fifo", ...CODE };
+  const rules = { fifo: FIFO, fairness: FAIRNESS }[name] ?? DEAD_LETTER;
+  const value = normalise(given, rules);
+  checkValues(value, rules, options);
+  return value;
 }
 
 /** Converts new or changed attributes to their protobuf message. */

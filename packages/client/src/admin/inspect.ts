@@ -59,8 +59,8 @@ export class Inspector {
     this.#admin = admin;
   }
 
-  async peekMessages(name: string, options: PeekOptions): Promise<PeekedPage> {
-    checkOptions("peekMessages", options, PEEK);
+  async peekMessages(name: string, given: PeekOptions): Promise<PeekedPage> {
+    const options = checkOptions("peekMessages", given, PEEK);
     const queue = checkQueueName(name);
     const { state = "next", after = 0, limit = 0, bodyBytes } = options;
     const request = create(PeekMessagesRequestSchema, {
@@ -88,12 +88,8 @@ export class Inspector {
     };
   }
 
-  async explainMessage(
-    name: string,
-    messageId: string,
-    options: CallOptions,
-  ): Promise<Explanation> {
-    checkOptions("explainMessage", options, CALL_RULES);
+  async explainMessage(name: string, messageId: string, given: CallOptions): Promise<Explanation> {
+    const options = checkOptions("explainMessage", given, CALL_RULES);
     const queue = checkQueueName(name);
     if (typeof messageId !== "string") {
       throw invalidValue("messageId", messageId, "a string: the id of a sent message");
@@ -121,8 +117,8 @@ export class Inspector {
     };
   }
 
-  async listQueueStats(options: ListQueueStatsOptions): Promise<QueueStatsPage> {
-    checkOptions("listQueueStats", options, QUEUE_STATS);
+  async listQueueStats(given: ListQueueStatsOptions): Promise<QueueStatsPage> {
+    const options = checkOptions("listQueueStats", given, QUEUE_STATS);
     const { search = "", sort = "name", descending = false, offset = 0, limit = 0 } = options;
     const queues = (options.queues ?? []).map(checkQueueName);
     const request = { search, queues, sort, descending, offset, limit };

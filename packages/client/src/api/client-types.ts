@@ -188,7 +188,7 @@ export interface QueueDescription {
   /** When the attributes were last changed, as a Unix timestamp in milliseconds. */
   readonly modifiedAtMs: number;
   /** When the queue was paused, as a Unix timestamp in milliseconds, or `undefined` if it is not paused. */
-  readonly pausedAtMs: number | undefined;
+  readonly pausedAtMs?: number | undefined;
 }
 
 /** Options of {@link Client.listQueues}. */
@@ -282,11 +282,6 @@ export interface ClusterStatus {
 /** A client of one cluster. Create one per process. It connects on first use and reconnects automatically. */
 export interface Client extends AsyncDisposable {
   /**
-   * Returns a handle for the named queue without checking that the queue exists. Throws `INVALID_QUEUE_NAME`. The type
-   * argument in `queue<Order>("orders")` is not checked at run time; use a schema for that.
-   */
-  queue<Data = unknown>(name: string): Queue<Data>;
-  /**
    * Returns a handle that validates data with a Standard Schema, such as one from Zod, Valibot or ArkType. `send({ data
    * })` rejects data that does not match, and `message.data` is the schema's output.
    */
@@ -294,6 +289,12 @@ export interface Client extends AsyncDisposable {
     name: string,
     options: { readonly schema: S },
   ): Queue<InputOf<S>, OutputOf<S>, never>;
+  // This overload is last, because `ReturnType` and `bind` use the last one.
+  /**
+   * Returns a handle for the named queue without checking that the queue exists. Throws `INVALID_QUEUE_NAME`. The type
+   * argument in `queue<Order>("orders")` is not checked at run time; use a schema for that.
+   */
+  queue<Data = unknown>(name: string): Queue<Data>;
   /**
    * Creates a queue. Resolves to `created: false` if it already exists with the same attributes, and rejects with
    * `QUEUE_EXISTS` if it exists with different ones.

@@ -36,10 +36,11 @@ export interface MessageOptions {
 }
 
 /** A message whose body is a string or bytes. */
-export interface BodyMessage extends MessageOptions {
+export interface BodyMessage<Data = unknown> extends MessageOptions {
   /** The body, which must not be empty. */
   readonly body: string | Uint8Array;
-  readonly data?: undefined;
+  /** It is ignored, because the message has a body. This lets a received message be sent on as it is. */
+  readonly data?: Data | undefined;
 }
 
 /** A message whose body is a value serialised as JSON. */
@@ -53,10 +54,10 @@ export interface DataMessage<Data> extends MessageOptions {
 }
 
 /** A raw message, which is neither serialised nor validated. */
-export type RawMessage = string | Uint8Array | BodyMessage;
+export type RawMessage<Data = unknown> = string | Uint8Array | BodyMessage<Data>;
 
 /**
  * A message to send: a bare body, or an object with a body or data and options. A queue handle with a schema accepts
  * only `{ data }`.
  */
-export type NewMessage<Data = unknown, Raw = RawMessage> = DataMessage<Data> | Raw;
+export type NewMessage<Data = unknown, Raw = RawMessage<Data>> = DataMessage<Data> | Raw;

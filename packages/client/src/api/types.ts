@@ -311,7 +311,7 @@ export interface MessagesOptions {
  * @typeParam Received - The type of `data` in received messages. With a schema, this is the schema's output.
  * @typeParam Raw - The messages that may be sent without `data`. With a schema, there are none.
  */
-export interface Queue<Data = unknown, Received = Data, Raw = RawMessage> {
+export interface Queue<Data = unknown, Received = Data, Raw = RawMessage<Data>> {
   /** The name of the queue. */
   readonly name: string;
   /** Sends one message. Resolves once a quorum of nodes has it on disk. Concurrent sends are batched automatically. */

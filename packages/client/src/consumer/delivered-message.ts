@@ -96,6 +96,11 @@ export class DeliveredMessage implements Message, Leased {
     return this.#parsed.value;
   }
 
+  /** Programs from before this property existed assign their own `data`. */
+  set data(value: unknown) {
+    this.#parsed = { value };
+  }
+
   #readJson(): ParsedData {
     try {
       return { value: this.json() };
@@ -160,6 +165,11 @@ export class DeliveredMessage implements Message, Leased {
     return typeof reason === "string" ? reason : undefined;
   }
 
+  /** Programs from before this property existed assign their own `lastError`. */
+  set lastError(value: string | undefined) {
+    Object.defineProperty(this, "lastError", { value, writable: true, configurable: true });
+  }
+
   get fencingToken(): number {
     return this.#hot.fencingToken;
   }
@@ -197,8 +207,8 @@ export class DeliveredMessage implements Message, Leased {
     return Math.max(0, this.deadlineMs - this.#context.timers.nowMs());
   }
 
-  async ack(options: CallOptions = {}): Promise<boolean> {
-    checkOptions("ack", options, CALL_RULES);
+  async ack(given: CallOptions = {}): Promise<boolean> {
+    const options = checkOptions("ack", given, CALL_RULES);
     this.settled = true;
     try {
       const isDeleted = await this.#perform("tombstone", 0, options);
@@ -214,16 +224,16 @@ export class DeliveredMessage implements Message, Leased {
     }
   }
 
-  async release(options: CallOptions & { readonly delayMs?: number } = {}): Promise<boolean> {
-    checkOptions("release", options, RELEASE_RULES);
+  async release(given: CallOptions & { readonly delayMs?: number } = {}): Promise<boolean> {
+    const options = checkOptions("release", given, RELEASE_RULES);
     this.settled = true;
     this.#onSettled(false);
     return this.#perform("release", options.delayMs ?? 0, options);
   }
 
-  async extend(visibilityTimeoutMs: number, options: CallOptions = {}): Promise<boolean> {
-    checkOptions("extend", options, CALL_RULES);
-    checkLease(visibilityTimeoutMs);
+  async extend(leaseMs: number, given: CallOptions = {}): Promise<boolean> {
+    const options = checkOptions("extend", given, CALL_RULES);
+    const visibilityTimeoutMs = checkLease(leaseMs);
     return this.#perform("extend", visibilityTimeoutMs, options);
   }
 

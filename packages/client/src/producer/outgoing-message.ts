@@ -18,7 +18,7 @@ import {
   type RulesOf,
 } from "../validation/arguments.ts";
 import { InvalidMessage, jsonOf } from "../validation/data-schema.ts";
-import { warnUnknownOptions } from "../validation/unknown-options.ts";
+import { warnOnce, warnUnknownOptions } from "../validation/unknown-options.ts";
 
 /** A message ready for encoding, with its size as the size limits count it. */
 export interface OutgoingMessage {
@@ -49,6 +49,11 @@ const OPTIONS: RulesOf<MessageOptions> = {
   attributes: checkedLater,
 };
 const MESSAGE: RulesOf<BodyMessage> = { data: checkedLater, body: checkedLater, ...OPTIONS };
+const IGNORED_BECAUSE = {
+  data: "a message has either data or a body, and this one has a body",
+  at: "it must be a valid Date, on a message without delayMs",
+  key: "it must be 1 to 128 printable ASCII characters without spaces, on a message without deduplicationId",
+};
 
 /** Validates and converts a message. Throws INVALID_MESSAGE, INVALID_ARGUMENT or MESSAGE_TOO_LARGE. */
 export function toOutgoingMessage(
@@ -67,17 +72,15 @@ export function toOutgoingMessage(
   }
   checkIsObject(input);
   if (input instanceof InvalidMessage) throw input.error;
-  const { traceHeader, groupId, key, deduplicationId = key } = input;
-  checkValues(
-    { delayMs: input.delayMs, at: input.at, traceHeader, groupId, key, deduplicationId },
-    OPTIONS,
-  );
-  if (key !== undefined && deduplicationId !== key) {
-    throw new KQueueyError("INVALID_ARGUMENT", "key and deduplicationId are aliases: set only one");
-  }
-  warnUnknownOptions("a message", input, MESSAGE);
-  const delayMs = delayOf(input);
+  // A received message has many other properties, and reading its `data` may throw.
+  const isForwarded = "receiptHandle" in input;
+  if (!isForwarded) warnUnknownOptions("a message", input, MESSAGE);
+  const options = input.body === undefined ? input : withoutForeignOptions(input);
+  checkMessageOptions(options);
+  const { traceHeader, groupId, key, deduplicationId = key } = options;
+  const delayMs = delayOf(options);
   const body = bodyOf(input);
+  if (!isForwarded && input.body !== undefined && input.data !== undefined) warnIgnored("data");
   if (queue.isFifo) checkFifo({ groupId, delayMs }, queue);
   const attributes = input.attributes === undefined ? undefined : attributesOf(input.attributes);
   let bytes = bodyBytes(body);
@@ -89,6 +92,38 @@ export function toOutgoingMessage(
   return { ...message, groupId, deduplicationId };
 }
 
+/** Throws INVALID_ARGUMENT if an option of a message is invalid or contradicts another. */
+export function checkMessageOptions(options: MessageOptions): void {
+  const { delayMs, at, traceHeader, groupId, key, deduplicationId = key } = options;
+  checkValues({ delayMs, at, traceHeader, groupId, key, deduplicationId }, OPTIONS);
+  if (key !== undefined && deduplicationId !== key) {
+    throw new KQueueyError("INVALID_ARGUMENT", "key and deduplicationId are aliases: set only one");
+  }
+  if (at !== undefined && delayMs !== undefined) {
+    throw new KQueueyError("INVALID_ARGUMENT", "set either at or delayMs on a message, not both");
+  }
+}
+
+/**
+ * Release 0.1.0 had no `at` or `key`, so a message with a body may have properties of those names that mean something
+ * else. They are ignored, with a warning, if they cannot be used as options.
+ */
+function withoutForeignOptions(message: MessageOptions): MessageOptions {
+  const { delayMs, at, traceHeader, groupId, key, deduplicationId } = message;
+  const isForeignAt = at !== undefined && (isDate(at) !== undefined || delayMs !== undefined);
+  const isForeignKey =
+    key !== undefined && (isId(key) !== undefined || (deduplicationId ?? key) !== key);
+  if (!isForeignAt && !isForeignKey) return message;
+  if (isForeignAt) warnIgnored("at");
+  if (isForeignKey) warnIgnored("key");
+  const usable = { at: isForeignAt ? undefined : at, key: isForeignKey ? undefined : key };
+  return { delayMs, traceHeader, groupId, deduplicationId, ...usable };
+}
+
+function warnIgnored(name: keyof typeof IGNORED_BECAUSE): void {
+  warnOnce(`the property ${name} of a message is ignored`, () => IGNORED_BECAUSE[name]);
+}
+
 function isDate(value: unknown): string | undefined {
   if (value instanceof Date && !Number.isNaN(value.getTime())) return undefined;
   return "a Date, such as new Date(Date.now() + 60000)";
@@ -96,24 +131,20 @@ function isDate(value: unknown): string | undefined {
 
 function delayOf({ delayMs, at }: MessageOptions): number | undefined {
   if (at === undefined) return delayMs;
-  if (delayMs !== undefined) {
-    throw new KQueueyError("INVALID_ARGUMENT", "set either at or delayMs on a message, not both");
-  }
   const untilMs = Math.max(0, at.getTime() - Date.now());
   if (untilMs <= RELAXED_LIMITS.messageDelayMs.max) return untilMs;
   const text = `at is ${at.toISOString()}; it must be within 49 days from now`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 
-function bodyOf({ body, data }: BodyMessage | DataMessage<unknown>): string | Uint8Array {
+function bodyOf(message: BodyMessage | DataMessage<unknown>): string | Uint8Array {
+  const { body } = message;
   if (body === undefined) {
+    const { data } = message;
     if (data !== undefined) return jsonOf(data);
     const text =
       "a message needs data (JSON) or a body (string or Uint8Array), such as { data: { id: 7 } }";
     throw new KQueueyError("INVALID_MESSAGE", text);
-  }
-  if (data !== undefined) {
-    throw new KQueueyError("INVALID_MESSAGE", "set either data or body on a message, not both");
   }
   if (typeof body === "string" || body instanceof Uint8Array) return body;
   const expected = "a string or a Uint8Array; use data to send JSON";
@@ -125,12 +156,7 @@ function bodyOf({ body, data }: BodyMessage | DataMessage<unknown>): string | Ui
  * forbid.
  */
 function checkIsObject(input: unknown): void {
-  if (isRecord(input) && !isPromiseLike(input)) {
-    if (!("receiptHandle" in input)) return;
-    const text =
-      "a received message cannot be sent directly: write { body: message.body, attributes: message.attributes }";
-    throw new KQueueyError("INVALID_MESSAGE", text);
-  }
+  if (isRecord(input) && !isPromiseLike(input)) return;
   const expected = "a string, a Uint8Array or an object such as { data: { id: 7 } }";
   throw invalidValue("a message", input, expected, "INVALID_MESSAGE");
 }

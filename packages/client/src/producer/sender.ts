@@ -284,8 +284,8 @@ export class Sender {
 }
 
 /** Validates the user's batch options and fills in the defaults. */
-export function senderConfig(options: BatchOptions): BatcherConfig {
-  checkOptions("batch", options, BATCH);
+export function senderConfig(given: BatchOptions): BatcherConfig {
+  const options = checkOptions("batch", given, BATCH);
   const { batchEntries, batchBytes } = RELAXED_LIMITS;
   return {
     maxEntries: checkRange("batch.maxMessages", options.maxMessages ?? 1_000, 1, batchEntries.max),

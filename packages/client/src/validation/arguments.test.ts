@@ -56,9 +56,9 @@ const CASES: readonly (readonly [call: string, make: () => unknown, expected: st
     "delayMs is -1; it must be a whole",
   ],
   [
-    "send, a received message",
-    () => queue.send(js(message)),
-    "write { body: message.body, attributes:",
+    "send, delay in the wrong place",
+    () => queue.send("x", js({ delay: 5 })),
+    "delay has no effect here: write delayMs in the message",
   ],
   ["send, group", () => queue.send({ body: "x", groupId: "a b" }), 'groupId is "a b"; it must be'],
   [

@@ -25,6 +25,8 @@ export type RulesOf<Options> = { readonly [Name in keyof Required<Options>]: Rul
 /** The rule for an option that is validated where it is used. */
 export const checkedLater: Rule = () => undefined;
 
+/** The calls with options of their own whose only required argument can come from `Array.prototype.map`. */
+const MAPPED_CALLS = new Set(["queue", "createQueue", "sendBatch", "startMoveTask"]);
 const SHOWN_LENGTH_MAX = 60;
 const TRACE_HEADER_LENGTH_MAX = 1_024;
 
@@ -73,13 +75,50 @@ export function checkValues(
   }
 }
 
-/** Throws unless `options` is an object that satisfies the rules. Warns about options that have no rule. */
-export function checkOptions(call: string, options: unknown, rules: Rules): void {
+/**
+ * Throws unless `options` is an object that satisfies the rules, and returns the options to use. Warns about options
+ * that have no rule.
+ */
+export function checkOptions<Options extends object>(
+  call: string,
+  options: Options,
+  rules: Rules,
+): Partial<Options> {
+  // `names.map(client.deleteQueue.bind(client))` passes an index in place of the options.
+  if (typeof options === "number" && (rules === CALL_RULES || MAPPED_CALLS.has(call))) return {};
   if (!isRecord(options)) {
     throw invalidValue(`the last argument of ${call}`, options, "an options object, or omitted");
   }
-  checkValues(options, rules);
-  warnUnknownOptions(call, options, rules);
+  const normalised = normalise(options, rules);
+  checkValues(normalised, rules);
+  warnUnknownOptions(call, normalised, rules);
+  return normalised;
+}
+
+/**
+ * Converts the values that JavaScript programs commonly pass and that release 0.1.0 accepted: `null` for an omitted
+ * value, and a numeric string, as from an environment variable. Returns `values` itself if nothing needs converting.
+ */
+export function normalise<Values extends Readonly<Record<string, unknown>>>(
+  values: Values,
+  rules: Rules,
+): Values {
+  let changes: Record<string, unknown> | undefined;
+  for (const name in rules) {
+    const value = values[name];
+    const rule = rules[name];
+    const needsNumber =
+      isNumericString(value) && rule?.(value) !== undefined && rule(Number(value)) === undefined;
+    if (value !== null && !needsNumber) continue;
+    // Read every known name, because spreading skips inherited properties.
+    changes ??= Object.fromEntries(Object.keys(rules).map((known) => [known, values[known]]));
+    changes[name] = value === null ? undefined : Number(value);
+  }
+  return changes === undefined ? values : { ...values, ...changes };
+}
+
+function isNumericString(value: unknown): value is string {
+  return typeof value === "string" && value.trim() !== "" && !Number.isNaN(Number(value));
 }
 
 /**
@@ -176,11 +215,11 @@ export function checkMessageCollection(messages: unknown): void {
   throw invalidValue("the argument of sendBatch", messages, expected);
 }
 
-/** Validates the new visibility timeout of `extend`. */
-export function checkLease(visibilityTimeoutMs: unknown): void {
-  const expected = isLease(visibilityTimeoutMs);
-  if (expected !== undefined)
-    throw invalidValue("visibilityTimeoutMs", visibilityTimeoutMs, expected);
+/** Validates and returns the new visibility timeout of `extend`. */
+export function checkLease(given: unknown): number {
+  const expected = isLease(isNumericString(given) ? Number(given) : given);
+  if (expected !== undefined) throw invalidValue("visibilityTimeoutMs", given, expected);
+  return Number(given);
 }
 
 /** Validates and returns a queue name. Throws INVALID_QUEUE_NAME. */
@@ -195,6 +234,7 @@ export function checkQueueName(name: unknown): string {
 
 /** Validates and returns a numeric option. Throws INVALID_ARGUMENT with the option's name. */
 export function checkRange(name: string, value: unknown, min: number, max: number): number {
-  if (typeof value === "number" && value >= min && value <= max) return value;
+  const number = isNumericString(value) ? Number(value) : value;
+  if (typeof number === "number" && number >= min && number <= max) return number;
   throw invalidValue(name, value, `${min} to ${max}`);
 }

@@ -15,17 +15,21 @@ const warned = new Set<string>();
 export function warnUnknownOptions(owner: string, given: object, known: object): void {
   for (const name of Object.keys(given)) {
     if (name in known || Reflect.get(given, name) === undefined) continue;
-    const problem = `${owner} has no option ${name}`;
-    if (warned.has(problem) || warned.size >= WARNINGS_MAX) continue;
-    warned.add(problem);
-    const names = Object.keys(known);
-    const suggestion = names.find((other) => isSimilar(name, other));
-    const hint =
-      suggestion === undefined
+    warnOnce(`${owner} has no option ${name}`, () => {
+      const names = Object.keys(known);
+      const suggestion = names.find((other) => isSimilar(name, other));
+      return suggestion === undefined
         ? `valid options are ${names.join(", ")}`
         : `did you mean ${suggestion}?`;
-    process.emitWarning(`${problem}: ${hint}`, "KQueueyOptionWarning");
+    });
   }
+}
+
+/** Emits a warning about an option, unless this process has already emitted one for the same problem. */
+export function warnOnce(problem: string, hint: () => string): void {
+  if (warned.has(problem) || warned.size >= WARNINGS_MAX) return;
+  warned.add(problem);
+  process.emitWarning(`${problem}: ${hint()}`, "KQueueyOptionWarning");
 }
 
 /** Matches prefixes and typos: `delay` for delayMs, `max` for maxMessages, `concurency` for concurrency. */

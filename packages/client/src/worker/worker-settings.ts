@@ -35,15 +35,15 @@ export function settingsOf(
   random: () => number,
 ): WorkerSettings {
   const concurrency = checkRange("concurrency", options.concurrency ?? 10, 1, 10_000);
-  const { prefetch } = options;
-  if (prefetch !== undefined) checkRange("prefetch", prefetch, 0, 10_000);
-  const { visibilityTimeoutMs, handlerTimeoutMs } = options;
+  let { prefetch, handlerTimeoutMs } = options;
+  if (prefetch !== undefined) prefetch = checkRange("prefetch", prefetch, 0, 10_000);
+  const { visibilityTimeoutMs } = options;
   const { receiveWaitMs, visibilityTimeoutMs: visibility } = RELAXED_LIMITS;
   if (visibilityTimeoutMs !== undefined) {
     checkRange("visibilityTimeoutMs", visibilityTimeoutMs, 1_000, visibility.max);
   }
   if (handlerTimeoutMs !== undefined)
-    checkRange("handlerTimeoutMs", handlerTimeoutMs, 1, TIMER_MAX_MS);
+    handlerTimeoutMs = checkRange("handlerTimeoutMs", handlerTimeoutMs, 1, TIMER_MAX_MS);
   const blocked = checkRange(
     "blockedMaxMs",
     options.blockedMaxMs ?? BLOCKED_MAX_MS,

@@ -1,0 +1,86 @@
+/** Tests usage that earlier releases accepted and that stricter validation or new members must not break. */
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import type { Client, Queue } from "./index.ts";
+import { type LocalCluster, startTestCluster } from "./testing/index.ts";
+
+let kq: LocalCluster;
+let client: Client;
+let queue: ReturnType<Client["queue"]>;
+
+beforeEach(async () => {
+  vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  kq = await startTestCluster();
+  client = kq.client();
+  await client.createQueue("q");
+  queue = client.queue("q");
+});
+
+afterEach(async () => {
+  await kq.stop();
+  vi.restoreAllMocks();
+});
+
+/** Bypasses the type checker, as a JavaScript caller does. */
+// biome-ignore lint/suspicious/noExplicitAny: this imitates untyped JavaScript callers.
+const js = (value: unknown): any => value;
+
+async function textsOf(from: Queue): Promise<string[]> {
+  return (await from.receive({ maxMessages: 10 })).map(({ text }) => text);
+}
+
+test("received messages can be forwarded with their attributes, even if they are not JSON", async () => {
+  await client.createQueue("other");
+  const other = client.queue("other");
+  await queue.send({ body: "not JSON", attributes: { kind: "new" } });
+  const received = await queue.receive();
+  await other.sendBatch(received);
+  for (const message of received) await other.send(message);
+  const copy = { text: "not JSON", attributes: { kind: "new" } };
+  expect(await other.receive({ maxMessages: 10 })).toMatchObject([copy, copy]);
+  expect(process.emitWarning).not.toHaveBeenCalled();
+});
+
+test("methods can be passed to Array.prototype.map", async () => {
+  expect(["a", "b"].map(client.queue.bind(client))).toMatchObject([{ name: "a" }, { name: "b" }]);
+  await Promise.all(["a", "b"].map(js(client.createQueue.bind(client))));
+  await Promise.all(["x", "y"].map(js(queue.send.bind(queue))));
+  expect(await textsOf(queue)).toEqual(["x", "y"]);
+});
+
+test("attributes may have extra properties, numeric strings and null", async () => {
+  const deadLetter = { queue: "q", maximumReceives: "3" };
+  const attributes = { name: "n", visibilityTimeoutMs: "1000", delayMs: null, deadLetter };
+  await client.createQueue("n", js({ attributes, signal: null }));
+  await client.setQueueAttributes("n", js({ name: "n", receiveWaitMs: "5" }));
+  expect((await client.describeQueue("n")).attributes).toMatchObject({
+    visibilityTimeoutMs: 1_000,
+    receiveWaitMs: 5,
+    deadLetter: { maximumReceives: 3 },
+  });
+});
+
+test("options may be numeric strings or null", async () => {
+  const jobs = kq.client(js({ timeoutMs: "5000", name: null })).queue("q");
+  await jobs.send("x", js({ signal: null, timeoutMs: "1000" }));
+  const [message] = await jobs.receive(js({ maxMessages: "1", visibilityTimeoutMs: "1000" }));
+  expect(await message?.extend(js("2000"))).toBe(true);
+  expect(message?.remainingMs()).toBeLessThanOrEqual(2_000);
+  await message?.release(js({ delayMs: "10" }));
+  const options = { concurrency: "2", prefetch: "1", handlerTimeoutMs: "500", signal: null };
+  const worker = jobs.work(() => {}, js(options));
+  await kq.until(() => worker.stats().completed === 1);
+});
+
+test("a message with a body may have its own data, at and key", async () => {
+  await queue.send({ body: "a", data: { id: 1 } });
+  await queue.send(js({ body: "b", at: "the office", key: 7 }));
+  await queue.send({ body: "c", at: new Date("2999-01-01"), delayMs: 0 });
+  expect(await textsOf(queue)).toEqual(["a", "b", "c"]);
+});
+
+test("a program can assign its own data and lastError to a received message", async () => {
+  await queue.send("not JSON");
+  const [message] = await queue.receive();
+  const own = { data: 7, lastError: "mine" };
+  expect(Object.assign(message ?? {}, own)).toMatchObject(own);
+});
