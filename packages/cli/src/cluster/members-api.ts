@@ -21,21 +21,35 @@ export interface ClusterNode {
   readonly behind: number;
 }
 
+/** An invitation whose token can still be used. */
+export interface OpenInvitation {
+  readonly node: number;
+  readonly replaces?: number;
+  readonly endsMs: number;
+  readonly createdBy?: string;
+}
+
 /** Fetches the members and the feature level from the leader. */
 export async function listNodes(
   context: CliContext,
   options: ClusterOptions,
 ): Promise<{
   readonly nodes: readonly ClusterNode[];
+  readonly invitations: readonly OpenInvitation[];
   /** The cluster's feature level. `next` is the next level, if all nodes support it. */
   readonly level: number;
   readonly next: number | undefined;
   /** A warning if the loss of one zone would cost the cluster its quorum. */
   readonly risk: string | undefined;
 }> {
-  const { level, next, nodes, risk } = await callMembersApi(context, options, undefined);
+  const { invitations, level, next, nodes, risk } = await callMembersApi(
+    context,
+    options,
+    undefined,
+  );
   return {
     nodes: Array.isArray(nodes) ? nodes.filter(isNode) : [],
+    invitations: Array.isArray(invitations) ? invitations.filter(isInvitation) : [],
     level: typeof level === "number" ? level : 1,
     next: typeof next === "number" ? next : undefined,
     risk: typeof risk === "string" ? risk : undefined,
@@ -162,6 +176,12 @@ function parse(text: string): Readonly<Record<string, unknown>> | undefined {
   } catch {
     return undefined;
   }
+}
+
+function isInvitation(value: unknown): value is OpenInvitation {
+  return (
+    isRecord(value) && typeof value["node"] === "number" && typeof value["endsMs"] === "number"
+  );
 }
 
 function isNode(value: unknown): value is ClusterNode {

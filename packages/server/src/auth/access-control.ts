@@ -249,6 +249,11 @@ export class AccessControl implements Authorizer {
     };
   }
 
+  /** Returns true if the principal currently has the right `admin`. */
+  isAdministrator(principal: string): boolean {
+    return this.#rightsOf(principal)?.allows("admin") === true;
+  }
+
   hasClusterWideRight({ principal }: CallContext): boolean {
     return this.#rightsOf(principal)?.seesAll === true;
   }

@@ -115,6 +115,10 @@ export class NodeAccess {
     return "cannot verify access keys: give this node the same sealingKeyFile as the other nodes";
   }
 
+  isAdministrator(principal: string): boolean {
+    return this.access.isAdministrator(principal);
+  }
+
   /** Lists what the joining node `id` must change in its security settings to match this node's. */
   joinProblems(id: number, security: NodeSecurity): readonly string[] {
     const own = securityOf(this.#config, this.#clusterKeys.requiredFingerprints);

@@ -30,6 +30,7 @@ import { createSqsApi } from "../api/sqs/sqs-api.ts";
 import { withSqsRoutes } from "../api/sqs/sqs-routes.ts";
 import { AuditQueue } from "../auth/audit/audit-queue.ts";
 import { auditAdmissions, auditMutations } from "../auth/audit/http-audit.ts";
+import { auditJoins, auditMembership } from "../auth/audit/membership-audit.ts";
 import { guardBroker } from "../auth/guarded-broker.ts";
 import type { NodeAccess } from "../auth/node-access.ts";
 import { type GuardedPath, PATH_PERMISSIONS } from "../auth/required-permissions.ts";
@@ -68,6 +69,12 @@ import { memoryBudgetOf } from "../observe/metrics/memory-budget.ts";
 import { type MetricSources, renderNodeMetrics } from "../observe/metrics/node-metrics.ts";
 
 type HealthSources = Parameters<typeof createHealthHandlers>[0];
+
+/** The paths whose audit records name a node. */
+const MEMBERSHIP_AUDITS: Partial<Record<GuardedPath, typeof auditMutations>> = {
+  "/members": auditMembership,
+  "/join": auditJoins,
+};
 
 /** Dependencies of `ClientPort`. */
 export interface ClientPortDeps {
@@ -292,7 +299,8 @@ export class ClientPort {
       const audited = auditAdmissions(guard, access);
       return guardRaw(route, (request) => audited(credentialsOf(request, this.#origins)));
     }
-    const audited = permission === "admin" ? auditMutations(handler, access) : handler;
+    const audit = MEMBERSHIP_AUDITS[path] ?? (permission === "admin" ? auditMutations : undefined);
+    const audited = audit?.(handler, access) ?? handler;
     if (!path.endsWith("/")) return guardPlain(exactPath(path, audited), guard);
     return guardPlain({ kind: "plain", matches, handler: audited }, guard);
   }

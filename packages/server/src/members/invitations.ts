@@ -25,6 +25,8 @@ export interface Invitation {
   /** The node that the new one replaces. */
   readonly replaces?: number | undefined;
   readonly endsMs: number;
+  /** The id of the access key that created the invitation, or "anonymous". Older versions do not record it. */
+  readonly createdBy?: string | undefined;
   /** The id of the data directory that redeemed the invitation. */
   readonly takenBy?: string | undefined;
 }
@@ -34,6 +36,7 @@ const schema: z.ZodType<Invitation> = z.object({
   node: z.number().int(),
   replaces: z.number().int().optional(),
   endsMs: z.number(),
+  createdBy: z.string().optional(),
   takenBy: z.string().optional(),
 });
 
@@ -58,7 +61,9 @@ export class Invitations {
   }
 
   /** Creates an invitation and returns its token, which cannot be retrieved again. */
-  async create(invitation: Pick<Invitation, "node" | "replaces" | "endsMs">): Promise<string> {
+  async create(
+    invitation: Pick<Invitation, "node" | "replaces" | "endsMs" | "createdBy">,
+  ): Promise<string> {
     const { clusterId, settings } = this.#deps;
     await this.#deleteExpired();
     const id = randomBytes(6).toString("hex");
@@ -71,6 +76,20 @@ export class Invitations {
   /** The invitations that have been redeemed. */
   get redeemed(): readonly Invitation[] {
     return this.#all().flatMap(([, each]) => (each.takenBy === undefined ? [] : [each]));
+  }
+
+  /** The invitations that have been neither redeemed nor revoked, and have not expired. */
+  get open(): readonly Invitation[] {
+    const nowMs = this.#deps.wallMs();
+    const all = this.#all().map(([, each]) => each);
+    return all.filter(({ takenBy, endsMs }) => takenBy === undefined && endsMs >= nowMs);
+  }
+
+  /** Deletes the unused invitation for a node id, if there is one. */
+  async revoke(node: number): Promise<void> {
+    for (const [name, each] of this.#all()) {
+      if (each.node === node && each.takenBy === undefined) await this.#deps.settings.delete(name);
+    }
   }
 
   /** Returns the invitation that `redeem` would redeem, or throws the same error, without using the token up. */

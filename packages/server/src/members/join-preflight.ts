@@ -2,7 +2,7 @@
  * Checks that a node can start before it asks to join. Joining changes the cluster's membership and uses up the token,
  * so an occupied port or an unreadable certificate must be found first.
  */
-import { X509Certificate } from "node:crypto";
+import type { X509Certificate } from "node:crypto";
 import { createServer } from "node:net";
 import { errorMessage } from "@kqueuey/contract";
 import { SealingKey } from "../auth/keys/sealing-key.ts";
@@ -45,7 +45,9 @@ function loadCertificate(
   if (directory === undefined) return undefined;
   const ignore = (): void => undefined;
   const options = { directory, isMutual, onChanged: ignore, onReloadFailed: ignore };
-  return new X509Certificate(new CertificateFolder(options).credentials.cert);
+  const { credentials, problems } = new CertificateFolder(options);
+  if (problems.length > 0) throw configInvalid(`${directory}: ${problems.join("; ")}`);
+  return credentials.chain.leaf;
 }
 
 /** Returns the ids in the certificate's `node-ID` names. */

@@ -15,6 +15,7 @@ function membersOf(cluster: MemoryCluster): Members {
     engine,
     settings,
     security: {
+      isAdministrator: (principal) => principal !== "revoked",
       joinProblems: (_id, { auth }) => (auth === "off" ? ["set --auth"] : []),
       joinFlags: () => [],
     },
@@ -122,6 +123,21 @@ test("a node with mismatched security settings is not admitted, and its token st
   const security = { clientTls: "off", peerTls: "off", auth: "off", sealingKeys: [] } as const;
   await expect(members.join({ security, ...request })).rejects.toThrow("set --auth");
   expect(await members.join({ ...request, directory: "b" })).toMatchObject({ nodeId: newcomer });
+});
+
+test("an invitation is listed until it is revoked, and is void without its creator's key", async () => {
+  const members = membersOf(new MemoryCluster({ nodes: 3 }));
+  const first = await members.invite({ lastsMs: 60_000, replaces: 3, createdBy: "ops" });
+  const second = await members.invite({ lastsMs: 60_000, createdBy: "revoked" });
+  expect(members.invitations()).toEqual([
+    { node: 4, replaces: 3, endsMs: first.endsMs, createdBy: "ops" },
+  ]);
+  await members.revoke(4);
+  expect(members.invitations()).toEqual([]);
+  const join = (token: string) => members.join({ token, directory: "a", peerAddress: "a:1" });
+  await expect(join(first.token)).rejects.toThrow("is unknown");
+  await expect(join(second.token)).rejects.toThrow("no longer has the right admin");
+  await expect(members.revoke(3)).rejects.toThrow("has already joined");
 });
 
 test("a node that was removed cannot rejoin with its old invitation", async () => {

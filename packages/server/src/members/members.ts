@@ -52,6 +52,9 @@ export interface RemovalPlan {
   readonly risk: string | undefined;
 }
 
+/** An invitation that can still be used. It does not include the token. */
+export type InvitationView = Pick<Invitation, "node" | "replaces" | "endsMs" | "createdBy">;
+
 /** The request of a joining node. */
 interface JoinRequest {
   readonly token: string;
@@ -77,6 +80,8 @@ export interface MembersDeps {
   readonly engine: NodeEngine;
   readonly settings: ClusterSettings;
   readonly security: {
+    /** Returns true if the caller with this access key id may administer the cluster now. */
+    isAdministrator(principal: string): boolean;
     /** Lists what the joining node `id` must change in its security settings. */
     joinProblems(id: number, security: NodeSecurity): readonly string[];
     /** Returns the arguments of `kqueuey serve` that give the new node `id` the cluster's security settings. */
@@ -178,18 +183,44 @@ export class Members {
   async invite(options: {
     readonly lastsMs: number;
     readonly replaces?: number | undefined;
+    readonly createdBy?: string | undefined;
   }): Promise<{
     readonly token: string;
     readonly nodeId: number;
     readonly endsMs: number;
     readonly flags: readonly string[];
   }> {
-    const { replaces } = options;
+    const { createdBy, replaces } = options;
     if (replaces !== undefined) this.#requireMember(replaces);
     const node = this.#nextId();
     const endsMs = this.#deps.wallMs() + options.lastsMs;
-    const token = await this.#invitations.create({ node, replaces, endsMs });
+    const token = await this.#invitations.create({ node, replaces, endsMs, createdBy });
     return { token, nodeId: node, endsMs, flags: this.#deps.security.joinFlags(node) };
+  }
+
+  /** Lists the invitations that can still be used, by node id. */
+  invitations(): readonly InvitationView[] {
+    return this.#invitations.open
+      .filter((invitation) => this.#isAuthorized(invitation))
+      .map(({ node, replaces, endsMs, createdBy }) => ({ node, replaces, endsMs, createdBy }))
+      .sort((one, other) => one.node - other.node);
+  }
+
+  /** Makes the token for node `id` invalid. It succeeds if there is none, so that the caller may retry. */
+  revoke(id: number): Promise<void> {
+    return this.#joins.run(async () => {
+      if (this.#isMember(id) || this.#invitations.redeemed.some(({ node }) => node === id)) {
+        const text = `node ${id} has already joined: remove it with kqueuey cluster remove ${id}`;
+        throw new KQueueyError("INVALID_ARGUMENT", text);
+      }
+      await this.#invitations.revoke(id);
+    });
+  }
+
+  /** An unused invitation is valid only while its creator could create it again. */
+  #isAuthorized({ createdBy, takenBy }: Invitation): boolean {
+    if (createdBy === undefined || takenBy !== undefined) return true;
+    return this.#deps.security.isAdministrator(createdBy);
   }
 
   /** Admits a node that presents a valid token. The node may retry if the response was lost. */
@@ -213,9 +244,12 @@ export class Members {
   }
 
   /** Throws if the invited node cannot join as it is configured. The token then remains valid. */
-  #checkJoin({ node: id, replaces }: Invitation, { peerAddress, security }: JoinRequest): void {
-    if (this.#isRemoved(id)) {
-      const why = `the invitation was for node ${id}, which has since been removed`;
+  #checkJoin(invitation: Invitation, { peerAddress, security }: JoinRequest): void {
+    const { node: id, replaces } = invitation;
+    if (this.#isRemoved(id) || !this.#isAuthorized(invitation)) {
+      const why = this.#isRemoved(id)
+        ? `the invitation was for node ${id}, which has since been removed`
+        : "the creator of the invitation no longer has the right admin";
       throw new KQueueyError(
         "ACCESS_DENIED",
         `${why}: create a new one with kqueuey cluster invite`,

@@ -34,11 +34,23 @@ export function addClusterInvite(parent: Command, context: CliContext): void {
         "to a voter automatically. No restart is needed, and clients are not interrupted.",
     )
     .addOption(expiry())
-    .option("--follow", "wait until the new node is a voter, and show its progress");
+    .option("--follow", "wait until the new node is a voter, and show its progress")
+    .addOption(
+      new Option("--revoke <node>", "revoke the unused token of an invited node instead")
+        .argParser(node)
+        .conflicts(["expires", "follow"]),
+    );
   addClusterOptions(command, [
     "kqueuey cluster invite",
     "kqueuey cluster invite --expires 1d",
-  ]).action((options: InviteOptions) => invite(context, options, undefined));
+    "kqueuey cluster invite --revoke 4",
+  ]).action(async (options: InviteOptions & { readonly revoke?: number }) => {
+    const { revoke } = options;
+    if (revoke === undefined) return invite(context, options, undefined);
+    await callMembersApi(context, options, { action: "revoke", node: revoke });
+    const text = `node ${revoke} has no valid invitation any more\n`;
+    print(context, options, { json: { node: revoke, revoked: true }, text });
+  });
 }
 
 /** Registers `kqueuey cluster replace`. */

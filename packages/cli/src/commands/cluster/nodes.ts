@@ -1,9 +1,9 @@
 /** `kqueuey cluster nodes`: lists the cluster's members as the leader sees them. */
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
-import { type ClusterNode, listNodes } from "../../cluster/members-api.ts";
+import { type ClusterNode, listNodes, type OpenInvitation } from "../../cluster/members-api.ts";
 import type { CliContext } from "../../environment.ts";
-import { formatCount, renderTable } from "../../render/table.ts";
+import { formatCount, formatTime, renderTable } from "../../render/table.ts";
 
 /** Registers `kqueuey cluster nodes`. */
 export function addClusterNodes(parent: Command, context: CliContext): void {
@@ -18,12 +18,30 @@ export function addClusterNodes(parent: Command, context: CliContext): void {
     "kqueuey cluster nodes",
     "kqueuey cluster nodes --json | jq '.nodes[] | select(.healthy | not).id'",
   ]).action(async (options: ClusterOptions) => {
-    const { nodes, level, next, risk } = await listNodes(context, options);
+    const { nodes, invitations, level, next, risk } = await listNodes(context, options);
     const advice = next === undefined ? "" : upgradeHint(level, next);
     const warning = risk === undefined ? "" : `\n${risk}\n`;
-    const json = { nodes, level, nextLevel: next ?? null, risk: risk ?? null };
-    print(context, options, { json, text: renderNodes(nodes) + warning + advice });
+    const json = { nodes, invitations, level, nextLevel: next ?? null, risk: risk ?? null };
+    print(context, options, {
+      json,
+      text: renderNodes(nodes) + renderInvitations(invitations) + warning + advice,
+    });
   });
+}
+
+function renderInvitations(invitations: readonly OpenInvitation[]): string {
+  if (invitations.length === 0) return "";
+  const titles = ["invited node", "replaces", "expires", "created by"];
+  const rows = invitations.map(({ node, replaces, endsMs, createdBy }) => [
+    String(node),
+    String(replaces ?? ""),
+    formatTime(endsMs),
+    createdBy ?? "",
+  ]);
+  return `\n${renderTable(
+    titles.map((title) => ({ title })),
+    rows,
+  )}`;
 }
 
 /** The hint that all nodes support a higher feature level than the cluster uses. */

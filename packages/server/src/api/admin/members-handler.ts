@@ -5,6 +5,7 @@
  */
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import * as z from "zod";
+import { CALLER_PARAMETER } from "../../auth/audit/membership-audit.ts";
 import type { PlainHandler, PlainRequest } from "../../http/exchange.ts";
 import { isJson, json, parseJson } from "../../http/json.ts";
 import type { Members } from "../../members/members.ts";
@@ -22,6 +23,7 @@ const membershipRequestSchema = z.discriminatedUnion("action", [
     lastsMs: z.number().int().min(MINUTE_MS).max(INVITATION_MS_MAX).default(INVITATION_MS),
   }),
   z.object({ action: z.literal("remove"), node, dryRun: z.boolean().default(false) }),
+  z.object({ action: z.literal("revoke"), node }),
   z.object({ action: z.literal("upgrade") }),
   z.object({ action: z.literal("transfer"), node }),
   z.object({ action: z.literal("drain"), node, undo: z.boolean().default(false) }),
@@ -46,12 +48,22 @@ export function createMembersHandler(deps: MembersHandlerDeps): PlainHandler {
   return handlerOf(deps, async (request) => {
     const { members } = deps;
     if (request.method === "GET") {
-      return { nodes: members.list(), risk: members.risk(), ...members.level() };
+      return {
+        nodes: members.list(),
+        invitations: members.invitations(),
+        risk: members.risk(),
+        ...members.level(),
+      };
     }
     const command = read(membershipRequestSchema, request, "the membership request");
     switch (command.action) {
-      case "invite":
-        return members.invite(command);
+      case "invite": {
+        const createdBy = new URLSearchParams(request.query).get(CALLER_PARAMETER) ?? undefined;
+        return members.invite({ createdBy, ...command });
+      }
+      case "revoke":
+        await members.revoke(command.node);
+        return {};
       case "remove":
         return command.dryRun ? members.planRemoval(command.node) : members.remove(command.node);
       case "upgrade":
