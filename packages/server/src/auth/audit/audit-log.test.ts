@@ -106,6 +106,22 @@ test("a repeated rejection is logged once per ten seconds, with a count", () => 
   expect(records).toHaveLength(3 + 1_000);
 });
 
+test("a flood of rejections is counted by address and hides no other caller's rejection", () => {
+  let nowMs = 0;
+  const { audit, records } = recordingLog(() => nowMs);
+  const flood = { ...DENIED, who: "anonymous" };
+  for (let at = 0; at < 1_500; at++) audit.recordRejection({ ...flood, what: `GET /${at}` });
+  for (let at = 0; at < 300; at++) audit.recordRejection({ ...flood, from: `${at}` });
+  audit.recordRejection(DENIED);
+  expect(records.slice(1_000)).toMatchObject([DENIED]);
+  nowMs += 10_000;
+  audit.tick();
+  const omitted = records.filter(({ answer }) => answer === "omitted");
+  expect(omitted).toHaveLength(101);
+  expect(omitted[0]).toMatchObject({ who: "anonymous", from: DENIED.from, times: 500 });
+  expect(omitted.reduce((sum, { times = 0 }) => sum + times, 0)).toBe(800);
+});
+
 test("rejections are still recorded after the clock is set back", () => {
   let nowMs = Date.UTC(2040, 0);
   const { audit, records } = recordingLog(() => nowMs);

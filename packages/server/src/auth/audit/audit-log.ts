@@ -1,7 +1,8 @@
 /**
  * The audit log. Every administrative action and every rejected call is written to the log output and, if an audit
  * queue is configured, sent to that queue. Records never contain message bodies or secrets. Repeats of the same
- * rejection are aggregated into one line per ten seconds, so that an unauthenticated client cannot fill the disk.
+ * rejection are aggregated into one line per ten seconds, so that an unauthenticated client cannot fill the disk. Each
+ * access key has its own allowance of lines, so that no caller can push another caller's rejections out of the log.
  */
 import type { LogFields, Logger } from "../../observe/log.ts";
 
@@ -34,23 +35,28 @@ export interface AuditLogDeps {
 }
 
 const AGGREGATION_WINDOW_MS = 10_000;
-/**
- * The maximum number of distinct rejections tracked at once. While this many are tracked, new rejections are not
- * logged.
- */
+/** The distinct rejections per window that are logged for one access key, or for all anonymous callers together. */
 const REJECTIONS_MAX = 1_000;
-/** The maximum logged length of an operation, which contains paths and headers that the client controls. */
-const OPERATION_LENGTH_MAX = 200;
+/** Further rejections are counted per address for this many addresses, and then without an address. */
+const ADDRESSES_MAX = 100;
+/** The maximum logged length of an operation or its target, which contain text that the client controls. */
+const TEXT_LENGTH_MAX = 200;
+
+/** A rejection within its aggregation window. */
+interface Aggregate {
+  readonly event: AuditEvent;
+  readonly untilMs: number;
+  /** The occurrences that have not been logged yet. */
+  times: number;
+}
 
 /** Writes audit events and aggregates repeated rejections. */
 export class AuditLog {
   /** An additional destination for the records. */
   sink: ((record: AuditRecord) => void) | undefined;
   readonly #options: AuditLogDeps;
-  readonly #rejections = new Map<
-    string,
-    { readonly event: AuditEvent; readonly untilMs: number; times: number }
-  >();
+  /** The open aggregates of each caller, oldest first. */
+  readonly #rejections = new Map<string, Map<string, Aggregate>>();
 
   constructor(options: AuditLogDeps) {
     this.#options = options;
@@ -63,28 +69,43 @@ export class AuditLog {
 
   /** Records a rejected call, or counts it if the same rejection was logged within the window. */
   recordRejection(rejection: AuditEvent): void {
-    const event = { ...rejection, what: rejection.what.slice(0, OPERATION_LENGTH_MAX) };
+    const { who, from, what, on } = rejection;
     const nowMs = this.#options.wallMs();
-    const name = JSON.stringify([event.who, event.from, event.what, event.on, event.answer]);
-    const known = this.#rejections.get(name);
-    if (known !== undefined && isInWindow(known, nowMs)) {
+    const untilMs = nowMs + AGGREGATION_WINDOW_MS;
+    const aggregates = this.#rejections.get(who) ?? new Map<string, Aggregate>();
+    this.#rejections.set(who, aggregates);
+    this.#closeEnded(aggregates, nowMs);
+    const event = {
+      ...rejection,
+      what: what.slice(0, TEXT_LENGTH_MAX),
+      ...(on === undefined ? {} : { on: on.slice(0, TEXT_LENGTH_MAX) }),
+    };
+    const name = JSON.stringify([from, event.what, event.on, event.answer]);
+    const known = aggregates.get(name);
+    if (known !== undefined) {
       known.times += 1;
-      return;
+    } else if (aggregates.size < REJECTIONS_MAX) {
+      aggregates.set(name, { event, untilMs, times: 0 });
+      this.#write("warn", event);
+    } else {
+      countOmitted(aggregates, rejection, untilMs);
     }
-    this.tick();
-    if (this.#rejections.size >= REJECTIONS_MAX) return;
-    this.#rejections.set(name, { event, untilMs: nowMs + AGGREGATION_WINDOW_MS, times: 0 });
-    this.#write("warn", event);
   }
 
   /** Logs the repeat counts of rejections whose aggregation window has ended. Call it about once a second. */
   tick(): void {
     const nowMs = this.#options.wallMs();
-    for (const [name, rejection] of this.#rejections) {
-      if (isInWindow(rejection, nowMs)) continue;
-      const { event, times } = rejection;
-      this.#rejections.delete(name);
-      if (times > 0) this.#write("warn", event, times);
+    for (const [who, aggregates] of this.#rejections) {
+      this.#closeEnded(aggregates, nowMs);
+      if (aggregates.size === 0) this.#rejections.delete(who);
+    }
+  }
+
+  #closeEnded(aggregates: Map<string, Aggregate>, nowMs: number): void {
+    for (const [name, aggregate] of aggregates) {
+      if (isInWindow(aggregate, nowMs)) return;
+      aggregates.delete(name);
+      if (aggregate.times > 0) this.#write("warn", aggregate.event, aggregate.times);
     }
   }
 
@@ -95,6 +116,21 @@ export class AuditLog {
     logger[level](level === "info" ? "audit.act" : "audit.refused", fields);
     this.sink?.({ at: new Date(wallMs()).toISOString(), node, ...event, ...repeated });
   }
+}
+
+/** Counts a rejection that exceeds its caller's allowance, without its details. */
+function countOmitted(
+  aggregates: Map<string, Aggregate>,
+  rejection: AuditEvent,
+  untilMs: number,
+): void {
+  const hasRoom = aggregates.size < REJECTIONS_MAX + ADDRESSES_MAX;
+  const from = hasRoom || aggregates.has(`from ${rejection.from}`) ? rejection.from : undefined;
+  const name = `from ${from}`;
+  const event = { who: rejection.who, from, what: "other", answer: "omitted" };
+  const aggregate = aggregates.get(name) ?? { event, untilMs, times: 0 };
+  aggregate.times += 1;
+  aggregates.set(name, aggregate);
 }
 
 /**
