@@ -56,6 +56,7 @@ export {
   REQUESTS_IN_FLIGHT_MAX,
   STREAM_PATH,
 } from "./stream.ts";
+export { decodeText } from "./text-file.ts";
 export { errorMessage, isRecord } from "./unknown-values.ts";
 export type { ProtocolVersion } from "./version.ts";
 export { PROTOCOL_HISTORY, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from "./version.ts";

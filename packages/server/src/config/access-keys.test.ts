@@ -1,6 +1,6 @@
 /** Tests the parsing and validation of the access keys file. */
 import { KQueueyError } from "@kqueuey/contract";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { parseAccessKeys, readAccessKeys } from "./access-keys.ts";
 import { loadConfig } from "./load.ts";
 import { printConfig } from "./print.ts";
@@ -34,7 +34,12 @@ describe("access keys", () => {
     ["- a", "must contain one access key per line"],
     ["just words", "must contain one access key per line"],
     ["a: b: c", "is not valid YAML"],
-    ["AKID: x\nAKID: y", "is not valid YAML"],
+    ["AKID: x\nAKID: y", "is not valid YAML: line 2 repeats a name"],
+    ["AKID:\n\tsecret: x", "line 2 is indented with a tab"],
+    ["AKID:\u00a0x", "line 1 has a no-break space"],
+    ["AKID: x\nOTHER:\u00a0y\n", "line 2 has a no-break space"],
+    ["AKID:\n\u00a0\u00a0secret: x", "line 2 has a no-break space"],
+    ["AKID: x\n---\nOTHER: y", "line 2 starts a second document"],
     ["ab: secret", 'has the id "ab"'],
     [`${"x".repeat(129)}: secret`, "has the id"],
     ["AK ID: secret", 'has the id "AK ID"'],
@@ -60,8 +65,23 @@ describe("access keys", () => {
     });
   });
 
-  test("an invalid secret does not appear in the error", () => {
-    expect(JSON.stringify(parseAccessKeys("AKID: hush hush"))).not.toContain("hush");
+  test.each([
+    "AKID: hush hush",
+    "AKID: !hush",
+    "AKID: *hush",
+    "AKID: &hush",
+    "AKID: @hush",
+    'AKID: "hush',
+    "{ AKID:hush }",
+    "AKID: { secret: a,hush }",
+    "AKID: { [hush]: a }",
+  ])("the secret in the invalid file %j appears in no error or warning", (text) => {
+    const warn = vi.spyOn(process, "emitWarning");
+    const parsed = parseAccessKeys(text);
+    expect(parsed.ok).toBe(false);
+    expect(JSON.stringify(parsed)).not.toContain("hush");
+    expect(warn).not.toHaveBeenCalled();
+    warn.mockRestore();
   });
 
   test("ids and secrets of the minimum and maximum length are accepted", () => {

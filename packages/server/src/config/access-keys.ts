@@ -7,13 +7,14 @@
  */
 import { readFileSync } from "node:fs";
 import {
+  decodeText,
   errorMessage,
   isAccessKeyId,
   isAccessKeySecret,
   isRecord,
   KQueueyError,
 } from "@kqueuey/contract";
-import { parse as parseYaml } from "yaml";
+import { type ErrorCode, parseDocument } from "yaml";
 import type { Parsed } from "./parse.ts";
 import { checkRights } from "./rights-syntax.ts";
 
@@ -28,20 +29,29 @@ export interface FileKey {
 export type AccessKeys = ReadonlyMap<string, FileKey>;
 
 const KEYS_MAX = 1_000;
+const HIDDEN = "(not shown, because it may contain a secret)";
+const QUOTING_ADVICE =
+  "put a secret in quotes if it contains punctuation such as ! & * # or a comma";
+
+/** Descriptions of the common YAML errors. The library's own messages quote the file, so they are never shown. */
+const YAML_PROBLEMS: Readonly<Partial<Record<ErrorCode, string>>> = {
+  DUPLICATE_KEY: "repeats a name",
+  TAB_AS_INDENT: "is indented with a tab: use spaces",
+  BAD_INDENT: "is wrongly indented, or lacks a closing bracket",
+  BLOCK_AS_IMPLICIT_KEY: "has a second colon, or the next line is wrongly indented",
+  MULTILINE_IMPLICIT_KEY: "needs a colon and a space after the name",
+  MULTIPLE_DOCS: "starts a second document",
+};
 
 /** Parses the content of an access keys file. */
 export function parseAccessKeys(text: string): Parsed<AccessKeys> {
-  let value: unknown;
-  try {
-    // The failsafe schema reads every value as a string, so a secret of digits does not become a number.
-    value = parseYaml(text, { schema: "failsafe" });
-  } catch {
-    return { ok: false, problem: "is not valid YAML" };
-  }
+  const parsed = parseYaml(text);
+  if (!parsed.ok) return parsed;
+  const { value } = parsed;
   if (!isRecord(value)) {
     return {
       ok: false,
-      problem: 'must contain one access key per line, such as "AKIDEXAMPLE: secret"',
+      problem: `must contain one access key per line, such as "AKIDEXAMPLE: secret"${whitespaceHint(text)}`,
     };
   }
   const entries = Object.entries(value);
@@ -53,27 +63,65 @@ export function parseAccessKeys(text: string): Parsed<AccessKeys> {
     if (!isAccessKeyId(id)) {
       return {
         ok: false,
-        problem: `has the id "${id}"; it must be 3 to 128 letters, digits and underscores`,
+        problem: `has the id ${quoteName(id)}; it must be 3 to 128 letters, digits and underscores${whitespaceHint(text)}`,
       };
     }
     const key = parseKey(id, entry);
-    if (!key.ok) return key;
+    if (!key.ok) return { ok: false, problem: key.problem + whitespaceHint(text) };
     keys.set(id, key.value);
   }
   return { ok: true, value: keys };
+}
+
+/** Parses YAML without letting the library print warnings or errors, which would contain secrets. */
+function parseYaml(text: string): Parsed<unknown> {
+  // The failsafe schema reads every value as a string, so a secret of digits does not become a number.
+  const document = parseDocument(text, { schema: "failsafe", logLevel: "error" });
+  const [error] = document.errors;
+  if (error !== undefined) {
+    const what =
+      YAML_PROBLEMS[error.code] ??
+      `has a syntax error; expected "NAME: SECRET", and ${QUOTING_ADVICE}`;
+    const line = error.linePos?.[0].line ?? 1;
+    return { ok: false, problem: `is not valid YAML: line ${line} ${what}${whitespaceHint(text)}` };
+  }
+  try {
+    return { ok: true, value: document.toJS() };
+  } catch {
+    return { ok: false, problem: `is not valid YAML: a value starts with *; ${QUOTING_ADVICE}` };
+  }
+}
+
+/** Points out the first character outside a comment that looks like a space, or like nothing, but is not YAML's space. */
+function whitespaceHint(text: string): string {
+  for (const [at, line] of text.split("\n").entries()) {
+    const found = /^[^#]*?([\u00a0\u2000-\u200d\u202f\u2060\u3000])/.exec(line)?.[1];
+    if (found === undefined) continue;
+    const code = found.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0");
+    return `; line ${at + 1} has a no-break space or a similar character (U+${code}): replace it with a plain space`;
+  }
+  return "";
+}
+
+/** Quotes an invalid name only if it is short and plain. A missing space can make a secret part of a name. */
+function quoteName(name: string): string {
+  return /^[\w .-]{0,20}$/.test(name) ? `"${name}"` : HIDDEN;
 }
 
 /** Parses one entry. Error messages never include the secret, even an invalid one. */
 function parseKey(id: string, entry: unknown): Parsed<FileKey> {
   const { secret, allow, ...others } = isRecord(entry) ? entry : { secret: entry };
   if (!isAccessKeySecret(secret)) {
-    return { ok: false, problem: `needs a secret of 1 to 256 visible characters for ${id}` };
+    return {
+      ok: false,
+      problem: `needs a secret of 1 to 256 visible characters for ${id}; ${QUOTING_ADVICE}`,
+    };
   }
   const [other] = Object.keys(others);
   if (other !== undefined) {
     return {
       ok: false,
-      problem: `has the unknown field "${other}" for ${id}; the valid fields are secret and allow`,
+      problem: `has the unknown field ${others[other] === null ? HIDDEN : quoteName(other)} for ${id}; the valid fields are secret and allow`,
     };
   }
   if (allow === undefined) return { ok: true, value: { secret, allow } };
@@ -92,7 +140,7 @@ function parseKey(id: string, entry: unknown): Parsed<FileKey> {
 /** Reads the file at `path`; throws CONFIG_INVALID. */
 export function readAccessKeys(
   path: string,
-  readFile: (path: string) => string = (file) => readFileSync(file, "utf8"),
+  readFile: (path: string) => string = (file) => decodeText(readFileSync(file)),
 ): AccessKeys {
   let text: string;
   try {

@@ -4,9 +4,8 @@
  */
 
 import type { AccessKey } from "@kqueuey/client";
-import { errorMessage } from "@kqueuey/contract";
+import { decodeText, errorMessage } from "@kqueuey/contract";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { decodeText } from "../../args/input/text-file.ts";
 import { UsageError } from "../../args/usage-error.ts";
 import { parseEndpoints } from "../../args/values.ts";
 import { exampleText, print } from "../../cluster/cluster-command.ts";
