@@ -3,6 +3,7 @@
  * cluster.
  */
 import { expect, test } from "vitest";
+import { memorySettings } from "../broker/settings/cluster-settings.ts";
 import { createLogger } from "../observe/log.ts";
 import { AccessControl } from "./access-control.ts";
 import { AuditLog } from "./audit/audit-log.ts";
@@ -18,6 +19,7 @@ test("before a node has caught up with its cluster, monitoring requests are allo
     auth: "off",
     isSecured: () => isCaughtUp,
     keys: new Map(),
+    settings: memorySettings(),
     policyOf: () => undefined,
     runningMoveSources: () => [],
     audit: new AuditLog({ node: 1, logger, wallMs }),
@@ -38,6 +40,7 @@ test("an access key is accepted by HTTP Basic authentication or as a bearer toke
     auth: "all",
     isSecured: () => true,
     keys: new Map([["shop", loadKey("shop", "s3cret:/+x")]]),
+    settings: memorySettings(),
     policyOf: () => undefined,
     runningMoveSources: () => [],
     audit: new AuditLog({ node: 1, logger, wallMs }),

@@ -5,6 +5,7 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
+import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import type { Action } from "../config/rights-syntax.ts";
 import type { AuthMode } from "../config/spec.ts";
 import type { Connection } from "../http/exchange.ts";
@@ -21,6 +22,7 @@ import {
   validSecrets,
 } from "./keys/loaded-key.ts";
 import { ConnectionLimiter } from "./limits/connection-limiter.ts";
+import { withCreationLock } from "./limits/creation-lock.ts";
 import { checkMoveShare } from "./limits/move-share.ts";
 import type { QueueQuota } from "./limits/queue-quota.ts";
 import { RateLimiter } from "./limits/rate-limiter.ts";
@@ -44,6 +46,7 @@ export interface AccessControlDeps {
    */
   readonly isSecured: () => boolean;
   readonly keys: KeySource;
+  readonly settings: ClusterSettings;
   /** Returns a queue's access policy, or undefined if it has none. */
   readonly policyOf: (queue: string) => PolicyEvaluator | undefined;
   /** Returns the names of the queues that have a running move task. */
@@ -277,7 +280,12 @@ export class AccessControl implements Authorizer {
     const key = this.#deps.keys.get(principal);
     const max = key?.limits?.queues;
     if (key === undefined || max === undefined) return undefined;
-    return { id: principal, max, manages: (queue) => key.rights.allows("manage", queue) };
+    return {
+      id: principal,
+      max,
+      manages: (queue) => key.rights.allows("manage", queue),
+      exclusively: (create) => withCreationLock(this.#deps.settings, principal, create),
+    };
   }
 
   /** Counts a connection against the key's limit. Throws THROTTLED if the key already has its maximum. */

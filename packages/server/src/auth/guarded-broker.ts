@@ -237,8 +237,13 @@ function createWithinQuota(broker: Broker, authorizer: Authorizer): Broker["crea
     const quota = authorizer.queueQuotaOf(context);
     if (quota === undefined) return broker.createQueue(context, queue, options);
     return serializer.run(quota.id, async () => {
-      await checkQueueQuota(broker, context, { quota, queue });
-      return broker.createQueue(context, queue, options);
+      // Applications create their queues at every start, and an existing queue needs neither the lock nor a count.
+      const [first] = await broker.listQueues(context, { prefix: queue, after: "", limit: 1 });
+      if (first === queue) return broker.createQueue(context, queue, options);
+      return quota.exclusively(async () => {
+        await checkQueueQuota(broker, context, { quota, queue });
+        return broker.createQueue(context, queue, options);
+      });
     });
   };
 }

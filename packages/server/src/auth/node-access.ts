@@ -70,6 +70,7 @@ export class NodeAccess {
     const audit = new AuditLog({ node: config.nodeId, logger, wallMs });
     this.access = new AccessControl({
       audit,
+      settings,
       auth: config.auth,
       isSecured: cacheUntilChanged(changes, () => settings.get(SECURED_SETTING) !== undefined),
       // Keys from the key file take precedence, so that an operator who is locked out can regain access by adding a key

@@ -6,6 +6,7 @@ import { randomBytes } from "node:crypto";
 import { isAccessKeyId, KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
 import { ALL, checkRights } from "../../config/rights-syntax.ts";
+import { removeCreationLock } from "../limits/creation-lock.ts";
 import { checkLimits, type KeyLimits } from "../limits/rate-limiter.ts";
 import type { ClusterKeys } from "./cluster-keys.ts";
 import { KEY_PREFIX, type KeyRecord, readKeyRecord } from "./key-record.ts";
@@ -137,6 +138,7 @@ export class KeyAdmin {
     const { record } = this.#find(id);
     if (mayAdminister(record.allow)) await this.#markRevoking(id);
     if (!(await this.#deps.settings.delete(KEY_PREFIX + id))) throw this.#unknownKeyError(id);
+    await removeCreationLock(this.#deps.settings, id);
   }
 
   /**

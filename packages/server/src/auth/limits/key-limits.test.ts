@@ -134,7 +134,12 @@ test("concurrent CreateQueue calls cannot exceed a key's quota", async () => {
     consumeRateLimit: () => undefined,
     recordAudit: () => undefined,
     visibilityFilter: () => undefined,
-    queueQuotaOf: () => ({ id: "shop", max: 2, manages: () => true }),
+    queueQuotaOf: () => ({
+      id: "shop",
+      max: 2,
+      manages: () => true,
+      exclusively: (create) => create(),
+    }),
   });
   const context = { principal: "shop", signal: new CallAborter() };
   const options = { attributes: {}, extra: {}, tags: {} };

@@ -13,6 +13,8 @@ export interface QueueQuota {
    * it.
    */
   manages(queue: string): boolean;
+  /** Runs `create` while no other node creates a queue for this key. */
+  exclusively<T>(create: () => Promise<T>): Promise<T>;
 }
 
 /** Throws LIMIT_REACHED if the quota is used up and `queue` does not exist yet. */
