@@ -21,6 +21,14 @@ test("dlq list shows each dead-letter queue with its message count and oldest me
   );
 });
 
+test("dlq list of a queue shows the total, and says that the tables cover one page", async () => {
+  const t = setUp();
+  await (await createOrders(t)).queue("failed").sendBatch(["a", "b", "c"]);
+  const { out } = await t.run("dlq", "list", "orders", "--limit", "2");
+  expect(out).toMatch(/^3 messages in failed, none consumed\nboth tables cover only the first 2;/);
+  expect((await t.run("dlq", "list", "orders")).out).not.toContain("only the first");
+});
+
 test("dlq redrive --to moves from a dead-letter queue, and never from an ordinary queue", async () => {
   const t = setUp();
   await createOrders(t, "mails", "late");

@@ -116,16 +116,24 @@ async function listDeadLetters(
   });
   const { messages, nextAfter, queue: deadLetterQueue } = page;
   const reasons = countReasons(messages);
+  const { available, inFlight, delayed } = await client.describeQueue(deadLetterQueue, {
+    signal: context.signal,
+  });
+  // Messages may have left the queue since the page was read.
+  const total =
+    nextAfter === undefined
+      ? messages.length
+      : Math.max(messages.length, available + inFlight + delayed);
   const json = {
     queue: deadLetterQueue,
+    total,
     reasons,
     messages: messages.map(messageToJson),
     nextAfter,
   };
-  const isAll = nextAfter === undefined;
   print(context, options, {
     json,
-    text: renderDeadLetters(deadLetterQueue, { messages, reasons, isAll }),
+    text: renderDeadLetters(deadLetterQueue, { messages, reasons, total }),
   });
 }
 
@@ -157,10 +165,10 @@ function renderDeadLetters(
   letters: {
     readonly messages: readonly PeekedMessage[];
     readonly reasons: readonly Reason[];
-    readonly isAll: boolean;
+    readonly total: number;
   },
 ): string {
-  const { messages, reasons, isAll } = letters;
+  const { messages, reasons, total } = letters;
   if (messages.length === 0) return `no dead letters in ${queue}\n`;
   const summary = renderTable(
     [{ title: "messages", align: "right" }, { title: "reason" }],
@@ -182,8 +190,11 @@ function renderDeadLetters(
       bodyPreview(message),
     ]),
   );
-  const more = isAll ? "" : "\nthere are more messages: --limit shows up to 1000\n";
-  return `${formatMessages(messages.length)} in ${queue}, none consumed\n\n${summary}\n${table}${more}`;
+  const page =
+    total === messages.length
+      ? ""
+      : `both tables cover only the first ${formatCount(messages.length)}; raise --limit (up to 1000) to see more\n`;
+  return `${formatMessages(total)} in ${queue}, none consumed\n${page}\n${summary}\n${table}`;
 }
 
 function shortened(text: string): string {

@@ -21,7 +21,7 @@ test("message peek continues past an empty page and prints the --after value for
     ["peekMessages", "q", { state: "in_flight", after: 0, limit: 2 }],
     ["peekMessages", "q", { state: "in_flight", after: skipped.sequence, limit: 2 }],
   ]);
-  expect(out).toContain("2 messages in q, none consumed\n");
+  expect(out).toContain("showing 2 messages in q, none consumed\n");
   expect(out).toMatch(
     new RegExp(`^${first.messageId} +in flight, 30s left +1m \\d+s ago +1 +hello$`, "m"),
   );

@@ -138,7 +138,8 @@ function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options
     nextAfter === undefined
       ? last
       : `\nthere are more messages: continue with --after ${nextAfter}\n`;
-  return `${formatMessages(messages.length)} in ${queue}, none consumed\n\n${table}${more}`;
+  const shown = more === "" ? "" : "showing ";
+  return `${shown}${formatMessages(messages.length)} in ${queue}, none consumed\n\n${table}${more}`;
 }
 
 function stateText({ state, remainingMs }: PeekedMessage): string {
