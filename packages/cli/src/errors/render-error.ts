@@ -16,6 +16,9 @@ const NEXT_STEPS: Partial<Readonly<Record<ErrorCode, string>>> = {
   OUTCOME_UNKNOWN: "The request may have taken effect: check before you retry.",
   RECEIPT_INVALID: "Pass a receipt exactly as `kqueuey receive` printed it, with the same queue.",
   // The messages of these errors already include the next step.
+  INVALID_ARGUMENT: "",
+  INVALID_ATTRIBUTE: "",
+  INVALID_MESSAGE: "",
   CONFIG_INVALID: "",
   UNSAFE: "",
   CANCELLED: "",

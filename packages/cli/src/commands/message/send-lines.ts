@@ -16,7 +16,7 @@ export interface LinesCall {
   readonly lines: AsyncIterable<string | Uint8Array>;
   /** The first line to send, counting from 1. */
   readonly fromLine: number;
-  readonly options: ClusterOptions;
+  readonly options: ClusterOptions & { readonly jsonl?: boolean };
   /** Parses a line. Throws a KQueueyError if it is not a valid message. */
   readonly read: (line: string | Uint8Array) => NewMessage;
 }
@@ -168,7 +168,7 @@ class LineBatchReader {
         return;
       }
       this.line += 1;
-      if (next.value.length === 0 || this.line < this.#call.fromLine) continue;
+      if (this.#isBlank(next.value) || this.line < this.#call.fromLine) continue;
       const position = { line: this.line, index: this.index };
       this.index += 1;
       const message = this.#read(next.value, position);
@@ -183,6 +183,12 @@ class LineBatchReader {
     const rejected = this.#rejected;
     this.#rejected = [];
     return rejected;
+  }
+
+  /** A line of spaces is a valid message body, but not a JSON message. */
+  #isBlank(line: string | Uint8Array): boolean {
+    if (this.#call.options.jsonl === true && typeof line === "string") return line.trim() === "";
+    return line.length === 0;
   }
 
   #read(

@@ -144,6 +144,12 @@ test("send --jsonl parses JSON lines, applies options as defaults and reports in
   ]);
 });
 
+test("send --jsonl skips lines that hold only whitespace", async () => {
+  const t = await withLines('{"body":"a"}', " \t", "", '{"body":"b"}');
+  expect(await t.run("send", "q", "--jsonl")).toMatchObject({ code: 0, err: "" });
+  expect(await stored(t)).toMatchObject([{ text: "a" }, { text: "b" }]);
+});
+
 test("piping receive --json into send --jsonl preserves attribute types", async () => {
   const attributes = {
     count: { type: "Number", value: "5" },
