@@ -13,7 +13,7 @@ afterEach(() => {
 
 function setUp() {
   const lines: string[] = [];
-  const write = (line: string) => lines.push(line.slice(13).trimEnd());
+  const write = (line: string) => lines.push(line.slice(line.indexOf(" ") + 1).trimEnd());
   const logger = createLogger({ level: "info", format: "text", fields: {}, write });
   const log = new CallLog({ logger, all: false, monotonicMs: () => performance.now() });
   const complete = (operation: string, tookMs: number, code?: string): void => {

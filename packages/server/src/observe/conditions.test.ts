@@ -10,7 +10,7 @@ function watch() {
     level: "info",
     format: "text",
     fields: {},
-    write: (line) => lines.push(line.slice(13).trimEnd()),
+    write: (line) => lines.push(line.slice(line.indexOf(" ") + 1).trimEnd()),
   });
   const clock = { ms: 0 };
   return { lines, clock, conditions: new Conditions(log, () => clock.ms) };

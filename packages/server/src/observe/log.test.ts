@@ -26,7 +26,7 @@ describe("the logger", () => {
     const { log, lines } = capture("text");
     log.warn("peer-lost", { peer: "a:1", why: "reset by peer", error: new Error("boom") });
     expect(lines.join("")).toMatch(
-      /^\d\d:\d\d:\d\d\.\d{3} WARN {2}peer-lost node=2 peer=a:1 why="reset by peer"\n {4}Error: boom\n {4} {4}at /,
+      /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z WARN {2}peer-lost node=2 peer=a:1 why="reset by peer"\n {4}Error: boom\n {4} {4}at /,
     );
   });
 

@@ -121,7 +121,7 @@ function openOutput(onLinesLost: (lostLines: number) => void): LogOutput {
   return new LogOutput(writeToStandardOutput(), onLinesLost);
 }
 
-/** Converts JSON lines to the human-readable format: `10:15:02.123 INFO  leader-elected node=1 term=3`. */
+/** Converts JSON lines to the human-readable format: `2026-12-26T10:15:02.123Z INFO  leader-elected node=1 term=3`. */
 function textDestination(destination: DestinationStream): DestinationStream {
   return { write: (line) => destination.write(formatTextLine(line)) };
 }
@@ -130,8 +130,7 @@ function formatTextLine(line: string): string {
   const parsed: unknown = JSON.parse(line);
   if (typeof parsed !== "object" || parsed === null) return line;
   const { level, time, event, error, ...fields } = Object.fromEntries(Object.entries(parsed));
-  const clock = String(time).slice(11, 23);
-  const words = [clock, String(level).toUpperCase().padEnd(5), String(event)];
+  const words = [String(time), String(level).toUpperCase().padEnd(5), String(event)];
   for (const [name, value] of Object.entries(fields)) words.push(`${name}=${formatValue(value)}`);
   return `${words.join(" ")}${formatError(error)}\n`;
 }
