@@ -207,6 +207,11 @@ describe("invalid configurations", () => {
       "clusterId (--cluster-id) must be 1 to 100 letters, digits, dots, hyphens and underscores",
     ],
     [
+      "an unquoted numeric zone",
+      { file: "zone: 1" },
+      "not 1; YAML reads this as a number, so put it in quotes",
+    ],
+    [
       "a client URL with a path",
       { flags: { clientUrl: "http://a:1/x" } },
       "clientUrl (--client-url) must be a URL such as http://10.0.0.1:9324, with no path",

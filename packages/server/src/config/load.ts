@@ -77,7 +77,10 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   const read = readFields(raw);
   if (!read.ok) {
     for (const { key, problem } of read.problems) {
-      problems.push(`${describeKey(key, from)} ${problem}, not ${formatValue(raw[key])}`);
+      const hint = needsQuotes(raw, key)
+        ? "; YAML reads this as a number, so put it in quotes"
+        : "";
+      problems.push(`${describeKey(key, from)} ${problem}, not ${formatValue(raw[key])}${hint}`);
     }
     throw invalid(problems);
   }
@@ -86,6 +89,16 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   checkCombinations(config, sources.readFile, problems);
   if (problems.length > 0) throw invalid(problems);
   return { config, origins: completeOrigins(origins) };
+}
+
+/**
+ * Whether a value that YAML read as a number would be valid as text. It is not converted, because the number may have
+ * lost digits: `1.10` and `007` arrive as 1.1 and 7.
+ */
+function needsQuotes(raw: Readonly<Record<string, unknown>>, key: string): boolean {
+  if (typeof raw[key] !== "number") return false;
+  const quoted = readFields({ ...raw, [key]: String(raw[key]) });
+  return quoted.ok || quoted.problems.every((problem) => problem.key !== key);
 }
 
 function completeOrigins(
