@@ -168,6 +168,8 @@ describe("the console", () => {
     await page.getByText("leader", { exact: true }).waitFor();
     // The killed node's page keeps its last data and links to a node that is still up.
     await other.page.getByText("This node is unreachable.").waitFor();
+    await other.page.getByText("The cluster's health is unknown.").waitFor();
+    expect(await other.page.getByText("The cluster is healthy.").count()).toBe(0);
     await other.page.getByRole("link", { name: `node ${follower}` }).click();
     await other.page.getByText(`Node ${leader} is unreachable`).waitFor();
 

@@ -37,6 +37,7 @@ export function Overview(): ReactNode {
     <Page title="Overview">
       <HealthSummary
         status={status}
+        isCurrent={problem === undefined}
         notes={queueFindings(stats?.queues ?? [], stats?.deadLetterQueues)}
       />
       <section className="panel" aria-label="Cluster">
@@ -65,16 +66,26 @@ async function read({ queues, queueCount, total }: ListQueueStatsResponse, signa
 
 interface HealthSummaryProps {
   readonly status: StatusResponse;
+  /** False while the status cannot be refreshed, in which case the cluster's health is unknown. */
+  readonly isCurrent: boolean;
   /** Informational findings, which do not make the cluster unhealthy. */
   readonly notes: readonly Finding[];
 }
 
 /** Shows one sentence if the cluster is healthy, otherwise its problems, most severe first. */
-function HealthSummary({ status, notes }: HealthSummaryProps): ReactNode {
+function HealthSummary({ status, isCurrent, notes }: HealthSummaryProps): ReactNode {
   const problems = clusterFindings(status);
   return (
     <>
-      {problems.length === 0 && <Healthy {...status} />}
+      {!isCurrent && (
+        <p className="verdict">
+          <span>
+            <strong>The cluster's health is unknown.</strong> This page shows the last status that
+            it received.
+          </span>
+        </p>
+      )}
+      {isCurrent && problems.length === 0 && <Healthy {...status} />}
       <Notices findings={[...problems, ...notes]} />
     </>
   );
