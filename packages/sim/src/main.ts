@@ -32,7 +32,7 @@ async function main(): Promise<number> {
     return await runCampaign(options);
   } catch (error) {
     if (!(error instanceof UsageError) && !(error instanceof PlanError)) throw error;
-    console.error(`${error.message}\nRun npm run sim -- --help for usage.`);
+    console.error(`${error.message}\nUse --help to list the flags.`);
     return EXIT.usage;
   }
 }
