@@ -3,6 +3,9 @@ import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { EXTENDED_TESTS } from "./scripts/checks/extended-tests.ts";
 
+/** By default `expect.poll` gives up after one second, which a busy machine can exceed. */
+const POLLING = { poll: { timeout: 60_000 } };
+
 const dev = { resolve: { conditions: ["dev"] }, ssr: { resolve: { conditions: ["dev"] } } };
 
 /**
@@ -45,6 +48,7 @@ const NATIVE = {
   experimental: { viteModuleRunner: false, nodeLoader: false },
   execArgv: ["--conditions=dev", "--import", "tsx"],
   setupFiles: ["scripts/property-seed.ts"],
+  expect: POLLING,
 };
 
 const EXTENDED = EXTENDED_TESTS.map((path) => (path.endsWith("/") ? `${path}**/*.test.ts` : path));
@@ -53,6 +57,7 @@ const EXTENDED = EXTENDED_TESTS.map((path) => (path.endsWith("/") ? `${path}**/*
 const SYSTEM = {
   testTimeout: 300_000,
   hookTimeout: 300_000,
+  expect: POLLING,
   // These tests spend much of their time waiting for leases and elections.
   maxWorkers: 3,
   sequence: { groupOrder: 1 },

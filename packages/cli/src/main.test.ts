@@ -6,9 +6,7 @@ import { expect, test } from "vitest";
 
 const MAIN = fileURLToPath(new URL("./main.ts", import.meta.url));
 
-test("a failing command sets its exit code even when standard error is closed", {
-  timeout: 60_000,
-}, async () => {
+test("a failing command sets its exit code even when standard error is closed", async () => {
   const words = ["--conditions=dev", "--import", "tsx", MAIN, "nonsense"];
   const child = spawn(process.execPath, words, { stdio: ["ignore", "ignore", "pipe"] });
   child.stderr.destroy();

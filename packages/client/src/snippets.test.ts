@@ -63,7 +63,7 @@ function compile(snippets: ReadonlyMap<string, string>): string[] {
   });
 }
 
-test("all snippets compile, and an incorrect snippet is detected", { timeout: 60_000 }, () => {
+test("all snippets compile, and an incorrect snippet is detected", () => {
   const snippets = findSnippets();
   expect(snippets.size).toBeGreaterThanOrEqual(6);
   const wrong =

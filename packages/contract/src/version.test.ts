@@ -48,9 +48,7 @@ test("the history runs from version 1 to the current version and includes the mi
   expect(PROTOCOL_VERSION_MIN).toBeLessThanOrEqual(PROTOCOL_VERSION);
 });
 
-test("the generated code matches the proto files (run `npm run generate` if not)", {
-  timeout: 30_000,
-}, () => {
+test("the generated code matches the proto files (run `npm run generate` if not)", () => {
   const root = fileURLToPath(new URL("../../../", import.meta.url));
   const buf = `${root}node_modules/.bin/buf`;
   const image = execFileSync(buf, ["build", "packages/contract/proto", "-o", "-#format=binpb"], {

@@ -124,7 +124,7 @@ describe("fair queues", () => {
     // A heap of this many messages is about 18 levels deep.
     expect(lookups.mock.calls.length).toBeLessThan(1_000);
     lookups.mockRestore();
-  }, 120_000);
+  });
 
   it("a queue serves 100,000 groups efficiently and frees them when it is purged", () => {
     const driver = emptyQueue();

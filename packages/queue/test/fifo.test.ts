@@ -71,7 +71,7 @@ describe("a FIFO queue with many groups", () => {
     // Only the header and the queue remain.
     expect(store.size).toBe(2);
     expect(driver.machine.checkInvariants()).toBeUndefined();
-  }, 60_000);
+  });
 });
 
 describe("the FIFO in-flight limit", () => {
@@ -85,7 +85,7 @@ describe("the FIFO in-flight limit", () => {
     driver.run([{ op: "tombstone", queue: 1, leases: last.slice(0, 3) }]);
     expect(driver.machine.drainWoken()).toEqual([1]);
     expect(receive(driver, 10).sequences.length).toBe(3);
-  }, 60_000);
+  });
 });
 
 describe("FIFO deduplication records", () => {
@@ -113,7 +113,7 @@ describe("FIFO deduplication records", () => {
     };
     const [sent] = driver.run([again]);
     expect(sent?.["sequences"]).toEqual([60_001, 50_002, 60_002, 60_003]);
-  }, 60_000);
+  });
 });
 
 it("a FIFO receive returns one message that exceeds its byte limit, but not a second", () => {

@@ -38,7 +38,7 @@ describe("memory use", () => {
     expect(nextAfter).toBeLessThan(200_000);
     expect(peekAfter(nextAfter)?.nextAfter).toBeGreaterThan(nextAfter + 199_000);
     expect(peekAfter(990_000)).toEqual({ messages: [], nextAfter: undefined });
-  }, 60_000);
+  });
 
   it("ten thousand small queues each use the smallest page size", () => {
     const driver = new Driver();
@@ -46,7 +46,7 @@ describe("memory use", () => {
       driver.run([{ op: "create", queue, attributes: {} }, send(queue, 1)]);
     }
     expect(driver.machine.memory().planeBytes).toBe(10_000 * 16 * 24);
-  }, 60_000);
+  });
 
   it("a single remaining message of a 512-slot page takes under 3 KB, also after a restore", () => {
     const driver = filled(102_400);
@@ -69,7 +69,7 @@ describe("memory use", () => {
       Array.from({ length: 200 }, (_, i) => i * 512 + 1),
     );
     expect(redelivered[1]).toEqual(redelivered[0]);
-  }, 60_000);
+  });
 
   it("all pages of a deep queue are freed when it is drained", () => {
     const driver = filled(100_000);
@@ -83,7 +83,7 @@ describe("memory use", () => {
     expect(driver.machine.memory()).toMatchObject({ messages: 0, planeBytes: 0 });
     expect(driver.bodies.size).toBe(0);
     expect(driver.machine.checkInvariants()).toBeUndefined();
-  }, 60_000);
+  });
 });
 
 describe("purging", () => {

@@ -58,7 +58,7 @@ async function ready(program: Program): Promise<void> {
       if (!program.running) throw new Error(`dev exited:\n${program.output}`);
       return program.stdout.includes("curl");
     },
-    { what: "dev to print its example commands", timeoutMs: 60_000 },
+    { what: "dev to print its example commands" },
   );
 }
 

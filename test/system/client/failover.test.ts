@@ -65,7 +65,7 @@ describe("the client", () => {
     await until(() => ids.size >= goal, { what: "200 more sends" });
     stop.abort();
     await sending;
-    await until(() => done.size === ids.size, { what: "every job to complete", timeoutMs: 60_000 });
+    await until(() => done.size === ids.size, { what: "every job to complete" });
     await worker.stop();
     // Every job has its own message id.
     expect(new Set(ids.values()).size).toBe(ids.size);

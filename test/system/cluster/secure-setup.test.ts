@@ -98,7 +98,7 @@ async function runShell(sandbox: Sandbox, script: string): Promise<string> {
   // A minimal environment keeps the developer's contexts, access keys and proxy settings out of the commands.
   const env = { PATH: path.join(delimiter), HOME: folder };
   const args = ["-e", "-c", toLoopback(sandbox, script)];
-  const { stdout } = await promisify(execFile)("sh", args, { cwd: folder, env, timeout: 30_000 });
+  const { stdout } = await promisify(execFile)("sh", args, { cwd: folder, env, timeout: 120_000 });
   return stdout;
 }
 

@@ -106,7 +106,7 @@ export class Program {
   }
 
   /** Waits for the process to exit. Kills it and throws if that takes longer than `timeoutMs`. */
-  async ended(timeoutMs = 30_000): Promise<ExitStatus> {
+  async ended(timeoutMs = 120_000): Promise<ExitStatus> {
     await until(() => !this.running, { what: `process ${this.pid} to exit`, timeoutMs }).catch(
       (error: unknown) => {
         this.signal("SIGKILL");

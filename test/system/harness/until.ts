@@ -11,7 +11,7 @@ const POLL_FRACTION = 0.1;
 export interface WaitOptions {
   /** Completes the error message "waited N ms for …". A function is called only when the wait times out. */
   readonly what: string | (() => string);
-  /** The default is 30 s. */
+  /** The default is two minutes, which is meant to catch a hang even on a slow machine. */
   readonly timeoutMs?: number;
 }
 
@@ -23,7 +23,7 @@ export async function until<T>(
   probe: () => Promise<T | undefined | false> | T | undefined | false,
   options: WaitOptions,
 ): Promise<T> {
-  const timeoutMs = options.timeoutMs ?? 30_000;
+  const timeoutMs = options.timeoutMs ?? 120_000;
   const startedMs = performance.now();
   let cause: unknown;
   for (;;) {

@@ -89,7 +89,7 @@ export class Workload {
   }
 
   /** Stops the senders, waits until the workers have emptied the queue, and stops the workers. */
-  async drain(timeoutMs = 60_000): Promise<void> {
+  async drain(timeoutMs = 120_000): Promise<void> {
     await this.stopSenders();
     await until(
       async () => {

@@ -132,7 +132,7 @@ describe("message move tasks", () => {
         const task = await newestTask(client);
         return task.Status !== "RUNNING" && task;
       },
-      { what: "the task to finish", timeoutMs: 60_000 },
+      { what: "the task to finish" },
     );
     expect(ended).toMatchObject({
       Status: "COMPLETED",

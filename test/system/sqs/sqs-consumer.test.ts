@@ -53,7 +53,7 @@ test("sqs-consumer processes a whole queue although the leader is killed", async
   consumer.start();
   await until(() => done.size >= MESSAGES / 3, { what: "a third of the jobs to complete" });
   await cluster.kill(oldLeader);
-  await until(() => done.size === MESSAGES, { what: "all jobs to complete", timeoutMs: 60_000 });
+  await until(() => done.size === MESSAGES, { what: "all jobs to complete" });
   await until(
     async () => {
       const { Attributes } = await client.send(

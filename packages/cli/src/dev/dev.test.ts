@@ -213,9 +213,7 @@ function readState(): DevState {
 }
 
 describe("dev", () => {
-  it("dev starts the nodes, prints the welcome text and stops them all on Ctrl-C", {
-    timeout: 30_000,
-  }, async () => {
+  it("dev starts the nodes, prints the welcome text and stops them all on Ctrl-C", async () => {
     const base = await freeBase();
     const dev = launch(base);
     await dev.printed("KQueuey is running");
@@ -243,9 +241,7 @@ describe("dev", () => {
     expect(existsSync(join(directory, "dev.json"))).toBe(false);
   });
 
-  it("dev reports a node that exits and keeps the others running", {
-    timeout: 30_000,
-  }, async () => {
+  it("dev reports a node that exits and keeps the others running", async () => {
     const dev = launch(await freeBase(), "--log-level", "warn");
     await dev.printed("the disk is on fire");
     await dev.printed("KQueuey is running");
@@ -259,16 +255,14 @@ describe("dev", () => {
     expect(await dev.ended).toBe(0);
   });
 
-  it("dev exits with 1 when all nodes have exited", { timeout: 30_000 }, async () => {
+  it("dev exits with 1 when all nodes have exited", async () => {
     const dev = launch(await freeBase(), "--log-level", "error");
     expect(await dev.ended).toBe(1);
     expect(dev.err()).toContain("    the disk is on fire\n");
     expect(dev.err()).toContain("kqueuey: all nodes have exited\n");
   });
 
-  it("dev stops all nodes and prints the reason when one rejects its data directory", {
-    timeout: 30_000,
-  }, async () => {
+  it("dev stops all nodes and prints the reason when one rejects its data directory", async () => {
     const dev = launch(await freeBase(), "--log-level", "debug");
     expect(await dev.ended).toBe(2);
     expect(dev.err()).toContain("node 1 failed to start: it belongs to a cluster of nodes 1, 2,");
@@ -317,9 +311,7 @@ describe("dev", () => {
     },
   );
 
-  it("dev --fresh deletes the nodes' data and leaves other files alone", {
-    timeout: 30_000,
-  }, async () => {
+  it("dev --fresh deletes the nodes' data and leaves other files alone", async () => {
     const base = await freeBase();
     writeFileSync(join(directory, "mine.txt"), "mine");
     writeFileSync(join(directory, "node-1.log"), "old\n");

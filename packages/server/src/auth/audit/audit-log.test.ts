@@ -50,7 +50,7 @@ test("actions and rejections are recorded in the log and the audit queue, withou
       records.push(JSON.parse(Buffer.from(body).toString()));
     delivery.written();
     expect(records).toHaveLength(expected.length);
-  });
+  }, 60_000);
   expect(records).toMatchObject(expected.map((record) => ({ ...record, node: 1 })));
   const everything = JSON.stringify([lines, records]);
   for (const text of ["private", secret, admin.secret, "guessed"]) {
