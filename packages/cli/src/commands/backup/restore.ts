@@ -1,6 +1,6 @@
 /** `kqueuey restore`: initialises the data directory of a new cluster's node from a backup. */
 import { KQueueyError } from "@kqueuey/contract";
-import { findBackup, loadConfig, readBackup, restoreBackup } from "@kqueuey/server";
+import { findBackup, listBackups, loadConfig, readBackup, restoreBackup } from "@kqueuey/server";
 import { type Command, Option } from "commander";
 import { readText } from "../../args/input/text-file.ts";
 import { abortable, openBackupFile } from "../../backups/backup-file.ts";
@@ -24,6 +24,16 @@ interface RestoreOptions extends RepositoryOptions {
   readonly storageDirectory?: string;
 }
 
+interface OpenedBackup {
+  readonly source: AsyncIterable<Uint8Array>;
+  /** The id of the backup, if it is in a repository. */
+  readonly id?: string;
+  readonly warnings?: readonly string[];
+}
+
+const REVOKED_KEYS_WARNING =
+  "access keys that were revoked or rotated after the backup work again with their old secrets: check `kqueuey key list` and revoke them before clients can connect";
+
 /** Registers `kqueuey restore`. */
 export function addRestore(program: Command, context: CliContext): void {
   const command = program
@@ -32,11 +42,12 @@ export function addRestore(program: Command, context: CliContext): void {
     .description(
       "Restores a backup into one node's empty data directory. Run it for every node of the new " +
         "cluster, with the same backup and that node's configuration, then start all nodes. The new " +
-        "cluster may have a different number of nodes than the original. Fencing tokens continue " +
-        "above those issued before.",
+        "cluster may have a different number of nodes than the original. Restored nodes do not join " +
+        "a running cluster. Fencing tokens continue above those issued before. Access keys that were " +
+        "revoked after the backup work again.",
     )
     .argument("<location>", "a backup file, or a repository: a folder or s3://bucket/prefix")
-    .option("--at <id>", "the backup to restore, by a prefix of its id (default: the latest)")
+    .option("--at <id>", "the backup to restore, by its id or a prefix of it (default: the latest)")
     .addOption(
       new Option("-c, --config <path>", "the node's YAML configuration file (KQUEUEY_CONFIG)"),
     )
@@ -56,7 +67,7 @@ export function addRestore(program: Command, context: CliContext): void {
   addRepositoryOptions(command).action(async (path: string, options: RestoreOptions) => {
     const { json, at, s3Endpoint: _, ...flags } = options;
     const { config } = loadConfig({ flags, env: context.env, readFile: readText });
-    const { source, id } = await openBackup(context, path, options);
+    const { source, id, warnings = [] } = await openBackup(context, path, options);
     const progress = new TransferProgress(context, "restored", json);
     const stream = abortable(source, context.signal);
     const head = await restoreBackup(stream, config, (bytes, { bytes: all }) =>
@@ -66,7 +77,9 @@ export function addRestore(program: Command, context: CliContext): void {
     const from = id === undefined ? "" : `backup ${id}, `;
     const text = `restored ${where} for node ${config.nodeId}: ${from}${describeHead(head)}\n`;
     const about = { ...headToJson(head), directory: where, ...(id === undefined ? {} : { id }) };
-    print(context, { json }, { json: about, text });
+    const notes = [...warnings, REVOKED_KEYS_WARNING];
+    const lines = notes.map((note) => `warning: ${note}\n`).join("");
+    print(context, { json }, { json: { ...about, warnings: notes }, text: text + lines });
   });
 }
 
@@ -74,16 +87,27 @@ async function openBackup(
   context: CliContext,
   path: string,
   options: RestoreOptions,
-): Promise<{ readonly source: AsyncIterable<Uint8Array>; readonly id?: string }> {
+): Promise<OpenedBackup> {
   const { at } = options;
   const repository = await openRepository(context, path, options);
   if (repository !== undefined) {
     const { id } = await findBackup(repository, at);
-    return { source: readBackup(repository, id), id };
+    const matches = (await listBackups(repository)).filter((each) => each.id.startsWith(at ?? ""));
+    const warnings = id === at ? [] : [inexactChoice(id, at, matches.length)];
+    return { source: readBackup(repository, id), id, warnings };
   }
   if (at === undefined) return { source: openBackupFile(path) };
   throw new KQueueyError(
     "INVALID_ARGUMENT",
     `${path} is a single backup file: --at requires a backup repository`,
   );
+}
+
+/** Names the backup that was chosen, because the same command may choose another one on the next node. */
+function inexactChoice(id: string, at: string | undefined, matches: number): string {
+  const advice = `every node needs the same backup, so restore the other nodes with --at ${id}`;
+  if (at === undefined) return `the latest backup was chosen: ${advice}`;
+  return matches > 1
+    ? `--at ${at} is ambiguous: it matches ${matches} backups, of which the latest was chosen; ${advice}`
+    : `--at ${at} may match a later backup too once one is taken: ${advice}`;
 }
