@@ -67,11 +67,15 @@ export class Core {
   appliedIndex = 0;
   /** Cluster time: the highest timestamp of any applied entry. */
   now = 0;
-  /** The wall-clock time of the last entry. It is only used for timestamps that users see. */
+  /** The wall-clock time of the last entry. It is used for timestamps that users see, and after a restore. */
   wall = 0;
   secret: Uint8Array | undefined = undefined;
   /** The cluster's feature level: every node can read the formats of this level. */
   level = 1;
+  /** The id of the backup that this state was restored from, until the next entry completes the restore. */
+  restoredFrom: string | undefined = undefined;
+  /** The index of the entry that completed a restore, if this process applied it, or 0. Not replicated. */
+  restoreCompletedIndex = 0;
   matchVector: MatchVector | undefined = undefined;
   /** The last cluster second for which retention was fully enforced. */
   retentionSecond = -1;

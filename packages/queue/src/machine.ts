@@ -28,7 +28,7 @@ import type { FencingToken, QueueId, Sequence } from "./ids.ts";
 import { findViolation } from "./invariants.ts";
 import { CLUSTER_TIME_END, ENTRY_INDEX_END, FIFO_IN_FLIGHT_MAX } from "./limits.ts";
 import { type MoveTaskView, viewTasks } from "./moves/move-view.ts";
-import { advanceCounters, endAllLeases } from "./operations/after-restore.ts";
+import { completeRestore, endAllLeases, lineageOf } from "./operations/after-restore.ts";
 import { Call, reject } from "./operations/call.ts";
 import { dispatch } from "./operations/dispatch.ts";
 import { type ExplainView, explain } from "./operations/explain-view.ts";
@@ -116,6 +116,8 @@ export class QueueMachine {
     // applied.
     const stamp = header.clusterTimeMs;
     if (stamp > core.now && stamp < CLUSTER_TIME_END) core.now = stamp;
+    if (core.restoredFrom !== undefined)
+      completeRestore(core, core.restoredFrom, header.wallTimeMs);
     core.wall = header.wallTimeMs;
     core.chain.mix(STEP.entry);
     core.chain.number(index);
@@ -189,6 +191,16 @@ export class QueueMachine {
   /** The 32-byte cluster secret, once `initCluster` has been applied. */
   get secret(): Uint8Array | undefined {
     return this.#core.secret;
+  }
+
+  /** Identifies the restore that this state descends from, or is "" if there was none. See after-restore.ts. */
+  get lineage(): string {
+    return lineageOf(this.#core);
+  }
+
+  /** The index of the entry that completed a restore, or 0 if this machine has not applied such an entry. */
+  get restoreCompletedIndex(): number {
+    return this.#core.restoreCompletedIndex;
   }
 
   /** The cluster's feature level, initially 1: every node can read the formats of this level. Raft group 0 only. */
@@ -524,11 +536,11 @@ export class QueueMachine {
   }
 
   /**
-   * After restoring a backup, advances the fencing token, sequence and queue id counters past any value issued since
-   * the backup was taken. Every replica must call it before applying anything else.
+   * Marks the state as restored from a backup. The next entry then advances the fencing token, sequence and queue id
+   * counters past all values that were issued before. Every replica must call it before applying anything else.
    */
-  raiseTokens(): void {
-    advanceCounters(this.#core);
+  markRestored(backupId: string): void {
+    this.#core.restoredFrom = backupId;
   }
 
   /**

@@ -2,19 +2,16 @@
 import { describe, expect, it } from "vitest";
 import { type QueueMachine, queueId } from "../src/index.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
-import { checkpoint, Driver, restore, restored, resumed, type UnitStore } from "./driver.ts";
 import {
-  ALL,
-  EMPTY,
-  FAIR,
-  FULL,
-  filled,
-  HOUR,
-  leasesOf,
-  PLAIN,
-  populatedDriver,
-  send,
-} from "./fixtures.ts";
+  checkpoint,
+  Driver,
+  restore,
+  restored,
+  resumed,
+  type UnitStore,
+  WALL_AHEAD_MS,
+} from "./driver.ts";
+import { ALL, EMPTY, FULL, filled, HOUR, leasesOf, populatedDriver, send } from "./fixtures.ts";
 
 describe("checkpoints", () => {
   it("no checkpoint unit exceeds 64 KiB", () => {
@@ -120,24 +117,53 @@ describe("a machine after a backup is restored", () => {
     return driver;
   }
 
-  it("raiseTokens makes new fencing tokens larger than any issued since the backup", () => {
-    const driver = changed((machine) => machine.raiseTokens());
-    const [[, token] = []] = leasesOf(driver, FULL, 1, HOUR);
-    expect(token).toBe(2 ** 40 + 1);
+  /** Restores a machine, applies its first entry at `wallMs`, and returns the first token and sequence number. */
+  function firstNumbers(driver: Driver, wallMs: number): readonly [number, number] {
+    driver.machine.markRestored("backup");
+    driver.run([], driver.timeMs, wallMs);
+    const [sent] = driver.run([send(EMPTY, 1)], driver.timeMs, wallMs);
+    const [[, token = 0] = []] = leasesOf(driver, FULL, 1, HOUR);
+    expect(driver.machine.checkInvariants()).toBeUndefined();
+    expect(resumed(driver).machine.stateHash()).toBe(driver.machine.stateHash());
+    return [token, Number(sent?.["firstSequence"])];
+  }
+
+  it("a later restore of the same backup starts at higher tokens and sequence numbers", () => {
+    const first = firstNumbers(populatedDriver(), WALL_AHEAD_MS + HOUR);
+    const second = firstNumbers(populatedDriver(), WALL_AHEAD_MS + HOUR + 1_000);
+    expect(Math.min(...first)).toBeGreaterThan(2 ** 42);
+    expect(second).toEqual(first.map((number) => number + 200_000));
   });
 
-  it("raiseTokens prevents the reuse of sequence numbers that were assigned since the backup", () => {
-    const lost = populatedDriver();
-    const copy = changed((machine) => machine.raiseTokens());
-    for (const queue of [PLAIN, FAIR, FULL, EMPTY]) {
-      const sends = [lost, copy].map((each) => each.run([send(queue, 1)])[0]?.["firstSequence"]);
-      expect(sends[0]).toBeLessThan(100);
-      expect(sends[1]).toBe(2 ** 33 + Number(sends[0]));
-    }
-    expect(copy.machine.checkInvariants()).toBeUndefined();
+  it.each([
+    ["1970", 1],
+    ["2100", Date.UTC(2100, 0)],
+  ])("the counters skip a fixed gap if the clock shows %s", (_, wallMs) => {
+    expect(firstNumbers(populatedDriver(), wallMs)).toEqual([2 ** 40 + 1, 2 ** 33 + 2]);
   });
 
-  it("raiseTokens keeps all messages of a shrunken page that became the last page when later pages were freed", () => {
+  it("the counters keep increasing after a restore whose clock was years ahead", () => {
+    const driver = populatedDriver();
+    const [token, sequence] = firstNumbers(driver, Date.UTC(2050, 0));
+    const [nextToken, nextSequence] = firstNumbers(driver, WALL_AHEAD_MS);
+    expect(nextToken).toBeGreaterThan(token + 2 ** 40);
+    expect(nextSequence).toBeGreaterThan(sequence + 2 ** 33);
+  });
+
+  it("the lineage names the backup, and the time of the first entry once that is applied", () => {
+    expect(populatedDriver().machine.lineage).toBe("");
+    const driver = changed((machine) => machine.markRestored("one"));
+    expect(driver.machine.lineage).toBe("one");
+    driver.run([], driver.timeMs, 7);
+    driver.run([], driver.timeMs, 8);
+    expect(resumed(driver).machine.lineage).toBe("one/7");
+    driver.machine.markRestored("two");
+    expect(driver.machine.lineage).toBe("two");
+    driver.run([], driver.timeMs, 9);
+    expect(resumed(driver).machine.lineage).toBe("two/9");
+  });
+
+  it("a restore keeps all messages of a shrunken page that became the last page when later pages were freed", () => {
     const driver = new Driver();
     const day = 24 * HOUR;
     const waiting = { delayMs: 2 * day };
@@ -146,7 +172,8 @@ describe("a machine after a backup is restored", () => {
     // The second page is too old for these messages, so they get a new page, which is freed with them.
     driver.run([send(1, 64)], day);
     driver.run([{ op: "tombstone", queue: 1, leases: leasesOf(driver, 1, 64, HOUR) }]);
-    driver.machine.raiseTokens();
+    driver.machine.markRestored("backup");
+    driver.run([]);
     expect(driver.machine.checkInvariants()).toBeUndefined();
     driver.run([], 2 * day);
     const sequences = leasesOf(driver, 1, 100, HOUR).map(([sequence]) => sequence);
@@ -156,7 +183,7 @@ describe("a machine after a backup is restored", () => {
   it("a receipt for a queue created after the backup has no effect on a new queue", () => {
     const driver = new Driver();
     const copy = resumed(driver);
-    copy.machine.raiseTokens();
+    copy.machine.markRestored("backup");
     /** Creates a queue with one in-flight message. */
     const make = (on: Driver): { queue: number; leases: TestLease[] } => {
       const queue = Number(on.run([{ op: "reserve", name: "orders" }])[0]?.["queueId"]);

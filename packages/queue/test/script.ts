@@ -188,7 +188,7 @@ export class Script {
 
   #restoreBackup(): string {
     for (const machine of [this.#driver.machine, this.#follower]) {
-      machine.raiseTokens();
+      machine.markRestored("backup");
       machine.endLeases();
     }
     this.#driver.countBodies();

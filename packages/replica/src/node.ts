@@ -26,6 +26,7 @@ import { StatusReporter } from "./health/status-reporter.ts";
 import { hasIntactHistory } from "./health/voter-readiness.ts";
 import { SlowDiskLog } from "./health/write-monitor.ts";
 import { AddressBook, withoutAddresses } from "./membership/address-book.ts";
+import { LineageFilter } from "./membership/lineage-filter.ts";
 import { PausedQueues } from "./receives/paused-queues.ts";
 import { ResponseBudget } from "./receives/response-budget.ts";
 import type { PeerRepair } from "./repair/peer-repair.ts";
@@ -55,6 +56,7 @@ export class NodeEngine {
   readonly #peers = new PeerStatusTracker();
   readonly #readinessLog = new ReadinessLog();
   readonly #features: PeerFeatures;
+  readonly #lineage: LineageFilter;
   readonly #repair: PeerRepair;
   readonly #statusReporter: StatusReporter;
   readonly #addressBook: AddressBook;
@@ -69,10 +71,12 @@ export class NodeEngine {
   #nextStatusMs = 0;
   #dead = false;
 
-  constructor(config: NodeConfig, ports: EnginePorts, events: NodeEvents) {
+  constructor(config: NodeConfig, hostPorts: EnginePorts, events: NodeEvents) {
     this.#config = config;
-    this.#ports = ports;
     this.#events = events;
+    this.#lineage = this.#createLineageFilter();
+    const ports = { ...hostPorts, net: this.#lineage.guard(hostPorts.net) };
+    this.#ports = ports;
     this.#features = new PeerFeatures((peer, what) =>
       events.log("warn", "peer.newer", {
         peer,
@@ -99,6 +103,7 @@ export class NodeEngine {
       isDead: () => this.#dead,
       isStorageFull: () => this.isStorageFull,
       members: () => this.#addressBook.members,
+      lineage: () => this.#lineage.own,
     });
     this.#addressBook = this.#createAddressBook();
     this.#dispatcher = this.#createDispatcher();
@@ -128,7 +133,10 @@ export class NodeEngine {
   /** Queues a frame from an authenticated peer. */
   onFrame(from: NodeId, channel: Channel, bytes: Uint8Array): void {
     this.#later(() => {
+      if (!this.#lineage.allows(from, bytes)) return;
       const frame = decodeFrame(bytes);
+      if (frame?.kind === "features") this.#lineage.record(from, frame);
+      if (this.#lineage.conflicts(from)) return;
       if (frame === undefined) this.#reportUnknownKind(from, "frames", newerFrameKind(bytes));
       else this.#dispatcher.dispatch({ from, channel }, frame, this.#nowMs);
     });
@@ -149,6 +157,7 @@ export class NodeEngine {
     if (channel !== "main") return;
     this.#later(() => {
       this.#features.forget(peer);
+      this.#lineage.forget(peer);
       this.#peers.onDown(peer);
       for (const replica of this.#replicas.values()) replica.peerDown(peer, this.#nowMs);
       this.#router.peerDown(peer);
@@ -253,12 +262,14 @@ export class NodeEngine {
     if (stuck !== undefined) return stuck;
     const replica = this.#replicas.get(groupId(0));
     if (phase.kind !== "running" || replica === undefined) return "starting";
-    return whyUnready(replica, {
+    const why = whyUnready(replica, {
       boot: phase.storage.boot,
       isAlone: this.#addressBook.others.length === 0,
       logsBoots: (leader) => this.#peerSupports(leader, LOGGED_BOOTS) !== false,
       report: (id) => this.#peers.report(id, this.#nowMs),
     });
+    // Without a leader, peers of another lineage are the likely cause. They would be reported as unreachable.
+    return (replica.role.leader === 0 ? this.#lineage.describeConflicts() : undefined) ?? why;
   }
 
   /** This node's incarnation, or 0 before it is admitted. */
@@ -323,6 +334,7 @@ export class NodeEngine {
 
   #tick(): void {
     this.#nextTickMs = this.#nowMs + TICK_EVERY_MS;
+    this.#lineage.refresh();
     this.#repair.tick(this.#nowMs);
     this.#addressBook.addLogMembers();
     const { storage } = this.#startup;
@@ -402,6 +414,7 @@ export class NodeEngine {
             const replica = this.#replicas.get(group);
             if ("machine" in result) replica?.replaceMachine(result.machine, meta.term);
             else this.#loadFailed(result);
+            this.#lineage.refresh();
           }),
         );
       },
@@ -424,12 +437,23 @@ export class NodeEngine {
           const deps = this.#replicaDeps(group, store);
           const replica = new Replica(this.#config.limits, { ...recovered, store }, deps, now);
           this.#replicas.set(group, replica);
+          this.#lineage.refresh();
         },
         loadFailed: (what) => this.#loadFailed(what),
         storeFailed: (what) => this.#storeFailed(what),
         reject: (rejection) => this.#rejectDirectory(rejection),
       },
     );
+  }
+
+  #createLineageFilter(): LineageFilter {
+    return new LineageFilter({
+      replica: () => this.#replicas.get(groupId(0)),
+      isGreeting: () => this.phase === "greeting",
+      report: (peer) =>
+        this.#statusReporter.sendTo(peer === undefined ? this.#addressBook.others : [peer]),
+      log: this.#events.log,
+    });
   }
 
   #createDispatcher(): FrameDispatcher {

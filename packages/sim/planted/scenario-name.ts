@@ -25,4 +25,6 @@ export type ScenarioName =
   | "diverged-leader"
   | "rolling-stale-disks"
   | "same-id"
-  | "older-nodes";
+  | "older-nodes"
+  | "restored-node"
+  | "repeated-restores";

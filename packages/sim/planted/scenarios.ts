@@ -21,6 +21,7 @@ import { olderNodes } from "./scenarios/older-nodes.ts";
 import { oneOfThreeAlone } from "./scenarios/one-of-three-alone.ts";
 import { corruptEntryReplicated, lateRepairResponse } from "./scenarios/repair.ts";
 import { replacedSuffix } from "./scenarios/replaced-suffix.ts";
+import { repeatedRestores, restoredNode } from "./scenarios/restore.ts";
 import { rollingStaleDisks } from "./scenarios/rolling-stale-disks.ts";
 import { sameId } from "./scenarios/same-id.ts";
 import { twoCandidates } from "./scenarios/two-candidates.ts";
@@ -49,4 +50,6 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   "rolling-stale-disks": rollingStaleDisks,
   "same-id": sameId,
   "older-nodes": olderNodes,
+  "restored-node": restoredNode,
+  "repeated-restores": repeatedRestores,
 };

@@ -1,33 +1,99 @@
 /**
- * Adjusts the state after a backup is restored. Leases from the backup are undone, so that their messages are
- * redelivered and the interrupted deliveries do not cause dead letters. Everything issued after the backup is lost, but
- * consumers may still hold its ids, receipts and tokens, so the counters skip ahead and no number is issued twice.
+ * Adjusts the state after a backup is restored, in two steps. The restore itself undoes the leases, so that their
+ * messages are redelivered and the interrupted deliveries do not cause dead letters, and marks the state as restored.
+ * The first log entry of the new cluster then completes the restore: it advances the counters and records the lineage.
+ *
+ * Consumers may still hold the ids, receipts and tokens of the original cluster, and of any other cluster that was
+ * restored from the same data. A backup knows nothing about those clusters, so the counters are derived from the wall
+ * clock, and advance faster with it than a queue can use them. The nodes are restored at different times, and the
+ * timestamp of the first entry is the only time that they all agree on.
  */
+import { SETTING_PREFIX } from "../catalogue/setting-prefix.ts";
+import { findSetting, SETTING_TEXT } from "../catalogue/settings-view.ts";
+import { DEFAULT_ATTRIBUTES } from "../commands/attributes.ts";
 import type { Core } from "../core.ts";
+import { ID_END } from "../ids.ts";
 import { FLAG_REISSUED, STATE } from "../pages/page.ts";
 import { closeTail } from "../pages/state-transitions.ts";
+import { QueueState } from "../queue.ts";
 import { undoLease } from "./settle.ts";
 
-/**
- * More tokens than a cluster issues between a backup and its restore. Tokens have 48 bits, which allows 255 restores.
- */
-const TOKEN_GAP = 2 ** 40;
-/**
- * The corresponding gaps for sequence numbers and queue ids. They are smaller because archived send records store these
- * numbers as varints.
- */
-const SEQUENCE_GAP = 2 ** 33;
-const QUEUE_ID_GAP = 2 ** 24;
+/** The cluster setting that holds the lineage. Older versions replicate it like any other setting. */
+const LINEAGE_SETTING = "lineage";
 
-/** Advances the queue id, sequence and token counters past all values issued since the backup. */
-export function advanceCounters(core: Core): void {
-  core.catalogue.nextQueueId += QUEUE_ID_GAP;
+/** How a counter advances in a restore. */
+interface Pace {
+  /** The growth per millisecond of wall-clock time. It must exceed the average use over the life of a cluster. */
+  readonly perMs: number;
+  /** The distance to skip if the clock cannot be relied on. */
+  readonly gap: number;
+}
+
+const TOKENS: Pace = { perMs: 200, gap: 2 ** 40 };
+const SEQUENCES: Pace = { perMs: 200, gap: 2 ** 33 };
+const QUEUE_IDS: Pace = { perMs: 10, gap: 2 ** 24 };
+/** The time from which the counters grow: 2023-01-01. */
+const EPOCH_MS = 1_672_531_200_000;
+/** A clock that is further ahead, in 2062 or later, is ignored, so that an eighth of all numbers remains available. */
+const CLOCK_END_MS = EPOCH_MS + (ID_END - ID_END / 8) / TOKENS.perMs;
+/** No restore advances a counter beyond this value. */
+const COUNTER_MAX = ID_END - ID_END / 64;
+
+/**
+ * Returns the lineage, which identifies the restore that this state descends from: "" if there was none, the id of the
+ * backup until the restore is complete, and then that id, a slash and the time of completion.
+ */
+export function lineageOf(core: Core): string {
+  return core.restoredFrom ?? findSetting(core, LINEAGE_SETTING) ?? "";
+}
+
+/** Completes a restore. It runs before anything else in the first entry, while `core.wall` is the backup's time. */
+export function completeRestore(core: Core, backupId: string, wallMs: number): void {
+  const times = { backupMs: core.wall, nowMs: wallMs < CLOCK_END_MS ? wallMs : 0 };
+  core.catalogue.nextQueueId = advanced(core.catalogue.nextQueueId, QUEUE_IDS, times);
   for (const queue of core.queues.values()) {
     core.touch(queue);
     closeTail(core, queue);
-    queue.nextToken += TOKEN_GAP;
-    queue.nextSequence += SEQUENCE_GAP;
+    queue.nextToken = advanced(queue.nextToken, TOKENS, times);
+    queue.nextSequence = advanced(queue.nextSequence, SEQUENCES, times);
   }
+  storeLineage(core, `${backupId}/${wallMs}`);
+  core.chain.number(wallMs);
+  core.restoredFrom = undefined;
+  core.restoreCompletedIndex = core.appliedIndex;
+}
+
+function advanced(
+  next: number,
+  { perMs, gap }: Pace,
+  { backupMs, nowMs }: { readonly backupMs: number; readonly nowMs: number },
+): number {
+  const byClock = (nowMs - EPOCH_MS) * perMs;
+  // A counter is ahead of the clock only if this clock or that of an earlier restore is wrong. The age of the backup
+  // still separates two restores of it.
+  const wanted = byClock > next ? byClock : next + gap + Math.max(0, nowMs - backupMs) * perMs;
+  return Math.max(next, Math.min(wanted, COUNTER_MAX));
+}
+
+function storeLineage(core: Core, lineage: string): void {
+  const { catalogue } = core;
+  const name = SETTING_PREFIX + LINEAGE_SETTING;
+  let record = catalogue.byName(name);
+  if (record === undefined) {
+    const creation = { attributes: DEFAULT_ATTRIBUTES, extra: new Map(), tags: new Map() };
+    record = catalogue.reserve({ name, group: core.group, creation });
+  }
+  catalogue.setState(record, "active");
+  let queue = core.queues.get(record.queueId);
+  if (queue === undefined) {
+    queue = new QueueState(record.queueId);
+    queue.name = name;
+    queue.placement = record.placement;
+    core.addQueue(queue);
+    core.units.add(queue);
+  }
+  queue.extra = new Map([[SETTING_TEXT, lineage]]);
+  core.queueChanges += 1;
 }
 
 /** Undoes every lease and restores the receive counts. */

@@ -46,6 +46,11 @@ import { TrackedUnit, UNIT_KIND, unitKey } from "./units.ts";
 const HEADER_VERSION = 1;
 /** The header version of a cluster above feature level 1, which also stores the level. */
 const LEVELLED_HEADER_VERSION = 2;
+/**
+ * The header version until a restore is complete, which also stores the backup's id. Older versions must not load such
+ * a checkpoint, because they would not advance the counters.
+ */
+const RESTORED_HEADER_VERSION = 3;
 
 /** The state that belongs to no other unit: times, counters and the chain hash. Every checkpoint includes it. */
 export class HeaderUnit extends TrackedUnit {
@@ -59,7 +64,9 @@ export class HeaderUnit extends TrackedUnit {
 
   encode(writer: ByteWriter): void {
     const core = this.#core;
-    writer.u8(core.level === 1 ? HEADER_VERSION : LEVELLED_HEADER_VERSION);
+    const plainVersion = core.level === 1 ? HEADER_VERSION : LEVELLED_HEADER_VERSION;
+    const version = core.restoredFrom === undefined ? plainVersion : RESTORED_HEADER_VERSION;
+    writer.u8(version);
     writer.u16(core.group);
     writer.u53(core.appliedIndex);
     writer.u48(core.now);
@@ -75,7 +82,8 @@ export class HeaderUnit extends TrackedUnit {
     writer.u16(core.deletedQueues.length);
     for (const id of core.deletedQueues) writer.u48(id);
     encodeMatches(writer, core.matchVector ?? []);
-    if (core.level > 1) writer.u8(core.level);
+    if (version >= LEVELLED_HEADER_VERSION) writer.u8(core.level);
+    if (core.restoredFrom !== undefined) writer.text(core.restoredFrom);
   }
 }
 
@@ -348,7 +356,8 @@ function decodeHeader(core: Core, bytes: Uint8Array): boolean {
   if (deleted > DELETED_QUEUES_MAX) return false;
   for (let i = 0; i < deleted; i++) core.deletedQueues.push(reader.u48() as QueueId);
   const vector = decodeMatchVector(reader);
-  if (version === LEVELLED_HEADER_VERSION) core.level = reader.u8();
+  if (version >= LEVELLED_HEADER_VERSION) core.level = reader.u8();
+  if (version === RESTORED_HEADER_VERSION) core.restoredFrom = reader.text();
   core.matchVector = vector?.length === 0 ? undefined : vector;
   const reencoded = new HeaderUnit(core);
   return (
@@ -358,6 +367,7 @@ function decodeHeader(core: Core, bytes: Uint8Array): boolean {
     core.now < CLUSTER_TIME_END &&
     core.nextUnit > 0 &&
     core.catalogue.nextQueueId > 0 &&
+    core.level >= 1 &&
     core.level <= LEVEL_MAX &&
     equalBytes(core.units.bytesOf(reencoded), bytes)
   );

@@ -18,6 +18,8 @@ export interface StatusReporterDeps {
   isStorageFull(): boolean;
   /** Returns the addresses of all known members. */
   members(): readonly MemberAddress[];
+  /** Returns the lineage of this node's data. It is "" by default. */
+  lineage?(): string;
 }
 
 type ReportConfig = Pick<NodeConfig, "id" | "clientUrl" | "conditions" | "features" | "nodeInfo">;
@@ -71,11 +73,13 @@ export class StatusReporter {
     const { net, features: known } = this.#deps;
     const { role, term: at, applied, clientUrl, conditions: names, nodeInfo } = this.build();
     const frame = controlFrame({ kind: "status", role, term: at, applied, clientUrl });
+    const lineage = this.#deps.lineage?.() ?? "";
     const features = controlFrame({
       kind: "features",
       names: this.#config.features ?? FEATURES,
       members: this.#deps.members(),
       nodeInfo,
+      ...(lineage === "" ? {} : { lineage }),
     });
     for (const peer of peers) {
       net.send(peer, "main", features);

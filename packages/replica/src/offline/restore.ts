@@ -1,13 +1,14 @@
 /**
  * Creates a node's data directory from a backup. Every node of the new cluster is restored from the same backup, so
- * the nodes start identical and need no consensus. New fencing tokens start far above those in the backup, and
- * cluster time advances by the time since the backup was taken.
+ * the nodes start identical and need no consensus. The state is marked with the id of the backup, which keeps it apart
+ * from all other data (see lineage-filter.ts), and cluster time advances by the time since the backup was taken.
  *
- *     open -> chunks -> install -> load -> tokens and members -> checkpoint -> term and clock -> close
+ *     open -> chunks -> install -> load -> leases, mark and members -> checkpoint -> term and clock -> close
  */
 import type { MonotonicMs, NodeId, WallTimeMs } from "@kqueuey/base";
-import { assert, clusterTime, groupId, must } from "@kqueuey/base";
+import { assert, ByteWriter, clusterTime, groupId, must } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
+import type { Membership } from "@kqueuey/raft";
 import type {
   CheckpointMeta,
   GroupStore,
@@ -40,6 +41,7 @@ type Done = (failure: StoreFailure | undefined) => void;
 
 const GROUP = groupId(0);
 const PUMP_BYTES = 1024 * 1024;
+const BACKUP_ID_BYTES = 8;
 const ANCHOR_WRITE_FAILED: StoreFailure = {
   code: "io",
   message:
@@ -133,8 +135,8 @@ export class DirectoryRestorer {
   ): void {
     const { members, nodeId, madeAtMs } = this.#options;
     machine.endLeases();
-    machine.raiseTokens();
     const membership = initialMembership(members);
+    machine.markRestored(this.#backupId(index, membership));
     const own = must(
       membership.members.find(({ id }) => id === nodeId),
       "the restored node must be a member",
@@ -162,5 +164,15 @@ export class DirectoryRestorer {
       });
     });
     assert(begun, "no other checkpoint may be running");
+  }
+
+  /** Identifies the restored state. The members are part of it, because nodes that disagree on them must not mix. */
+  #backupId(index: number, { members }: Membership): string {
+    const { digest } = this.#ports;
+    const writer = new ByteWriter();
+    writer.raw(digest(this.#options.manifest));
+    for (const { id } of members) writer.u16(id);
+    const bytes = digest(writer.take()).subarray(0, BACKUP_ID_BYTES);
+    return `${index}-${Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
   }
 }

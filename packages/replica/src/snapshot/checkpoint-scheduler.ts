@@ -101,9 +101,12 @@ export class CheckpointScheduler {
     const due = this.#checkpointEveryBytes * (context.isLeader ? 1.25 : 1);
     const applied = context.machine.appliedIndex;
     // Without a quorum, the log grows but the state does not, and repeating the same checkpoint would be useless.
-    const isNew = applied > (this.#store.latestCheckpoint()?.index ?? 0);
+    const checkpointed = this.#store.latestCheckpoint()?.index ?? 0;
+    const isNew = applied > checkpointed;
     const isDue =
       isRequested ||
+      // Older versions cannot load the checkpoint that a restore wrote. Replacing it makes a rollback possible.
+      context.machine.restoreCompletedIndex > checkpointed ||
       (isNew && stats.uncheckpointedBytes >= due) ||
       this.#store.isCheckpointWorthwhile(applied);
     if (isDue && this.#checkpoint(context)) context.began();

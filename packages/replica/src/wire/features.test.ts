@@ -50,7 +50,11 @@ test("a features frame decodes with trailing bytes or without its optional field
   const frame = { kind: "features", names, members, nodeInfo: "a disk" } as const;
   const bytes = Buffer.concat(controlFrame(frame));
   expect(decodeFrame(new Uint8Array(bytes))).toEqual(frame);
-  expect(decodeFrame(new Uint8Array([...bytes, 1, 2, 3]))).toEqual(frame);
+  expect(decodeFrame(new Uint8Array([...bytes, 0, 1, 2, 3]))).toEqual(frame);
+  const restored = { ...frame, lineage: "7-ab/1" };
+  expect(decodeFrame(Buffer.concat([...controlFrame(restored), Uint8Array.of(1)]))).toEqual(
+    restored,
+  );
   // The shorter frame of older versions, followed by nothing or by malformed bytes.
   const bare = { ...frame, members: [], nodeInfo: "" };
   const plain = Buffer.concat(controlFrame(bare)).subarray(0, -3);

@@ -36,6 +36,9 @@ export const LEVEL_2 = "level-2";
 /** The node honours an entry's `FLAG_WIDE_WINDOW` when it remembers request ids. */
 export const WIDE_WINDOW = "wide-window";
 
+/** The node reports the lineage of its data and compares it with that of its peers. See lineage-filter.ts. */
+export const LINEAGE = "lineage";
+
 /**
  * The features of this version, beyond version 1 of the frames. A name is added together with the code that implements
  * it, and is never reused.
@@ -50,6 +53,7 @@ export const FEATURES: readonly string[] = [
   LOGGED_BOOTS,
   DEDUP_SYNC,
   WIDE_WINDOW,
+  LINEAGE,
 ];
 
 /** The maximum number of names in a frame. A frame with more is malformed. */

@@ -11,9 +11,10 @@
  *     snapshot    u8 6 · u16 group · snapshot message    on the bulk channel
  *     hash        u8 7 · u16 group · u53 index · text    the sender's state hash at that index
  *     status      u8 8 · u8 role · u53 term · u53 applied index · text client URL    of group 0, twice a second
- *     features    u8 9 · u16 count · texts · members · text    see features.ts
+ *     features    u8 9 · u16 count · texts · members · text · text lineage    see features.ts
  *                   members: u16 count · { u16 node · text address }
  *                   text: node information for operators, which older versions omit and ignore
+ *                   lineage: omitted if the data was never restored; see lineage-filter.ts
  *     conditions  u8 10 · text of comma-separated names  needs the feature `conditions`
  *     repair      u8 11 · u16 group · repair message     needs the feature `copies`
  *     dedup       u8 12 · u16 group · dedup message      needs the feature `request-ages`
@@ -98,6 +99,8 @@ export type Frame =
       readonly members: readonly MemberAddress[];
       /** Opaque node information for operators. Empty if the sender is an older version. */
       readonly nodeInfo: string;
+      /** The lineage of the sender's data. Absent if the data was never restored or the sender is an older version. */
+      readonly lineage?: string;
     }
   | { readonly kind: "conditions"; readonly names: readonly string[] };
 
@@ -216,6 +219,7 @@ export function controlFrame(frame: Exclude<Frame, { kind: "raft" }>): Uint8Arra
         head.text(address);
       }
       head.text(frame.nodeInfo);
+      if (frame.lineage !== undefined) head.text(frame.lineage);
       return [head.take()];
     case "conditions":
       head.u8(CONDITIONS);
@@ -283,6 +287,17 @@ export function decodeFrame(bytes: Uint8Array): Frame | undefined {
   }
 }
 
+/** Returns true if the frame that starts with `bytes` is a features frame. */
+export function isFeaturesFrame(bytes: Uint8Array | undefined): boolean {
+  return bytes?.[0] === FEATURES;
+}
+
+/** Returns true if the frame that starts with `bytes` replicates or compares the state of a group. */
+export function isReplicationFrame(bytes: Uint8Array | undefined): boolean {
+  const kind = bytes?.[0];
+  return kind === RAFT || kind === SNAPSHOT || kind === HASH || kind === DEDUP;
+}
+
 /** Returns the frame's kind if it is from a newer version. */
 export function newerFrameKind(bytes: Uint8Array): number | undefined {
   const kind = new ByteReader(bytes).u8();
@@ -314,7 +329,10 @@ function decodeFeatures(reader: ByteReader): Frame | undefined {
   const names: string[] = [];
   for (let i = 0; i < count && reader.ok; i++) names.push(reader.text());
   if (!reader.ok) return undefined;
-  return { kind: "features", names, members: decodeMembers(reader), nodeInfo: reader.text() };
+  const members = decodeMembers(reader);
+  const nodeInfo = reader.text();
+  const lineage = reader.text();
+  return { kind: "features", names, members, nodeInfo, ...(lineage === "" ? {} : { lineage }) };
 }
 
 /** Decodes the member list. Returns an empty list if it is absent or malformed. */

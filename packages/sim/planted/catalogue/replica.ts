@@ -183,4 +183,34 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     scenario: "older-nodes",
     seedsMax: 3,
   },
+  {
+    name: "ignore-the-lineage-of-peers",
+    promise: "restored data never joins a cluster with other data",
+    patches: [
+      {
+        file: "replica/src/membership/lineage-filter.ts",
+        find: "return one === other || one === backupOf(other) || other === backupOf(one);",
+        replace: "return true;",
+      },
+    ],
+    caughtBy: ["scenario"],
+    plan: (plan) => ({ ...faultFree(plan), nodes: 3 }),
+    scenario: "restored-node",
+    seedsMax: 3,
+  },
+  {
+    name: "skip-a-fixed-gap-after-a-restore",
+    promise: "a restored cluster never reuses a number",
+    patches: [
+      {
+        file: "queue/src/operations/after-restore.ts",
+        find: "return Math.max(next, Math.min(wanted, COUNTER_MAX));",
+        replace: "return next + gap;",
+      },
+    ],
+    caughtBy: ["scenario"],
+    plan: (plan) => ({ ...faultFree(plan), nodes: 3 }),
+    scenario: "repeated-restores",
+    seedsMax: 3,
+  },
 ];

@@ -6,7 +6,7 @@ import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert, groupId, must, nodeId, Prng } from "@kqueuey/base";
 import type { Membership } from "@kqueuey/raft";
 import type { NodeConfig, NodeEvents, Replica } from "@kqueuey/replica";
-import { FEATURES, LEVEL_2 } from "@kqueuey/replica";
+import { FEATURES, LEVEL_2, LINEAGE } from "@kqueuey/replica";
 import type { Checker, NodeView } from "../checkers/checker.ts";
 import { type CrashKind, type DiskImage, SimulatedDisk } from "../disk/disk.ts";
 import type { DiskFaults } from "../disk/disk-faults.ts";
@@ -84,7 +84,7 @@ export class SimCluster {
   readonly #nodes = new Map<NodeId, SimNode>();
   readonly #initialMembers: readonly NodeId[];
   readonly #retired = new Set<NodeId>();
-  /** Nodes that pose as an older version by advertising only feature level 1, although their code supports more. */
+  /** Nodes that pose as an older version by advertising neither feature level 2 nor their lineage. */
   readonly older: Set<NodeId> = new Set();
 
   constructor(options: ClusterOptions) {
@@ -298,7 +298,9 @@ export class SimCluster {
       clusterId: new Uint8Array(16).fill(7),
       initialMembers: this.#initialMembers,
       joins: !this.#initialMembers.includes(id),
-      ...(this.older.has(id) && { features: FEATURES.filter((name) => name !== LEVEL_2) }),
+      ...(this.older.has(id) && {
+        features: FEATURES.filter((name) => name !== LEVEL_2 && name !== LINEAGE),
+      }),
       ...(options.namesMembers === true && {
         addresses: this.#initialMembers.map((each) => ({ id: each, address: `sim://${each}` })),
       }),

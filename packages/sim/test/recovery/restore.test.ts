@@ -1,101 +1,24 @@
-/** Tests restoring a backup of a running cluster into a new cluster of any size. */
-import { assert, monotonic, must, type NodeId } from "@kqueuey/base";
-import { DirectoryRestorer } from "@kqueuey/replica";
-import type { SnapshotSender, StoreResult } from "@kqueuey/storage";
+/** Tests restoring a backup of a running cluster into a new cluster of any size, and into clusters with other data. */
+import { must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { NodeClocks, TRUE_CLOCK } from "../../src/cluster/clocks.ts";
+import { repeatedRestores, restoredNode } from "../../planted/scenarios/restore.ts";
 import { SimCluster } from "../../src/cluster/cluster.ts";
-import { crc32, digest16 } from "../../src/digests.ts";
+import { backupOf, clusterFromBackup, restartFromBackup, restore } from "../harness/backups.ts";
 import { CorruptibleCluster } from "../harness/corruptible-cluster.ts";
 import { ScriptedCluster } from "../harness/scripted-cluster.ts";
 
-const TIMEOUT_MS = 60_000;
-
-interface Backup {
-  readonly manifest: Uint8Array;
-  readonly chunks: readonly Uint8Array[];
-  /** In virtual time. */
-  readonly madeAtMs: number;
+/** Returns a cluster with one message, and a backup of it. */
+function backedUp() {
+  const sim = new ScriptedCluster();
+  sim.createQueue();
+  sim.send(sim.leader, "a");
+  return { sim, backup: backupOf(sim.cluster, sim.leader) };
 }
 
-/** Runs `request` in the engine's next loop iteration and waits for its result. */
-function runInEngine<T>(
-  cluster: SimCluster,
-  node: NodeId,
-  request: (done: (result: T) => void) => void,
-): T {
-  let result: T | undefined;
-  must(cluster.process(node), "a running node").engine.schedule(() => {
-    request((given) => {
-      result = given;
-    });
-  });
-  assert(
-    cluster.world.runUntil(() => result !== undefined, TIMEOUT_MS),
-    "the request did not complete in time",
-  );
-  return must(result, "a result");
-}
-
-function backupOf(cluster: SimCluster, node: NodeId): Backup {
-  const replica = must(cluster.replica(node), "a running node");
-  const made = runInEngine<StoreResult<SnapshotSender>>(cluster, node, (done) =>
-    replica.snapshot(done),
-  );
-  assert(made.ok, "creating the snapshot must succeed");
-  const { manifest, chunkCount } = made.value;
-  const chunks = Array.from({ length: chunkCount }, (_, number) => {
-    const read = runInEngine<StoreResult<Uint8Array>>(cluster, node, (done) =>
-      made.value.readChunk(number, done),
-    );
-    assert(read.ok, "reading a chunk must succeed");
-    return read.value.slice();
-  });
-  return { manifest: manifest.slice(), chunks, madeAtMs: cluster.world.nowMs };
-}
-
-/** Restores the backup on a stopped node. Returns "done" or the error message. */
-function restore(cluster: SimCluster, nodeId: NodeId, backup: Backup): string {
-  const disk = cluster.disk(nodeId);
-  const restoration = new DirectoryRestorer(
-    {
-      clusterId: new Uint8Array(16).fill(7),
-      nodeId,
-      members: cluster.ids,
-      manifest: backup.manifest,
-      madeAtMs: new NodeClocks(TRUE_CLOCK).wall(backup.madeAtMs),
-    },
-    { disk: disk.start(), crc32, digest: digest16, random: cluster.random.fork() },
-  );
-  let result = "";
-  restoration.begin((failure) => {
-    if (failure !== undefined) {
-      result = failure.message;
-      return;
-    }
-    let left = backup.chunks.length;
-    backup.chunks.forEach((bytes, number) => {
-      restoration.accept(number, bytes, (taken) => {
-        assert(taken.ok && taken.value.accepted, "the chunk must be accepted");
-        left -= 1;
-        if (left > 0) return;
-        cluster.world.schedule(0, () =>
-          restoration.finish((failed) => {
-            result = failed?.message ?? "done";
-          }),
-        );
-      });
-    });
-  });
-  const tick = (): void => {
-    if (result !== "") return;
-    restoration.tick(monotonic(cluster.world.nowMs));
-    cluster.world.schedule(10, tick);
-  };
-  tick();
-  cluster.world.runUntil(() => result !== "", TIMEOUT_MS);
-  disk.crash("process");
-  return result;
+/** Lets the cluster settle and returns why the node is not ready. */
+function unreadyReason(cluster: SimCluster, node: NodeId): string | undefined {
+  cluster.world.runFor(10_000);
+  return must(cluster.process(node), "a running node").engine.unreadyReason();
 }
 
 test("a restored cluster has every message of the backup, and its fencing tokens keep increasing", () => {
@@ -147,4 +70,99 @@ test("restoring into a non-empty directory fails and leaves the node usable", ()
   sim.cluster.start(node);
   sim.cluster.world.runFor(1_000);
   expect(sim.cluster.isUp(node)).toBe(true);
+});
+
+test("a node that is restored into a running cluster never follows it with a different state", () => {
+  expect(restoredNode()).toEqual([]);
+});
+
+test("repeated restores of the same and of older backups never reuse a token or sequence number", () => {
+  expect(repeatedRestores()).toEqual([]);
+});
+
+test("a node that is restored into a running cluster says why it is not ready, and rejoins once it is emptied", () => {
+  const { sim, backup } = backedUp();
+  const { cluster } = sim;
+  const node = must(sim.followers[0], "a follower");
+  restartFromBackup(cluster, node, backup);
+  expect(unreadyReason(cluster, node)).toMatch(
+    /this node was restored from backup .* was not restored from a backup.* empty data directory/,
+  );
+  expect(cluster.trace.filter((line) => line.includes("peer.lineage_differs"))).toHaveLength(4);
+  cluster.crash(node, "process");
+  cluster.wipe(node);
+  cluster.start(node);
+  expect(unreadyReason(cluster, node)).toBeUndefined();
+});
+
+test("a node that is restored from another backup than its peers reports both backups", () => {
+  const { sim, backup } = backedUp();
+  sim.send(sim.leader, "b");
+  const newer = backupOf(sim.cluster, sim.leader);
+  const restored = clusterFromBackup(backup, newer.madeAtMs);
+  const node = must(restored.followers[0], "a follower");
+  restartFromBackup(restored.cluster, node, newer);
+  const backups = unreadyReason(restored.cluster, node)?.match(/backup state [\w-]+/g);
+  expect(new Set(backups).size).toBe(2);
+  expect(restored.receive(restored.leader).count).toBe(1);
+  expect(restored.receive(restored.leader).count).toBe(0);
+});
+
+test("a node of an earlier restore of the same backup is refused", () => {
+  const { backup } = backedUp();
+  const restored = clusterFromBackup(backup, backup.madeAtMs);
+  const { cluster, leader: leftover, followers } = restored;
+  restored.send(leftover, "b");
+  for (const id of cluster.ids) cluster.crash(id, "process");
+  for (const id of followers) restartFromBackup(cluster, id, backup);
+  cluster.world.runFor(10_000);
+  cluster.start(leftover);
+  expect(unreadyReason(cluster, leftover)).toContain("do not have the same data");
+  expect(cluster.fatalExits).toEqual([]);
+});
+
+test.each(["late", "empty", "restored again"])(
+  "a restored cluster admits a node that starts %s",
+  (how) => {
+    const { backup } = backedUp();
+    const cluster = new SimCluster({ seed: 9, nodes: 3 });
+    const node = must(cluster.ids[2], "a node");
+    for (const id of cluster.ids) restore(cluster, id, backup);
+    for (const id of cluster.ids) if (id !== node || how !== "late") cluster.start(id);
+    cluster.world.runFor(10_000);
+    if (how === "restored again") restartFromBackup(cluster, node, backup);
+    else {
+      cluster.crash(node, "process");
+      if (how === "empty") cluster.wipe(node);
+      cluster.start(node);
+    }
+    expect(unreadyReason(cluster, node)).toBeUndefined();
+    const hashes = cluster.views().map(({ replica }) => replica.machine.stateHash());
+    expect(hashes).toEqual([hashes[0], hashes[0], hashes[0]]);
+    expect(cluster.trace.filter((line) => line.includes("peer.lineage_differs"))).toEqual([]);
+  },
+);
+
+test("a restored node does not join a cluster of an older version", () => {
+  const { sim, backup } = backedUp();
+  const { cluster } = sim;
+  const node = must(sim.followers[0], "a follower");
+  for (const id of cluster.ids) if (id !== node) cluster.older.add(id);
+  sim.rollingRestart();
+  restartFromBackup(cluster, node, backup);
+  expect(unreadyReason(cluster, node)).toContain("runs an older version");
+});
+
+test("the nodes of a restored cluster can be rolled back one at a time", () => {
+  const { backup } = backedUp();
+  const { cluster } = clusterFromBackup(backup, backup.madeAtMs);
+  for (const id of cluster.ids) {
+    expect(unreadyReason(cluster, id)).toBeUndefined();
+    cluster.crash(id, "process");
+    cluster.older.add(id);
+    cluster.start(id);
+    expect(unreadyReason(cluster, id)).toBeUndefined();
+    // The node loaded a checkpoint from after the restore, so it did not have to complete the restore again.
+    expect(cluster.replica(id)?.machine.restoreCompletedIndex).toBe(0);
+  }
 });
