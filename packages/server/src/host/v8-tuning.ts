@@ -29,7 +29,10 @@ const INLINED_MAX = 1_840;
 /** Applies the V8 flags to this process. */
 export function tuneV8(): void {
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`);
-  setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET}`);
+  // Later versions of V8 do not have this flag, and print an error for it.
+  if (process.versions.node.startsWith("20.")) {
+    setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET}`);
+  }
   setFlagsFromString(`--max-inlined-bytecode-size-cumulative=${INLINED_MAX}`);
   setFlagsFromString("--no-allocation-site-pretenuring");
 }
