@@ -12,10 +12,18 @@ spec:
   maxReplicaCount: 20
   # Waits two minutes before scaling to zero, to avoid flapping. A stopping worker releases the messages that it holds.
   cooldownPeriod: 120
+  # Runs this many workers while the depth is unknown, for example because Prometheus cannot scrape the leader.
+  fallback:
+    failureThreshold: 3
+    replicas: 2
   triggers:
     - type: prometheus
       metadata:
         serverAddress: http://prometheus.monitoring:9090
-        query: sum(kqueuey_queue_messages{queue="orders",state=~"available|in_flight"})
+        # Selects the Helm release `orders` in the namespace `prod`. Outside Kubernetes, select the label `cluster`.
+        # With more than 500 queues, also list the queue in the chart's serviceMonitor.queues.
+        query: sum(max by (state) (kqueuey_queue_messages{namespace="prod",service="orders",queue="orders",state=~"available|in_flight"}))
+        # A missing series is an error. By default KEDA would read it as 0, and stop all workers.
+        ignoreNullValues: "false"
         threshold: "100"
         activationThreshold: "0"

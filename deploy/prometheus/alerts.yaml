@@ -1,14 +1,41 @@
 # Prometheus alert rules for KQueuey. They expect the scrape job "kqueuey" from docs/operate/metrics.md.
+# The target labels tell clusters apart: `cluster` in a static configuration, `namespace` and `service` in Kubernetes.
 groups:
   - name: kqueuey
     rules:
       - alert: KQueueyWithoutLeader
-        expr: sum(kqueuey_leader) == 0
+        expr: sum by (job, cluster, namespace, service) (kqueuey_leader) == 0
         for: 10s
         labels: { severity: critical }
         annotations:
           summary: The cluster has no leader, so sends and receives fail.
           description: The quorum is lost because nodes are down or partitioned. Start them, and check the network between them.
+      - alert: KQueueyClusterDown
+        expr: max by (job, cluster, namespace, service) (up{job="kqueuey"}) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: No node of the cluster can be scraped.
+          description: All nodes are down, or they reject Prometheus's access key. Its targets page shows the error.
+      - alert: KQueueyClusterMissing
+        expr: |
+          (
+            group by (job, cluster, namespace, service) (last_over_time(up{job="kqueuey"}[1d]))
+            unless group by (job, cluster, namespace, service) (up{job="kqueuey"})
+          )
+          or on () absent(up{job="kqueuey"})
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Prometheus has no targets for the cluster.
+          description: All pods are deleted or Pending. If you removed or relabelled the cluster, silence this alert for a day.
+      - alert: KQueueyPeerDown
+        expr: count by (job, cluster, namespace, service, peer) (kqueuey_peer_up == 0)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.peer }} is unreachable for {{ $value }} of its peers.
+          description: The cluster tolerates one failure fewer. Check that the node runs, and the network between the nodes.
       - alert: KQueueyNodeDown
         expr: up{job="kqueuey"} == 0
         for: 1m
@@ -24,7 +51,8 @@ groups:
           summary: "{{ $labels.instance }} is up but not ready."
           description: Its /readyz endpoint reports the reason. Do not stop another node until it is ready.
       - alert: KQueueyCondition
-        expr: kqueuey_condition{condition!="node.unready"} == 1
+        # auth.open describes the configuration, so it would fire permanently on a trusted network or behind a TLS proxy.
+        expr: kqueuey_condition{condition!="node.unready", condition!="auth.open"} == 1
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -66,14 +94,14 @@ groups:
           summary: Node {{ $labels.peer }} is {{ $value }} Raft log entries behind the leader.
           description: The node is slow or was down for a long time. Until it has caught up, the cluster tolerates one failure fewer.
       - alert: KQueueyCallsFail
-        expr: sum by (operation, code) (rate(kqueuey_calls_failed_total{code=~"UNAVAILABLE|STORAGE_FULL|THROTTLED|INTERNAL"}[5m])) > 1
+        expr: sum by (job, cluster, namespace, service, operation, code) (rate(kqueuey_calls_failed_total{code=~"UNAVAILABLE|STORAGE_FULL|THROTTLED|INTERNAL"}[5m])) > 1
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.operation }} calls fail with {{ $labels.code }} {{ $value | humanize }} times per second."
           description: See docs/api/errors.md for the meaning of each error code.
       - alert: KQueueyMessagesWait
-        expr: kqueuey_queue_oldest_seconds > 3600
+        expr: kqueuey_queue_oldest_seconds > 3600 unless ignoring (state) kqueuey_queue_messages{state="available"} == 0
         for: 10m
         labels: { severity: info }
         annotations:
@@ -86,3 +114,17 @@ groups:
         annotations:
           summary: "Queue {{ $labels.queue }} has been paused for an hour, so its workers receive no messages."
           description: "Run `kqueuey queue resume` to resume delivery."
+      - alert: KQueueyDeadLetters
+        expr: max by (job, cluster, namespace, service, queue) (kqueuey_queue_dead_letters) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The dead-letter queue {{ $labels.queue }} holds {{ $value }} messages."
+          description: "Inspect them with `kqueuey dlq list`, fix the cause, and then redrive or purge them."
+      - alert: KQueueyBackupOld
+        expr: time() - max by (job, cluster, namespace, service) (kqueuey_last_backup_timestamp_seconds) > 26 * 3600
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The latest backup is {{ $value | humanizeDuration }} old."
+          description: Check the job that runs `kqueuey backup`. The threshold suits daily backups.

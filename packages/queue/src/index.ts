@@ -171,7 +171,7 @@ export type { MoveTaskView } from "./moves/move-view.ts";
 export type { ExplainView } from "./operations/explain-view.ts";
 export type { GrantOfRequest } from "./operations/grant-view.ts";
 export { leasesOf } from "./operations/grant-view.ts";
-export type { QueueLoad, QueueStats } from "./operations/load-view.ts";
+export type { Backlog, QueueLoad, QueueStats } from "./operations/load-view.ts";
 export type { OutboxMessage } from "./operations/outbox-view.ts";
 export type { MessageState, MessageView, PeekOrder, PeekView } from "./operations/peek-view.ts";
 export { MESSAGE_STATES, PEEK_ORDERS } from "./operations/peek-view.ts";

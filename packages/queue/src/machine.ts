@@ -39,10 +39,11 @@ import {
   sweepPurgedPages,
 } from "./operations/housekeeping.ts";
 import {
+  type Backlog,
   type LoadRange,
   oldestSecondOf,
-  type QueueLoad,
   type QueueStats,
+  viewBacklog,
   viewLoads,
   viewStats,
 } from "./operations/load-view.ts";
@@ -353,8 +354,8 @@ export class QueueMachine {
     return grantedAt(this.#core, queueId, { sequence, token });
   }
 
-  /** Returns the message counts of the queues in `range`, ordered by id. */
-  loads(range: LoadRange = { after: 0, max: Number.POSITIVE_INFINITY }): readonly QueueLoad[] {
+  /** Returns the statistics of the queues in `range`, ordered by id. */
+  loads(range: LoadRange = { after: 0, max: Number.POSITIVE_INFINITY }): readonly QueueStats[] {
     return viewLoads(this.#core, range);
   }
 
@@ -376,6 +377,11 @@ export class QueueMachine {
   /** Returns the cluster second in which the queue's first remaining message was enqueued. */
   oldestSecond(queueId: QueueId): number | undefined {
     return oldestSecondOf(this.#core, queueId);
+  }
+
+  /** Returns how long the queue's messages have waited, and how many of them have failed. */
+  backlog(queueId: QueueId): Backlog {
+    return viewBacklog(this.#core, queueId);
   }
 
   /** Returns the value of a cluster setting, or undefined if it is not set. Raft group 0 only. */

@@ -4,7 +4,7 @@
  *     counters · due · window · woken
  *     state    prints the chain hash and the state hash. They must not change while the outcomes stay the same,
  *              because a cluster may run replicas of two versions.
- *     queue Q · stats · loads [after=Q] [max=] · oldest Q
+ *     queue Q · stats · loads [after=Q] [max=] · oldest Q · backlog Q
  *     peek Q [order=all] [after=] [limit=] · explain Q SEQUENCE [of=Q]    (of: the queue where it was first enqueued)
  *     granted Q SEQUENCE/TOKEN …    prints when each lease was granted
  *     grant ID    prints the tokens granted to the receive with this request id
@@ -128,6 +128,10 @@ function queryQueues(
     }
     case "oldest":
       return `${machine.oldestSecond(queueId(idOf(words[0]))) ?? "none"}`;
+    case "backlog": {
+      const { waitingSince, failed } = machine.backlog(queueId(idOf(words[0])));
+      return `waiting-since=${waitingSince ?? "none"} failed=${failed}`;
+    }
     case "unfinished":
       return machine
         .unfinished(100)

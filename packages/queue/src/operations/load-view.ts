@@ -3,7 +3,8 @@
 import { SETTING_PREFIX } from "../catalogue/setting-prefix.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
-import { STATE } from "../pages/page.ts";
+import { type Page, STATE } from "../pages/page.ts";
+import type { QueueState } from "../queue.ts";
 
 /** The current message counts of a queue. */
 export interface QueueLoad {
@@ -30,14 +31,17 @@ export interface QueueStats extends QueueLoad {
 export function viewStats({ queues }: Core): QueueStats[] {
   const stats: QueueStats[] = [];
   for (const queue of queues.values()) {
-    const { id, name, available, inFlight, delayed, nextSequence, nextToken, stored } = queue;
-    if (name.startsWith(SETTING_PREFIX)) continue;
-    const taken = nextSequence - 1;
-    const counts = { taken, granted: nextToken - 1, removed: taken - stored };
-    const deadLetterQueue = queue.attributes.deadLetter?.queueId ?? 0;
-    stats.push({ id, name, available, inFlight, delayed, deadLetterQueue, ...counts });
+    if (!queue.name.startsWith(SETTING_PREFIX)) stats.push(statsOf(queue));
   }
   return stats;
+}
+
+function statsOf(queue: QueueState): QueueStats {
+  const { id, name, available, inFlight, delayed, nextSequence, nextToken, stored } = queue;
+  const taken = nextSequence - 1;
+  const counts = { taken, granted: nextToken - 1, removed: taken - stored };
+  const deadLetterQueue = queue.attributes.deadLetter?.queueId ?? 0;
+  return { id, name, available, inFlight, delayed, deadLetterQueue, ...counts };
 }
 
 /** A page of queues in id order: at most `max` queues with ids above `after`. */
@@ -46,16 +50,15 @@ export interface LoadRange {
   readonly max: number;
 }
 
-/** Returns the message counts of the queues in the range, excluding those that store cluster settings. */
-export function viewLoads({ queues, queueOrder }: Core, { after, max }: LoadRange): QueueLoad[] {
-  const loads: QueueLoad[] = [];
+/** Returns the statistics of the queues in the range, excluding those that store cluster settings. */
+export function viewLoads({ queues, queueOrder }: Core, { after, max }: LoadRange): QueueStats[] {
+  const loads: QueueStats[] = [];
   for (const id of queueOrder) {
     if (loads.length >= max) break;
     if (id <= after) continue;
     const queue = queues.get(id);
     if (queue === undefined || queue.name.startsWith(SETTING_PREFIX)) continue;
-    const { name, available, inFlight, delayed } = queue;
-    loads.push({ id, name, available, inFlight, delayed });
+    loads.push(statsOf(queue));
   }
   return loads;
 }
@@ -72,4 +75,55 @@ export function oldestSecondOf(core: Core, queueId: QueueId): number | undefined
       if (page.state(slot) !== STATE.dead) return page.enqueuedSecond(slot);
     }
   }
+}
+
+/** The state of a queue's backlog, beyond its message counts. */
+export interface Backlog {
+  /** The cluster second since which the oldest message that is not delayed has waited, or undefined without one. */
+  readonly waitingSince: number | undefined;
+  /** The number of stored messages that have a failure reason. */
+  readonly failed: number;
+}
+
+/** Limits the pages that one view reads slot by slot, because a queue can hold millions of delayed messages. */
+const PAGES_READ_MAX = 4;
+
+/** Describes the backlog of a queue. A queue that does not exist has none. */
+export function viewBacklog(core: Core, queueId: QueueId): Backlog {
+  const queue = core.queues.get(queueId);
+  if (queue === undefined) return { waitingSince: undefined, failed: 0 };
+  const since = waitingSinceOf(queue);
+  return { waitingSince: Number.isFinite(since) ? since : undefined, failed: queue.failures.size };
+}
+
+/** Beyond the page limit, only the first page with an available message is read, and only if nothing was found yet. */
+function waitingSinceOf({ pages, available, inFlight }: QueueState): number {
+  let since = Number.POSITIVE_INFINITY;
+  if (available + inFlight === 0) return since;
+  for (let position = 0; ; position++) {
+    const page = pages.at(position);
+    if (page === undefined || (page.live > 0 && page.oldestSecond >= since)) return since;
+    if (position >= PAGES_READ_MAX) {
+      if (Number.isFinite(since) || available === 0) return since;
+      if (page.freshCount + page.redeliveredCount + page.groupedReady === 0) continue;
+    }
+    since = Math.min(since, waitingSinceIn(page));
+  }
+}
+
+/**
+ * An available message that was sent with a delay has waited since the delay ended. That time is not checkpointed and a
+ * lease overwrites it, so every other message counts from the time at which it was enqueued.
+ */
+function waitingSinceIn(page: Page): number {
+  let since = Number.POSITIVE_INFINITY;
+  for (let slot = 0; slot < page.used; slot++) {
+    const state = page.state(slot);
+    if (state === STATE.dead || state === STATE.delayed) continue;
+    const enqueued = page.enqueuedSecond(slot);
+    const due = state === STATE.fresh ? Math.floor(page.visibleAt(slot) / 1_000) : enqueued;
+    if (due <= enqueued) return Math.min(since, enqueued);
+    since = Math.min(since, due);
+  }
+  return since;
 }

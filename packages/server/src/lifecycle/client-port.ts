@@ -173,7 +173,7 @@ export class ClientPort {
     });
   }
 
-  #exposeMetrics(queuesMax: number): Promise<Buffer> {
+  #exposeMetrics(queuesMax: number, names: readonly string[]): Promise<Buffer> {
     const { engine, facts, health } = this.#deps;
     const { nodeId } = this.#config;
     const all: MetricSources = {
@@ -188,7 +188,7 @@ export class ClientPort {
       longestIterationMs: () => health.longestIteration().wallMs,
       memoryBudgetBytes: memoryBudgetOf(this.#config),
     };
-    return renderNodeMetrics(all, queuesMax);
+    return renderNodeMetrics(all, queuesMax, names);
   }
 
   #makeStream(): StreamEndpoint {
@@ -258,7 +258,7 @@ export class ClientPort {
     const probes = createHealthHandlers({ nodeId, ...health }, this.#internalBroker);
     const handlers = new Map<GuardedPath, PlainHandler | NodeHandler>([
       ...probes,
-      ["/metrics", createMetricsHandler((queuesMax) => this.#exposeMetrics(queuesMax))],
+      ["/metrics", createMetricsHandler((...selection) => this.#exposeMetrics(...selection))],
       ["/lostz", createLostHandler(() => engine.replica(CATALOGUE))],
       ["/backup", createBackupHandler(engine, settings, nodeClock)],
       ["/members", createMembersHandler(members)],

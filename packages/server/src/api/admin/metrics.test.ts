@@ -3,6 +3,8 @@ import { encodeUtf8 } from "@kqueuey/base";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CallAborter } from "../../broker/call-signal.ts";
 import { CATALOGUE } from "../../broker/queue-directory.ts";
+import { recordBackup } from "../../broker/settings/last-backup.ts";
+import { ReplicatedSettings } from "../../broker/settings/replicated-settings.ts";
 import { nodeClock } from "../../host/clock.ts";
 import { CallMetrics } from "../../observe/metrics/call-metrics.ts";
 import { METRICS } from "../../observe/metrics/catalogue.ts";
@@ -17,7 +19,7 @@ const NO_SETTINGS = { attributes: {}, extra: {}, tags: {} };
 async function expose(
   node: MemoryCluster["leader"],
   calls: CallMetrics,
-  queuesMax = 500,
+  { queuesMax = 500, names = [] }: { queuesMax?: number; names?: readonly string[] } = {},
   freeBytes: Promise<number> = Promise.resolve(1_000),
 ): Promise<string> {
   const syncTimes = new Histogram();
@@ -40,6 +42,7 @@ async function expose(
       freeBytes: () => freeBytes,
     },
     queuesMax,
+    names,
   );
   return bytes.toString();
 }
@@ -75,6 +78,9 @@ test("the leader exports metrics for its calls, its queues and its WAL", async (
     'kqueuey_messages_total{operation="receive"}': 1,
     'kqueuey_queue_messages{queue="orders",state="available"}': 2,
     'kqueuey_queue_messages{queue="orders",state="in_flight"}': 1,
+    'kqueuey_queue_sent_total{queue="orders"}': 3,
+    'kqueuey_queue_received_total{queue="orders"}': 1,
+    'kqueuey_queue_removed_total{queue="orders"}': 0,
     'kqueuey_messages{state="available"}': 2,
     'kqueuey_log_sync_seconds_bucket{le="0.005"}': 1,
     'kqueuey_log_sync_seconds_bucket{le="0.0025"}': 0,
@@ -91,6 +97,12 @@ test("the exported metrics are exactly those in the metric catalogue", async () 
   const calls = new CallMetrics(() => nodeClock.monotonicMs());
   const broker = calls.measure(leader.broker);
   await broker.createQueue(call, "q", NO_SETTINGS);
+  const deadLetter = { queue: "q", maximumReceives: 1 };
+  await broker.createQueue(call, "source", { ...NO_SETTINGS, attributes: { deadLetter } });
+  await recordBackup(
+    new ReplicatedSettings(leader.engine),
+    new URLSearchParams({ place: "here", madeAtMs: "5000" }),
+  );
   await broker.describeQueue(call, "none").catch(() => undefined);
   const queues = leader.engine.replica(CATALOGUE)?.machine.loads() ?? [];
   leader.engine.paused.set(queues.map(({ id }) => id));
@@ -98,6 +110,10 @@ test("the exported metrics are exactly those in the metric catalogue", async () 
   const exported = [...text.matchAll(/^# TYPE (\S+) /gm)].map(([, name]) => name);
   expect(exported.sort()).toEqual(Object.keys(METRICS).sort());
   expect(read(text).get('kqueuey_queue_paused{queue="q"}')).toBe(1);
+  expect(text.match(/^kqueuey_queue_dead_letters.*/gm)).toEqual([
+    'kqueuey_queue_dead_letters{queue="q"} 0',
+  ]);
+  expect(read(text).get("kqueuey_last_backup_timestamp_seconds")).toBe(5);
 });
 
 test("a follower exports no queue metrics, so that sums over all nodes are correct", async () => {
@@ -112,10 +128,18 @@ test("when there are more queues than the limit, those with the most messages ar
   const { broker } = leader;
   for (const name of ["a", "b", "c"]) await broker.createQueue(call, name, NO_SETTINGS);
   await broker.send(call, "b", [{ body: encodeUtf8("x"), attributes: [] }]);
-  const values = read(await expose(leader, new CallMetrics(() => 0), 1));
+  const values = read(await expose(leader, new CallMetrics(() => 0), { queuesMax: 1 }));
   const named = [...values.keys()].filter((name) => name.startsWith("kqueuey_queue_oldest"));
   expect(named).toEqual(['kqueuey_queue_oldest_seconds{queue="b"}']);
   expect(values.get("kqueuey_queues")).toBe(3);
+});
+
+test("a queue that the scrape names is exported once, whatever its size", async () => {
+  const { leader } = new MemoryCluster();
+  for (const name of ["a", "b", "c"]) await leader.broker.createQueue(call, name, NO_SETTINGS);
+  const selection = { queuesMax: 1, names: ["a", "c", "missing"] };
+  const text = await expose(leader, new CallMetrics(() => 0), selection);
+  expect(text.match(/(?<=^kqueuey_queue_sent_total\{queue=")\w+/gm)).toEqual(["a", "c"]);
 });
 
 test("exporting many queues yields to the event loop and omits no queue", async () => {
@@ -128,7 +152,7 @@ test("exporting many queues yields to the event loop and omits no queue", async 
     next = setImmediate(count);
   };
   let next = setImmediate(count);
-  const values = read(await expose(leader, new CallMetrics(() => 0), names.length));
+  const values = read(await expose(leader, new CallMetrics(() => 0), { queuesMax: names.length }));
   clearImmediate(next);
   expect(iterations).toBeGreaterThanOrEqual(4);
   const exported = [...values.keys()].filter((name) => name.startsWith("kqueuey_queue_oldest"));
@@ -140,7 +164,7 @@ test("an unresponsive disk omits only the free-space metric", async () => {
   onTestFinished(() => void vi.useRealTimers());
   const { leader } = new MemoryCluster();
   const never = new Promise<number>(() => undefined);
-  const exported = expose(leader, new CallMetrics(() => 0), 500, never);
+  const exported = expose(leader, new CallMetrics(() => 0), {}, never);
   await vi.advanceTimersByTimeAsync(1_000);
   const text = await exported;
   expect(text).toContain("kqueuey_leader 1");
@@ -148,8 +172,8 @@ test("an unresponsive disk omits only the free-space metric", async () => {
 });
 
 test("/metrics parses the queues parameter and rejects invalid values and methods", async () => {
-  const handler = createMetricsHandler((queuesMax) =>
-    Promise.resolve(encodeUtf8(String(queuesMax))),
+  const handler = createMetricsHandler((queuesMax, names) =>
+    Promise.resolve(encodeUtf8([queuesMax, ...names].join())),
   );
   const scrape = async (method: string, query: string): Promise<readonly [number, string]> => {
     const { status, body } = await handler.handle({
@@ -165,6 +189,7 @@ test("/metrics parses the queues parameter and rejects invalid values and method
   };
   expect(await scrape("GET", "")).toEqual([200, "500"]);
   expect(await scrape("GET", "queues=2000")).toEqual([200, "2000"]);
+  expect(await scrape("GET", "queue=a&queue=b")).toEqual([200, "500,a,b"]);
   expect(await scrape("GET", "queues=all")).toEqual([
     400,
     expect.stringContaining("must be an integer"),

@@ -1,14 +1,17 @@
-/** The Prometheus endpoint, `GET /metrics`. `?queues=N` sets how many queues get per-queue series. */
+/**
+ * The Prometheus endpoint, `GET /metrics`. `?queues=N` sets how many of the largest queues get per-queue series, and
+ * each `?queue=NAME` adds a queue regardless of its size.
+ */
 import type { PlainHandler, PlainResponse } from "../../http/exchange.ts";
 import { EXPOSITION_TYPE } from "../../observe/metrics/exposition.ts";
 
-/** Each queue adds four series. Operators with more queues must opt in, because of the cost to Prometheus. */
+/** Each queue adds eight series. Operators with more queues must opt in, because of the cost to Prometheus. */
 const QUEUES_BY_DEFAULT = 500;
 const QUEUES_MAX = 100_000;
 
-/** Creates the handler. `expose` renders the metrics, with per-queue series for at most `queuesMax` queues. */
+/** Creates the handler. `expose` renders the metrics, with per-queue series for the selected queues. */
 export function createMetricsHandler(
-  expose: (queuesMax: number) => Promise<Uint8Array>,
+  expose: (queuesMax: number, names: readonly string[]) => Promise<Uint8Array>,
 ): PlainHandler {
   return {
     async handle({ method, query }) {
@@ -18,12 +21,13 @@ export function createMetricsHandler(
           headers: { allow: "GET, HEAD" },
         };
       }
-      const text = new URLSearchParams(query).get("queues") ?? String(QUEUES_BY_DEFAULT);
+      const parameters = new URLSearchParams(query);
+      const text = parameters.get("queues") ?? String(QUEUES_BY_DEFAULT);
       const queuesMax = /^\d{1,6}$/.test(text) ? Number(text) : Number.NaN;
       if (!(queuesMax <= QUEUES_MAX)) {
         return plain(400, `queues must be an integer from 0 to ${QUEUES_MAX}, not "${text}"`);
       }
-      const body = method === "HEAD" ? "" : await expose(queuesMax);
+      const body = method === "HEAD" ? "" : await expose(queuesMax, parameters.getAll("queue"));
       return { status: 200, headers: { "content-type": EXPOSITION_TYPE }, body };
     },
   };

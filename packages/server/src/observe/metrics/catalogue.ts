@@ -51,13 +51,42 @@ export const METRICS = {
   },
   kqueuey_queue_oldest_seconds: {
     type: "gauge",
-    help: "Age of the oldest message in the queue, or 0 if it is empty (reported by the leader only).",
+    help: "Age of the oldest message in the queue that is not delayed, or 0 if there is none (reported by the leader only).",
+    labels: ["queue"],
+  },
+  kqueuey_queue_sent_total: {
+    type: "counter",
+    help: "Number of messages that were sent or moved to the queue (reported by the leader only).",
+    labels: ["queue"],
+  },
+  kqueuey_queue_received_total: {
+    type: "counter",
+    help: "Number of deliveries from the queue, including redeliveries (reported by the leader only).",
+    labels: ["queue"],
+  },
+  kqueuey_queue_removed_total: {
+    type: "counter",
+    help: "Number of messages that left the queue: acknowledged, moved, expired or purged (reported by the leader only).",
+    labels: ["queue"],
+  },
+  kqueuey_queue_failed_messages: {
+    type: "gauge",
+    help: "Number of messages in the queue for which a consumer has reported a failure (reported by the leader only).",
+    labels: ["queue"],
+  },
+  kqueuey_queue_dead_letters: {
+    type: "gauge",
+    help: "Number of messages in a dead-letter queue; absent for other queues (reported by the leader only).",
     labels: ["queue"],
   },
   kqueuey_queue_paused: {
     type: "gauge",
     help: "1 while the queue is paused; absent for other queues (reported by the leader only).",
     labels: ["queue"],
+  },
+  kqueuey_last_backup_timestamp_seconds: {
+    type: "gauge",
+    help: "Time of the latest backup, in Unix time; absent until the first backup (reported by the leader only).",
   },
 
   kqueuey_leader: { type: "gauge", help: "1 if this node is the leader." },

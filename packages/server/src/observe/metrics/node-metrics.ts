@@ -1,11 +1,13 @@
 /** Collects all of a node's Prometheus metrics on each scrape. */
 import type { MonotonicMs } from "@kqueuey/base";
-import type { QueueLoad, QueueMachine } from "@kqueuey/queue";
+import type { QueueMachine, QueueStats } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { CATALOGUE } from "../../broker/queue-directory.ts";
+import { lastBackup } from "../../broker/settings/last-backup.ts";
 import { memoryLimits } from "../../host/memory.ts";
 import { CONDITION_NAMES, LOG_BLOCKED, UNREADY } from "../conditions.ts";
 import type { CallMetrics } from "./call-metrics.ts";
+import type { MetricName } from "./catalogue.ts";
 import { Exposition, escapeLabelValue } from "./exposition.ts";
 import type { Histogram } from "./histogram.ts";
 
@@ -32,13 +34,23 @@ export interface MetricSources {
   freeBytes(): Promise<number | undefined>;
 }
 
+/** The queues for which a scrape asks. */
+interface QueueSelection {
+  readonly queuesMax: number;
+  readonly names: ReadonlySet<string>;
+}
+
 const STATES = ["available", "inFlight", "delayed"] as const;
 const LABELS = { available: "available", inFlight: "in_flight", delayed: "delayed" } as const;
 
-/** Renders the response to a scrape. Per-queue metrics cover only the `queuesMax` queues with the most messages. */
+/**
+ * Renders the response to a scrape. Per-queue metrics cover only the `queuesMax` queues with the most messages, and the
+ * queues in `names`.
+ */
 export async function renderNodeMetrics(
   sources: MetricSources,
   queuesMax: number,
+  names: readonly string[] = [],
 ): Promise<Buffer> {
   const freeBytes = await withDiskTimeout(sources.freeBytes());
   const exposition = new Exposition();
@@ -52,7 +64,7 @@ export async function renderNodeMetrics(
     exposition.add("kqueuey_condition", active.has(condition) ? 1 : 0, { condition });
   }
   sources.calls.collect(exposition);
-  await addGroupMetrics(exposition, sources, queuesMax);
+  await addGroupMetrics(exposition, sources, { queuesMax, names: new Set(names) });
   exposition.add("kqueuey_log_syncs_total", sources.engine.log.syncs);
   exposition.addHistogram("kqueuey_log_sync_seconds", sources.syncTimes);
   exposition.addHistogram("kqueuey_commit_seconds", sources.commitTimes);
@@ -80,7 +92,7 @@ async function withDiskTimeout<T>(promise: Promise<T>): Promise<T | undefined> {
 async function addGroupMetrics(
   exposition: Exposition,
   sources: MetricSources,
-  queuesMax: number,
+  selection: QueueSelection,
 ): Promise<void> {
   const replica = sources.engine.replica(CATALOGUE);
   if (replica === undefined) return;
@@ -110,15 +122,18 @@ async function addGroupMetrics(
     });
   }
   exposition.add("kqueuey_receives_waiting", replica.waitingPolls);
+  const backup = lastBackup({ get: (name) => machine.setting(name) });
+  if (backup !== undefined) {
+    exposition.add("kqueuey_last_backup_timestamp_seconds", backup.madeAtMs / 1_000);
+  }
   const loads = await readLoads(exposition, sources, machine);
   const nowSecond = replica.clusterNow(sources.monotonicMs()) / 1_000;
-  const reported = busiest(loads, queuesMax);
+  const deadLetterQueues = new Set(loads.map(({ deadLetterQueue }) => deadLetterQueue));
+  const context = { machine, nowSecond, deadLetterQueues };
+  const reported = selectQueues(loads, selection);
   for (let at = 0; at < reported.length; at += QUEUES_PER_BATCH) {
     await yieldToEventLoop();
-    addQueueMetrics(exposition, reported.slice(at, at + QUEUES_PER_BATCH), (id) => {
-      const sent = machine.oldestSecond(id) ?? nowSecond;
-      return Math.max(0, Math.round(nowSecond - sent));
-    });
+    addQueueMetrics(exposition, reported.slice(at, at + QUEUES_PER_BATCH), context);
   }
 }
 
@@ -127,11 +142,11 @@ async function readLoads(
   exposition: Exposition,
   { engine }: MetricSources,
   machine: Pick<QueueMachine, "loads" | "queueIds">,
-): Promise<readonly QueueLoad[]> {
+): Promise<readonly QueueStats[]> {
   // Queues are read in batches. A queue that is deleted and recreated between two batches would be reported twice, so
   // queues created during this scrape are skipped.
   const newest = machine.queueIds().at(-1) ?? 0;
-  const loads: QueueLoad[] = [];
+  const loads: QueueStats[] = [];
   const sums = { available: 0, inFlight: 0, delayed: 0 };
   for (let isMore = true; isMore; ) {
     const some = machine.loads({ after: loads.at(-1)?.id ?? 0, max: QUEUES_PER_BATCH });
@@ -163,27 +178,60 @@ function yieldToEventLoop(): Promise<void> {
   });
 }
 
-/** `ageOf` returns the age of a queue's oldest message in seconds. */
+/** What the per-queue metrics need besides the queues' statistics. */
+interface QueueContext {
+  readonly machine: Pick<QueueMachine, "backlog">;
+  readonly nowSecond: number;
+  /** The ids of the queues that are the dead-letter queue of another. */
+  readonly deadLetterQueues: ReadonlySet<number>;
+}
+
 function addQueueMetrics(
   exposition: Exposition,
-  loads: readonly QueueLoad[],
-  ageOf: (queue: QueueLoad["id"]) => number,
+  loads: readonly QueueStats[],
+  { machine, nowSecond, deadLetterQueues }: QueueContext,
 ): void {
+  const queues = loads.map((load) => ({
+    load,
+    label: `queue="${escapeLabelValue(load.name)}"`,
+    backlog: machine.backlog(load.id),
+  }));
+  const add = (name: MetricName, read: (queue: (typeof queues)[number]) => number): void =>
+    exposition.addLines(
+      name,
+      queues.map((queue) => `${name}{${queue.label}} ${read(queue)}`),
+    );
   const messages: string[] = [];
-  const ages: string[] = [];
-  for (const load of loads) {
-    const queue = `{queue="${escapeLabelValue(load.name)}"`;
+  for (const { load, label } of queues) {
     for (const state of STATES) {
-      messages.push(`kqueuey_queue_messages${queue},state="${LABELS[state]}"} ${load[state]}`);
+      messages.push(`kqueuey_queue_messages{${label},state="${LABELS[state]}"} ${load[state]}`);
     }
-    ages.push(`kqueuey_queue_oldest_seconds${queue}} ${ageOf(load.id)}`);
+    if (deadLetterQueues.has(load.id)) {
+      exposition.add("kqueuey_queue_dead_letters", sizeOf(load), { queue: load.name });
+    }
   }
   exposition.addLines("kqueuey_queue_messages", messages);
-  exposition.addLines("kqueuey_queue_oldest_seconds", ages);
+  add("kqueuey_queue_oldest_seconds", ({ backlog }) =>
+    Math.max(0, Math.round(nowSecond - (backlog.waitingSince ?? nowSecond))),
+  );
+  add("kqueuey_queue_sent_total", ({ load }) => load.taken);
+  add("kqueuey_queue_received_total", ({ load }) => load.granted);
+  add("kqueuey_queue_removed_total", ({ load }) => load.removed);
+  add("kqueuey_queue_failed_messages", ({ backlog }) => backlog.failed);
+}
+
+/** Returns the queues that get per-queue series: the largest ones, and those that the scrape names. */
+function selectQueues(
+  loads: readonly QueueStats[],
+  { queuesMax, names }: QueueSelection,
+): readonly QueueStats[] {
+  const largest = busiest(loads, queuesMax);
+  if (names.size === 0) return largest;
+  return [...new Set([...largest, ...loads.filter(({ name }) => names.has(name))])];
 }
 
 /** Returns the queues with the most messages. Ties go to the earlier queue. */
-function busiest(loads: readonly QueueLoad[], queuesMax: number): readonly QueueLoad[] {
+function busiest(loads: readonly QueueStats[], queuesMax: number): readonly QueueStats[] {
   if (loads.length <= queuesMax) return loads;
   if (queuesMax === 0) return [];
   // Sorting a typed array of sizes is many times faster than sorting the objects.
@@ -202,7 +250,7 @@ function busiest(loads: readonly QueueLoad[], queuesMax: number): readonly Queue
   });
 }
 
-function sizeOf({ available, inFlight, delayed }: QueueLoad): number {
+function sizeOf({ available, inFlight, delayed }: QueueStats): number {
   return available + inFlight + delayed;
 }
 

@@ -1,0 +1,129 @@
+/** Evaluates the alert rules and the dashboard's queries on synthetic series with `promtool test rules`. */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, onTestFinished, type TestContext, test } from "vitest";
+import { listAt, textAt } from "../harness/rpc.ts";
+import { run, succeeds } from "../tools/run.ts";
+
+const DEPLOY = fileURLToPath(new URL("../../../deploy", import.meta.url));
+
+/** A metric with optional labels, and its values in promtool's notation, one per minute. */
+type Metrics = Readonly<Record<string, string>>;
+interface Series {
+  readonly series: string;
+  readonly values: string;
+}
+
+const FOLLOWER = {
+  up: "1x30",
+  kqueuey_leader: "0x30",
+  'kqueuey_condition condition="auth.open"': "1x30",
+};
+const LEADER = { ...FOLLOWER, kqueuey_leader: "1x30" };
+const DOWN = { up: "1x5 0x25", kqueuey_leader: "0x5 stale" };
+const GONE = { up: "1x5 stale", kqueuey_leader: "0x5 stale" };
+const OLD_MESSAGE = { 'kqueuey_queue_oldest_seconds queue="q"': "4000x30" };
+const AVAILABLE = 'kqueuey_queue_messages queue="q",state="available"';
+
+/** Returns the series of a cluster whose targets have the label `label` with the value `id`. */
+function cluster(label: string, id: string, nodes: readonly Metrics[]): Series[] {
+  return nodes.flatMap((metrics, at) =>
+    Object.entries(metrics).map(([metric, values]) => {
+      const [name, ...own] = metric.split(" ");
+      const labels = ['job="kqueuey"', `${label}="${id}"`, `instance="${id}${at}"`, ...own];
+      return { series: `${name}{${labels.join(",")}}`, values };
+    }),
+  );
+}
+
+/** The nodes of one cluster, and all alerts that must fire for it. */
+const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly string[]])[] = [
+  ["a healthy cluster without authentication", [LEADER, FOLLOWER, FOLLOWER], []],
+  ["a lost quorum", [FOLLOWER, DOWN, DOWN], ["KQueueyWithoutLeader", "KQueueyNodeDown"]],
+  [
+    "a cluster whose nodes are all down",
+    [DOWN, DOWN, DOWN],
+    ["KQueueyClusterDown", "KQueueyNodeDown"],
+  ],
+  ["a cluster whose pods are all gone", [GONE, GONE, GONE], ["KQueueyClusterMissing"]],
+  [
+    "a pending pod",
+    [{ ...LEADER, 'kqueuey_peer_up peer="3"': "1x5 0x25" }, FOLLOWER, GONE],
+    ["KQueueyPeerDown"],
+  ],
+  ["an old backlog", [{ ...LEADER, ...OLD_MESSAGE, [AVAILABLE]: "1x30" }], ["KQueueyMessagesWait"]],
+  ["an old message that is in flight", [{ ...LEADER, ...OLD_MESSAGE, [AVAILABLE]: "0x30" }], []],
+  [
+    "a dead letter",
+    [{ ...LEADER, 'kqueuey_queue_dead_letters queue="q"': "1x30" }],
+    ["KQueueyDeadLetters"],
+  ],
+  ["a recent backup", [{ ...LEADER, kqueuey_last_backup_timestamp_seconds: "0x30" }], []],
+  [
+    "an old backup",
+    [{ ...LEADER, kqueuey_last_backup_timestamp_seconds: "-100000x30" }],
+    ["KQueueyBackupOld"],
+  ],
+];
+
+test.for(SITUATIONS)(
+  "%s raises exactly its own alerts next to a healthy cluster",
+  async ([, nodes, alerts], { skip }) => {
+    const tests = ["cluster", "namespace", "service"].map((label) => ({
+      input_series: [...cluster(label, "a", nodes), ...cluster(label, "b", [LEADER])],
+      promql_expr_test: [
+        expectation(
+          `group by (alertname, ${label}) (ALERTS{alertstate="firing"})`,
+          alerts.map((name) => `{alertname="${name}",${label}="a"}`),
+        ),
+      ],
+    }));
+    await evaluate(tests, skip);
+  },
+);
+
+test("a Prometheus without any target raises a critical alert", async ({ skip }) => {
+  const expr = 'group by (alertname) (ALERTS{alertstate="firing",severity="critical"})';
+  const expected = expectation(expr, ['{alertname="KQueueyClusterMissing"}']);
+  await evaluate([{ input_series: [], promql_expr_test: [expected] }], skip);
+});
+
+test("every dashboard query has data at a one-minute scrape interval, and keeps two clusters apart", async ({
+  skip,
+}) => {
+  const dashboard: unknown = JSON.parse(readFileSync(join(DEPLOY, "grafana/kqueuey.json"), "utf8"));
+  const queries = listAt(dashboard, "panels")
+    .flatMap((panel) => listAt(panel, "targets"))
+    .map((target) => textAt(target, "expr").replaceAll("$__rate_interval", "4m"));
+  const metrics: Record<string, string> = {};
+  for (const name of queries.join().match(/\b(kqueuey|process)_\w+/g) ?? []) {
+    if (!name.endsWith("_bucket")) metrics[name] = "1x30";
+    else for (const bound of ["1", "+Inf"]) metrics[`${name} le="${bound}"`] = "0+1x30";
+  }
+  const input = ["a", "b"].flatMap((name) => cluster("cluster", name, [metrics]));
+  const expected = queries.map((query) => expectation(`count(${query}) == bool 2`, ["{}"]));
+  await evaluate([{ input_series: input, promql_expr_test: expected }], skip);
+});
+
+/** Expects the query to return the value 1 for exactly these label sets. */
+function expectation(expr: string, labelSets: readonly string[]): object {
+  return {
+    expr,
+    eval_time: "25m30s",
+    exp_samples: labelSets.map((labels) => ({ labels, value: 1 })),
+  };
+}
+
+async function evaluate(tests: readonly object[], skip: TestContext["skip"]): Promise<void> {
+  if (!(await succeeds("promtool", "--version"))) skip("no promtool: apt-get install prometheus");
+  const folder = mkdtempSync(join(tmpdir(), "kqueuey-alerts-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const path = join(folder, "test.json");
+  const rules = [join(DEPLOY, "prometheus/alerts.yaml")];
+  const timed = tests.map((each) => ({ interval: "1m", ...each }));
+  writeFileSync(path, JSON.stringify({ rule_files: rules, tests: timed }));
+  const { ok, output } = await run("promtool", ["test", "rules", path]);
+  expect(ok, output).toBe(true);
+}
