@@ -3,7 +3,7 @@
  * and a manifest.
  */
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { ROOT } from "../bootstrap.mjs";
 import { noticesOf } from "../notices.mjs";
 import { bundleLibrary } from "./bundle-library.ts";
@@ -16,6 +16,15 @@ const COMMAND = "packages/cli";
  * The pages that the client's README links to. They ship with the package, so they match its version and work offline.
  */
 const PAGES = ["guides", "api/client.md", "api/errors.md"];
+/** The sources of the command package's other contents. */
+const OPERATOR_FILES = {
+  "CHANGELOG.md": "CHANGELOG.md",
+  deploy: "deploy",
+  docs: "docs",
+  proto: "packages/contract/proto",
+};
+/** The files in `docs` that build the web site or are generated for it. */
+const SITE_BUILD = /^docs[\\/](\.|node_modules|reference|[^\\/]+\.json$)/;
 
 /** Stages `@kqueuey/client` for both `import` and `require`, with types for each. */
 export async function stageClient(folder: string): Promise<void> {
@@ -48,17 +57,24 @@ export async function stageClient(folder: string): Promise<void> {
   });
 }
 
-/** Stages `kqueuey`: the CLI, which includes the server. */
+/** Stages `kqueuey`: the CLI, which includes the server, and the files that an operator needs without a clone. */
 export function stageCommand(folder: string): void {
   resetFolder(folder, "bin");
   for (const part of ["bin", "bundle"]) {
     cpSync(join(ROOT, COMMAND, part), join(folder, part), { recursive: true });
   }
+  for (const [name, source] of Object.entries(OPERATOR_FILES)) {
+    cpSync(join(ROOT, source), join(folder, name), { recursive: true, filter: isPublished });
+  }
   writeMetadata(folder, COMMAND, {
     name: "kqueuey",
     bin: { kqueuey: "bin/kqueuey.js" },
-    files: ["bin", "bundle"],
+    files: ["bin", "bundle", ...Object.keys(OPERATOR_FILES)],
   });
+}
+
+function isPublished(path: string): boolean {
+  return !SITE_BUILD.test(relative(ROOT, path));
 }
 
 /**

@@ -129,6 +129,20 @@ describe("the installed client README", () => {
 });
 
 describe("the installed command line", () => {
+  test("the kqueuey package contains the manual, the deployment files and the protobuf schema", () => {
+    const folder = join(project.folder, "node_modules", "kqueuey");
+    const files = readdirSync(folder, { recursive: true, encoding: "utf8" });
+    expect(files).toEqual(
+      expect.arrayContaining([
+        "docs/operate/install.md",
+        "deploy/systemd/kqueuey.service",
+        "deploy/helm/kqueuey/templates/_helpers.tpl",
+        "proto/kqueuey/v1/queue.proto",
+      ]),
+    );
+    expect(files.filter((name) => /node_modules|vitepress|package-lock/.test(name))).toEqual([]);
+  });
+
   test("the installed kqueuey command sends and receives a message", async () => {
     const command = join("node_modules", ".bin", "kqueuey");
     expect(existsSync(join(project.folder, command))).toBe(true);
