@@ -30,7 +30,7 @@ function connectWebSocket(url: string, events: SocketEvents, authorization?: str
     refused = statusCode === 401;
     reason = refused
       ? "the node requires a valid access key"
-      : `unexpected HTTP status ${statusCode}`;
+      : `unexpected HTTP status ${statusCode} in response to the WebSocket upgrade; a proxy must forward the Upgrade and Connection headers`;
     socket.terminate();
   });
   socket.on("open", () => events.opened());
