@@ -1,5 +1,12 @@
-# The number of nodes: 3 or 5. Do not change it after installation, because it defines the cluster's initial members.
+# docs/operate/kubernetes.md describes how to secure, upgrade, repair and restore a release.
+
+# The number of nodes: 3 or 5. It defines the cluster's members, so an upgrade that changes it is rejected.
 nodes: 3
+
+# The cluster's name, which is recorded on the volumes and must never change. It defaults to RELEASE.NAMESPACE for a new
+# release, and an existing release keeps its name. With `helm template`, which cannot tell them apart, it defaults to
+# RELEASE.
+clusterId: ""
 
 image:
   # No image is published. Build deploy/docker/Dockerfile and push the image to your own registry.
@@ -7,12 +14,14 @@ image:
   # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
+imagePullSecrets: []
 
-# Additional settings as environment variables, such as KQUEUEY_LIMITS: relaxed. See docs/operate/config.md.
+# Settings as environment variables, such as KQUEUEY_LIMITS: relaxed. See docs/operate/config.md. They override the
+# chart's own settings, and $(POD_NAME) in a value stands for the pod's name.
 config: {}
 
 storage:
-  # The size of each node's volume.
+  # The size of each node's volume. Changing it does not resize existing volumes.
   size: 10Gi
   # Defaults to the default storage class. Prefer local disks, because every send waits for an fsync on a quorum.
   className: ""
@@ -24,17 +33,51 @@ resources:
 
 # The names of the Secrets for client TLS and peer mTLS, in cert-manager's format: tls.crt, tls.key and, for peers,
 # ca.crt. All nodes share the peer certificate, so it must list all their DNS names: node-1, node-2, node-3.
+# The client certificate must list RELEASE, RELEASE.NAMESPACE.svc and the pods: *.RELEASE-nodes.NAMESPACE.svc.
 tls:
   clientSecret: ""
   peerSecret: ""
 
+# The name of a Secret with the entry access-keys.yaml. Setting it makes the nodes require access keys (auth: all).
+accessKeysSecret: ""
+# The name of a Secret with the entry sealing.key, which encrypts the secrets of access keys on disk and in backups.
+sealingKeySecret: ""
+
+# RollingUpdate restarts the pods after an upgrade. With OnDelete, you restart them yourself.
+updateStrategy: RollingUpdate
+
+# Starts pods that mount their volumes but run no node, for `kqueuey restore` and `kqueuey recover`.
+maintenance: false
+
 # How long a terminating pod keeps accepting connections, so that load balancers have time to stop routing to it.
 drainNotice: 5s
+# Must exceed KQUEUEY_DRAIN_TIMEOUT_MS, which the chart sets to 25s.
+terminationGracePeriodSeconds: 30
 
 # Spreads the pods where possible, so that the loss of one zone or machine does not cause a quorum loss.
 topologyKeys: [topology.kubernetes.io/zone, kubernetes.io/hostname]
+
+# These have the format of the corresponding Kubernetes fields.
+nodeSelector: {}
+tolerations: []
+affinity: {}
+priorityClassName: ""
+serviceAccountName: ""
+podAnnotations: {}
+extraEnv: []
+envFrom: []
+extraVolumes: []
+extraVolumeMounts: []
 
 # Creates a ServiceMonitor for the Prometheus Operator.
 serviceMonitor:
   enabled: false
   interval: 15s
+  # The labels by which your Prometheus selects ServiceMonitors.
+  labels: {}
+  # The name of a Secret with the entries username and password: an access key that has the right `watch`.
+  accessKeySecret: ""
+  # Replaces the default, which verifies the name RELEASE.NAMESPACE.svc with the ca.crt of tls.clientSecret.
+  tlsConfig: {}
+  # The queues that are always reported, in addition to the 500 largest. List those that an autoscaler reads.
+  queues: []

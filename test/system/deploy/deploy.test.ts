@@ -19,6 +19,16 @@ test.for([
     values: "tls.clientSecret=clients,tls.peerSecret=peers,serviceMonitor.enabled=true",
     kinds: [...KINDS, "ServiceMonitor"].toSorted(),
   },
+  {
+    values: [
+      "accessKeysSecret=keys,sealingKeySecret=keys,maintenance=true,nodeSelector.disk=ssd",
+      "imagePullSecrets[0].name=registry,tolerations[0].operator=Exists,podAnnotations.a=b",
+      "extraEnv[0].name=A,extraEnv[0].value=b,envFrom[0].secretRef.name=s3",
+      "extraVolumes[0].name=v,extraVolumeMounts[0].name=v,extraVolumeMounts[0].mountPath=/v",
+      "serviceMonitor.enabled=true,serviceMonitor.accessKeySecret=watch,serviceMonitor.queues={a}",
+    ].join(),
+    kinds: [...KINDS, "ServiceMonitor"].toSorted(),
+  },
 ])(
   "the chart renders valid manifests with the values $values",
   async ({ values, kinds }, { skip }) => {
@@ -27,6 +37,26 @@ test.for([
     expect(await validateManifest(validator, rendered)).toEqual({ kinds, errors: [] });
   },
 );
+
+test("the pods advertise their namespace, and config overrides the chart's settings unchanged", async ({
+  skip,
+}) => {
+  const helm = join(requireTool(TOOLS.helm, skip), "env", "bin", "helm");
+  const config = { KQUEUEY_SQS_ACCOUNT: 123_456_789_012, KQUEUEY_DRAIN_TIMEOUT_MS: "20s" };
+  const flags = ["--namespace", "prod", "--set-json", `config=${JSON.stringify(config)}`];
+  const { output } = await run(helm, ["template", "orders", CHART, ...flags]);
+  const settings = Array.from(output.matchAll(/name: KQUEUEY_(\w+), value: "(.*)"/g), (match) =>
+    match.slice(1).join("="),
+  );
+  expect(settings).toEqual([
+    "CLIENT_URL=http://$(POD_NAME).orders-nodes.prod.svc:9324",
+    "CLUSTER_ID=orders",
+    "DRAIN_NOTICE_MS=5s",
+    "DRAIN_TIMEOUT_MS=20s",
+    "PEERS=1@orders-0.orders-nodes:9325,2@orders-1.orders-nodes:9325,3@orders-2.orders-nodes:9325",
+    "SQS_ACCOUNT=123456789012",
+  ]);
+});
 
 test("a misspelled field in the chart fails validation", async ({ skip }) => {
   const validator = requireTool(TOOLS.manifestValidator, skip);
@@ -63,3 +93,21 @@ test("systemd accepts the unit file", async ({ skip }) => {
   if (!(await succeeds("systemd-analyze", "--version"))) return skip("no systemd-analyze");
   expect(await run("systemd-analyze", ["verify", unit])).toEqual({ ok: true, output: "" });
 });
+
+test.for([
+  { config: "# storageDirectory: /elsewhere\n", directory: "/var/lib/kqueuey" },
+  { config: "storageDirectory: /elsewhere\n", directory: "" },
+])(
+  "the unit sets the data directory '$directory' for the configuration $config",
+  async ({ config, directory }) => {
+    const folder = mkdtempSync(join(tmpdir(), "kqueuey-unit-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    writeFileSync(join(folder, "config.yaml"), config);
+    const unit = readFileSync(join(DEPLOY, "systemd/kqueuey.service"), "utf8");
+    const script = (/^ExecStart=\/bin\/sh -c '(.*)'$/m.exec(unit)?.[1] ?? "")
+      .replaceAll("$$", "$")
+      .replace("/etc/kqueuey.yaml", "config.yaml")
+      .replace(/exec kqueuey .*/, "printenv KQUEUEY_STORAGE_DIRECTORY");
+    expect((await run("sh", ["-c", script], { cwd: folder })).output.trim()).toBe(directory);
+  },
+);

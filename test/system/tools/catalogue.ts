@@ -25,6 +25,9 @@ const KUBERNETES_SCHEMAS: Readonly<Record<string, readonly string[]>> = {
 /** The newest Node release line, as an npm package. */
 export const LATEST_NODE = { name: `node-${process.platform}-${process.arch}`, version: "26.15.1" };
 
+/** The Node release line of the container image. */
+export const IMAGE_NODE = { name: LATEST_NODE.name, version: "24.24.0" };
+
 export const TOOLS = {
   boto3: pythonTool("boto3", "boto3==1.43.11"),
   /** The version in Debian 12, which still uses the Query protocol. */
@@ -53,6 +56,14 @@ export const TOOLS = {
     ...["@nestjs/core@12.7.0", "@nestjs/common@12.7.2", "reflect-metadata@0.2.2", "rxjs@7.8.2"],
   ),
   latestNode: npmTool("node-latest", `${LATEST_NODE.name}@${LATEST_NODE.version}`),
+  imageNode: npmTool("node-image", `${IMAGE_NODE.name}@${IMAGE_NODE.version}`),
+  nginx: condaTool("nginx", "nginx"),
+  controlPlane: condaTool(
+    "control-plane",
+    "etcd",
+    "kubernetes-server=1.34",
+    "kubernetes-client=1.34",
+  ),
   minio: condaTool("minio", "minio-server"),
   helm: condaTool("helm", "kubernetes-helm>=4"),
   manifestValidator: {
@@ -91,11 +102,11 @@ function npmTool(name: string, ...packages: readonly string[]): Tool {
   };
 }
 
-/** The package's programs end up in `FOLDER/env/bin`. */
-function condaTool(name: string, specification: string): Tool {
+/** The packages' programs end up in `FOLDER/env/bin`. */
+function condaTool(name: string, ...specifications: readonly string[]): Tool {
   return {
     name,
-    fingerprint: specification,
+    fingerprint: specifications.join(" "),
     requires: [["micromamba", "--version"]],
     install: (folder) =>
       run("micromamba", [
@@ -105,7 +116,7 @@ function condaTool(name: string, specification: string): Tool {
         join(folder, "env"),
         "-c",
         "conda-forge",
-        specification,
+        ...specifications,
       ]),
   };
 }

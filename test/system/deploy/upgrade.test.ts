@@ -1,0 +1,184 @@
+/** Installs and upgrades the Helm chart on a real Kubernetes control plane. Each test has its own namespace. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { afterAll, expect, type TestContext, test } from "vitest";
+import { until } from "../harness/until.ts";
+import { requireTool } from "../tools/cache.ts";
+import { TOOLS } from "../tools/catalogue.ts";
+import { run } from "../tools/run.ts";
+import { ControlPlane } from "./control-plane.ts";
+
+const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
+const CHART = "deploy/helm/kqueuey";
+/** Release 0.2.0, whose chart used the release's name as the cluster id. */
+const EARLIER_COMMIT = "ac25d5c";
+const PODS = ["orders-0", "orders-1", "orders-2"];
+const WAIT_MS = 120_000;
+
+let started: Promise<ControlPlane> | undefined;
+let running: ControlPlane | undefined;
+afterAll(() => running?.stop());
+
+async function startPlane(folder: string): Promise<ControlPlane> {
+  running = new ControlPlane(folder);
+  await running.start();
+  return running;
+}
+
+/** Creates a namespace, and returns the commands that operate on the release `orders` in it. */
+async function openNamespace(namespace: string, skip: TestContext["skip"]) {
+  const program = join(requireTool(TOOLS.helm, skip), "env", "bin", "helm");
+  started ??= startPlane(requireTool(TOOLS.controlPlane, skip));
+  const plane = await started;
+  await plane.kubectl("create", "namespace", namespace);
+  const kubectl = (...args: string[]) => plane.kubectl("--namespace", namespace, ...args);
+  const helm = async (...args: string[]): Promise<string> => {
+    const { ok, output } = await plane.run(program, [...args, "--namespace", namespace]);
+    if (!ok) throw new Error(output);
+    return output;
+  };
+  const read = (object: string, path: string) => kubectl("get", object, "-o", `jsonpath=${path}`);
+  const status = (value: string) =>
+    JSON.stringify({
+      status: {
+        phase: "Running",
+        conditions: [{ type: "Ready", status: value, lastTransitionTime: "2020-01-01T00:00:00Z" }],
+      },
+    });
+  return {
+    plane,
+    kubectl,
+    helm,
+    read,
+    deploy: (...flags: string[]) =>
+      helm("upgrade", "--install", "orders", join(ROOT, CHART), ...flags),
+    setting: (name: string) =>
+      read(
+        "statefulset/orders",
+        `{.spec.template.spec.containers[0].env[?(@.name=="${name}")].value}`,
+      ),
+    /** Waits for the pods to exist, and reports their readiness in place of the kubelet. */
+    report: async (isReady: boolean, pods: readonly string[]) => {
+      const patch = ["--subresource=status", "--patch", status(isReady ? "True" : "False")];
+      await until(() => kubectl("patch", "pod", ...pods, ...patch), {
+        what: `the pods ${pods.join(", ")}`,
+        timeoutMs: WAIT_MS,
+      });
+    },
+    /** Waits until the StatefulSet controller has acted on the latest change. */
+    reconciled: () =>
+      until(
+        async () => {
+          const path = "{.metadata.generation} {.status.observedGeneration}";
+          const [wanted, observed] = (await read("statefulset/orders", path)).split(" ");
+          return wanted === observed;
+        },
+        { what: "the StatefulSet controller", timeoutMs: WAIT_MS },
+      ),
+  };
+}
+
+test("an upgrade stops no pod while another is down, and continues when repeated later", async ({
+  skip,
+}) => {
+  const { deploy, read, report, reconciled, plane, kubectl } = await openNamespace("held", skip);
+  await deploy();
+  await report(true, PODS);
+  await report(false, ["orders-0"]);
+  const pods = () => read("pods", "{.items[*].metadata.uid}");
+  const before = await pods();
+  expect(await deploy("--set", "image.tag=next")).toContain("not ready: orders-0.");
+  await reconciled();
+  expect(await pods()).toBe(before);
+
+  const eviction = { apiVersion: "policy/v1", kind: "Eviction", metadata: { name: "orders-2" } };
+  writeFileSync(join(plane.folder, "eviction.json"), JSON.stringify(eviction));
+  const path = "/api/v1/namespaces/held/pods/orders-2/eviction";
+  await expect(kubectl("create", "--raw", path, "-f", "eviction.json")).rejects.toThrow(
+    "disruption budget",
+  );
+
+  await report(true, ["orders-0"]);
+  expect(await deploy("--set", "image.tag=next")).not.toContain("WARNING");
+  const image = () => read("pod/orders-2", "{.spec.containers[0].image}");
+  await until(async () => (await image()) === "kqueuey:next", {
+    what: "the new image",
+    timeoutMs: WAIT_MS,
+  });
+  // The updated pod never becomes ready. Replacing it stops no other pod, so a corrected upgrade is not held.
+  expect(await deploy("--set", "image.tag=fixed")).not.toContain("WARNING");
+  await until(async () => (await image()) === "kqueuey:fixed", {
+    what: "the corrected image",
+    timeoutMs: WAIT_MS,
+  });
+});
+
+test("deleting the pods ends maintenance mode, although no pod is ready", async ({ skip }) => {
+  const { deploy, kubectl, read, report, reconciled } = await openNamespace("restored", skip);
+  const commands = () => read("pods", "{.items[*].spec.containers[0].args}");
+  await deploy("--set", "maintenance=true");
+  await report(false, PODS);
+  expect(await commands()).not.toContain("kqueuey serve");
+  await deploy("--set", "maintenance=false");
+  await reconciled();
+  await kubectl("delete", "pods", "--selector", "app.kubernetes.io/instance=orders");
+  await report(false, PODS);
+  expect((await commands()).match(/kqueuey serve/g)).toHaveLength(PODS.length);
+});
+
+test("a new release keeps its cluster id and size through a volume resize and a reinstallation", async ({
+  skip,
+}) => {
+  const { deploy, helm, kubectl, read, report, setting } = await openNamespace("prod", skip);
+  await deploy();
+  await report(true, PODS);
+  expect(await setting("KQUEUEY_CLUSTER_ID")).toBe("orders.prod");
+  await expect(deploy("--set", "nodes=5")).rejects.toThrow("was created with 3");
+
+  const pods = () => read("pods", "{.items[*].metadata.uid}");
+  const before = await pods();
+  expect(await deploy("--set", "storage.size=50Gi")).toContain("Grow the volumes");
+  await kubectl("delete", "statefulset", "orders", "--cascade=orphan");
+  expect(await deploy("--set", "storage.size=50Gi")).not.toContain("WARNING");
+  const size = "{.spec.volumeClaimTemplates[0].spec.resources.requests.storage}";
+  expect(await read("statefulset/orders", size)).toBe("50Gi");
+  expect(await setting("KQUEUEY_CLUSTER_ID")).toBe("orders.prod");
+  expect(await pods()).toBe(before);
+
+  await helm("uninstall", "orders");
+  await expect(deploy("--set", "nodes=1")).rejects.toThrow("was created with 3");
+  await deploy();
+  expect(await setting("KQUEUEY_CLUSTER_ID")).toBe("orders.prod");
+});
+
+test("a release of the earlier chart keeps its cluster id, its peers and the names in its certificate", async ({
+  skip,
+}) => {
+  const { deploy, helm, plane, read, report, setting } = await openNamespace("earlier", skip);
+  const archive = join(plane.folder, "earlier.tar");
+  const archived = await run("git", ["archive", "-o", archive, EARLIER_COMMIT, CHART], {
+    cwd: ROOT,
+  });
+  if (!archived.ok) return skip(`the git history does not have ${EARLIER_COMMIT}`);
+  await run("tar", ["-xf", archive], { cwd: plane.folder });
+  await helm("install", "orders", join(plane.folder, CHART), "--set", "tls.clientSecret=clients");
+  await report(true, PODS);
+  await report(false, ["orders-1"]);
+  const peers = await setting("KQUEUEY_PEERS");
+
+  await expect(deploy("--set", "nodes=5")).rejects.toThrow("was created with 3");
+  // With this flag, the values that the chart has gained since then have no defaults.
+  expect(await deploy("--reuse-values")).toContain("not ready: orders-1.");
+  const strategy = (field: string) => read("statefulset/orders", `{.spec.updateStrategy.${field}}`);
+  expect(await strategy("rollingUpdate.partition")).toBe("3");
+  await deploy("--reuse-values");
+  expect(await strategy("type")).toBe("OnDelete");
+  expect(await setting("KQUEUEY_CLUSTER_ID")).toBe("orders");
+  expect(await setting("KQUEUEY_PEERS")).toBe(peers);
+  expect(await setting("KQUEUEY_CLIENT_URL")).toBe("https://$(POD_NAME).orders-nodes:9324");
+
+  await helm("uninstall", "orders");
+  await deploy();
+  expect(await setting("KQUEUEY_CLUSTER_ID")).toBe("orders");
+});
