@@ -98,3 +98,11 @@ test("a joining node does not follow https to http, and gives up on an untrusted
   await expect(joinCluster(configWith({ join }))).rejects.toThrow("TLS certificate failed");
   expect(origins).toEqual([join, join]);
 });
+
+test("a rejected token or setting is a configuration error", async () => {
+  vi.stubGlobal("fetch", async () => Response.json({ message: "it has expired" }, { status: 403 }));
+  await expect(joinCluster(configWith({ join: "http://first.example" }))).rejects.toMatchObject({
+    code: "CONFIG_INVALID",
+    message: expect.stringContaining("it has expired"),
+  });
+});

@@ -133,34 +133,39 @@ async function requestJoin(urls: readonly string[], request: PostOptions): Promi
     const url = candidates[at % candidates.length] ?? "";
     const result = await post(new URL("/join", url), request);
     if (result.kind === "welcome") return result.welcome;
-    if (result.kind === "rejected") throw joinFailed(url, result.why);
+    if (result.kind === "rejected") throw joinFailed(url, result.why, result.code);
     tried.add(url);
     // Only the leader admits nodes, and other nodes redirect to it. Keep the configured URLs as well, because the
     // leader may be down by the time it is contacted.
     const { leader, why } = result;
     if (result.isUntrusted === true) untrusted.add(url);
-    if (urls.every((each) => untrusted.has(each))) throw joinFailed(url, why);
+    if (urls.every((each) => untrusted.has(each))) throw joinFailed(url, why, "CONFIG_INVALID");
     candidates = leader === undefined ? urls : [leader, ...urls];
     if (performance.now() > untilMs) {
       // One unresponsive address can use up the whole timeout, so the addresses not yet tried still get one attempt.
       candidates = candidates.filter((each) => !tried.has(each));
-      if (candidates.length === 0) throw joinFailed(url, why);
+      if (candidates.length === 0) throw joinFailed(url, why, "UNAVAILABLE");
       at = -1;
     } else if (leader === undefined) await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     else at = -1;
   }
 }
 
-function joinFailed(url: string, why: string): KQueueyError {
-  return new KQueueyError("UNAVAILABLE", `could not join the cluster through ${url}: ${why}`);
+type FailureCode = "CONFIG_INVALID" | "UNAVAILABLE";
+
+function joinFailed(url: string, why: string, code: FailureCode): KQueueyError {
+  return new KQueueyError(code, `could not join the cluster through ${url}: ${why}`);
 }
 
 /** Retryable statuses: another node is the leader, or the cluster or a proxy is overloaded or unavailable. */
 const RETRYABLE_STATUSES: ReadonlySet<number> = new Set([421, 429, 502, 503, 504]);
 
+/** The statuses with which the cluster rejects the node's token or settings. Starting it again would not help. */
+const MISCONFIGURED_STATUSES: ReadonlySet<number> = new Set([400, 403]);
+
 type JoinResult =
   | { readonly kind: "welcome"; readonly welcome: JoinResponse }
-  | { readonly kind: "rejected"; readonly why: string }
+  | { readonly kind: "rejected"; readonly why: string; readonly code: FailureCode }
   | {
       readonly kind: "retry";
       readonly why: string;
@@ -190,7 +195,11 @@ async function post(url: URL, request: PostOptions): Promise<JoinResult> {
   const isDowngrade = url.protocol === "https:" && leader?.startsWith("https:") === false;
   return RETRYABLE_STATUSES.has(status)
     ? { kind: "retry", why: message, leader: isDowngrade ? undefined : leader }
-    : { kind: "rejected", why: message };
+    : {
+        kind: "rejected",
+        why: message,
+        code: MISCONFIGURED_STATUSES.has(status) ? "CONFIG_INVALID" : "UNAVAILABLE",
+      };
 }
 
 const errorSchema: z.ZodType<{
