@@ -218,22 +218,25 @@ const RECEIVING: readonly Behaviour[] = [
   {
     action: "ReceiveMessage",
     behaviour: "the queue is deleted during a long poll; and then recreated",
-    service: "`NonExistentQueue` immediately; or messages of the new queue",
+    service: "an empty response; the next call gets `NonExistentQueue`",
     test: async (sqs) => {
       const input = { QueueUrl: "q", WaitTimeSeconds: 20 };
       const gone = "AWS.SimpleQueueService.NonExistentQueue";
       await sqs.createQueue("q");
       // In a cluster of three, this puts one poll on each node.
       const polls = [1, 2, 3].map(() => sqs.call("ReceiveMessage", input));
+      // This replicated write gives the polls time to reach the leader.
+      await sqs.createQueue("other");
       await ok(sqs, "DeleteQueue", { QueueUrl: "q" });
-      for (const poll of polls) await assertRejected(poll, gone);
+      for (const poll of polls) assert.equal((await poll).text, "{}");
+      await assertRejected(sqs.call("ReceiveMessage", input), gone);
       await sqs.createQueue("q");
       const poll = sqs.call("ReceiveMessage", input);
       await ok(sqs, "DeleteQueue", { QueueUrl: "q" });
       await sqs.createQueue("q");
       await sqs.sendMessage("q", "a");
       const { status, text } = await poll;
-      assert.match(text, status === 200 ? /"Body":"a"/ : /QueueDoesNotExist/);
+      assert.match(text, status === 200 ? /^\{\}$|"Body":"a"/ : /QueueDoesNotExist/);
     },
   },
   {
