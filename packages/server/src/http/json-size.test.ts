@@ -8,6 +8,8 @@ const MIB = 1_048_576;
 describe("hasTooManyValues", () => {
   test.each([
     ["nested lists", "[".repeat(MIB)],
+    ["members of one object", `{${'"name":{"a":1},'.repeat(10_000)}"a":1}`],
+    ["bytes in a member's name", `{"${"a".repeat(MIB)}":1}`],
     ["nested objects", '{"a":'.repeat(MIB)],
     ["empty objects", `[${"{},".repeat(MIB)}{}]`],
     ["members", `{${'"":0,'.repeat(MIB)}"":0}`],

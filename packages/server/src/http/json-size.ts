@@ -6,16 +6,22 @@
 
 /** The largest legitimate request, a batch of 1,000 messages with ten attributes each, has about 50,000 values. */
 export const JSON_VALUES_MAX = 100_000;
+/** The largest valid object is a map of 50 tags. */
+const MEMBERS_MAX = 10_000;
+/** Parsers copy an unknown name into their errors. */
+const NAME_BYTES_MAX = 262_144;
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const COMMA = 0x2c;
+const COLON = 0x3a;
+const CLOSING_BRACE = 0x7d;
 const OPENING_BRACKET = 0x5b;
 const OPENING_BRACE = 0x7b;
 
 /**
- * Whether `json` has more than `JSON_VALUES_MAX` values, or more than `objectsMax` objects and arrays. The input does
- * not have to be valid JSON.
+ * Whether `json` has more than `JSON_VALUES_MAX` values, more than `objectsMax` objects and arrays, or an oversized
+ * object. The input does not have to be valid JSON.
  */
 export function hasTooManyValues(json: Uint8Array, objectsMax: number = JSON_VALUES_MAX): boolean {
   // Every value takes at least one byte, so a short body needs no scan.
@@ -23,17 +29,35 @@ export function hasTooManyValues(json: Uint8Array, objectsMax: number = JSON_VAL
   let values = 0;
   let objects = 0;
   let strings = 0;
+  let lastStringBytes = 0;
+  let members = 0;
+  const outerMembers: number[] = [];
   for (let at = 0; at < json.length; at++) {
     const byte = json[at];
-    if (byte === QUOTE) {
-      // Each value has at most a name and a text. Only invalid JSON has more strings.
-      strings += 1;
-      if (strings > 2 * JSON_VALUES_MAX) return true;
-      at = endOfString(json, at + 1);
-    } else if (byte === COMMA || byte === OPENING_BRACKET || byte === OPENING_BRACE) {
-      values += 1;
-      if (byte !== COMMA) objects += 1;
-      if (values > JSON_VALUES_MAX || objects > objectsMax) return true;
+    switch (byte) {
+      case QUOTE:
+        // Each value has at most a name and a text. Only invalid JSON has more strings.
+        if (++strings > 2 * JSON_VALUES_MAX) return true;
+        lastStringBytes = endOfString(json, at + 1) - at - 1;
+        at += lastStringBytes + 1;
+        break;
+      case COLON:
+        if (++members > MEMBERS_MAX || lastStringBytes > NAME_BYTES_MAX) return true;
+        break;
+      case COMMA:
+        if (++values > JSON_VALUES_MAX) return true;
+        break;
+      case OPENING_BRACKET:
+      case OPENING_BRACE:
+        if (++values > JSON_VALUES_MAX || ++objects > objectsMax) return true;
+        if (byte === OPENING_BRACKET) break;
+        outerMembers.push(members);
+        members = 0;
+        break;
+      case CLOSING_BRACE:
+        members = outerMembers.pop() ?? 0;
+        break;
+      default:
     }
   }
   return false;

@@ -148,7 +148,9 @@ function checked({ method }: UnreadRequest, message: Uint8Array, format: BodyFor
   } else if (message.length > SMALL_JSON_BYTES_MAX && !BATCH_METHODS.has(method)) {
     throw tooLarge(SMALL_JSON_BYTES_MAX);
   } else if (hasTooManyValues(message, REQUEST_OBJECTS_MAX)) {
-    throw requestTooComplex(`${JSON_VALUES_MAX} values or ${REQUEST_OBJECTS_MAX} objects`);
+    throw requestTooComplex(
+      `${JSON_VALUES_MAX} values or ${REQUEST_OBJECTS_MAX} objects, or an oversized object`,
+    );
   }
   return message;
 }

@@ -12,6 +12,8 @@ import { SqsError } from "../errors.ts";
 const SEGMENTS_MAX = 10;
 /** The size of the tree. A batch of 1,000 messages with ten attributes each has about 65,000 nodes. */
 const NODES_MAX = 80_000;
+/** The number of items in one list or map. A batch has at most 1,000. */
+const CHILDREN_MAX = 10_000;
 
 /** One segment of the parameter names, with its value (if any) and the segments that follow it. */
 export interface ParameterNode {
@@ -59,6 +61,7 @@ function add(root: ParameterNode, name: string, value: string): number {
   for (const segment of segments) {
     let child = node.children.get(segment);
     if (child === undefined) {
+      if (node.children.size === CHILDREN_MAX) throw malformed("A list has too many items.");
       child = makeNode();
       node.children.set(segment, child);
       added += 1;
