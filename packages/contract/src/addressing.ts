@@ -3,6 +3,9 @@
 /** The request header with the identity of the intended cluster. A node of another cluster responds with 421. */
 export const CLUSTER_HEADER = "x-kqueuey-cluster";
 
+/** The response header of the administration endpoints that names the node which produced the response. */
+export const NODE_HEADER = "x-kqueuey-node";
+
 /**
  * Whether following an advertised address would leave TLS although the user's endpoints ask for it. A proxy that
  * terminates TLS is the usual reason: the nodes behind it advertise `http://` addresses.

@@ -9,7 +9,7 @@ export {
   isAccessKeyId,
   isAccessKeySecret,
 } from "./access-key.ts";
-export { CLUSTER_HEADER, isDowngrade } from "./addressing.ts";
+export { CLUSTER_HEADER, isDowngrade, NODE_HEADER } from "./addressing.ts";
 export type { Brand } from "./brand.ts";
 export type { ConditionInfo, ConditionSeverity } from "./conditions.ts";
 export { describeCondition, NODE_CONDITIONS } from "./conditions.ts";

@@ -36,5 +36,5 @@ export type { PausedQueues } from "./receives/paused-queues.ts";
 export { undoGrantCommand } from "./receives/undo-grant.ts";
 export type { Replica } from "./replica.ts";
 export type { RequestHandle } from "./routing/router.ts";
-export { FEATURES, LEVEL_2, LINEAGE } from "./wire/features.ts";
+export { ADMIN_RELAY, FEATURES, LEVEL_2, LINEAGE } from "./wire/features.ts";
 export type { NodeRole } from "./wire/frame.ts";

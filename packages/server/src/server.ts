@@ -9,7 +9,7 @@ import { createHash } from "node:crypto";
 import { nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { NodeEvents, NodeReport } from "@kqueuey/replica";
-import { NodeEngine } from "@kqueuey/replica";
+import { ADMIN_RELAY, NodeEngine } from "@kqueuey/replica";
 import type { DiskResult, OpenRejection, SyncMode } from "@kqueuey/storage";
 import { peerExposureWarning } from "./auth/exposure-warning.ts";
 import { NodeAccess } from "./auth/node-access.ts";
@@ -55,6 +55,7 @@ import {
 import type { Logger, RootLogger } from "./observe/log.ts";
 import { CommitTimes } from "./observe/metrics/commit-times.ts";
 import { Histogram } from "./observe/metrics/histogram.ts";
+import { PeerRelay } from "./transport/peer-relay.ts";
 import type { Transport } from "./transport/transport.ts";
 
 /** Options of `startServer`. */
@@ -162,7 +163,9 @@ class ServerNode implements RunningServer {
       engine: this.#engine,
       settings: this.#settings,
     });
+    const relay = this.#makeRelay();
     this.#peers = createPeerPort(config, {
+      relay,
       engine: this.#engine,
       sockets: this.#encryption.sockets,
       logger,
@@ -172,7 +175,7 @@ class ServerNode implements RunningServer {
     });
     this.#peerReadiness = this.#makePeerReadiness();
     this.#members = this.#makeMembers();
-    this.#clients = this.#makeClientPort();
+    this.#clients = this.#makeClientPort(relay);
     this.#encryption.onRenewed = (certificate) => this.#clients.renew(certificate);
     this.#monitor = this.#makeMonitor();
   }
@@ -344,9 +347,18 @@ class ServerNode implements RunningServer {
     });
   }
 
-  #makeClientPort(): ClientPort {
+  #makeRelay(): PeerRelay {
+    return new PeerRelay({
+      isAvailable: (peer) => this.#peers.isUp(peer) && this.#engine.understands(peer, ADMIN_RELAY),
+      send: (to, frame) => this.#peers.send(to, "main", frame),
+      onFault: (error, path) => this.#logger.error("http.fault", { path, error }),
+    });
+  }
+
+  #makeClientPort(relay: PeerRelay): ClientPort {
     const engine = this.#engine;
     return new ClientPort(this.#config, {
+      relay,
       engine,
       settings: this.#settings,
       members: this.#members,

@@ -1,8 +1,9 @@
 /** Streams a backup of a running cluster from one of its nodes, and fails over to another node if the stream breaks. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterStatus } from "@kqueuey/client";
-import { KQueueyError } from "@kqueuey/contract";
-import { authHeadersFor, type ClusterOptions, withClient } from "../cluster/cluster-command.ts";
+import { KQueueyError, NODE_HEADER } from "@kqueuey/contract";
+import { type ClusterOptions, withClient } from "../cluster/cluster-command.ts";
+import { NodeHttp, type NodeRequest, NoResponse } from "../cluster/node-http.ts";
 import type { CliContext } from "../environment.ts";
 
 /** How many streams are started before the backup fails. */
@@ -30,6 +31,8 @@ export class BackupSource {
   readonly #options: ClusterOptions;
   /** The number of failures so far, by node id. */
   readonly #failures = new Map<number, number>();
+  /** Set once no advertised address has led to the cluster, so that later requests go straight to the endpoints. */
+  #usesEndpoints = false;
 
   constructor(context: CliContext, options: ClusterOptions) {
     this.#context = context;
@@ -75,13 +78,13 @@ export class BackupSource {
    * regardless.
    */
   async recordBackup(location: string, madeAtMs: number): Promise<void> {
-    const headers = authHeadersFor(this.#context, this.#options);
     const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(RECORD_TIMEOUT_MS)]);
     try {
-      const [node] = this.#candidates(await this.#status(), undefined);
+      const status = await this.#status();
       const query = new URLSearchParams({ place: location, madeAtMs: String(madeAtMs) });
-      const url = new URL(`/backup?${query}`, node?.clientUrl);
-      await (await fetch(url, { method: "POST", headers, signal })).arrayBuffer();
+      const request = { path: `/backup?${query}`, method: "POST", signal } as const;
+      const first = await this.#responses(status, undefined, request).next();
+      await first.value?.response.arrayBuffer();
     } catch {
       this.#throwIfCancelled();
     }
@@ -101,26 +104,54 @@ export class BackupSource {
     for (let waitedMs = 0; ; waitedMs += RETRY_DELAY_MS) {
       const status = await this.#status();
       const from = Math.max(...status.nodes.map(({ appliedIndex }) => appliedIndex));
-      for (const { id, clientUrl } of this.#candidates(status, preferred)) {
-        const url = new URL(`/backup?from=${from}&keys=1`, clientUrl);
-        const headers = authHeadersFor(this.#context, this.#options);
-        const response = await fetch(url, { headers, signal }).catch((error: unknown) => {
-          this.#throwIfCancelled();
-          this.#failures.set(id, (this.#failures.get(id) ?? 0) + 1);
-          throw unavailable(`${url.origin} is unreachable: ${reasonOf(error)}`);
-        });
+      const request = { path: `/backup?from=${from}&keys=1`, signal };
+      for await (const { id, address, response } of this.#responses(status, preferred, request)) {
         if (response.ok && response.body !== null) return { node: id, body: response.body };
         const why = (await response.text()).trim();
         if (response.status === BUSY_STATUS) continue;
         this.#failures.set(id, (this.#failures.get(id) ?? 0) + 1);
         const code = response.status === 401 ? "UNAUTHENTICATED" : "UNAVAILABLE";
-        throw new KQueueyError(code, `${url.origin} returned HTTP ${response.status}: ${why}`);
+        throw new KQueueyError(code, `${address} returned HTTP ${response.status}: ${why}`);
       }
       if (waitedMs >= BUSY_MS_MAX)
         throw unavailable("timed out waiting for other backups to finish");
       if (waitedMs === 0) this.#warn("another backup is in progress: waiting for it to finish");
       await this.#pause();
     }
+  }
+
+  /**
+   * Sends the request to one node after another, best first, and yields their responses. If none of their advertised
+   * addresses can be used from this machine, it is sent to the user's endpoints instead.
+   */
+  async *#responses(
+    status: ClusterStatus,
+    preferred: number | undefined,
+    request: NodeRequest,
+  ): AsyncGenerator<{ id: number; address: string; response: Response }, undefined> {
+    const http = new NodeHttp(this.#context, this.#options, status);
+    const reasons: string[] = [];
+    const noteFailure = (error: unknown): undefined => {
+      this.#throwIfCancelled();
+      if (!(error instanceof NoResponse)) throw error;
+      reasons.push(`${error.address} is unreachable: ${error.message}`);
+    };
+    const nodes = this.#usesEndpoints ? [] : this.#candidates(status, preferred);
+    for (const node of nodes) {
+      const response = await http.fetchAdvertised(node, request).catch(noteFailure);
+      if (response !== undefined) yield { id: node.id, address: node.clientUrl, response };
+    }
+    if (reasons.length < nodes.length) return;
+    for (const address of http.endpoints) {
+      const response = await http.fetchEndpoint(address, request).catch(noteFailure);
+      if (response === undefined) continue;
+      this.#usesEndpoints = true;
+      // An older node does not name itself, and is reported as node 0.
+      yield { id: Number(response.headers.get(NODE_HEADER)), address, response };
+    }
+    if (reasons.length < nodes.length + http.endpoints.length) return;
+    this.#usesEndpoints = false;
+    throw unavailable(reasons.join("; "));
   }
 
   /** Returns the nodes to try, best first. */

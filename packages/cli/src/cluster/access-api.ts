@@ -7,6 +7,7 @@ import { renderError } from "../errors/render-error.ts";
 import { errorToJson, renderJson } from "../render/json.ts";
 import { authHeadersFor, type ClusterOptions, CommandExit } from "./cluster-command.ts";
 import { causeOf } from "./fetch-failure.ts";
+import { endpointUrl } from "./node-http.ts";
 
 const TIMEOUT_MS = 15_000;
 const RETRY_DELAY_MS = 250;
@@ -48,7 +49,7 @@ export async function callAccessApi(
       // Another attempt would only fail with a timeout, which is less informative than the last error.
       if (timeout.aborted && lastError !== undefined) throw lastError;
       context.signal.throwIfAborted();
-      const url = new URL(`/access/${path}`, withScheme(endpoint));
+      const url = endpointUrl(endpoint, `/access/${path}`);
       try {
         return await sendRequest(url, init);
       } catch (error) {
@@ -70,12 +71,8 @@ export async function callAccessApi(
   }
 }
 
-function withScheme(endpoint: string): string {
-  return /^https?:\/\//.test(endpoint) ? endpoint : `http://${endpoint}`;
-}
-
 async function sendRequest(url: URL, init: RequestInit): Promise<AccessResponse> {
-  const response = await fetch(url, init).catch((error: unknown) => {
+  const response = await fetch(url, { ...init, redirect: "manual" }).catch((error: unknown) => {
     const cause = causeOf(error);
     const mayHaveHappened = !isUnsent(cause);
     const what = mayHaveHappened ? "did not respond" : "is unreachable";

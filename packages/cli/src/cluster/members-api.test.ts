@@ -12,7 +12,7 @@ test.each<[string, RequestListener]>([
   onTestFinished(close);
   const t = setUp();
   t.spy.stubStatus([{ clientUrl }]);
-  const { code, err } = await t.run("cluster", "nodes", "--timeout", "300ms");
+  const { code, err } = await t.run("cluster", "nodes", "-e", clientUrl, "--timeout", "300ms");
   expect(code).toBe(4);
   expect(err).toContain(`DEADLINE_EXCEEDED: ${clientUrl} did not respond in time\n`);
 });
@@ -24,7 +24,7 @@ test("the error for an unreachable leader names its address and the cause", asyn
   await fetch(clientUrl).catch(() => undefined);
   const t = setUp();
   t.spy.stubStatus([{ clientUrl }]);
-  const { code, err } = await t.run("cluster", "nodes", "--timeout", "1s");
+  const { code, err } = await t.run("cluster", "nodes", "-e", clientUrl, "--timeout", "1s");
   expect(code).toBe(4);
   expect(err).toContain(`the leader ${clientUrl} is unreachable from this machine: Error: connect`);
 });
@@ -43,7 +43,8 @@ test("cluster invite --follow exits with 5 when the invitation expires", async (
     },
   });
   t.spy.stubStatus([{ clientUrl }]);
-  const { code, err } = await t.run("cluster", "invite", "--follow", "--expires", "1m");
+  const flags = ["-e", clientUrl, "--follow", "--expires", "1m"];
+  const { code, err } = await t.run("cluster", "invite", ...flags);
   expect(code).toBe(5);
   expect(err).toContain("waiting for node 4 to join\n");
   expect(err).toContain("the invitation expired before node 4 joined");

@@ -1,8 +1,8 @@
-/** HTTP client for the membership API (`/members`), which only the leader serves. */
+/** HTTP client for the membership API (`/members`), which the leader serves and other nodes forward. */
 import { isRecord, KQueueyError } from "@kqueuey/contract";
 import type { CliContext } from "../environment.ts";
-import { authHeadersFor, type ClusterOptions, withClient } from "./cluster-command.ts";
-import { causeOf } from "./fetch-failure.ts";
+import { type ClusterOptions, withClient } from "./cluster-command.ts";
+import { MISDIRECTED_STATUS, type NodeAddress, NodeHttp, NoResponse } from "./node-http.ts";
 
 /** The default timeout. A membership change may have to wait for another change or for an election. */
 const TIMEOUT_MS = 30_000;
@@ -69,15 +69,14 @@ export async function callMembersApi(
   let within = options;
   const failure: Failure = { why: undefined };
   for (;;) {
-    const { leader, nodes } = await withClient(context, within, (client) =>
+    const status = await withClient(context, within, (client) =>
       client.clusterStatus({ signal: context.signal }),
     );
-    const url = nodes.find(({ id }) => id === leader)?.clientUrl;
-    if (url === undefined) failure.why = undefined;
+    const leader = status.nodes.find(({ id }) => id === status.leader);
+    if (leader === undefined) failure.why = undefined;
+    const http = new NodeHttp(context, options, status);
     const json =
-      url === undefined
-        ? undefined
-        : await sendRequest(url, { context, options, request, untilMs, failure });
+      leader && (await sendRequest(leader, { context, http, request, untilMs, failure }));
     if (json !== undefined) return json;
     if (performance.now() + RETRY_DELAY_MS > untilMs) throw unavailable(failure);
     await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
@@ -102,59 +101,48 @@ function leftMs(untilMs: number): number {
 
 /** Sends one request. Returns undefined if the node is unreachable, unavailable or no longer the leader. */
 async function sendRequest(
-  clientUrl: string,
+  leader: NodeAddress,
   call: {
     readonly context: CliContext;
-    readonly options: ClusterOptions;
+    readonly http: NodeHttp;
     readonly request: Readonly<Record<string, unknown>> | undefined;
     readonly untilMs: number;
     readonly failure: Failure;
   },
 ): Promise<Readonly<Record<string, unknown>> | undefined> {
-  const { context, options, request, untilMs, failure } = call;
-  const url = new URL("/members", clientUrl);
-  const headers = { "content-type": "application/json", ...authHeadersFor(context, options) };
-  const init = request && { method: "POST", body: JSON.stringify(request) };
+  const { context, http, request, untilMs, failure } = call;
   const timeout = AbortSignal.timeout(leftMs(untilMs));
   const signal = AbortSignal.any([context.signal, timeout]);
-  const result = await exchange(url, { headers, signal, ...init });
-  if (typeof result === "string") {
+  const result = await http
+    .request(leader, { path: "/members", json: request, signal }, true)
+    .catch((error: unknown) => {
+      if (error instanceof NoResponse) return error;
+      throw error;
+    });
+  if (result instanceof NoResponse) {
     // When a read times out, report the earlier connection error, which is more informative. When a membership change
     // times out, report the timeout, because the change may have taken effect.
     if (timeout.aborted && request === undefined && failure.why !== undefined)
       throw unavailable(failure);
     if (timeout.aborted) {
-      throw new KQueueyError("DEADLINE_EXCEEDED", `${url.origin} did not respond in time`);
+      throw new KQueueyError("DEADLINE_EXCEEDED", `${result.address} did not respond in time`);
     }
-    failure.why = `the leader ${url.origin} is unreachable from this machine: ${result}`;
+    failure.why = `the leader ${result.address} is unreachable from this machine: ${result.message}`;
     return undefined;
   }
   failure.why = undefined;
-  if (result.response.status === 421) return undefined;
-  const { response, text } = result;
+  const { url, status, text } = result;
+  if (status === MISDIRECTED_STATUS) return undefined;
   const json = parse(text);
-  if (response.ok && json !== undefined) return json;
+  if (status === 200 && json !== undefined) return json;
   // A plain-text 503 comes from the HTTP layer of a node that has just started or cannot serve now.
-  if (response.status === 503 && json === undefined) return undefined;
+  if (status === 503 && json === undefined) return undefined;
   const { code, message = text.trim() } = json ?? {};
-  if (response.status === 404) {
+  if (status === 404) {
     const why = "the node is older than this command: upgrade all nodes first";
     throw new KQueueyError("UNSUPPORTED", `${url.origin} does not support ${url.pathname}: ${why}`);
   }
-  throw new KQueueyError(codeOf(code, response.status), String(message));
-}
-
-/** Returns the response with its body, or the reason if no complete response arrived. */
-async function exchange(
-  url: URL,
-  init: RequestInit,
-): Promise<{ readonly response: Response; readonly text: string } | string> {
-  try {
-    const response = await fetch(url, init);
-    return { response, text: await response.text() };
-  } catch (error) {
-    return String(causeOf(error));
-  }
+  throw new KQueueyError(codeOf(code, status), String(message));
 }
 
 function codeOf(code: unknown, status: number): KQueueyError["code"] {

@@ -1,5 +1,6 @@
 /** Checks one node from the outside for `kqueuey doctor`: its response time, clock and metrics. */
 import { errorMessage } from "@kqueuey/contract";
+import type { NodeHttp } from "../cluster/node-http.ts";
 import { formatShortDuration } from "../render/progress.ts";
 import { type Finding, findingOf } from "./finding.ts";
 import { checkMemory, checkRoundTrips, type MetricLookup, parseMetrics } from "./metric-checks.ts";
@@ -17,7 +18,7 @@ export interface NodeToCheck {
   readonly id: number;
   readonly clientUrl: string;
   readonly conditions: readonly string[];
-  readonly authHeaders: Readonly<Record<string, string>>;
+  readonly http: NodeHttp;
   readonly signal: AbortSignal;
 }
 
@@ -25,6 +26,9 @@ const ROUNDS = 3;
 const SLOW_RESPONSE_MS = 100;
 const SLOW_SYNC_MS = 50;
 const SLOW_ITERATION_MS = 500;
+/** How long a node's own address may take to respond before the node is checked through the endpoint instead. */
+const DIRECT_TIMEOUT_MS = 5_000;
+const METRICS_PATH = "/metrics?queues=0";
 const GIB = 1_073_741_824;
 
 /** Checks a node. An unreachable node is a finding, not an error. */
@@ -43,11 +47,19 @@ export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
             what: latencyText,
             next: "check whether it is overloaded or far from this machine",
           };
-    const { findings, version } = await readMetrics(node, where);
+    const response = await node.http.fetchAdvertised(node, {
+      path: METRICS_PATH,
+      signal: node.signal,
+    });
+    const { findings, version } = checkMetrics(response.status, await response.text(), where);
     return { findings: [...conditionFindings, speed, ...findings], clockOffsetMs, version };
   } catch (error) {
     const why = errorMessage(error);
     const what = `${node.clientUrl} is unreachable from this machine: ${why}`;
+    const forwarded = await checkThroughEndpoint(node, where, why);
+    if (forwarded !== undefined) {
+      return { ...forwarded, findings: [...conditionFindings, ...forwarded.findings] };
+    }
     const next = "check that the node is running and that no firewall blocks it";
     const finding: Finding = { severity: "critical", where, what, next };
     return {
@@ -58,16 +70,36 @@ export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
   }
 }
 
+/** Checks a node whose own address cannot be used, as is normal behind a load balancer or a port-forward. */
+async function checkThroughEndpoint(
+  node: NodeToCheck,
+  where: string,
+  why: string,
+): Promise<NodeCheck | undefined> {
+  const request = { path: METRICS_PATH, signal: node.signal };
+  const response = await node.http.forward(node, request).catch(() => undefined);
+  // A rejected access key says nothing about the node, because the endpoint itself rejects it.
+  if (response?.status !== 200) return undefined;
+  const { findings, version } = checkMetrics(response.status, response.text, where);
+  const what = `checked through the endpoint, without latency and clock, because ${node.clientUrl} cannot be used from this machine: ${why}`;
+  return {
+    findings: [{ severity: "ok", where, what }, ...findings],
+    clockOffsetMs: undefined,
+    version,
+  };
+}
+
 /** Measures latency and clock offset. The fastest of several responses best approximates the round-trip time. */
-async function measureLatency({
-  clientUrl,
-  signal,
-}: NodeToCheck): Promise<{ readonly tookMs: number; readonly clockMs: number | undefined }> {
+async function measureLatency(
+  node: NodeToCheck,
+): Promise<{ readonly tookMs: number; readonly clockMs: number | undefined }> {
+  const timeout = AbortSignal.timeout(DIRECT_TIMEOUT_MS);
+  const request = { path: "/healthz", signal: AbortSignal.any([node.signal, timeout]) };
   let tookMs = Number.POSITIVE_INFINITY;
   let clockMs: number | undefined;
   for (let round = 0; round < ROUNDS; round++) {
     const beganMs = performance.now();
-    const response = await fetch(new URL("/healthz", clientUrl), { signal });
+    const response = await node.http.fetchAdvertised(node, request);
     await response.arrayBuffer();
     tookMs = Math.min(tookMs, performance.now() - beganMs);
     const date = Date.parse(response.headers.get("date") ?? "");
@@ -77,15 +109,13 @@ async function measureLatency({
   return { tookMs, clockMs };
 }
 
-async function readMetrics(
-  { clientUrl, authHeaders, signal }: NodeToCheck,
+function checkMetrics(
+  status: number,
+  text: string,
   where: string,
-): Promise<{ readonly findings: readonly Finding[]; readonly version: string | undefined }> {
-  const url = new URL("/metrics?queues=0", clientUrl);
-  const response = await fetch(url, { headers: authHeaders, signal });
-  const text = await response.text();
-  if (!response.ok) {
-    const what = `its metrics cannot be read (HTTP ${response.status}): disk and memory were not checked`;
+): Pick<NodeCheck, "findings" | "version"> {
+  if (status !== 200) {
+    const what = `its metrics cannot be read (HTTP ${status}): disk and memory were not checked`;
     const next = "use an access key that has the watch right";
     return { findings: [{ severity: "warning", where, what, next }], version: undefined };
   }

@@ -1,4 +1,4 @@
-/** The console's client for the membership API: plain JSON at `/members`, which only the leader serves. */
+/** The console's client for the membership API: plain JSON at `/members`, which any node forwards to the leader. */
 import { authorizationOf } from "@kqueuey/contract";
 import { sentence } from "../text/format.ts";
 import { accessKey } from "./clients.ts";
@@ -22,7 +22,7 @@ export interface NextLevel {
 }
 
 type FailedResponse =
-  /** This node is not the leader. `leaderUrl` is undefined if there is no leader. */
+  /** This node could not reach the leader, or the leader is too old to accept forwarded requests. `leaderUrl` is undefined if there is no leader. */
   | {
       readonly kind: "elsewhere";
       readonly leaderUrl: string | undefined;
@@ -132,11 +132,11 @@ async function callMembersApi({
     return {
       kind: "elsewhere",
       leaderUrl,
-      message: "This node is no longer the leader. Use the leader's console.",
+      message: "This node could not forward the request to the leader. Try again.",
     };
   }
   const message = typeof body["message"] === "string" ? body["message"] : undefined;
-  if (response.status === 503) {
+  if (response.status === 503 || response.status === 504) {
     const isOutcomeUnknown = body["code"] === "OUTCOME_UNKNOWN";
     const why = message ?? "The cluster has no leader.";
     return { kind: "elsewhere", leaderUrl: undefined, message: why, isOutcomeUnknown };

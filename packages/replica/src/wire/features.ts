@@ -39,11 +39,15 @@ export const WIDE_WINDOW = "wide-window";
 /** The node reports the lineage of its data and compares it with that of its peers. See lineage-filter.ts. */
 export const LINEAGE = "lineage";
 
+/** The node's host serves administration requests that other nodes relay to it. See the server's peer-relay.ts. */
+export const ADMIN_RELAY = "admin-relay";
+
 /**
  * The features of this version, beyond version 1 of the frames. A name is added together with the code that implements
  * it, and is never reused.
  */
 export const FEATURES: readonly string[] = [
+  ADMIN_RELAY,
   CALL_IDS,
   CONDITIONS,
   PEER_REPAIR,

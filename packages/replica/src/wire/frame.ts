@@ -20,6 +20,8 @@
  *     dedup       u8 12 · u16 group · dedup message      needs the feature `request-ages`
  *     traced      u8 13 · text call id · as request      needs the feature `call-ids`
  *
+ * Kinds 64 and 65 are reserved for the server's peer-relay.ts, which takes them before they reach the engine.
+ *
  * The decoder accepts any bytes and returns undefined if they are malformed. A kind above those in the table is from a
  * newer version. Such frames are ignored, so that later versions can add kinds.
  */

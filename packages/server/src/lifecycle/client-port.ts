@@ -5,7 +5,7 @@
  */
 import { randomUUID } from "node:crypto";
 import type { MonotonicMs } from "@kqueuey/base";
-import { STREAM_PATH } from "@kqueuey/contract";
+import { NODE_HEADER, STREAM_PATH } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
 import { ACCESS_PATH_PREFIX, createAccessHandler } from "../api/admin/access-handler.ts";
 import { createBackupHandler } from "../api/admin/backup-handler.ts";
@@ -14,6 +14,7 @@ import {
   createConsoleHandler,
   isConsoleRequest,
 } from "../api/admin/console-handler.ts";
+import { forwardToLeader, forwardToNamedNode } from "../api/admin/forwarding.ts";
 import { createHealthHandlers } from "../api/admin/health.ts";
 import { createLostHandler } from "../api/admin/lost-messages-handler.ts";
 import {
@@ -67,6 +68,7 @@ import type { Logger } from "../observe/log.ts";
 import { CallMetrics } from "../observe/metrics/call-metrics.ts";
 import { memoryBudgetOf } from "../observe/metrics/memory-budget.ts";
 import { type MetricSources, renderNodeMetrics } from "../observe/metrics/node-metrics.ts";
+import type { PeerRelay } from "../transport/peer-relay.ts";
 
 type HealthSources = Parameters<typeof createHealthHandlers>[0];
 
@@ -81,6 +83,7 @@ export interface ClientPortDeps {
   readonly engine: NodeEngine;
   readonly settings: ClusterSettings;
   readonly members: Members;
+  readonly relay: PeerRelay;
   readonly conditions: Conditions;
   readonly access: Pick<NodeAccess, "access" | "keys">;
   readonly certificate: Certificate | undefined;
@@ -253,16 +256,11 @@ export class ClientPort {
       (request) => access.connectionCallerOf(credentialsOf(request, this.#origins)),
       (caller, ...upgrade) => this.#stream.upgrade(...upgrade, caller),
     );
-    const { engine, settings } = this.#deps;
-    const members = this.#membersHandlerDeps();
+    const { settings } = this.#deps;
     const probes = createHealthHandlers({ nodeId, ...health }, this.#internalBroker);
     const handlers = new Map<GuardedPath, PlainHandler | NodeHandler>([
       ...probes,
-      ["/metrics", createMetricsHandler((...selection) => this.#exposeMetrics(...selection))],
-      ["/lostz", createLostHandler(() => engine.replica(CATALOGUE))],
-      ["/backup", createBackupHandler(engine, settings, nodeClock)],
-      ["/members", createMembersHandler(members)],
-      ["/join", createJoinHandler(members)],
+      ...this.#adminHandlers(),
       [ACCESS_PATH_PREFIX, createAccessHandler(keys, access)],
     ]);
     return {
@@ -281,6 +279,28 @@ export class ClientPort {
       ],
       upgrades: [stream],
     };
+  }
+
+  /** The administration handlers. Any node serves a backup itself, and forwards the other requests if necessary. */
+  #adminHandlers(): [GuardedPath, PlainHandler | NodeHandler][] {
+    const { engine, relay, settings } = this.#deps;
+    const self = this.#config.nodeId;
+    const deps = { relay, self, leader: () => engine.replica(CATALOGUE)?.role.leader ?? 0 };
+    const members = this.#membersHandlerDeps();
+    const metrics = createMetricsHandler((...selection) => this.#exposeMetrics(...selection));
+    const lost = createLostHandler(() => engine.replica(CATALOGUE));
+    const backup = createBackupHandler(engine, settings, nodeClock);
+    const namedBackup: NodeHandler = (request, response) => {
+      response.setHeader(NODE_HEADER, self);
+      backup(request, response);
+    };
+    return [
+      ["/metrics", forwardToNamedNode("/metrics", metrics, deps)],
+      ["/lostz", forwardToNamedNode("/lostz", lost, deps)],
+      ["/backup", namedBackup],
+      ["/members", forwardToLeader("/members", createMembersHandler(members), deps)],
+      ["/join", forwardToLeader("/join", createJoinHandler(members), deps)],
+    ];
   }
 
   #membersHandlerDeps(): MembersHandlerDeps {

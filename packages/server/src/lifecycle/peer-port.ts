@@ -9,6 +9,7 @@ import type { ServerConfig } from "../config/spec.ts";
 import { nodeRandom } from "../host/random.ts";
 import type { Logger } from "../observe/log.ts";
 import { PeerLog } from "../observe/peer-log.ts";
+import type { PeerRelay } from "../transport/peer-relay.ts";
 import type { PeerSockets } from "../transport/peer-sockets.ts";
 import { type PeerAddress, type PeerRejection, Transport } from "../transport/transport.ts";
 
@@ -30,6 +31,8 @@ export interface PeerPortDeps {
   readonly sockets?: PeerSockets | undefined;
   readonly engine: NodeEngine;
   readonly logger: Logger;
+  /** Takes the frames that carry forwarded administration requests. */
+  readonly relay?: Pick<PeerRelay, "onFrame">;
   /** Called when accepting a connection fails. */
   onAcceptError(error: Error): void;
   /** Called when a peer reports that this node was removed from the cluster. */
@@ -82,7 +85,9 @@ export function createPeerPort(config: ServerConfig, deps: PeerPortDeps): Transp
       admit: (from, incarnation) => admitPeer(engine, from, incarnation),
     },
     {
-      onFrame: (from, channel, frame) => engine.onFrame(from, channel, frame),
+      onFrame: (from, channel, frame) => {
+        if (deps.relay?.onFrame(from, frame) !== true) engine.onFrame(from, channel, frame);
+      },
       onPeerUp: (peer, channel) => {
         engine.onPeerUp(peer, channel);
         if (channel === "main") log.up(peer);

@@ -10,6 +10,7 @@ import { Conditions } from "../../src/observe/conditions.ts";
 import { createLogger } from "../../src/observe/log.ts";
 import { Histogram } from "../../src/observe/metrics/histogram.ts";
 import { MemoryCluster } from "../../src/testing/memory-cluster.ts";
+import { PeerRelay } from "../../src/transport/peer-relay.ts";
 
 export interface GuardedNode extends AsyncDisposable {
   readonly url: string;
@@ -50,6 +51,7 @@ export async function startGuardedNode(changes: Partial<ServerConfig> = {}): Pro
     conditions,
     access,
     certificate: undefined,
+    relay: new PeerRelay({ isAvailable: () => false, send: () => false, onFault: () => undefined }),
     logger,
     health: {
       unreadyReason: () => undefined,

@@ -1,5 +1,6 @@
 /** Tests listing and discarding lost messages with `kqueuey cluster lost`. */
 import type { RequestListener } from "node:http";
+import { NODE_HEADER } from "@kqueuey/contract";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { type CommandLine, setUp } from "../../testing/command-line.ts";
 import { startHttpNode } from "../../testing/http-node.ts";
@@ -13,19 +14,22 @@ async function run(messages: readonly object[], ...args: string[]) {
   const requests: string[] = [];
   vi.stubGlobal("fetch", async (url: URL, init: RequestInit) => {
     requests.push(`${init.method ?? "GET"} ${url.href} ${init.body ?? ""}`.trim());
-    return Response.json({ isLeader: true, count: messages.length, messages });
+    return Response.json(
+      { isLeader: true, count: messages.length, messages },
+      { headers: { [NODE_HEADER]: url.searchParams.get("node") ?? "" } },
+    );
   });
   const t = setUp();
   const nodes = [1, 2, 3].map((id) => ({ clientUrl: `http://node-${id}:9324` }));
   t.spy.stubStatus(nodes, { leader: 2 });
-  return { ...(await t.run("cluster", "lost", ...args)), requests };
+  return { ...(await t.run("cluster", "lost", "-e", "proxy:9324", ...args)), requests };
 }
 
 /** A command line whose cluster has one node with this HTTP handler. */
 async function withLeader(handler: RequestListener): Promise<CommandLine> {
   const { url: clientUrl, close } = await startHttpNode(handler);
   onTestFinished(close);
-  const t = setUp();
+  const t = setUp({ env: { KQUEUEY_ENDPOINT: clientUrl } });
   t.spy.stubStatus([{ clientUrl }]);
   return t;
 }
@@ -38,7 +42,7 @@ test("cluster lost lists the lost messages that the leader reports", async () =>
   const { code, out, requests } = await run([LOST]);
   expect(code).toBe(0);
   expect(out).toBe("1 lost\n\nQUEUE   MESSAGE ID\norders  a-uuid\n");
-  expect(requests).toEqual(["GET http://node-2:9324/lostz"]);
+  expect(requests).toEqual(["GET http://proxy:9324/lostz?node=2"]);
 });
 
 test.each(["--discard", "--give-up"])(
@@ -46,9 +50,9 @@ test.each(["--discard", "--give-up"])(
   async (flag) => {
     const { out, requests } = await run([LOST], flag, "--json");
     expect(JSON.parse(out)).toEqual({ count: 1, discarded: 1, givenUp: 1, messages: [LOST] });
-    const request = '/lostz {"messages":[{"entry":7,"offset":30}]}';
+    const request = '{"messages":[{"entry":7,"offset":30}]}';
     expect(requests.slice(1)).toEqual(
-      [2, 1, 3].map((id) => `POST http://node-${id}:9324${request}`),
+      [2, 1, 3].map((id) => `POST http://proxy:9324/lostz?node=${id} ${request}`),
     );
   },
 );

@@ -1,14 +1,18 @@
 /** `kqueuey cluster lost`: lists messages whose bodies are lost on all replicas, and discards them on request. */
-import { type ErrorCode, isRecord, KQueueyError } from "@kqueuey/contract";
+import { type ErrorCode, errorMessage, isRecord, KQueueyError } from "@kqueuey/contract";
 import { type Command, Option } from "commander";
 import {
   addClusterOptions,
-  authHeadersFor,
   type ClusterOptions,
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
-import { causeOf } from "../../cluster/fetch-failure.ts";
+import {
+  type NodeAddress,
+  NodeHttp,
+  type NodeRequest,
+  NoResponse,
+} from "../../cluster/node-http.ts";
 import type { CliContext } from "../../environment.ts";
 import { renderTable } from "../../render/table.ts";
 
@@ -58,12 +62,12 @@ async function clusterLost(context: CliContext, options: LostOptions): Promise<v
       "the cluster has no leader, so lost messages cannot be listed: try again",
     );
   }
-  const authHeaders = authHeadersFor(context, options);
+  const http = new NodeHttp(context, options, status);
   const signal = AbortSignal.any([
     context.signal,
     AbortSignal.timeout(options.timeout ?? TIMEOUT_MS),
   ]);
-  const body = await requestLost(context, leader.clientUrl, { headers: authHeaders, signal });
+  const body = await requestLost(context, http, leader, { signal });
   if (isRecord(body) && body["isLeader"] === false) {
     const why = `node ${leader.id} is no longer the leader and has no list of lost messages`;
     throw new KQueueyError("UNAVAILABLE", `${why}: try again`);
@@ -73,19 +77,13 @@ async function clusterLost(context: CliContext, options: LostOptions): Promise<v
     (options.discard === true || options.giveUp === true) && messages.length > 0;
   if (shouldDiscard) {
     const refs = messages.map(({ entry, offset }) => ({ entry, offset }));
-    const headers = { "content-type": "application/json", ...authHeaders };
-    const discardRequest = {
-      method: "POST",
-      headers,
-      body: JSON.stringify({ messages: refs }),
-      signal,
-    };
-    await requestLost(context, leader.clientUrl, discardRequest);
+    const discardRequest = { json: { messages: refs }, signal };
+    await requestLost(context, http, leader, discardRequest);
     // Also send the discard request to the followers, because one of them may become the next leader. Failures are
     // ignored.
     const others = status.nodes.filter(({ id, healthy }) => healthy && id !== leader.id);
     await Promise.allSettled(
-      others.map(({ clientUrl }) => requestLost(context, clientUrl, discardRequest)),
+      others.map((node) => requestLost(context, http, node, discardRequest)),
     );
   }
   const discarded = shouldDiscard ? messages.length : 0;
@@ -112,19 +110,21 @@ function renderLost(result: {
 
 async function requestLost(
   context: CliContext,
-  clientUrl: string,
-  init: RequestInit,
+  http: NodeHttp,
+  node: NodeAddress,
+  request: Omit<NodeRequest, "path">,
 ): Promise<unknown> {
-  const url = new URL("/lostz", clientUrl);
   try {
-    const response = await fetch(url, init);
-    if (response.ok) return await response.json();
-    const why = `${url.href} returned HTTP ${response.status}: ${(await response.text()).trim()}`;
-    throw new KQueueyError(ERROR_BY_STATUS[response.status] ?? "UNAVAILABLE", why);
+    const { url, status, text } = await http.request(node, { path: "/lostz", ...request });
+    if (status === 200) return JSON.parse(text);
+    const why = `${url.href} returned HTTP ${status}: ${text.trim()}`;
+    throw new KQueueyError(ERROR_BY_STATUS[status] ?? "UNAVAILABLE", why);
   } catch (error) {
     if (error instanceof KQueueyError) throw error;
     context.signal.throwIfAborted();
-    throw new KQueueyError("UNAVAILABLE", `${url.href} is unreachable: ${String(causeOf(error))}`);
+    const what =
+      error instanceof NoResponse ? `${error.address} is unreachable` : "invalid response";
+    throw new KQueueyError("UNAVAILABLE", `node ${node.id}: ${what}: ${errorMessage(error)}`);
   }
 }
 

@@ -3,12 +3,12 @@ import type { ClusterStatus } from "@kqueuey/client";
 import type { Command } from "commander";
 import {
   addClusterOptions,
-  authHeadersFor,
   type ClusterOptions,
   CommandExit,
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
+import { NodeHttp } from "../../cluster/node-http.ts";
 import { type Finding, findingsToJson, SEVERITIES, worstOf } from "../../doctor/finding.ts";
 import { checkNode, type NodeCheck } from "../../doctor/node-check.ts";
 import type { CliContext } from "../../environment.ts";
@@ -42,13 +42,13 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
     { ...options, timeout: options.timeout ?? TIMEOUT_MS },
     (client) => client.clusterStatus({ signal: context.signal }),
   );
-  const authHeaders = authHeadersFor(context, options);
+  const http = new NodeHttp(context, options, status);
   const signal = AbortSignal.any([context.signal, AbortSignal.timeout(TIMEOUT_MS)]);
   const checks = await Promise.all(
     status.nodes
       .filter(({ clientUrl }) => clientUrl !== "")
       .map(({ id, clientUrl, conditions }) =>
-        checkNode({ id, clientUrl, conditions, authHeaders, signal }),
+        checkNode({ id, clientUrl, conditions, http, signal }),
       ),
   );
   // After Ctrl-C, the cancelled checks would be reported as unreachable nodes.

@@ -60,7 +60,7 @@ function Actions({ id, members, onChange }: ActionsProps): ReactNode {
   return <MemberActions member={member} members={members} onChange={onChange} />;
 }
 
-/** Explains where members are managed. Only the leader's console can change them. */
+/** Explains where members are managed. A leader of an older version accepts changes only in its own console. */
 function ManagementHint({
   response,
 }: {
