@@ -12,7 +12,7 @@
 
 export type { CatalogueEntry, Creation } from "./catalogue/catalogue.ts";
 export { SETTING_PREFIX } from "./catalogue/setting-prefix.ts";
-export { SETTING_TEXT, type SettingView } from "./catalogue/settings-view.ts";
+export { SETTING_TEXT, type SettingPage, type SettingView } from "./catalogue/settings-view.ts";
 export type {
   DeadLetter,
   FifoAttributes,

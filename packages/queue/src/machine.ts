@@ -8,7 +8,12 @@
 import type { ClusterTimeMs, GroupId, LogIndex } from "@kqueuey/base";
 import { assert, StateHasher } from "@kqueuey/base";
 import type { CatalogueEntry } from "./catalogue/catalogue.ts";
-import { findSetting, listSettings, type SettingView } from "./catalogue/settings-view.ts";
+import {
+  findSetting,
+  listSettings,
+  type SettingPage,
+  type SettingView,
+} from "./catalogue/settings-view.ts";
 import type { QueueAttributes, Texts } from "./commands/attributes.ts";
 import { type CommandKind, REQUEST_HASH, requestIdBytes } from "./commands/command.ts";
 import { validateCommand } from "./commands/command-validation.ts";
@@ -390,8 +395,8 @@ export class QueueMachine {
   }
 
   /** Lists the cluster settings whose names start with `prefix`, sorted by name. Raft group 0 only. */
-  settings(prefix: string): readonly SettingView[] {
-    return listSettings(this.#core, prefix);
+  settings(prefix: string, page?: SettingPage): readonly SettingView[] {
+    return listSettings(this.#core, prefix, page);
   }
 
   /** A counter that increases whenever any queue or setting is created, updated or deleted. */

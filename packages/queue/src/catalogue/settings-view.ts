@@ -15,6 +15,12 @@ export interface SettingView {
   readonly value: string;
 }
 
+/** Selects at most `limit` settings whose names sort after `after`. */
+export interface SettingPage {
+  readonly after: string;
+  readonly limit: number;
+}
+
 /** Returns the value of a setting, or undefined if it is not set. `name` does not include `SETTING_PREFIX`. */
 export function findSetting({ catalogue, queues }: Core, name: string): string | undefined {
   const entry = catalogue.byName(SETTING_PREFIX + name);
@@ -23,8 +29,12 @@ export function findSetting({ catalogue, queues }: Core, name: string): string |
 }
 
 /** Lists the settings whose names start with `prefix`, sorted by name. */
-export function listSettings(core: Core, prefix: string): readonly SettingView[] {
-  const named = { prefix: SETTING_PREFIX + prefix, after: "", limit: Number.POSITIVE_INFINITY };
+export function listSettings(
+  core: Core,
+  prefix: string,
+  { after, limit }: SettingPage = { after: "", limit: Number.POSITIVE_INFINITY },
+): readonly SettingView[] {
+  const named = { prefix: SETTING_PREFIX + prefix, after: SETTING_PREFIX + after, limit };
   return core.catalogue.list(named).flatMap(({ queueId, name }) => {
     const value = core.queues.get(queueId)?.extra.get(SETTING_TEXT);
     return value === undefined ? [] : [{ name: name.slice(SETTING_PREFIX.length), value }];

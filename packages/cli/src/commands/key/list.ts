@@ -6,6 +6,8 @@ import type { CliContext } from "../../environment.ts";
 import { renderTable } from "../../render/table.ts";
 import { limitsOf, rightsOf } from "./format.ts";
 
+const PAGE_KEYS = 1_000;
+
 /** Registers `kqueuey key list`. */
 export function addKeyList(parent: Command, context: CliContext): void {
   const command = parent
@@ -18,9 +20,18 @@ export function addKeyList(parent: Command, context: CliContext): void {
     "kqueuey key list",
     "kqueuey key list --json | jq -r '.keys[].id'",
   ]).action(async (options: ClusterOptions) => {
-    const response = await callAccessApi(context, options, { method: "GET", path: "keys" });
-    const keys: readonly AccessResponse[] = Array.isArray(response["keys"]) ? response["keys"] : [];
-    print(context, options, { json: response, text: renderKeys(keys) });
+    const keys: AccessResponse[] = [];
+    for (let after = ""; ; ) {
+      // An older node ignores the parameters and returns all keys.
+      const path = `keys?limit=${PAGE_KEYS}&after=${encodeURIComponent(after)}`;
+      const { nextAfter, ...page } = await callAccessApi(context, options, { method: "GET", path });
+      for (const key of Array.isArray(page["keys"]) ? page["keys"] : []) keys.push(key);
+      if (typeof nextAfter !== "string") {
+        print(context, options, { json: { ...page, keys }, text: renderKeys(keys) });
+        return;
+      }
+      after = nextAfter;
+    }
   });
 }
 

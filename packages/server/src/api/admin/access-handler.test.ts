@@ -14,8 +14,8 @@ function setUp() {
   const call = (method: string, path: string, body: object = {}) =>
     handler.handle({
       method,
-      path: `/access/${path}`,
-      query: "",
+      path: `/access/${path.split("?")[0]}`,
+      query: path.split("?")[1] ?? "",
       header: (name) => (name === "content-type" ? "application/json" : undefined),
       body: new TextEncoder().encode(JSON.stringify(body)),
       origin: "http://node:9324",
@@ -33,6 +33,25 @@ test("an access key can be created, rotated and revoked over HTTP", async () => 
   expect((await call("POST", "keys/shop/rotate")).status).toBe(201);
   expect((await call("DELETE", "keys/shop")).status).toBe(200);
   expect(admin.list()).toEqual([]);
+});
+
+test("the key list is paged on request, and is complete otherwise", async () => {
+  const { admin, ask: call } = setUp();
+  const ids = Array.from({ length: 1_001 }, (_, at) => `key_${1_000 + at}`);
+  for (const id of ids) await admin.create(id, ["all"], "ops");
+  const list = async (query: string): Promise<unknown> =>
+    JSON.parse(String((await call("GET", `keys?${query}`)).body));
+  const keys = ids.map((id) => ({ id }));
+  expect(await list("")).toMatchObject({ keys });
+  expect(await list("limit=1000")).toMatchObject({
+    keys: keys.slice(0, -1),
+    nextAfter: "key_1999",
+  });
+  expect(await list("limit=1000&after=key_1999")).toMatchObject({ keys: keys.slice(-1) });
+  expect(await list("limit=1000&after=key_1999")).not.toHaveProperty("nextAfter");
+  for (const limit of ["0", "1001", "x"]) {
+    expect(await list(`limit=${limit}`)).toMatchObject({ code: "INVALID_ARGUMENT" });
+  }
 });
 
 test("a request to an unknown /access path returns 501 and changes no key", async () => {

@@ -3,6 +3,7 @@
  * to callers that may administer the cluster. Request bodies must be JSON, which a browser does not send cross-origin
  * without a preflight request; this prevents cross-site request forgery.
  */
+import { setImmediate } from "node:timers/promises";
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import type { KeyAdmin } from "../../auth/keys/key-admin.ts";
 import { type KeyLimits, LIMIT_NAMES } from "../../auth/limits/rate-limiter.ts";
@@ -16,6 +17,9 @@ export const ACCESS_PATH_PREFIX = "/access/";
 
 /** Default grace period during which the old secret keeps working after a rotation. */
 const KEEP_OLD_MS = 86_400_000;
+
+/** The maximum number of keys in one page of the list. */
+const PAGE_KEYS_MAX = 1_000;
 
 /** What the handler needs from the node's authentication. */
 export interface AccessHandlerAuth {
@@ -56,7 +60,7 @@ async function dispatch(
   const route = id === undefined ? [resource] : [resource, "ID", ...verbs];
   switch (`${method} ${route.join("/")}`) {
     case "GET keys":
-      return { keys: admin.list() };
+      return listKeys(admin, new URLSearchParams(request.query));
     case "POST keys": {
       const body = readBody(request);
       return admin.create(
@@ -86,6 +90,26 @@ async function dispatch(
     default:
       throw new KQueueyError("UNSUPPORTED", `unknown endpoint ${method} ${path}: ${ENDPOINT_LIST}`);
   }
+}
+
+/** Returns one page if the query has a `limit`. Otherwise it returns all keys, and lets other work run between pages. */
+async function listKeys(admin: KeyAdmin, query: URLSearchParams): Promise<object> {
+  const limit = query.get("limit");
+  let after: string | undefined = query.get("after") ?? "";
+  if (limit !== null) {
+    const isValid = /^[1-9]\d*$/.test(limit) && Number(limit) <= PAGE_KEYS_MAX;
+    if (isValid) return admin.listPage(after, Number(limit));
+    const text = `limit must be an integer from 1 to ${PAGE_KEYS_MAX}`;
+    throw new KQueueyError("INVALID_ARGUMENT", text);
+  }
+  const keys: object[] = [];
+  while (after !== undefined) {
+    const page = admin.listPage(after, PAGE_KEYS_MAX);
+    keys.push(...page.keys);
+    after = page.nextAfter;
+    await setImmediate();
+  }
+  return { keys };
 }
 
 const ENDPOINT_LIST =

@@ -73,10 +73,20 @@ export class KeyAdmin {
   }
 
   list(): readonly KeyInfo[] {
-    return this.#deps.settings.list(KEY_PREFIX).flatMap(({ name, value }) => {
+    return this.listPage("", Number.POSITIVE_INFINITY).keys;
+  }
+
+  /** Lists up to `limit` keys whose ids sort after `after`. If more may follow, `nextAfter` continues the list. */
+  listPage(
+    after: string,
+    limit: number,
+  ): { readonly keys: readonly KeyInfo[]; readonly nextAfter: string | undefined } {
+    const settings = this.#deps.settings.list(KEY_PREFIX, { after: KEY_PREFIX + after, limit });
+    const keys = settings.flatMap(({ name, value }) => {
       const record = readKeyRecord(value);
       return record === undefined ? [] : [this.#infoOf(name.slice(KEY_PREFIX.length), record)];
     });
+    return { keys, nextAfter: settings[limit - 1]?.name.slice(KEY_PREFIX.length) };
   }
 
   show(id: string): KeyInfo {

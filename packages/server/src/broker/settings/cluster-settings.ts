@@ -2,6 +2,7 @@
  * A small replicated key-value store for data that every node needs, such as access keys, paused queues and membership
  * records. Values are replicated like queues and are read from the local node's memory.
  */
+import type { SettingPage } from "@kqueuey/queue";
 
 /** One named value. */
 export interface Setting {
@@ -14,7 +15,7 @@ export interface ClusterSettings {
   /** Returns the value from the local replica, or undefined if it is not set. */
   get(name: string): string | undefined;
   /** Returns the settings whose names start with `prefix`, sorted by name. */
-  list(prefix: string): readonly Setting[];
+  list(prefix: string, page?: SettingPage): readonly Setting[];
   /**
    * Sets a value cluster-wide and resolves once the local replica has applied it. With `only`, this is a
    * compare-and-set that returns false unless the current value is `only.from` (undefined means unset). Rejects with a
@@ -44,10 +45,11 @@ export function memorySettings(): ClusterSettings {
   };
   return {
     get: (name) => values.get(name),
-    list: (prefix) =>
+    list: (prefix, page) =>
       [...values.keys()]
-        .filter((name) => name.startsWith(prefix))
+        .filter((name) => name.startsWith(prefix) && name > (page?.after ?? ""))
         .sort()
+        .slice(0, page?.limit)
         .map((name) => ({ name, value: values.get(name) ?? "" })),
     put(name, value, only) {
       if (only !== undefined && values.get(name) !== only.from) return Promise.resolve(false);

@@ -4,7 +4,7 @@
  */
 import { encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { type QueueMachine, SETTING_PREFIX, SETTING_TEXT } from "@kqueuey/queue";
+import { type QueueMachine, SETTING_PREFIX, SETTING_TEXT, type SettingPage } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
@@ -42,8 +42,8 @@ export class ReplicatedSettings implements ClusterSettings {
     return this.#machine?.setting(name);
   }
 
-  list(prefix: string): readonly Setting[] {
-    return this.#machine?.settings(prefix) ?? [];
+  list(prefix: string, page?: SettingPage): readonly Setting[] {
+    return this.#machine?.settings(prefix, page) ?? [];
   }
 
   async put(
