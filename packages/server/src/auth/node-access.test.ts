@@ -2,11 +2,11 @@
 import { monotonic } from "@kqueuey/base";
 import { expect, test, vi } from "vitest";
 import { loadConfig } from "../config/load.ts";
+import { SealingKey } from "../host/sealing-key.ts";
 import { Conditions } from "../observe/conditions.ts";
 import { createLogger } from "../observe/log.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { KEY_PREFIX } from "./keys/key-record.ts";
-import { SealingKey } from "./keys/sealing-key.ts";
 import { NodeAccess } from "./node-access.ts";
 
 test("a node that lacks a sealing key is not ready, unless it verifies some keys and no peer does better", async () => {

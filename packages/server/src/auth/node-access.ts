@@ -8,6 +8,7 @@ import { formatAddress } from "../config/parse.ts";
 import { readSealingKeys } from "../config/sealing-keys.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { nodeClock } from "../host/clock.ts";
+import { SealingKey } from "../host/sealing-key.ts";
 import {
   type NodeSecurity,
   securityFlags,
@@ -23,7 +24,6 @@ import { exposureWarning } from "./exposure-warning.ts";
 import { ClusterKeys } from "./keys/cluster-keys.ts";
 import { KeyAdmin, SECURED_SETTING } from "./keys/key-admin.ts";
 import { KeyFile } from "./keys/key-file.ts";
-import { SealingKey } from "./keys/sealing-key.ts";
 import { QueuePolicies } from "./policy/queue-policies.ts";
 import { cacheUntilChanged, createChangeCounter } from "./setting-changes.ts";
 

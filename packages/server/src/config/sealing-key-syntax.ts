@@ -8,7 +8,7 @@ import { configInvalid } from "./startup-errors.ts";
 const TEXT_MIN = 32;
 const FORM = `at least ${TEXT_MIN} characters; generate one with \`openssl rand -base64 32\``;
 
-/** The text from which auth/keys/sealing-key.ts derives an encryption key. */
+/** The text from which host/sealing-key.ts derives an encryption key. */
 export type SealingKeyText = string;
 
 /**

@@ -5,12 +5,12 @@
 import type { X509Certificate } from "node:crypto";
 import { createServer } from "node:net";
 import { errorMessage } from "@kqueuey/contract";
-import { SealingKey } from "../auth/keys/sealing-key.ts";
 import { type Address, formatAddress } from "../config/parse.ts";
 import { readSealingKeys } from "../config/sealing-keys.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { configInvalid } from "../config/startup-errors.ts";
 import { CertificateFolder } from "../host/certificates.ts";
+import { SealingKey } from "../host/sealing-key.ts";
 import { type NodeSecurity, securityOf } from "./node-security.ts";
 
 /** Returns the node's security settings. Throws CONFIG_INVALID if a port, certificate or key file is unusable. */

@@ -1,14 +1,14 @@
 /**
  * Looks up the access keys that are stored in the cluster's replicated settings. Lookups read this node's replica, so a
  * new or revoked key takes effect as soon as the node applies the change. Secrets are stored encrypted; the encryption
- * key is called the sealing key (see sealing-key.ts).
+ * key is called the sealing key (see host/sealing-key.ts).
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
+import { SealingKey } from "../../host/sealing-key.ts";
 import { Rights } from "../key-rights.ts";
 import { KEY_PREFIX, type KeyRecord, readKeyRecord } from "./key-record.ts";
 import { type KeySource, type LoadedKey, loadSecret } from "./loaded-key.ts";
-import { SealingKey } from "./sealing-key.ts";
 
 /** The setting that holds the sealing key which the cluster generates if the operator provides none. */
 const GENERATED_SEALING_KEY = "access/sealing";

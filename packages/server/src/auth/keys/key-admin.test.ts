@@ -1,11 +1,11 @@
 /** Tests the lifecycle of the cluster's access keys and the encryption of their secrets. */
 import { expect, test } from "vitest";
 import { type ClusterSettings, memorySettings } from "../../broker/settings/cluster-settings.ts";
+import { SealingKey } from "../../host/sealing-key.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { ClusterKeys } from "./cluster-keys.ts";
 import { KeyAdmin } from "./key-admin.ts";
 import { hasSecret, loadKey, validSecrets } from "./loaded-key.ts";
-import { SealingKey } from "./sealing-key.ts";
 
 const OPERATOR_KEY = new SealingKey("the operator's current sealing key, for tests");
 const NEXT_KEY = new SealingKey("the operator's next sealing key, from today");

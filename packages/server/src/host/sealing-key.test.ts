@@ -1,7 +1,7 @@
 /** Tests the encryption of access key secrets and the parsing of the sealing key file. */
 import { describe, expect, test } from "vitest";
-import { parseSealingKeys } from "../../config/sealing-key-syntax.ts";
-import { readSealingKeys } from "../../config/sealing-keys.ts";
+import { parseSealingKeys } from "../config/sealing-key-syntax.ts";
+import { readSealingKeys } from "../config/sealing-keys.ts";
 import { SealingKey } from "./sealing-key.ts";
 
 const TEXT = "a-sealing-key-of-thirty-two-chars";
