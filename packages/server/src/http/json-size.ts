@@ -33,7 +33,9 @@ export function hasTooManyValues(json: Uint8Array, objectsMax: number = JSON_VAL
   let members = 0;
   const outerMembers: number[] = [];
   for (let at = 0; at < json.length; at++) {
-    const byte = json[at];
+    const byte = json[at] ?? 0;
+    // White space takes the shortest path, because a body may consist of nothing else.
+    if (byte < QUOTE) continue;
     switch (byte) {
       case QUOTE:
         // Each value has at most a name and a text. Only invalid JSON has more strings.
