@@ -42,7 +42,7 @@ const ORDERS: Readonly<Record<PeekedState, PeekOrder>> = {
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 /** The maximum number of queue names in a statistics query. The peer protocol counts them in 16 bits. */
 const STATS_NAMES_MAX = 65_535;
-/** No queue name is this long. Longer texts are cut to this length to fit the peer protocol, and still match nothing. */
+/** No queue name is this long. Longer texts are cut to fit the peer protocol, and still match nothing. */
 const UNMATCHABLE_LENGTH = 128;
 
 type ResponseOf<Kind extends InspectResult["kind"]> = Extract<InspectResult, { kind: Kind }>;

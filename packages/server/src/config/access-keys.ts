@@ -92,7 +92,7 @@ function parseYaml(text: string): Parsed<unknown> {
   }
 }
 
-/** Points out the first character outside a comment that looks like a space, or like nothing, but is not YAML's space. */
+/** Points out the first character outside a comment that is invisible but is not a space for YAML. */
 function whitespaceHint(text: string): string {
   for (const [at, line] of text.split("\n").entries()) {
     const found = /^[^#]*?([\u00a0\u2000-\u200d\u202f\u2060\u3000])/.exec(line)?.[1];

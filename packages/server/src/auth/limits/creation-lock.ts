@@ -10,7 +10,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
 
 const SETTING_PREFIX = "locks/create-queue/";
-/** The value of a released lock. Deleting the setting would take several commands, and a waiter could fail between them. */
+/** The value of a released lock. A deletion would take several commands, and a waiter could fail between them. */
 const FREE = "free";
 const POLL_INTERVAL_MS = 10;
 /** The number of polls after which an unchanged lock counts as abandoned: at least two seconds. */
