@@ -16,12 +16,12 @@ import { ATTRIBUTE_NAMES, checkAttributes, rejectUnknownAttributes } from "./adm
 import { ensureQueue } from "./admin/ensure-queue.ts";
 import { Inspector } from "./admin/inspect.ts";
 import type {
-  Client,
   ClientOptions,
   ClusterStatus,
   CreateQueueOptions,
   EnsuredQueue,
   EnsureQueueOptions,
+  KQueueyClient,
   ListQueuesOptions,
   MoveTask,
   QueueAttributeChanges,
@@ -119,7 +119,7 @@ const QUEUES_MAX = 10_000;
  * await client.close();
  * ```
  */
-export function createClient(options: ClientOptions): Client {
+export function createClient(options: ClientOptions): KQueueyClient {
   // JavaScript callers may omit the options.
   const given: Partial<ClientOptions> | undefined = options;
   return new ClusterClient(
@@ -127,7 +127,7 @@ export function createClient(options: ClientOptions): Client {
   );
 }
 
-class ClusterClient implements Client {
+class ClusterClient implements KQueueyClient {
   readonly #pool: Pool;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;

@@ -12,6 +12,7 @@ export type {
   EnsureQueueOptions,
   Fairness,
   FifoAttributes,
+  KQueueyClient,
   ListQueuesOptions,
   MoveTask,
   MoveTaskStatus,

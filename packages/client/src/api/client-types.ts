@@ -279,7 +279,10 @@ export interface ClusterStatus {
   readonly pausedQueues: readonly string[];
 }
 
-/** A client of one cluster. Create one per process. It connects on first use and reconnects automatically. */
+/**
+ * A client of one cluster. Create one per process. It connects on first use and reconnects automatically. This
+ * interface gains no required members, so that test doubles keep compiling. {@link KQueueyClient} has the newer ones.
+ */
 export interface Client extends AsyncDisposable {
   /**
    * Returns a handle that validates data with a Standard Schema, such as one from Zod, Valibot or ArkType. `send({ data
@@ -334,9 +337,7 @@ export interface Client extends AsyncDisposable {
   peekMessages(name: string, options?: PeekOptions): Promise<PeekedPage>;
   /** Explains why a message is not being delivered right now. */
   explainMessage(name: string, messageId: string, options?: CallOptions): Promise<Explanation>;
-  /** Returns one sorted page of per-queue message counts and rates. */
-  listQueueStats(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;
-  /** @deprecated Use {@link Client.listQueueStats}. */
+  /** @deprecated Use {@link KQueueyClient.listQueueStats}. */
   listQueueFigures(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;
   /**
    * Starts a background task that moves the messages that are in the queue now, and returns its id. Rejects with
@@ -358,4 +359,10 @@ export interface Client extends AsyncDisposable {
    * including later ones, reject with `CANCELLED`.
    */
   close(): Promise<void>;
+}
+
+/** What {@link createClient} returns: a {@link Client} with the methods that were added after release 0.2.0. */
+export interface KQueueyClient extends Client {
+  /** Returns one sorted page of per-queue message counts and rates. */
+  listQueueStats(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;
 }

@@ -85,7 +85,7 @@ export interface Explanation {
   readonly deadLetterQueue: string | undefined;
 }
 
-/** The sort keys of {@link Client.listQueueStats}. */
+/** The sort keys of {@link KQueueyClient.listQueueStats}. */
 export type QueueStatsSort =
   | "name"
   | "available"
@@ -96,7 +96,7 @@ export type QueueStatsSort =
   | "received"
   | "deleted";
 
-/** Options of {@link Client.listQueueStats}. */
+/** Options of {@link KQueueyClient.listQueueStats}. */
 export interface ListQueueStatsOptions extends CallOptions {
   /** Lists only queues whose names contain this text, ignoring case. */
   readonly search?: string;
@@ -132,7 +132,7 @@ export interface QueueStats {
   readonly receivesWaiting: number;
 }
 
-/** One page of queue statistics from {@link Client.listQueueStats}. */
+/** One page of queue statistics from {@link KQueueyClient.listQueueStats}. */
 export interface QueueStatsPage {
   readonly queues: readonly (QueueStats & {
     readonly name: string;

@@ -4,7 +4,7 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import { MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
-import type { Client, ClientOptions } from "../api/client-types.ts";
+import type { Client, ClientOptions, KQueueyClient } from "../api/client-types.ts";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
 import { createClient } from "../client.ts";
 import { streamUrl } from "../rpc/endpoint.ts";
@@ -45,7 +45,7 @@ export interface TestFaults {
 /** A cluster of real nodes that runs in this process, from {@link startTestCluster}. */
 export interface LocalCluster extends AsyncDisposable {
   /** Creates a client that uses this cluster and its clock. `stop` closes it. */
-  client(options?: Omit<ClientOptions, "endpoints" | "transport">): Client;
+  client(options?: Omit<ClientOptions, "endpoints" | "transport">): KQueueyClient;
   /** The endpoints to pass to your own `createClient({ endpoints, transport })`. */
   readonly endpoints: readonly string[];
   /** The transport to pass to your own `createClient({ endpoints, transport })`. */
@@ -160,7 +160,7 @@ class RunningCluster implements LocalCluster {
     );
   }
 
-  client(options: Omit<ClientOptions, "endpoints" | "transport"> = {}): Client {
+  client(options: Omit<ClientOptions, "endpoints" | "transport"> = {}): KQueueyClient {
     const { endpoints, transport } = this;
     const client = createClient({ ...options, endpoints, transport });
     this.#clients.add(client);

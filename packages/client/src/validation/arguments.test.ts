@@ -1,12 +1,12 @@
 /** Tests argument validation: every error names the argument, shows its value and says what is expected. */
 import { KQueueyError } from "@kqueuey/contract";
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import type { Client } from "../api/client-types.ts";
+import type { KQueueyClient } from "../api/client-types.ts";
 import type { Message, Queue } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster } from "../testing/index.ts";
 
-let client: Client;
+let client: KQueueyClient;
 let queue: Queue;
 let fifo: Queue;
 let message: Message;

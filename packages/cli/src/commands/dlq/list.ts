@@ -1,5 +1,5 @@
 /** `kqueuey dlq list`: lists dead-letter queues, or one queue's dead letters grouped by failure reason. */
-import type { Client, PeekedMessage, QueueStatsPage } from "@kqueuey/client";
+import type { KQueueyClient, PeekedMessage, QueueStatsPage } from "@kqueuey/client";
 import type { Command } from "commander";
 import { countParser } from "../../args/values.ts";
 import {
@@ -54,7 +54,7 @@ export function addDlqList(parent: Command, context: CliContext): void {
 
 async function listQueues(
   context: CliContext,
-  client: Client,
+  client: KQueueyClient,
   options: ClusterOptions,
 ): Promise<void> {
   const all = await listAllQueueStats(client, context.signal);
@@ -87,7 +87,7 @@ async function listQueues(
 
 /** Returns the statistics of every queue that the caller may see. */
 export async function listAllQueueStats(
-  client: Client,
+  client: KQueueyClient,
   signal: AbortSignal,
 ): Promise<readonly QueueRow[]> {
   const all: QueueRow[] = [];
@@ -104,7 +104,7 @@ export async function listAllQueueStats(
 
 async function listDeadLetters(
   context: CliContext,
-  client: Client,
+  client: KQueueyClient,
   { queue, options }: { readonly queue: string; readonly options: Options },
 ): Promise<void> {
   const page = await peekMany(client, queue, {

@@ -1,5 +1,5 @@
 /** `kqueuey dlq redrive`: moves dead letters back to their source queues. */
-import type { Client } from "@kqueuey/client";
+import type { KQueueyClient } from "@kqueuey/client";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { addClusterOptions, withClient } from "../../cluster/cluster-command.ts";
@@ -30,7 +30,7 @@ export function addDlqRedrive(parent: Command, context: CliContext): void {
 
 /** Returns the dead-letter queue to move messages from. */
 async function deadLetterQueueOf(
-  client: Client,
+  client: KQueueyClient,
   queue: string,
   { to, signal }: Pick<RedriveOptions, "to"> & { readonly signal: AbortSignal },
 ): Promise<string> {

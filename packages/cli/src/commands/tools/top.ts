@@ -1,6 +1,6 @@
 /** `kqueuey top`: a live terminal view of the nodes and the busiest queues. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Client, QueueStatsSort } from "@kqueuey/client";
+import type { KQueueyClient, QueueStatsSort } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import { type Command, Option } from "commander";
 import { parseInterval } from "../../args/values.ts";
@@ -83,7 +83,10 @@ interface ViewQuery {
   readonly signal: AbortSignal;
 }
 
-async function fetchView(client: Client, { sort, search, signal }: ViewQuery): Promise<TopView> {
+async function fetchView(
+  client: KQueueyClient,
+  { sort, search, signal }: ViewQuery,
+): Promise<TopView> {
   const [status, stats] = await Promise.all([
     client.clusterStatus({ signal }),
     client.listQueueStats({
@@ -113,7 +116,7 @@ interface LiveOptions {
 /** The interactive view: fetches, draws and sleeps in a loop until the user quits. */
 class LiveView {
   readonly #context: CliContext;
-  readonly #client: Client;
+  readonly #client: KQueueyClient;
   readonly #options: LiveOptions;
   readonly #end = new AbortController();
   #sort: QueueStatsSort;
@@ -122,7 +125,7 @@ class LiveView {
   /** Aborted to end the current sleep early, when the user changes the sort order or quits. */
   #wake = new AbortController();
 
-  constructor(context: CliContext, client: Client, options: LiveOptions) {
+  constructor(context: CliContext, client: KQueueyClient, options: LiveOptions) {
     this.#context = context;
     this.#client = client;
     this.#options = options;
