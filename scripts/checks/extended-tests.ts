@@ -17,6 +17,6 @@ export const EXTENDED_TESTS: readonly string[] = [
   "test/system/examples/",
   "test/system/faults/",
   "test/system/lab/",
-  // This one builds earlier releases from the git history.
+  // These build earlier releases from the git history.
   "test/system/versions/",
 ];

@@ -13,6 +13,12 @@ const REQUIRE =
   'import { createRequire as __createRequire } from "node:module";\n' +
   "const require = __createRequire(import.meta.url);";
 
+/** Every release so far. `level` is its highest feature level, at which it also bootstraps a new cluster. */
+export const RELEASES = [
+  { version: "0.1.0", commit: "ec621ad", level: 1 },
+  { version: "0.2.0", commit: "ac25d5c", level: 2 },
+];
+
 /** Resolves a commit name. Returns undefined if the history does not contain it, as in a shallow clone. */
 export function findCommit(name: string): string | undefined {
   try {

@@ -9,16 +9,10 @@ import { Program } from "../harness/node-process.ts";
 import { numberAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
-import { buildProgram, findCommit } from "./earlier-program.ts";
+import { buildProgram, findCommit, RELEASES } from "./earlier-program.ts";
 
 /** The highest feature level of the current version. */
 const CURRENT_LEVEL = 2;
-
-/** Every release so far. `level` is its highest feature level, at which it also bootstraps a new cluster. */
-const RELEASES = [
-  { version: "0.1.0", commit: "ec621ad", level: 1 },
-  { version: "0.2.0", commit: "ac25d5c", level: 2 },
-];
 
 /** Restarts node `id` with `program`, or with the current version if it is undefined. Returns the new process. */
 async function restartWith(

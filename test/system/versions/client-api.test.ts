@@ -1,0 +1,65 @@
+/**
+ * Tests that programs written for each earlier release still compile and work with the current client. If a change
+ * makes this fail, restore the compatibility. Do not add the failure to the known differences.
+ */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { compileErrors, extractClientTests, runClientTests } from "./earlier-client.ts";
+import { findCommit, RELEASES } from "./earlier-program.ts";
+
+interface KnownDifferences {
+  /** The types whose hand-written doubles no longer compile. */
+  readonly doubles: readonly string[];
+  /** The tests that fail, each as its file and a part of its title. */
+  readonly tests: readonly (readonly [file: string, title: string])[];
+}
+
+const KNOWN: Readonly<Record<string, KnownDifferences>> = {
+  "0.1.0": {
+    // Release 0.2.0 added required members to these types. Making them optional would break the programs that use them.
+    doubles: ["Client", "ClusterStatus", "Message", "NodeStatus", "Queue"],
+    // Release 0.1.0 finished stopping one second after stopTimeoutMs. Later releases keep to the timeout.
+    tests: [["worker.test.ts", "handlers are aborted when"]],
+  },
+  "0.2.0": {
+    doubles: [],
+    tests: [
+      // These compare the wording of an error, of a `lastError` or of the test cluster's history.
+      ["typed-queue.test.ts", "is not sent"],
+      ["worker.test.ts", "delays of retries"],
+      ["handler-results.test.ts", "what a deployment cuts off"],
+      ["testing/start-test-cluster.test.ts", "under faults nothing is lost"],
+      // This sends FIFO messages without a deduplication id, which only that release's test cluster accepted.
+      ["sending.test.ts", "on a FIFO queue nothing is stored"],
+    ],
+  },
+};
+/** Each release has more tests than this. Fewer would mean that they were not found or not run. */
+const PASSED_MIN = 80;
+
+test.for(RELEASES)(
+  "the client's public-API tests of release $version compile and pass with the current packages",
+  { timeout: 900_000 },
+  async (release, { skip }) => {
+    const commit = findCommit(release.commit);
+    if (commit === undefined)
+      return skip(`commit ${release.commit} is not in this clone's history`);
+    const folder = mkdtempSync(join(tmpdir(), "kqueuey-client-api-"));
+    onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+    extractClientTests(commit, folder);
+    const { doubles = [], tests = [] } = KNOWN[release.version] ?? {};
+
+    const errors = await compileErrors(folder);
+    const isKnownError = (error: string): boolean =>
+      doubles.some((type) => error.includes(`(value: Old.${type})`));
+    expect.soft(errors.filter((error) => !isKnownError(error))).toEqual([]);
+
+    const { passed, failures } = await runClientTests(folder);
+    const isKnownFailure = (name: string): boolean =>
+      tests.some(([file, title]) => name.startsWith(`${file} >`) && name.includes(title));
+    expect([...failures].filter(([name]) => !isKnownFailure(name))).toEqual([]);
+    expect(passed).toBeGreaterThan(PASSED_MIN);
+  },
+);

@@ -1,0 +1,157 @@
+/**
+ * Extracts the client tests of an earlier commit, and compiles and runs them against the current packages. The tests
+ * import the client's modules by relative path, so each module with public exports is replaced by a re-export of the
+ * current package. Tests that import any other module test internals and are left out.
+ */
+import { execFile, execFileSync } from "node:child_process";
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
+const OUTPUT_BYTES_MAX = 64 * 1_048_576;
+
+/** The modules of a release whose exports the tests use through the public API, and the packages that replace them. */
+const PUBLIC_MODULES: Readonly<Record<string, string>> = {
+  "index.ts": "@kqueuey/client",
+  "client.ts": "@kqueuey/client",
+  "client-types.ts": "@kqueuey/client",
+  "data.ts": "@kqueuey/client",
+  "new-message.ts": "@kqueuey/client",
+  "standard-schema.ts": "@kqueuey/client",
+  "transport.ts": "@kqueuey/client",
+  "types.ts": "@kqueuey/client",
+  "testing/index.ts": "@kqueuey/client/testing",
+};
+
+/** This file tests only the wording of errors for invalid arguments, which no working program passes. */
+const INVALID_ARGUMENTS_TEST = "arguments.test.ts";
+
+/** Writes the public-API tests of `commit` to `folder`, and returns their paths. */
+export function extractClientTests(commit: string, folder: string): string[] {
+  const release = join(folder, "release");
+  mkdirSync(release);
+  const archive = execFileSync("git", ["archive", `${commit}:packages/client/src`], {
+    cwd: ROOT,
+    maxBuffer: OUTPUT_BYTES_MAX,
+  });
+  execFileSync("tar", ["-x", "-C", release], { input: archive });
+  symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));
+  mkdirSync(join(folder, "tests", "testing"), { recursive: true });
+  for (const [path, name] of Object.entries(PUBLIC_MODULES)) {
+    writeFileSync(join(folder, "tests", path), `export * from "${name}";\n`);
+  }
+  const tests = readdirSync(release, { recursive: true, encoding: "utf8" }).filter(
+    (path) =>
+      path.endsWith(".test.ts") &&
+      path !== INVALID_ARGUMENTS_TEST &&
+      usesOnlyPublicApi(release, path),
+  );
+  for (const path of tests) {
+    const source = readFileSync(join(release, path), "utf8");
+    writeFileSync(join(folder, "tests", path), withoutErrorWording(source));
+  }
+  writeFileSync(join(folder, "tests", "doubles.ts"), doublesProgram(release));
+  writeFileSync(join(folder, "package.json"), '{ "type": "module" }\n');
+  const compilerOptions = {
+    composite: false,
+    declarationMap: false,
+    isolatedDeclarations: false,
+    noEmit: true,
+  };
+  const tsconfig = {
+    extends: join(ROOT, "tsconfig.node.json"),
+    compilerOptions,
+    include: ["tests"],
+  };
+  writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(tsconfig));
+  const vitest = {
+    test: {
+      include: ["tests/**/*.test.ts"],
+      isolate: false,
+      maxWorkers: 1,
+      testTimeout: 180_000,
+      experimental: { viteModuleRunner: false, nodeLoader: false },
+      execArgv: ["--conditions=dev", "--import", "tsx"],
+    },
+  };
+  writeFileSync(join(folder, "vitest.config.js"), `export default ${JSON.stringify(vitest)};\n`);
+  return tests;
+}
+
+/** Compiles the extracted tests, and returns each error as `file: source line`. */
+export async function compileErrors(folder: string): Promise<string[]> {
+  const output = await run(folder, "typescript-native/bin/tsc", ["--pretty", "false"]);
+  // The release's own sources are only read for their types. They need not compile with the current internal packages.
+  const errors = output
+    .split("\n")
+    .filter((line) => /error TS/.test(line) && !line.startsWith("release/"));
+  return errors.map((error) => {
+    const [, path, line] = /^tests\/(.+?)\((\d+),/.exec(error) ?? [];
+    if (path === undefined) return error;
+    const source = readFileSync(join(folder, "tests", path), "utf8").split("\n")[Number(line) - 1];
+    return `${path}: ${source?.trim()}`;
+  });
+}
+
+/** Runs the extracted tests, and returns the number that passed and the details of each failure by its title. */
+export async function runClientTests(
+  folder: string,
+): Promise<{ passed: number; failures: Map<string, string> }> {
+  const output = await run(folder, "vitest/vitest.mjs", ["run", "--reporter=tap-flat"]);
+  const failures = new Map<string, string>();
+  for (const [, title = "", details = ""] of output.matchAll(
+    /^not ok \d+ - tests\/(.*?)(?: # time=.*)?\n((?: .*\n)*)/gm,
+  )) {
+    failures.set(title, details);
+  }
+  return { passed: output.match(/^ok \d+/gm)?.length ?? 0, failures };
+}
+
+function usesOnlyPublicApi(release: string, path: string): boolean {
+  const imports = readFileSync(join(release, path), "utf8").matchAll(/from "(\.[^"]*)"/g);
+  const modules = [...imports].map(([, relative = ""]) => join(path, "..", relative));
+  return modules.length > 0 && modules.every((name) => name in PUBLIC_MODULES);
+}
+
+/** Error codes are stable but their messages are not, so this removes the expected phrases from assertions. */
+function withoutErrorWording(source: string): string {
+  const assertion = /\b(toThrow|toContain|stringContaining)\(\s*"[^"\n]* [^"\n]*",?\s*\)/g;
+  return source.replace(assertion, (_all, name: string) =>
+    name === "toThrow" ? "toThrow()" : `${name}("")`,
+  );
+}
+
+/**
+ * Returns a program in which a value of each type that the release exported is used as the current type of that name.
+ * It compiles only if hand-written test doubles and option objects from that release still compile.
+ */
+function doublesProgram(release: string): string {
+  const index = readFileSync(join(release, "index.ts"), "utf8");
+  const names = [...index.matchAll(/export type \{([^}]*)\}/g)]
+    .flatMap(([, list = ""]) => list.match(/\w+/g) ?? [])
+    // These take a schema as their type argument and have no values of their own.
+    .filter((name) => !["InputOf", "OutputOf"].includes(name));
+  const uses = names.map((name) => {
+    const type = ["DataMessage", "SchemaResult"].includes(name) ? `${name}<number>` : name;
+    return `export const use${name} = (value: Old.${type}): New.${type} => value;`;
+  });
+  return [
+    'import type * as New from "@kqueuey/client";',
+    'import type * as Old from "../release/index.ts";',
+    ...uses,
+  ].join("\n");
+}
+
+/** Runs an installed script and returns its output. A failing exit code is expected, unless there is no output. */
+function run(folder: string, script: string, args: readonly string[]): Promise<string> {
+  const options = { cwd: folder, maxBuffer: OUTPUT_BYTES_MAX };
+  return new Promise((resolve, reject) => {
+    execFile(
+      process.execPath,
+      [join(ROOT, "node_modules", script), ...args],
+      options,
+      (error, stdout) => (error !== null && stdout === "" ? reject(error) : resolve(stdout)),
+    );
+  });
+}
