@@ -1,0 +1,48 @@
+/** Tests that the operator's commands need only one address, and never reach another cluster by accident. */
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { prepareCluster, startCluster } from "../harness/fixture.ts";
+import { Program } from "../harness/node-process.ts";
+import { listAt, numberAt, textAt } from "../harness/rpc.ts";
+import { until } from "../harness/until.ts";
+
+async function kqueuey(endpoint: string, ...words: readonly string[]): Promise<unknown> {
+  const program = new Program([...words, "--endpoint", endpoint, "--json"]);
+  const { code } = await program.ended();
+  if (code !== 0) throw new Error(program.output);
+  return JSON.parse(program.stdout);
+}
+
+async function identityAt(url: string): Promise<unknown> {
+  const init = { method: "POST", headers: { "content-type": "application/json" }, body: "{}" };
+  const response = await fetch(`${url}/kqueuey.v1.ClusterService/Status`, init);
+  return /"identity":"([^"]+)"/.exec(await response.text())?.[1];
+}
+
+test("commands sent to a follower act on its cluster, although the advertised addresses lead to another with the same id", async () => {
+  const staging = await startCluster({ nodes: 1 });
+  const prod = await prepareCluster({ id: staging.id });
+  for (const { id } of prod.nodes) {
+    const flags = prod.flagsOf(id).map((flag) => flag.replaceAll(/=http:[^,]+/g, ""));
+    const program = new Program(["serve", ...flags, "--client-url", staging.url(1)]);
+    onTestFinished(() => program.kill());
+  }
+  for (const { clientUrl } of prod.nodes) {
+    await until(async () => (await identityAt(clientUrl)) !== undefined, { what: "an identity" });
+  }
+  const endpoint = prod.url((await prod.status(1)).leader === 1 ? 2 : 1);
+
+  await kqueuey(endpoint, "queue", "create", "jobs");
+  await kqueuey(endpoint, "cluster", "drain", "3");
+  const nodes = listAt(await kqueuey(endpoint, "cluster", "nodes"), "nodes");
+  expect(nodes).toMatchObject([{ drained: false }, { drained: false }, { drained: true }]);
+  expect(numberAt(await kqueuey(endpoint, "cluster", "lost"), "count")).toBe(0);
+  const backup = await kqueuey(endpoint, "backup", `${join(prod.folder, "backups")}/`);
+  expect(JSON.stringify(backup)).toContain('"queues":1');
+  expect(JSON.stringify(await kqueuey(staging.url(1), "queue", "list"))).not.toContain("jobs");
+
+  await kqueuey(endpoint, "key", "create", "aaa", "--allow", "all");
+  await kqueuey(endpoint, "key", "create", "bbb", "--allow", "all");
+  const page: unknown = await (await fetch(`${endpoint}/access/keys?limit=1&after=aaa`)).json();
+  expect(listAt(page, "keys").map((key) => textAt(key, "id"))).toEqual(["bbb"]);
+});
