@@ -32,7 +32,7 @@ const PING_BUSY_MS = 2_000;
 const PING_IDLE_MS = 15_000;
 /** The connection is considered dead if a ping gets no response within this time. */
 const PONG_MS = 4_000;
-/** After this process was paused for this long, as a serverless function is, its connections have often been dropped. */
+/** A process that was paused for this long, as a serverless function is, has often lost its connections. */
 const LONG_PAUSE_MS = 10_000;
 /** How long a node that announced its shutdown may take to finish the calls in flight. */
 const DRAIN_TIMEOUT_MS = 15_000;

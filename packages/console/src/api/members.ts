@@ -22,7 +22,7 @@ export interface NextLevel {
 }
 
 type FailedResponse =
-  /** This node could not reach the leader, or the leader is too old to accept forwarded requests. `leaderUrl` is undefined if there is no leader. */
+  /** This node could not forward the request. `leaderUrl` is undefined if there is no leader. */
   | {
       readonly kind: "elsewhere";
       readonly leaderUrl: string | undefined;
