@@ -51,6 +51,8 @@ export interface ConnectOptions {
   readonly timeoutMs: number | undefined;
   /** The credentials for a cluster that requires authentication. */
   readonly accessKey?: AccessKey | undefined;
+  /** The CA certificates to trust, in PEM format. Undefined selects Node's default ones. */
+  readonly ca?: string | undefined;
   /** Called with the reason when a call has waited for the cluster for a second. */
   readonly onWaiting?: (why: KQueueyError) => void;
 }

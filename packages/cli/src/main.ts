@@ -175,12 +175,13 @@ const context: CliContext = {
   input: () => process.stdin,
   inputPart,
   readFile: (path) => readFileSync(path),
-  connect: (endpoints, { timeoutMs, accessKey, onWaiting }) =>
+  connect: (endpoints, { timeoutMs, accessKey, ca, onWaiting }) =>
     createClient({
       endpoints,
       name: "kqueuey-cli",
       ...(timeoutMs === undefined ? {} : { timeoutMs }),
       ...(accessKey === undefined ? {} : { accessKey }),
+      ...(ca === undefined ? {} : { tls: { ca } }),
       ...(onWaiting === undefined ? {} : { onWaiting }),
     }),
   signal: stopping.signal,

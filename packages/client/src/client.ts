@@ -46,7 +46,7 @@ import { checkEndpoints, streamUrls } from "./rpc/endpoint.ts";
 import { Pool } from "./rpc/pool.ts";
 import { RequestIds } from "./rpc/request-ids.ts";
 import { RpcClient } from "./rpc/rpc-client.ts";
-import { webSocketTransport } from "./rpc/websocket-transport.ts";
+import { transportTrusting, webSocketTransport } from "./rpc/websocket-transport.ts";
 import { Tracing } from "./tracing.ts";
 import { TypedQueue } from "./typed-queue.ts";
 import {
@@ -73,6 +73,7 @@ const CLIENT: RulesOf<ClientOptions> = {
   timeoutMs: checkedLater,
   clusterId: isString,
   accessKey: checkedLater,
+  tls: checkedLater,
   name: isString,
   discover: oneOf(true, false),
   batch: checkedLater,
@@ -144,7 +145,9 @@ class ClusterClient implements KQueueyClient {
     if (options.transport === undefined) warnUnknownOptions("createClient", options, CLIENT);
     checkAccessKey(options.accessKey);
     const authorization = options.accessKey && authorizationOf(options.accessKey);
-    const transport = options.transport ?? webSocketTransport;
+    const ca = caOf(options.tls);
+    const transport =
+      options.transport ?? (ca === undefined ? webSocketTransport : transportTrusting(ca));
     this.#pool = new Pool(
       {
         urls: streamUrls(options.endpoints),
@@ -161,6 +164,7 @@ class ClusterClient implements KQueueyClient {
         transport.timers,
         () => this.#pool.urls(),
         authorization,
+        ca,
       );
     }
     const limits = {
@@ -370,4 +374,15 @@ function checkCreation<Options extends CreateQueueOptions | EnsureQueueOptions>(
     if (typeof text !== "string") throw invalidValue(`tags.${tag}`, text, "a string");
   }
   return options;
+}
+
+/** Returns the PEM text of `tls.ca`. Node would silently ignore anything else, such as a file name. */
+function caOf(tls: unknown): string | undefined {
+  if (tls === undefined) return undefined;
+  const ca = isRecord(tls) ? tls["ca"] : undefined;
+  const text = ca instanceof Uint8Array ? new TextDecoder().decode(ca) : ca;
+  if (typeof text === "string" && text.includes("CERTIFICATE-----")) return text;
+  const why =
+    'tls.ca must be the content of a PEM certificate file, such as readFileSync("ca.crt")';
+  throw new KQueueyError("INVALID_ARGUMENT", why);
 }

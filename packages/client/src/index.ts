@@ -77,6 +77,7 @@ export type {
 } from "./api/types.ts";
 export { createClient } from "./client.ts";
 export { linesOf } from "./producer/lines.ts";
+export { explainTlsFailure } from "./rpc/tls-failure.ts";
 export type { OpenTelemetry, TelemetrySpan, TelemetryTracer } from "./tracing.ts";
 export { type DataIssue, InvalidDataError } from "./validation/data-schema.ts";
 export { DeadLetter } from "./worker/dead-letters.ts";

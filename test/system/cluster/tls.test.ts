@@ -3,7 +3,7 @@ import { cpSync, readFileSync } from "node:fs";
 import { connect } from "node:http2";
 import { request } from "node:https";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
@@ -102,5 +102,32 @@ test("a TLS client port serves HTTP/1.1 and HTTP/2, returns https queue URLs and
     await expect(fetch(`http://127.0.0.1:${clientPort}/readyz`)).rejects.toThrow();
   } finally {
     await node.kill();
+  }
+});
+
+test("commands and contexts trust a given CA, and TLS errors are named", async () => {
+  const cluster = await prepareCluster({ nodes: 1 });
+  const out = join(cluster.folder, "certs");
+  await makeCertificates(out, "1");
+  const { clientPort, clientUrl } = cluster.node(1);
+  const endpoint = `https://127.0.0.1:${clientPort}`;
+  const flags = cluster.flagsOf(1).map((flag) => flag.replace(clientUrl, endpoint));
+  const node = new Program(["serve", ...flags, "--client-tls-directory", join(out, "node-1")]);
+  onTestFinished(() => node.kill());
+  const env = { KQUEUEY_CONTEXTS: join(cluster.folder, "contexts.json") };
+  const run = async (expectedCode: number, ...args: string[]): Promise<string> => {
+    const program = new Program(args, { env });
+    expect((await program.ended()).code, program.output).toBe(expectedCode);
+    return program.output;
+  };
+  const caFile = join(out, "ca.crt");
+  await run(0, "queue", "create", "orders", "--endpoint", endpoint, "--ca-file", caFile);
+  await run(0, "context", "add", "tls", "--endpoint", endpoint, "--ca-file", caFile, "--use");
+  await run(0, "key", "list");
+  await run(0, "backup", join(cluster.folder, "orders.kq"));
+  for (const command of ["queue", "key"]) {
+    const list = [command, "list", "--timeout", "1h", "--endpoint"];
+    expect(await run(4, ...list, endpoint)).toContain("TLS error: the certificate's CA");
+    expect(await run(4, ...list, clientUrl)).toContain("TLS error: the port requires TLS");
   }
 });

@@ -6,6 +6,7 @@ import { EXIT_CODE } from "../errors/exit-code.ts";
 import { renderError } from "../errors/render-error.ts";
 import { errorToJson, renderJson } from "../render/json.ts";
 import { authHeadersFor, type ClusterOptions, CommandExit } from "./cluster-command.ts";
+import { fetchFor, TlsFailure } from "./cluster-fetch.ts";
 import { causeOf } from "./fetch-failure.ts";
 import { endpointUrl } from "./node-http.ts";
 
@@ -43,17 +44,20 @@ export async function callAccessApi(
   const signal = AbortSignal.any([context.signal, timeout]);
   const { method, path, body, lostResponseAdvice } = request;
   const init = { method, headers, signal, ...(body && { body: JSON.stringify(body) }) };
+  const send = fetchFor(context, options);
   let lastError: unknown;
   for (;;) {
+    let tlsFailures = 0;
     for (const endpoint of endpoints) {
       // Another attempt would only fail with a timeout, which is less informative than the last error.
       if (timeout.aborted && lastError !== undefined) throw lastError;
       context.signal.throwIfAborted();
       const url = endpointUrl(endpoint, `/access/${path}`);
       try {
-        return await sendRequest(url, init);
+        return await readResponse(url, send(url, init));
       } catch (error) {
         if (KQueueyError.is(error) && !error.retryable) throw error;
+        if (KQueueyError.is(error) && error.details["tls"] === true) tlsFailures += 1;
         if (lostResponseAdvice !== undefined && mayHaveHappened(error)) {
           const text = errorMessage(error);
           const lost = new KQueueyError("OUTCOME_UNKNOWN", `${text}; ${lostResponseAdvice}`);
@@ -66,13 +70,17 @@ export async function callAccessApi(
         if (!timeout.aborted || lastError === undefined) lastError = error;
       }
     }
-    if (timeout.aborted) throw lastError;
+    if (timeout.aborted || tlsFailures === endpoints.length) throw lastError;
     await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
   }
 }
 
-async function sendRequest(url: URL, init: RequestInit): Promise<AccessResponse> {
-  const response = await fetch(url, { ...init, redirect: "manual" }).catch((error: unknown) => {
+async function readResponse(url: URL, sent: Promise<Response>): Promise<AccessResponse> {
+  const response = await sent.catch((error: unknown) => {
+    if (error instanceof TlsFailure) {
+      const text = `${url.origin} is unreachable: ${error.message}`;
+      throw new KQueueyError("UNAVAILABLE", text, { details: { tls: true } });
+    }
     const cause = causeOf(error);
     const mayHaveHappened = !isUnsent(cause);
     const what = mayHaveHappened ? "did not respond" : "is unreachable";

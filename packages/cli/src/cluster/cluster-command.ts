@@ -8,6 +8,7 @@ import type { Command } from "commander";
 import { Option } from "commander";
 import { DEFAULT_ENDPOINTS, parseEndpoints, parseTimeout } from "../args/values.ts";
 import { accessKeyOf } from "../contexts/access-key.ts";
+import { caOf } from "../contexts/ca-file.ts";
 import { type TargetOptions, targetOf } from "../contexts/target.ts";
 import type { CliContext } from "../environment.ts";
 import { withSimilarQueue } from "../errors/similar-queue.ts";
@@ -20,7 +21,7 @@ export interface ClusterOptions extends TargetOptions {
   readonly timeout: number | undefined;
 }
 
-/** Adds `--endpoint`, `--context`, `--timeout` and `--json`, and appends examples to the help. */
+/** Adds `--endpoint`, `--context`, `--ca-file`, `--timeout` and `--json`, and appends examples to the help. */
 export function addClusterOptions(command: Command, examples: readonly string[]): Command {
   return command
     .addOption(
@@ -30,6 +31,7 @@ export function addClusterOptions(command: Command, examples: readonly string[])
       ).argParser(parseEndpoints),
     )
     .option("--context <context>", "a cluster saved with `kqueuey context add` (KQUEUEY_CONTEXT)")
+    .option("--ca-file <file>", "the CA certificate to trust for https endpoints, in PEM format")
     .option("--timeout <time>", "time limit for the call, including retries", parseTimeout)
     .option("--json", "print JSON")
     .addHelpText("after", exampleText(examples));
@@ -60,6 +62,7 @@ export async function withClient<T>(
   const target = targetOf(context, options);
   const client = context.connect(target.endpoints, {
     accessKey: accessKeyOf(context, target),
+    ca: caOf(context, options),
     timeoutMs: options.timeout,
     onWaiting: (why) => {
       // With --json, redirected standard error must hold at most one JSON document.

@@ -8,6 +8,7 @@ import { CLUSTER_HEADER, isDowngrade, NODE_HEADER } from "@kqueuey/contract";
 import { type TargetOptions, targetOf } from "../contexts/target.ts";
 import type { CliContext } from "../environment.ts";
 import { authHeadersFor } from "./cluster-command.ts";
+import { type ClusterFetch, fetchFor } from "./cluster-fetch.ts";
 import { causeOf } from "./fetch-failure.ts";
 
 /** The status with which a node rejects a request that is meant for the leader or for another cluster. */
@@ -48,11 +49,13 @@ export class NodeHttp {
   /** The endpoints that the user selected. */
   readonly endpoints: readonly string[];
   readonly #authHeaders: Readonly<Record<string, string>>;
+  readonly #send: ClusterFetch;
   readonly #identity: string | undefined;
 
   constructor(context: CliContext, options: TargetOptions, status: ClusterStatus) {
     this.endpoints = targetOf(context, options).endpoints;
     this.#authHeaders = authHeadersFor(context, options);
+    this.#send = fetchFor(context, options);
     this.#identity = status.identity;
   }
 
@@ -129,9 +132,7 @@ export class NodeHttp {
     const headers = { "content-type": "application/json", ...this.#authHeaders, ...extraHeaders };
     const body = json === undefined ? null : JSON.stringify(json);
     try {
-      // A redirect could lead to http or to another cluster, so none is followed.
-      const init = { method, headers, body, signal, redirect: "manual" } as const;
-      return await fetch(endpointUrl(address, path), init);
+      return await this.#send(endpointUrl(address, path), { method, headers, body, signal });
     } catch (error) {
       throw new NoResponse(address, String(causeOf(error)));
     }

@@ -27,6 +27,8 @@ export interface SavedContexts {
   readonly contexts: ReadonlyMap<string, readonly string[]>;
   /** The access key of each context that has one. */
   readonly accessKeys: ReadonlyMap<string, AccessKey>;
+  /** The absolute path of the CA file of each context that has one. */
+  readonly caFiles: ReadonlyMap<string, string>;
 }
 
 const VERSION = 1;
@@ -45,19 +47,23 @@ export function readContexts(context: CliContext): SavedContexts {
   const path = contextsPath(context);
   const raw = path === undefined ? undefined : readRaw(path);
   if (path === undefined || raw === undefined) {
-    return { current: undefined, contexts: new Map(), accessKeys: new Map() };
+    return { current: undefined, contexts: new Map(), accessKeys: new Map(), caFiles: new Map() };
   }
   const { current } = raw;
   if (current !== undefined && typeof current !== "string")
     throw invalidFile(path, "current must be a context name");
   const contexts = new Map<string, readonly string[]>();
   const accessKeys = new Map<string, AccessKey>();
+  const caFiles = new Map<string, string>();
   for (const [name, entry] of Object.entries(entriesOf(path, raw))) {
     contexts.set(name, endpointsOf(path, name, entry));
     const accessKey = accessKeyIn(path, name, entry);
     if (accessKey !== undefined) accessKeys.set(name, accessKey);
+    const caFile = isRecord(entry) ? entry["caFile"] : undefined;
+    if (typeof caFile === "string") caFiles.set(name, caFile);
+    else if (caFile !== undefined) throw invalidFile(path, `the caFile of ${name} must be a path`);
   }
-  return { current, contexts, accessKeys };
+  return { current, contexts, accessKeys, caFiles };
 }
 
 /** Writes the contexts. Throws CONFIG_INVALID if the file cannot be read or written. */
@@ -74,7 +80,8 @@ export function writeContexts(context: CliContext, saved: SavedContexts): void {
   const contexts = [...saved.contexts].map(([name, endpoints]) => {
     const entry = before.get(name);
     const accessKey = saved.accessKeys.get(name);
-    return [name, { ...(isRecord(entry) ? entry : {}), endpoints, accessKey }] as const;
+    const caFile = saved.caFiles.get(name);
+    return [name, { ...(isRecord(entry) ? entry : {}), endpoints, accessKey, caFile }] as const;
   });
   const { current } = saved;
   const text = JSON.stringify(

@@ -9,6 +9,7 @@ import { readContexts, type SavedContexts } from "./contexts-file.ts";
 export interface TargetOptions {
   readonly endpoint: readonly string[] | undefined;
   readonly context: string | undefined;
+  readonly caFile?: string | undefined;
 }
 
 /** The selected cluster. */

@@ -26,9 +26,9 @@ const NEXT_STEPS: Partial<Readonly<Record<ErrorCode, string>>> = {
 
 /** Renders the error and the next step, plus the request id if there is one to search the nodes' logs for. */
 export function renderError(error: KQueueyError): string {
-  // The advice about clusters does not apply to an error from a backup repository.
-  const isRepositoryError = error.details["place"] !== undefined;
-  const step = isRepositoryError ? "" : (NEXT_STEPS[error.code] ?? ERRORS[error.code].doc);
+  // The general advice about clusters does not apply to an error from a backup repository or to a TLS error.
+  const isSpecific = (error.details["place"] ?? error.details["tls"]) !== undefined;
+  const step = isSpecific ? "" : (NEXT_STEPS[error.code] ?? ERRORS[error.code].doc);
   const next = step === "" ? "" : `\n  ${step}`;
   const { requestId } = error.details;
   const logHint =

@@ -46,6 +46,11 @@ export interface ClientOptions {
    * endpoints on untrusted networks.
    */
   readonly accessKey?: AccessKey;
+  /** TLS settings for `https://` endpoints. They do not apply to a custom `transport`. */
+  readonly tls?: {
+    /** The CA certificates to trust instead of Node's default ones, as the content of a PEM file. */
+    readonly ca: string | Uint8Array;
+  };
   /** The client's name in the servers' log output. Default: `"kqueuey-js"`. */
   readonly name?: string;
   /**

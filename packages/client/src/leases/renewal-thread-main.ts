@@ -12,6 +12,8 @@
  */
 import { type Agent, Agent as HttpAgent, request as httpRequest } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
+import * as tls from "node:tls";
+import { isDeepStrictEqual } from "node:util";
 import { type MessagePort, receiveMessageOnPort, workerData } from "node:worker_threads";
 
 /** The receipts of a batch: handles, or the packed form with one 8-byte part per message between `head` and `tail`. */
@@ -79,6 +81,8 @@ export interface FromThread {
   readonly renewal: { readonly sentMs: number; readonly untilMs: number } | undefined;
   /** A node has responded to this thread, so it is able to renew leases. */
   readonly isConnected?: true;
+  /** Why no node accepted a renewal. Only the thread's first failure is reported. */
+  readonly failure?: string;
 }
 
 interface Batch {
@@ -126,6 +130,10 @@ export interface ThreadData {
   readonly wakeFlag: SharedArrayBuffer;
   /** The value of the HTTP `Authorization` header. */
   readonly authorization: string | undefined;
+  /** The client's own trusted CAs, in PEM format. */
+  readonly ca: string | undefined;
+  /** The main thread's `tls.getCACertificates()`. A new thread does not inherit changes to that list. */
+  readonly defaultCas: unknown;
 }
 
 const { port, authorization, ...shared }: ThreadData = workerData;
@@ -136,7 +144,7 @@ const ring = Buffer.from(shared.ring, HEADER_BYTES);
 const batches = new Map<number, Batch>();
 const agents: Record<string, Agent> = {
   "http:": new HttpAgent({ keepAlive: true, maxSockets: 4 }),
-  "https:": new HttpsAgent({ keepAlive: true, maxSockets: 4 }),
+  "https:": new HttpsAgent({ keepAlive: true, maxSockets: 4, ...trustOptions() }),
 };
 let urls: string[] = [];
 let lastContactMs = nowMs();
@@ -145,8 +153,26 @@ let sleepMs = SLEEP_MS;
 let requestsInFlight = 0;
 /** The earliest time of the next connectivity probe. It is infinite once a node has responded. */
 let probeMs = 0;
+/** Why the latest request failed. */
+let lastFailure = "";
+let hasReportedFailure = false;
 
 runLoop();
+
+/** Returns the TLS options with which this thread trusts the same CAs as the main thread. */
+function trustOptions(): tls.ConnectionOptions {
+  const { ca, defaultCas } = shared;
+  if (ca !== undefined) return { ca, allowPartialTrustChain: true };
+  const list: unknown = Reflect.get(tls, "getCACertificates");
+  // An unchanged list is not passed on, because it lacks the CAs that `--use-openssl-ca` loads on demand.
+  if (
+    !Array.isArray(defaultCas) ||
+    typeof list !== "function" ||
+    isDeepStrictEqual(defaultCas, list())
+  )
+    return {};
+  return { secureContext: tls.createSecureContext({ ca: defaultCas.map(String) }) };
+}
 
 function runLoop(): void {
   for (;;) {
@@ -303,7 +329,12 @@ async function renew(due: readonly Lease[]): Promise<void> {
     leaseMs / 5,
   );
   for (const lease of due) lease.busy = false;
-  if (response === undefined) return;
+  if (response === undefined) {
+    const message: FromThread = { leases: [], renewal: undefined, failure: lastFailure };
+    if (!hasReportedFailure) port.postMessage(message);
+    hasReportedFailure = true;
+    return;
+  }
   const others = new Map(response.map(({ index = 0, outcome }) => [index, outcome]));
   const ended = due.filter((_, at) => ["gone", "stale"].includes(others.get(at) ?? ""));
   const renewed = due.filter((_, at) => !others.has(at));
@@ -376,17 +407,22 @@ function post(url: string, body: string, timeoutMs: number): Promise<Exceptions 
       },
       signal: AbortSignal.timeout(timeoutMs),
     });
-    call.on("error", () => resolve(undefined));
+    const fail = (why: unknown): void => {
+      lastFailure = `${url}: ${String(why)}`;
+      resolve(undefined);
+    };
+    call.on("error", fail);
     call.on("response", (response) => {
       const chunks: Buffer[] = [];
-      response.on("error", () => resolve(undefined));
+      response.on("error", fail);
       response.on("data", (chunk: Buffer) => chunks.push(chunk));
       response.on("end", () => {
         try {
           const { results = [] } = JSON.parse(Buffer.concat(chunks).toString());
-          resolve(response.statusCode === 200 ? results : undefined);
+          if (response.statusCode === 200) resolve(results);
+          else fail(`HTTP ${response.statusCode}`);
         } catch {
-          resolve(undefined);
+          fail(`HTTP ${response.statusCode} without a JSON body`);
         }
       });
     });

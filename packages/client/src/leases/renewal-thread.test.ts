@@ -1,5 +1,7 @@
 /** Tests the main thread's handle on the renewal thread, against a stub HTTP server. */
+import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
+import { createServer as createHttpsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { STREAM_PATH } from "@kqueuey/contract";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -95,4 +97,48 @@ test("all clients that hold leases share one exit listener", () => {
   expect(process.listenerCount("exit")).toBe(before + 1);
   for (const thread of threads) thread.close();
   expect(process.listenerCount("exit")).toBe(before);
+});
+
+function fixture(name: string): string {
+  return readFileSync(
+    new URL(`../../../server/testdata/certificates/${name}`, import.meta.url),
+    "utf8",
+  );
+}
+
+/** Starts a thread for a node whose certificate comes from a private CA, and gives it a lease that is due. */
+async function startWithTls(ca: string | undefined): Promise<RenewalThread> {
+  const credentials = { cert: fixture("node.crt"), key: fixture("node.key") };
+  const server = createHttpsServer(credentials, (_request, response) => response.end("{}"));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as AddressInfo;
+  const timers: Timers = { nowMs: () => performance.now(), schedule: () => () => {} };
+  const thread = new RenewalThread(
+    timers,
+    () => [`wss://127.0.0.1:${port}${STREAM_PATH}`],
+    undefined,
+    ca,
+  );
+  onTestFinished(() => {
+    thread.close();
+    server.closeAllConnections();
+    server.close();
+  });
+  trackLease(thread, timers.nowMs());
+  return thread;
+}
+
+test("the renewal thread trusts the client's CA", async () => {
+  const thread = await startWithTls(fixture("root.crt"));
+  await vi.waitFor(() => expect(thread.isConnected).toBe(true), 10_000);
+});
+
+test("a renewal that fails in the thread causes a warning with the reason", async () => {
+  const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warned.mockRestore());
+  const thread = await startWithTls(undefined);
+  await vi.waitFor(() => {
+    thread.collect();
+    expect(warned.mock.calls.join()).toMatch(/could not be renewed.*certificate/);
+  }, 10_000);
 });

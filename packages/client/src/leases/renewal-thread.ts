@@ -5,6 +5,7 @@
  * the first lease and ends after an idle period. If the process exits while leases are held, the thread releases the
  * messages first. If no thread can be started, the client emits a warning and works without one.
  */
+import tls from "node:tls";
 import {
   MessageChannel,
   type MessagePort,
@@ -59,6 +60,7 @@ export class RenewalThread {
   readonly #time: ThreadTime;
   readonly #urls: () => readonly string[];
   readonly #authorization: string | undefined;
+  readonly #ca: string | undefined;
   readonly #batches = new Map<number, LeaseBatch>();
   #lastId = 0;
   #thread: Thread | undefined;
@@ -71,9 +73,18 @@ export class RenewalThread {
   #isReportScheduled = false;
   #addressesDueMs = Number.NEGATIVE_INFINITY;
 
-  /** `urls` returns the nodes' WebSocket URLs in order of preference. `authorization` is the HTTP header value. */
-  constructor(timers: Timers, urls: () => readonly string[], authorization: string | undefined) {
+  /**
+   * `urls` returns the nodes' WebSocket URLs in order of preference. `authorization` is the HTTP header value, and `ca`
+   * is the client's `tls.ca`.
+   */
+  constructor(
+    timers: Timers,
+    urls: () => readonly string[],
+    authorization: string | undefined,
+    ca?: string,
+  ) {
     this.#authorization = authorization;
+    this.#ca = ca;
     this.#timers = timers;
     this.#time = new ThreadTime(timers);
     this.#urls = urls;
@@ -147,7 +158,11 @@ export class RenewalThread {
     while (this.#thread !== undefined) {
       const received: { message: FromThread } | undefined = receiveMessageOnPort(this.#thread.port);
       if (received === undefined) return;
-      const { leases, renewal, isConnected = false } = received.message;
+      const { leases, renewal, isConnected = false, failure } = received.message;
+      if (failure !== undefined) {
+        const text = `a lease could not be renewed while a handler blocked the event loop: ${failure}`;
+        process.emitWarning(text, "KQueueyWorkerWarning");
+      }
       const untilMs = renewal && this.#time.toClient(renewal.untilMs, renewal.sentMs);
       this.#isConnected ||= isConnected;
       const changed = new Set<LeaseBatch>();
@@ -240,6 +255,8 @@ export class RenewalThread {
       port: port2,
       ring: memory,
       authorization: this.#authorization,
+      ca: this.#ca,
+      defaultCas: this.#urls().some((url) => url.startsWith("wss:")) ? defaultCas() : undefined,
       wakeFlag,
     };
     try {
@@ -300,6 +317,12 @@ function releasesOf(batch: LeaseBatch): Release[] {
     }
     return releases;
   });
+}
+
+/** Returns the CAs that this thread trusts by default. Node.js before 22.15 can neither list nor change them. */
+function defaultCas(): unknown {
+  const list: unknown = Reflect.get(tls, "getCACertificates");
+  return typeof list === "function" ? list() : undefined;
 }
 
 function tlsEnvironment(): Record<string, string> {

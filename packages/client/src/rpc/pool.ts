@@ -11,6 +11,7 @@ import { isDowngrade, KQueueyError } from "@kqueuey/contract";
 import type { Transport } from "../api/transport.ts";
 import { Connection } from "./connection.ts";
 import { streamUrl } from "./endpoint.ts";
+import { TLS_FAILURE_PREFIX } from "./tls-failure.ts";
 
 /** The bounds of the backoff between connection attempts. */
 const RECONNECT_FIRST_MS = 100;
@@ -120,8 +121,20 @@ export class Pool {
   }
 
   /**
-   * Calls `run` once, when a connection becomes usable or `authenticationError` starts returning an error. Returns a
-   * function that cancels the wait.
+   * Returns UNAVAILABLE if every endpoint fails with a TLS error and none has ever worked, which means that the client
+   * is misconfigured. A client that was connected before keeps retrying, because a certificate may be being replaced.
+   */
+  tlsError(): KQueueyError | undefined {
+    for (const { wasAccepted, reason } of this.#nodes.values()) {
+      if (wasAccepted || !reason.startsWith(TLS_FAILURE_PREFIX)) return undefined;
+    }
+    const text = `no node of the cluster can be reached (${this.describe()})`;
+    return new KQueueyError("UNAVAILABLE", text, { details: { tls: true } });
+  }
+
+  /**
+   * Calls `run` once, when a connection becomes usable or `authenticationError` or `tlsError` returns an error.
+   * Returns a function that cancels the wait.
    */
   whenUsable(run: () => void): () => void {
     this.#waiting.add(run);
@@ -392,7 +405,7 @@ export class Pool {
     const delayMs = backoffMs * (0.5 + this.#transport.random() / 2);
     node.cancelRetry = this.#transport.timers.schedule(delayMs, () => this.#connect(node));
     if (!this.isConnected) this.#connectStandbys();
-    if (this.authenticationError() !== undefined) this.#wake();
+    if ((this.authenticationError() ?? this.tlsError()) !== undefined) this.#wake();
   }
 
   #forgetAsLeader(node: Node): void {

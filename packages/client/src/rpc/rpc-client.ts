@@ -322,7 +322,7 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     const { queue, method } = this.#call;
     const connection = this.#pool.pick(queue, avoid);
     if (connection === undefined) {
-      const rejection = this.#pool.authenticationError();
+      const rejection = this.#pool.authenticationError() ?? this.#pool.tlsError();
       if (rejection !== undefined) {
         this.fail(rejection);
         return;

@@ -4,6 +4,7 @@ import { FRAME_BYTES_MAX, HANDSHAKE_TIMEOUT_MS } from "@kqueuey/contract";
 import { WebSocket } from "ws";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
 import { HostTime } from "../async/host-time.ts";
+import { explainTlsFailure } from "./tls-failure.ts";
 
 /** The default value of `ClientOptions.transport`. */
 export const webSocketTransport: Transport = {
@@ -12,8 +13,23 @@ export const webSocketTransport: Transport = {
   random: () => Math.random(),
 };
 
-function connectWebSocket(url: string, events: SocketEvents, authorization?: string): StreamSocket {
+/** Returns the production transport for a client that trusts only the CAs in the PEM text `ca`. */
+export function transportTrusting(ca: string): Transport {
+  return {
+    ...webSocketTransport,
+    connect: (url, events, authorization) => connectWebSocket(url, events, authorization, ca),
+  };
+}
+
+function connectWebSocket(
+  url: string,
+  events: SocketEvents,
+  authorization?: string,
+  ca?: string,
+): StreamSocket {
   const socket = new WebSocket(url, {
+    // A partial chain lets `ca` be an intermediate CA.
+    ...(ca === undefined ? {} : { ca, allowPartialTrustChain: true }),
     ...(authorization === undefined ? {} : { headers: { authorization } }),
     perMessageDeflate: false,
     maxPayload: FRAME_BYTES_MAX,
@@ -24,6 +40,9 @@ function connectWebSocket(url: string, events: SocketEvents, authorization?: str
   });
   let reason = "";
   let refused = false;
+  let isOpen = false;
+  /** The error with which the connection attempt failed. */
+  let failure: Error | undefined;
   const coalescer = new WriteCoalescer();
   socket.on("upgrade", (response) => coalescer.begin(response.socket));
   socket.on("unexpected-response", (_request, { statusCode }) => {
@@ -33,18 +52,24 @@ function connectWebSocket(url: string, events: SocketEvents, authorization?: str
       : `unexpected HTTP status ${statusCode} in response to the WebSocket upgrade; a proxy must forward the Upgrade and Connection headers`;
     socket.terminate();
   });
-  socket.on("open", () => events.opened());
+  socket.on("open", () => {
+    isOpen = true;
+    events.opened();
+  });
   socket.on("message", (data: unknown, isBinary: boolean) => {
     if (isBinary && data instanceof Uint8Array) events.received(data);
     else socket.close(1003, "binary frames only");
   });
   socket.on("pong", () => events.ponged());
   socket.on("error", (error) => {
-    if (reason === "") reason = describe(error);
+    if (reason !== "") return;
+    reason = describe(error);
+    if (!isOpen) failure = error;
   });
   socket.on("close", (code, text) => {
     if (reason === "") reason = text.length > 0 ? text.toString() : `closed with code ${code}`;
-    events.closed(reason, refused);
+    if (failure === undefined) events.closed(reason, refused);
+    else void explainTlsFailure(url, failure).then((why) => events.closed(why ?? reason));
   });
   return {
     send: (bytes) => {

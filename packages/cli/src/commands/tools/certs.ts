@@ -51,7 +51,7 @@ export function addCerts(program: Command, context: CliContext): void {
         "kqueuey certs",
         "kqueuey certs 1=10.0.0.1 2=10.0.0.2 3=10.0.0.3,kq3.example.org",
         "kqueuey serve --client-tls-directory certs/node-1 --peer-tls-directory certs/node-1",
-        "NODE_EXTRA_CA_CERTS=certs/ca.crt kqueuey queue list --endpoint https://10.0.0.1:9324",
+        "kqueuey queue list --ca-file certs/ca.crt --endpoint https://10.0.0.1:9324",
       ]),
     )
     .action((texts: readonly string[], options: Options) =>

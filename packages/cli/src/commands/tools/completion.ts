@@ -96,6 +96,7 @@ async function queueNames(
   const options = {
     endpoint: endpoint === undefined ? undefined : parseEndpoints(endpoint),
     context: valueIn(words, /^--context$/),
+    caFile: valueIn(words, /^--ca-file$/),
     timeout: NAMES_TIMEOUT_MS,
     json: undefined,
   };

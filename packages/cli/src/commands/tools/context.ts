@@ -3,6 +3,7 @@
  * and access key.
  */
 
+import { resolve } from "node:path";
 import type { AccessKey } from "@kqueuey/client";
 import { decodeText, errorMessage } from "@kqueuey/contract";
 import { type Command, InvalidArgumentError, Option } from "commander";
@@ -10,6 +11,7 @@ import { UsageError } from "../../args/usage-error.ts";
 import { parseEndpoints } from "../../args/values.ts";
 import { exampleText, print } from "../../cluster/cluster-command.ts";
 import { parseAccessKey } from "../../contexts/access-key.ts";
+import { readCaFile } from "../../contexts/ca-file.ts";
 import { contextsPath, readContexts, writeContexts } from "../../contexts/contexts-file.ts";
 import { savedEndpoints, type Target, targetOf } from "../../contexts/target.ts";
 import type { CliContext } from "../../environment.ts";
@@ -95,6 +97,7 @@ function describe(target: ReturnType<typeof currentTarget>): string {
 interface AddOptions extends JsonOption {
   readonly endpoint: readonly string[];
   readonly accessKeyFile?: string;
+  readonly caFile?: string;
   readonly keepAccessKey?: boolean;
   readonly use?: boolean;
 }
@@ -127,6 +130,7 @@ function addAdd(parent: Command, context: CliContext): void {
       "--access-key-file <file>",
       "a file with the cluster's access key as ID:SECRET, which is saved in the context",
     )
+    .option("--ca-file <file>", "the cluster's CA certificate, whose path is saved in the context")
     .option("--keep-access-key", "keep the saved access key although all addresses are new")
     .option("--use", "make it the default context");
   addJsonAndExamples(command, [
@@ -142,9 +146,14 @@ function addAdd(parent: Command, context: CliContext): void {
     else if (accessKeys.has(name) && options.keepAccessKey !== true) {
       requireKnownAddress(name, before, options.endpoint);
     }
+    const caFiles = new Map(saved.caFiles);
+    if (options.caFile !== undefined) {
+      readCaFile(context, options.caFile);
+      caFiles.set(name, resolve(options.caFile));
+    }
     const contexts = new Map(saved.contexts).set(name, options.endpoint);
     const current = options.use === true ? name : saved.current;
-    writeContexts(context, { current, contexts, accessKeys });
+    writeContexts(context, { current, contexts, accessKeys, caFiles });
     const was = before === undefined ? "" : ` (previously ${before.join(",")})`;
     const text = `${before === undefined ? "added" : "changed"} context ${name}${was}\n`;
     print(context, options, { json: { context: name, endpoints: options.endpoint }, text });
