@@ -206,6 +206,8 @@ export class S3Store implements BackupStore {
       case "Forbidden":
         return ["ACCESS_DENIED", DENIED];
       default:
+        if (errorMessage(error).includes("Deserialization error"))
+          return ["UNAVAILABLE", NOT_S3];
         if (isCredentialsError(error))
           return ["UNAUTHENTICATED", "the store rejected the credentials:"];
         return error instanceof S3ServiceException && error.$fault === "client"
@@ -219,6 +221,8 @@ export class S3Store implements BackupStore {
 const S3_URL = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:\/+(.*?))?\/*$/;
 const NO_CREDENTIALS =
   "no credentials found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE";
+const NOT_S3 =
+  "the store's response is not in S3's format: check the endpoint and any proxy in front of it";
 const DENIED =
   "access denied; the credentials need s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject:";
 
