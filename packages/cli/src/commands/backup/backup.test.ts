@@ -12,3 +12,8 @@ test.each([
   const { code, err } = await setUp().run("backup", ...args.split(" "));
   expect([code, err]).toEqual([2, expect.stringContaining(why)]);
 });
+
+test("restore takes --s3-addressing for an option of the repository, not of the node", async () => {
+  const { err } = await setUp().run("restore", "new", "--s3-addressing", "path");
+  expect(err).toContain("--s3-addressing requires a location such as s3://");
+});

@@ -65,7 +65,7 @@ export function addRestore(program: Command, context: CliContext): void {
       ]),
     );
   addRepositoryOptions(command).action(async (path: string, options: RestoreOptions) => {
-    const { json, at, s3Endpoint: _, ...flags } = options;
+    const { json, at, s3Endpoint: _endpoint, s3Addressing: _addressing, ...flags } = options;
     const { config } = loadConfig({ flags, env: context.env, readFile: readText });
     const { source, id, warnings = [] } = await openBackup(context, path, options);
     const progress = new TransferProgress(context, "restored", json);
