@@ -11,6 +11,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { NodeEvents, NodeReport } from "@kqueuey/replica";
 import { ADMIN_RELAY, NodeEngine } from "@kqueuey/replica";
 import type { DiskResult, OpenRejection, SyncMode } from "@kqueuey/storage";
+import { PeerRelay } from "./api/admin/peer-relay.ts";
 import { peerExposureWarning } from "./auth/exposure-warning.ts";
 import { NodeAccess } from "./auth/node-access.ts";
 import { CATALOGUE } from "./broker/queue-directory.ts";
@@ -55,7 +56,6 @@ import {
 import type { Logger, RootLogger } from "./observe/log.ts";
 import { CommitTimes } from "./observe/metrics/commit-times.ts";
 import { Histogram } from "./observe/metrics/histogram.ts";
-import { PeerRelay } from "./transport/peer-relay.ts";
 import type { Transport } from "./transport/transport.ts";
 
 /** Options of `startServer`. */

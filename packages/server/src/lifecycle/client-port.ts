@@ -23,6 +23,7 @@ import {
   type MembersHandlerDeps,
 } from "../api/admin/members-handler.ts";
 import { createMetricsHandler } from "../api/admin/metrics.ts";
+import type { PeerRelay } from "../api/admin/peer-relay.ts";
 import { wrongClusterRoute } from "../api/admin/wrong-cluster-route.ts";
 import { createConnectHandler, RPC_PATH_PREFIX } from "../api/rpc/connect-handler.ts";
 import { StreamEndpoint } from "../api/rpc/stream-endpoint.ts";
@@ -68,7 +69,6 @@ import type { Logger } from "../observe/log.ts";
 import { CallMetrics } from "../observe/metrics/call-metrics.ts";
 import { memoryBudgetOf } from "../observe/metrics/memory-budget.ts";
 import { type MetricSources, renderNodeMetrics } from "../observe/metrics/node-metrics.ts";
-import type { PeerRelay } from "../transport/peer-relay.ts";
 
 type HealthSources = Parameters<typeof createHealthHandlers>[0];
 

@@ -2,6 +2,7 @@
 import { type Incarnation, type NodeId, nodeId } from "@kqueuey/base";
 import type { Admission, NodeEngine } from "@kqueuey/replica";
 import type { MemberAddress } from "@kqueuey/storage";
+import type { PeerRelay } from "../api/admin/peer-relay.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import { clusterIdBytes } from "../config/cluster-id.ts";
 import { parseAddress } from "../config/parse.ts";
@@ -9,7 +10,6 @@ import type { ServerConfig } from "../config/spec.ts";
 import { nodeRandom } from "../host/random.ts";
 import type { Logger } from "../observe/log.ts";
 import { PeerLog } from "../observe/peer-log.ts";
-import type { PeerRelay } from "../transport/peer-relay.ts";
 import type { PeerSockets } from "../transport/peer-sockets.ts";
 import { type PeerAddress, type PeerRejection, Transport } from "../transport/transport.ts";
 

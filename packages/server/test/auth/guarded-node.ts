@@ -1,4 +1,6 @@
 /** Starts a node's real client port on an in-memory engine, for access control tests. */
+
+import { PeerRelay } from "../../src/api/admin/peer-relay.ts";
 import type { KeyAdmin } from "../../src/auth/keys/key-admin.ts";
 import { NodeAccess } from "../../src/auth/node-access.ts";
 import { loadConfig } from "../../src/config/load.ts";
@@ -10,7 +12,6 @@ import { Conditions } from "../../src/observe/conditions.ts";
 import { createLogger } from "../../src/observe/log.ts";
 import { Histogram } from "../../src/observe/metrics/histogram.ts";
 import { MemoryCluster } from "../../src/testing/memory-cluster.ts";
-import { PeerRelay } from "../../src/transport/peer-relay.ts";
 
 export interface GuardedNode extends AsyncDisposable {
   readonly url: string;

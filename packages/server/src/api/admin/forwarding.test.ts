@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { CallAborter } from "../../broker/call-signal.ts";
 import type { PlainHandler, PlainRequest } from "../../http/exchange.ts";
 import { isJson, json, parseJson } from "../../http/json.ts";
-import { PeerRelay } from "../../transport/peer-relay.ts";
 import { forwardToLeader, forwardToNamedNode } from "./forwarding.ts";
+import { PeerRelay } from "./peer-relay.ts";
 
 /** Returns a way to send requests to node 1. Node 2 is the leader and serves them with `handle`. */
 function setUp(forward: typeof forwardToLeader, handle: PlainHandler["handle"]) {

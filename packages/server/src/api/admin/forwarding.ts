@@ -7,7 +7,7 @@ import { nodeId } from "@kqueuey/base";
 import { NODE_HEADER } from "@kqueuey/contract";
 import type { PlainHandler, PlainResponse } from "../../http/exchange.ts";
 import { json } from "../../http/json.ts";
-import { NO_RESPONSE_STATUS, type PeerRelay } from "../../transport/peer-relay.ts";
+import { NO_RESPONSE_STATUS, type PeerRelay } from "./peer-relay.ts";
 
 /** The status with which a handler rejects a request that only the leader serves. */
 const NOT_LEADER_STATUS = 421;

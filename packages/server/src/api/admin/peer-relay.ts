@@ -10,9 +10,9 @@
  */
 import { randomInt } from "node:crypto";
 import { ByteReader, ByteWriter, encodeUtf8, type NodeId } from "@kqueuey/base";
-import { CallAborter } from "../broker/call-signal.ts";
-import type { PlainHandler, PlainRequest, PlainResponse } from "../http/exchange.ts";
-import { json } from "../http/json.ts";
+import { CallAborter } from "../../broker/call-signal.ts";
+import type { PlainHandler, PlainRequest, PlainResponse } from "../../http/exchange.ts";
+import { json } from "../../http/json.ts";
 
 const REQUEST = 64;
 const RESPONSE = 65;
