@@ -206,8 +206,7 @@ export class S3Store implements BackupStore {
       case "Forbidden":
         return ["ACCESS_DENIED", DENIED];
       default:
-        if (errorMessage(error).includes("Deserialization error"))
-          return ["UNAVAILABLE", NOT_S3];
+        if (errorMessage(error).includes("Deserialization error")) return ["UNAVAILABLE", NOT_S3];
         if (isCredentialsError(error))
           return ["UNAUTHENTICATED", "the store rejected the credentials:"];
         return error instanceof S3ServiceException && error.$fault === "client"
