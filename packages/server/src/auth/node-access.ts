@@ -103,10 +103,12 @@ export class NodeAccess {
   }
 
   /**
-   * Returns a reason if this node would reject valid access keys for lack of a sealing key. If all other nodes, whose
-   * reports `peers` returns, have the same problem, the node stays ready for the keys that it can still verify.
+   * Returns a reason if this node would reject valid access keys, because it has not caught up with its cluster or
+   * lacks a sealing key. If all other nodes, whose reports `peers` returns, lack that sealing key too, the node stays
+   * ready for the keys that it can still verify.
    */
   unreadyReason(peers: () => readonly NodeReport[]): string | undefined {
+    if (!this.access.isCaughtUp) return "catching up: this node cannot authenticate clients yet";
     const found = this.access.auth === "off" ? undefined : this.#clusterKeys.findUndecryptable();
     if (found === undefined) return undefined;
     const verifiesNone = found.isAll && this.#config.accessKeysFile === undefined;
