@@ -16,7 +16,7 @@ test("a rejected membership request reports the reason", async () => {
   await expect(rejection(503, late)).rejects.toThrow("Node 2 did not take over.");
   const elsewhere = { code: "UNAVAILABLE", leader: "http://127.0.0.1:9325" };
   await expect(rejection(421, elsewhere)).rejects.toThrow(
-    "This node is no longer the leader. Use the leader's console.",
+    "This node could not forward the request to the leader. Try again.",
   );
 });
 

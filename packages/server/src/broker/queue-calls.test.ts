@@ -48,7 +48,7 @@ test("the broker does not ask the leader for data that the local replica has", a
   const deadLetter = { queue: "dead", maximumReceives: 3 };
   const options = { ...PLAIN, attributes: { deadLetter } };
   // The dead-letter queue is described by the leader, because its RedriveAllowPolicy must be current.
-  expect(await requestsOf(broker.createQueue(call, "q", options))).toBe(`find ${made}`);
+  expect(await requestsOf(broker.createQueue(call, "q", options))).toBe(`find describe ${made}`);
   expect(await requestsOf(broker.createQueue(call, "q", PLAIN))).toBe("command describe");
   expect(await requestsOf(broker.describeQueue(call, "q"))).toBe("describe");
   expect(await requestsOf(broker.send(call, "q", [MESSAGE, MESSAGE]))).toBe("command");
