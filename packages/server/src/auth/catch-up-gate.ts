@@ -62,7 +62,7 @@ export function notCaughtUpError(): KQueueyError {
  * until it has a status report from the leader, and then takes the highest applied index that any healthy peer reports.
  */
 export function createCatchUpCheck(
-  engine: Pick<NodeEngine, "replica" | "reports">,
+  engine: Pick<NodeEngine, "replica" | "peerReports">,
   monotonicMs: () => MonotonicMs,
 ): () => boolean {
   let target: number | undefined;
@@ -73,7 +73,7 @@ export function createCatchUpCheck(
     if (hasReachedTarget) return true;
     const { id, leader, lastIndex, applied } = replica.raft.status();
     if (target === undefined) {
-      const others = engine.reports(monotonicMs()).filter((node) => node.healthy && node.id !== id);
+      const others = engine.peerReports(monotonicMs()).filter((node) => node.healthy);
       if (leader === id) target = lastIndex;
       else if (others.some((node) => node.id === leader)) {
         target = Math.max(...others.map((node) => node.applied));

@@ -29,7 +29,7 @@ import { cacheUntilChanged, createChangeCounter } from "./setting-changes.ts";
 
 /** The dependencies of `NodeAccess`. */
 export interface NodeAccessDeps {
-  readonly engine: Pick<NodeEngine, "replica" | "reports">;
+  readonly engine: Pick<NodeEngine, "replica" | "peerReports">;
   readonly settings: ClusterSettings;
   readonly conditions: Conditions;
   readonly logger: Logger;
