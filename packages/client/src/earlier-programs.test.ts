@@ -1,5 +1,7 @@
 /** Tests usage that earlier releases accepted and that stricter validation or new members must not break. */
+
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { js } from "../test/untyped.ts";
 import type { Client, Queue } from "./index.ts";
 import { type LocalCluster, startTestCluster } from "./testing/index.ts";
 
@@ -19,10 +21,6 @@ afterEach(async () => {
   await kq.stop();
   vi.restoreAllMocks();
 });
-
-/** Bypasses the type checker, as a JavaScript caller does. */
-// biome-ignore lint/suspicious/noExplicitAny: this imitates untyped JavaScript callers.
-const js = (value: unknown): any => value;
 
 async function textsOf(from: Queue): Promise<string[]> {
   return (await from.receive({ maxMessages: 10 })).map(({ text }) => text);

@@ -1,6 +1,8 @@
 /** Tests argument validation: every error names the argument, shows its value and says what is expected. */
+
 import { KQueueyError } from "@kqueuey/contract";
 import { beforeAll, describe, expect, test, vi } from "vitest";
+import { js } from "../../test/untyped.ts";
 import type { KQueueyClient } from "../api/client-types.ts";
 import type { Message, Queue } from "../api/types.ts";
 import { createClient } from "../client.ts";
@@ -23,10 +25,6 @@ beforeAll(async () => {
   message = received;
   return () => client.close();
 });
-
-/** Bypasses the type checker, as a JavaScript caller does. */
-// biome-ignore lint/suspicious/noExplicitAny: this imitates untyped JavaScript callers.
-const js = (value: unknown): any => value;
 
 const CASES: readonly (readonly [call: string, make: () => unknown, expected: string])[] = [
   ["createClient({})", () => createClient(js({})), "endpoints must be an array of addresses"],
