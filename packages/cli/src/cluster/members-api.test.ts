@@ -49,3 +49,21 @@ test("cluster invite --follow exits with 5 when the invitation expires", async (
   expect(err).toContain("waiting for node 4 to join\n");
   expect(err).toContain("the invitation expired before node 4 joined");
 });
+
+test.each([
+  [503, { code: "UNAVAILABLE", message: "the cluster has no leader: retry later" }],
+  [503, { code: "OUTCOME_UNKNOWN", message: "the membership change is not committed yet" }],
+  [504, { code: "OUTCOME_UNKNOWN", message: "node 1 did not respond to the forwarded request" }],
+])("cluster remove is retried after HTTP %i with %j during an election", async (status, body) => {
+  let attempts = 0;
+  const { url: clientUrl, close } = await startHttpNode((_, response) => {
+    attempts += 1;
+    if (attempts <= 2) response.writeHead(status).end(JSON.stringify(body));
+    else response.end(JSON.stringify({ votersAfter: 2, mayFailAfter: 0 }));
+  });
+  onTestFinished(close);
+  const t = setUp();
+  t.spy.stubStatus([{ clientUrl }]);
+  const result = await t.run("cluster", "remove", "1", "-e", clientUrl);
+  expect(result).toMatchObject({ code: 0, out: expect.stringContaining("removed node 1") });
+});

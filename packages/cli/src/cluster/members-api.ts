@@ -84,7 +84,7 @@ export async function callMembersApi(
   }
 }
 
-/** Why the most recent leader could not be reached. */
+/** Why the most recent attempt failed. */
 interface Failure {
   why: string | undefined;
 }
@@ -138,6 +138,14 @@ async function sendRequest(
   // A plain-text 503 comes from the HTTP layer of a node that has just started or cannot serve now.
   if (status === 503 && json === undefined) return undefined;
   const { code, message = text.trim() } = json ?? {};
+  // Every membership request can be repeated safely. A transfer that the leader attempted is not repeated, because each
+  // attempt pauses writes.
+  const isTransient = code === "UNAVAILABLE" || code === "OUTCOME_UNKNOWN";
+  const isFailedTransfer = code === "UNAVAILABLE" && /^node \d+ did not /.test(String(message));
+  if (isTransient && !isFailedTransfer) {
+    failure.why = String(message);
+    return undefined;
+  }
   if (status === 404) {
     const why = "the node is older than this command: upgrade all nodes first";
     throw new KQueueyError("UNSUPPORTED", `${url.origin} does not support ${url.pathname}: ${why}`);
