@@ -408,7 +408,7 @@ describe("printing the configuration", () => {
     expect(load({ file: text }).config).toEqual(loaded.config);
   });
 
-  it.each(["1", "0x10", "true", "null", "1e3", "007", "2026-11-24", "~"])(
+  it.each(["1", "0x10", "true", "null", "1e3", "007", "2026-11-24"])(
     "the directory name %s is printed so that it loads back as a string",
     (directory) => {
       const loaded = load({ flags: { storageDirectory: directory } });

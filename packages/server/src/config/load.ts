@@ -6,6 +6,7 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { parse as parseYaml } from "yaml";
 import { readAccessKeys } from "./access-keys.ts";
+import { expandHome } from "./home-path.ts";
 import type { Address, PeerConfig } from "./parse.ts";
 import { formatAddress, isLoopback, isWildcard, parseClientUrl } from "./parse.ts";
 import type { ConfigField, ConfigKey, RawConfig, ServerConfig } from "./spec.ts";
@@ -70,7 +71,9 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   const from = new Map<string, string>();
   for (const field of CONFIG_FIELDS) {
     const layer = layers.find((candidate) => candidate.values.has(field.key));
-    raw[field.key] = layer === undefined ? field.fallback : layer.values.get(field.key);
+    const value = layer === undefined ? field.fallback : layer.values.get(field.key);
+    const isPath = field.argument === "<path>" && typeof value === "string";
+    raw[field.key] = isPath ? expandHome(value, sources.env) : value;
     origins[field.key] = layer === undefined ? "default" : layer.origin;
     from.set(field.key, layer === undefined ? "default" : layer.nameOf(field));
   }
@@ -147,7 +150,7 @@ function fileLayer(sources: ConfigSources, problems: string[]): Layer {
     problems.push("config (--config) must be the path of a YAML file");
     return layer;
   }
-  const parsed = readYaml(sources, path, problems);
+  const parsed = readYaml(sources, expandHome(path, sources.env), problems);
   if (parsed === undefined || parsed === null) return layer;
   if (typeof parsed !== "object" || Array.isArray(parsed)) {
     problems.push(`config (--config): ${path} must contain keys and values, such as "nodeId: 1"`);
