@@ -240,7 +240,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
     http: 500,
     rpc: "internal",
     retryable: false,
-    doc: "An internal error in KQueuey. Report it together with the request id.",
+    doc: "An internal error in KQueuey. Report it together with the correlation id.",
   },
 };
 

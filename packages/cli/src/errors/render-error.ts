@@ -24,7 +24,7 @@ const NEXT_STEPS: Partial<Readonly<Record<ErrorCode, string>>> = {
   CANCELLED: "",
 };
 
-/** Renders the error and the next step, plus the request id if there is one to search the nodes' logs for. */
+/** Renders the error and the next step, plus the correlation id if there is one to search the logs for. */
 export function renderError(error: KQueueyError): string {
   // The general advice about clusters does not apply to an error from a backup repository or to a TLS error.
   const isSpecific = (error.details["place"] ?? error.details["tls"]) !== undefined;

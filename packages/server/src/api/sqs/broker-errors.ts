@@ -55,7 +55,10 @@ export function sqsErrorOf(error: unknown): SqsError {
   const kind = KINDS[code];
   // The details of an internal error go to the log output, not to clients.
   if (kind === "InternalFailure") {
-    return new SqsError(kind, "An internal error occurred. Report it with the request id.");
+    return new SqsError(
+      kind,
+      "An internal error occurred. Report it with the correlation id (RequestId).",
+    );
   }
   return new SqsError(kind, TEXTS[code] ?? message);
 }
