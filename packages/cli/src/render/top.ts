@@ -1,6 +1,7 @@
 /** Renders one frame of `kqueuey top`. */
 import type { ClusterStatus, QueueStatsPage, QueueStatsSort } from "@kqueuey/client";
 import { formatShortDuration } from "./progress.ts";
+import { formatRole } from "./role.ts";
 import { formatCount, renderTable } from "./table.ts";
 
 /** The data of one frame. */
@@ -93,7 +94,7 @@ function renderNodes({ nodes }: ClusterStatus): string {
     ],
     nodes.map(({ id, role, appliedIndex, healthy, conditions }) => [
       String(id),
-      role,
+      formatRole({ role, healthy }),
       healthy ? formatCount(newest - appliedIndex) : "?",
       healthy ? "yes" : "NO",
       conditions.join(" ") || "none",

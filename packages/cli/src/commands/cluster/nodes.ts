@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import { type ClusterNode, listNodes, type OpenInvitation } from "../../cluster/members-api.ts";
 import type { CliContext } from "../../environment.ts";
+import { formatRole } from "../../render/role.ts";
 import { formatCount, formatTime, renderTable } from "../../render/table.ts";
 
 /** Registers `kqueuey cluster nodes`. */
@@ -63,7 +64,7 @@ export function renderNodes(nodes: readonly ClusterNode[]): string {
   ] as const;
   const rows = nodes.map((node) => [
     String(node.id),
-    node.drained ? `${node.role}, drained` : node.role,
+    node.drained ? `${formatRole(node)}, drained` : formatRole(node),
     node.healthy ? "yes" : "NO",
     formatCount(node.behind),
     ...(hasZones ? [node.zone ?? ""] : []),

@@ -11,6 +11,7 @@ import {
 import { listNodes } from "../../cluster/members-api.ts";
 import type { CliContext } from "../../environment.ts";
 import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { formatRole } from "../../render/role.ts";
 import { formatCount, renderTable } from "../../render/table.ts";
 import { upgradeHint } from "./nodes.ts";
 
@@ -92,7 +93,7 @@ function renderStatus(status: ClusterStatus): string {
     ],
     status.nodes.map((node) => [
       String(node.id),
-      node.role,
+      formatRole(node),
       node.clientUrl,
       node.peerAddress,
       formatCount(node.appliedIndex),

@@ -1,0 +1,9 @@
+/** Tests how the tables show a node's role. */
+import { expect, test } from "vitest";
+import { formatRole } from "./role.ts";
+
+test("a dead node is shown as unreachable, whether its role comes from the status or the members list", () => {
+  expect(formatRole({ role: "unknown", healthy: false })).toBe("unreachable");
+  expect(formatRole({ role: "voter", healthy: false })).toBe("unreachable (voter)");
+  expect(formatRole({ role: "voter", healthy: true })).toBe("voter");
+});
