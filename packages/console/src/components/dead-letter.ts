@@ -1,4 +1,4 @@
-/** Determines which queue a dead-lettered message came from, and where a redrive should move it. */
+/** Determines which queue a dead-lettered message came from, why it failed, and where a redrive should move it. */
 import type { PeekedMessage } from "@kqueuey/contract";
 
 /**
@@ -9,8 +9,13 @@ export function sourceOf(message: PeekedMessage): string | undefined {
   return message.deadLetterSource ?? textAttribute(message, "DeadLetterSource");
 }
 
+/** Returns the failure reason that a worker reported for the message, if there is one. */
+export function failureOf(message: PeekedMessage): string | undefined {
+  return textAttribute(message, "DeadLetterReason") ?? message.lastFailure;
+}
+
 /** Returns the value of a string attribute, if the message has it. */
-export function textAttribute({ attributes }: PeekedMessage, name: string): string | undefined {
+function textAttribute({ attributes }: PeekedMessage, name: string): string | undefined {
   const value = attributes.find((attribute) => attribute.name === name)?.value;
   return value?.case === "text" ? value.value : undefined;
 }

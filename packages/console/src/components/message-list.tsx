@@ -2,7 +2,7 @@
 import type { PeekedMessage } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { duration, plural, timestamp } from "../text/format.ts";
-import { sourceOf, textAttribute } from "./dead-letter.ts";
+import { failureOf, sourceOf } from "./dead-letter.ts";
 import { Fact } from "./fact.tsx";
 import { Link } from "./link.tsx";
 import { MessageBody } from "./message-body.tsx";
@@ -68,7 +68,7 @@ function excerptOf({ body, isLost }: PeekedMessage): string {
 /** Returns the failure reason that the worker reported, or else the receive count. */
 function reasonOf(message: PeekedMessage): string {
   const receives = `received ${plural(message.receiveCount, "time")}`;
-  const reason = textAttribute(message, "DeadLetterReason") ?? message.lastFailure ?? receives;
+  const reason = failureOf(message) ?? receives;
   return `From ${sourceOf(message)}: ${reason}`;
 }
 
@@ -96,6 +96,7 @@ export function MessageFacts({ message }: { readonly message: PeekedMessage }): 
   if (groupId !== undefined) facts.push(["Group", groupId]);
   if (deduplicationId !== undefined) facts.push(["Deduplication id", deduplicationId]);
   if (deadLetterSource !== undefined) facts.push(["Source queue", deadLetterSource]);
+  if (message.lastFailure !== undefined) facts.push(["Last error", message.lastFailure]);
   if (traceHeader !== undefined) facts.push(["Trace", traceHeader]);
   for (const { name, value } of attributes) {
     facts.push([name, value.case === "text" ? value.value : "(bytes)"]);

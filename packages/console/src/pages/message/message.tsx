@@ -5,10 +5,9 @@ import { Link } from "../../components/link.tsx";
 import { MessageBody } from "../../components/message-body.tsx";
 import { MessageFacts } from "../../components/message-list.tsx";
 import { Loading } from "../../components/notice.tsx";
-import { sentence } from "../../text/format.ts";
 import { Page } from "../page.tsx";
 import { findMessage } from "./find-message.ts";
-import { timelineOf } from "./timeline.ts";
+import { headlineOf, timelineOf } from "./timeline.ts";
 
 interface MessageProps {
   readonly queue: string;
@@ -39,7 +38,7 @@ export function Message({ queue, id }: MessageProps): ReactNode {
     <Page title="Message" breadcrumbs={above}>
       <section className="panel" aria-label="Status">
         <p className="sentence" role="status">
-          {sentence(explained.text)}
+          {headlineOf(queue, message, explained)}
         </p>
         {blockedBy !== undefined && (
           <Link to={{ page: "message", queue, id: blockedBy }}>

@@ -1,8 +1,8 @@
-/** Tests the current step of a message's timeline. */
+/** Tests a message's headline and the current step of its timeline. */
 import { create } from "@bufbuild/protobuf";
 import { ExplainMessageResponseSchema, PeekedMessageSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import { timelineOf } from "./timeline.ts";
+import { headlineOf, timelineOf } from "./timeline.ts";
 
 /** Returns the text of the current step for a ready message with this explanation. */
 function currentTextFor(reason: string, remainingMs?: bigint): string | undefined {
@@ -15,6 +15,17 @@ function currentTextFor(reason: string, remainingMs?: bigint): string | undefine
   );
   return timeline.find(({ when }) => when === "now")?.text;
 }
+
+test("the headline of a dead letter names its source queue and its failure reason", () => {
+  const explained = create(ExplainMessageResponseSchema, { text: "ready", reason: "ready" });
+  const headline = (fields: { deadLetterSource?: string; lastFailure?: string }): string =>
+    headlineOf("dead", create(PeekedMessageSchema, { state: "ready", ...fields }), explained);
+  expect(headline({ deadLetterSource: "orders", lastFailure: "no total" })).toBe(
+    "Dead-lettered from orders: no total.",
+  );
+  expect(headline({ deadLetterSource: "orders" })).toContain("no failure reason was reported");
+  expect(headline({ lastFailure: "no total" })).toBe("Ready.");
+});
 
 test("a ready message is shown as receivable only if nothing holds it back", () => {
   expect([currentTextFor("ready"), currentTextFor("behind")]).toEqual([

@@ -1,12 +1,30 @@
-/** Builds a message's timeline: past events, its current state, and what happens next. */
+/** Builds a message's headline and its timeline: past events, its current state, and what happens next. */
 import type { ExplainMessageResponse, PeekedMessage } from "@kqueuey/contract";
-import { duration, plural, timestamp } from "../../text/format.ts";
+import { failureOf, sourceOf } from "../../components/dead-letter.ts";
+import { duration, plural, sentence, timestamp } from "../../text/format.ts";
 
 /** One entry of the timeline. */
 export interface Step {
   readonly title: string;
   readonly text: string;
   readonly when: "past" | "now" | "next";
+}
+
+/**
+ * Returns the sentence that summarises a message of `queue`. The node explains a message of a dead-letter queue like any
+ * other, as ready to be received, but the reader wants to know why it is there.
+ */
+export function headlineOf(
+  queue: string,
+  message: PeekedMessage | undefined,
+  { text, deadLetterQueue }: ExplainMessageResponse,
+): string {
+  if (message?.state !== "ready" || deadLetterQueue !== undefined) return sentence(text);
+  const source = sourceOf(message);
+  // A copy that a worker dead-lettered still names its source after it was redriven there.
+  if (source === undefined || source === queue) return sentence(text);
+  const why = failureOf(message) ?? "no failure reason was reported";
+  return sentence(`dead-lettered from ${source}: ${why}`);
 }
 
 /** Returns the timeline. `receivesMax` is the number of receives after which the message is dead-lettered. */
