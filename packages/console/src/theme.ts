@@ -1,4 +1,4 @@
-/** The colour theme: light, dark or the system's. It is the only thing that the console stores in the browser. */
+/** The colour theme: light, dark or the system's. The browser remembers it across visits. */
 import { createStore } from "./store.ts";
 
 /** The selectable themes. */

@@ -1,7 +1,4 @@
-/**
- * RPC clients for the node that serves this page. The access key is held only in memory, never in the URL or the
- * browser's storage, so a reload asks for it again.
- */
+/** RPC clients for the node that serves this page. */
 import { createClient, type Interceptor } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
 import {
@@ -12,15 +9,14 @@ import {
   QueueService,
 } from "@kqueuey/contract";
 import { createStore, type Store } from "../store.ts";
+import { createAccessKeyStore } from "./access-key.ts";
 import { problemOf } from "./problem.ts";
 
 /** Whether the node is reachable and whether it requires sign-in. */
 export type ConnectionState = "unknown" | "open" | "wants-key" | "unreachable";
 
 /** The access key that the user signed in with. */
-export const accessKey: Store<AccessKey | undefined> = createStore<AccessKey | undefined>(
-  undefined,
-);
+export const accessKey: Store<AccessKey | undefined> = createAccessKeyStore();
 /** The state of the connection to the node, updated by every call. */
 export const connectionState: Store<ConnectionState> = createStore<ConnectionState>("unknown");
 
@@ -37,6 +33,8 @@ const authenticate: Interceptor = (next) => async (request) => {
     return response;
   } catch (error) {
     if (!request.signal.aborted) recordFailure(error);
+    // A key that was revoked or mistyped must not stay in the browser's storage.
+    if (problemOf(error).kind === "sign-in" && key === accessKey.get()) accessKey.set(undefined);
     throw error;
   }
 };

@@ -93,16 +93,17 @@ function Themes(): ReactNode {
   );
 }
 
+/** Forgets the key. The reload also discards all data that was loaded with it. */
+function signOut(): void {
+  accessKey.set(undefined);
+  location.reload();
+}
+
 function SignOut(): ReactNode {
   const key = useStore(accessKey);
   if (key === undefined) return null;
   return (
-    <button
-      type="button"
-      className="shell__out"
-      onClick={() => location.reload()}
-      title={`Sign out ${key.id}`}
-    >
+    <button type="button" className="shell__out" onClick={signOut} title={`Sign out ${key.id}`}>
       <Icon name="out" />
       Sign out
     </button>

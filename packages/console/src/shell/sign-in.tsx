@@ -22,7 +22,7 @@ export function SignIn(): ReactNode {
         </Field>
       </Form>
       <p className="signin__note">
-        The key is kept only in this page’s memory and is cleared when you reload or close it.
+        This browser tab keeps the key until you sign out or close the tab.
       </p>
     </main>
   );
@@ -39,7 +39,6 @@ async function signIn(form: FormData): Promise<string | undefined> {
   } catch (error) {
     // Any other error is not about the key. The pages, which are mounted by now, report it.
     if (problemOf(error).kind !== "sign-in") return undefined;
-    accessKey.set(undefined);
     return "Invalid access key or secret.";
   }
   return undefined;
