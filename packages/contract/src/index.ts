@@ -10,6 +10,14 @@ export {
   isAccessKeySecret,
 } from "./access-key.ts";
 export { CLUSTER_HEADER, isDowngrade, NODE_HEADER } from "./addressing.ts";
+export type { Backlog } from "./backlog.ts";
+export {
+  BACKLOGS_EXAMINED_MAX,
+  diagnoseBacklog,
+  isOldBacklog,
+  rankBacklogs,
+  scanBacklogs,
+} from "./backlog.ts";
 export type { Brand } from "./brand.ts";
 export type { ConditionInfo, ConditionSeverity } from "./conditions.ts";
 export { describeCondition, NODE_CONDITIONS } from "./conditions.ts";

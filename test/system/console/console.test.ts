@@ -5,6 +5,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createClient } from "@kqueuey/client";
 import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { type Cluster, createCluster } from "../harness/cluster.ts";
@@ -78,6 +79,19 @@ describe("the console", () => {
     await page.context().close();
   });
 
+  test("the overview reports a queue that is not among those with the oldest messages", async () => {
+    const client = createClient({ endpoints: [...cluster.endpoints] });
+    onTestFinished(() => client.close());
+    // Queues of the same age are ordered by name, so the last one is never among the six oldest.
+    for (let at = 0; at < 10; at++) await client.queue(`tenant-0000${at}`).send("waiting");
+    await client.pauseQueue("tenant-00009");
+    const { page } = await visit(browser, consoleUrl(""));
+    await page.getByText("tenant-00009 is paused").waitFor();
+    await page.context().close();
+    await client.resumeQueue("tenant-00009");
+    for (let at = 0; at < 10; at++) await client.purgeQueue(`tenant-0000${at}`);
+  });
+
   test("a queue can be created, sent to, inspected, purged and deleted from the console", async () => {
     const { page, errors } = await visit(browser, consoleUrl("/queues"));
     await page.getByRole("button", { name: "New queue" }).click();
@@ -119,12 +133,16 @@ describe("the console", () => {
 
     await page.goto(consoleUrl("/queues/invoices/dead-letters"));
     await page.getByText("From invoices: the total is not a number").first().waitFor();
+    await page.locator("summary").first().click();
+    await page.getByText("View timeline").click();
+    await page.getByText("Dead-lettered from invoices: the total is not a number").waitFor();
+    await page.goBack();
     await page.getByRole("button", { name: "Redrive all" }).click();
     await page.getByText(/Redrive completed: \d+ moved/).waitFor();
     await page.context().close();
   });
 
-  test("with authentication on, the console requires sign-in and does not store the secret", async () => {
+  test("with authentication on, the console requires sign-in, which lasts across reloads until sign-out", async () => {
     const folder = mkdtempSync(join(tmpdir(), "kqueuey-console-"));
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
     const keys = join(folder, "keys.yaml");
@@ -140,12 +158,19 @@ describe("the console", () => {
     await page.getByLabel("Secret").fill("wrong-secret");
     await page.getByRole("button", { name: "Sign in" }).click();
     await page.getByText("Invalid access key or secret").waitFor();
+    expect(await page.evaluate("JSON.stringify(sessionStorage)")).toBe("{}");
     await page.getByLabel("Secret").fill("right-secret");
     await page.getByRole("button", { name: "Sign in" }).click();
     await page.getByText("There are no queues yet").waitFor();
-    expect(
-      await page.evaluate("JSON.stringify([localStorage, sessionStorage, location])"),
-    ).not.toContain("secret");
+    await page.reload();
+    await page.getByText("There are no queues yet").waitFor();
+    // The key is confined to this tab.
+    expect(await page.evaluate("location.href")).not.toContain("secret");
+    expect(await page.context().storageState()).toEqual({ cookies: [], origins: [] });
+
+    await page.getByRole("button", { name: "Sign out" }).click();
+    await page.getByRole("heading", { name: "Sign in" }).waitFor();
+    expect(await page.evaluate("JSON.stringify(sessionStorage)")).toBe("{}");
     expect(errors).toEqual([]);
     await page.context().close();
   });
@@ -183,7 +208,7 @@ describe("the console", () => {
     await Promise.all([page.context().close(), other.page.context().close()]);
   });
 
-  test("the cluster page shows the last backup, drains a node, transfers leadership and removes a node", async () => {
+  test("a follower's cluster page shows the last backup, drains a node, transfers leadership and removes a node", async () => {
     const leader = await cluster.leader();
     const other = cluster.otherThan(leader);
     const folder = mkdtempSync(join(tmpdir(), "kqueuey-console-"));
@@ -191,7 +216,12 @@ describe("the console", () => {
     const backup = new Program(["backup", `${folder}/`, "--endpoint", cluster.url(other)]);
     expect((await backup.ended()).code, backup.output).toBe(0);
 
-    const { page } = await visit(browser, consoleUrl("/cluster", leader));
+    // This node neither leads nor is a target of the actions, so it has to forward all of them.
+    const follower = [1, 2, 3].find((id) => id !== leader && id !== other);
+    const { page, errors } = await visit(browser, consoleUrl("/cluster", follower));
+    page.on("response", (response) => {
+      if (response.status() === 421) errors.push(`${response.url()} was misdirected`);
+    });
     await page.getByText(`ago, in ${folder}`).waitFor();
     await nodeOn(page, other)
       .getByText(/ free of /)
@@ -202,20 +232,20 @@ describe("the console", () => {
     }
     const button = (name: string): Locator =>
       nodeOn(page, other).getByRole("button", { name, exact: true });
-    await clickUntil(page, button("Drain"), button("Undo drain"));
-    await clickUntil(page, button("Undo drain"), button("Drain"));
+    await clickUntil(button("Drain"), button("Undo drain"));
+    await clickUntil(button("Undo drain"), button("Drain"));
     await clickUntil(
-      page,
-      button("Make leader"),
+      button("Transfer leadership"),
       nodeOn(page, other).getByText("leader", { exact: true }),
     );
     const remove = nodeOn(page, leader).getByRole("button", { name: "Remove …" });
     const name = page.getByLabel("Type the name to confirm");
-    await clickUntil(page, remove, name);
+    await clickUntil(remove, name);
     await page.getByText("2 voters will remain, and none may fail").waitFor();
     await name.fill(`node ${leader}`);
     await page.getByRole("button", { name: "Remove node" }).click();
     await nodeOn(page, leader).waitFor({ state: "detached" });
+    expect(errors).toEqual([]);
     await page.context().close();
   });
 });
@@ -235,14 +265,13 @@ function nodeOn(page: Page, id: number): Locator {
   return page.getByRole("article", { name: `Node ${id}` });
 }
 
-/** Clicks `button` until `done` is visible. Only the leader's page offers these actions, and the leader may change. */
-async function clickUntil(page: Page, button: Locator, done: Locator): Promise<void> {
-  const leaderLink = page.getByRole("link", { name: "the leader’s console" });
+/** Clicks `button` until `done` is visible. An action fails if the leader changes meanwhile. */
+async function clickUntil(button: Locator, done: Locator): Promise<void> {
   const isDone = async (): Promise<boolean> => {
-    await done.or(button).or(leaderLink).first().waitFor();
+    await done.or(button).first().waitFor();
     if (await done.isVisible()) return true;
     // The button may have disappeared or be waiting for the last click's response. `until` then retries.
-    await ((await leaderLink.isVisible()) ? leaderLink : button).click({ timeout: 500 });
+    await button.click({ timeout: 500 });
     return false;
   };
   await until(isDone, { what: "the action to complete" });

@@ -60,19 +60,21 @@ describe("clusterFindings", () => {
   });
 });
 
-test("paused queues and queues without consumers are reported when messages are waiting", () => {
+test("queues whose messages are not being delivered are reported, most severe first", () => {
   const busy = { available: 5, oldestMs: 300_000n, receivedPerSecond: 4 };
   const queues = [
     { queue: "busy", ...busy },
     { queue: "forgotten", ...busy, receivedPerSecond: 0 },
     { queue: "forgotten-dead", ...busy, receivedPerSecond: 0 },
+    { queue: "mail.fifo", ...busy, receivesWaiting: 1 },
     { queue: "new", available: 5, oldestMs: 500n },
     { queue: "held", available: 1, isPaused: true },
   ].map((stats) => create(QueueStatsSchema, stats));
   const dead = new Set(["forgotten-dead"]);
   expect(queueFindings(queues, dead).map(({ title, advice }) => `${title}. ${advice}`)).toEqual([
-    "forgotten has no consumers. 5 messages are waiting, the oldest for 5 min. Check that its workers are running.",
     "forgotten-dead holds 5 dead letters. Check why they failed, then redrive them.",
+    "mail.fifo may have a blocked message group. 5 messages are waiting, the oldest for 5 min. One slow or failing message holds back the rest of its group.",
+    "forgotten has no consumers. 5 messages are waiting, the oldest for 5 min. Check that its workers are running.",
     "held is paused. 1 message is waiting. Resume the queue to continue delivery.",
   ]);
 });

@@ -2,6 +2,7 @@
 import {
   type ConditionSeverity,
   describeCondition,
+  diagnoseBacklog,
   type NodeStatus,
   type QueueStats,
   type StatusResponse,
@@ -106,42 +107,56 @@ function conditionFindings({ id, conditions }: NodeStatus): readonly Finding[] {
   });
 }
 
-/** A queue without consumers is reported once its oldest message has waited this long. */
-const UNCONSUMED_MS = 60_000;
-
-/** Whether a queue has old messages and no sign of a consumer. */
-export function isUnconsumed(stats: QueueStats): boolean {
-  const { available, inFlight, receivedPerSecond, receivesWaiting, oldestMs } = stats;
-  const hasNoConsumer = inFlight === 0 && receivedPerSecond === 0 && receivesWaiting === 0;
-  return available > 0 && hasNoConsumer && Number(oldestMs) >= UNCONSUMED_MS;
-}
-
 /**
- * Returns notes about queues that are paused or have no consumers. The queues in `deadLetterQueues` are expected to
- * have no consumers, so they get a note about their dead letters instead.
+ * Returns the findings about queues whose messages are not being delivered, most severe first. The queues in
+ * `deadLetterQueues` are expected to have no consumers, so their dead letters are reported instead.
  */
 export function queueFindings(
   queues: readonly QueueStats[],
   deadLetterQueues: ReadonlySet<string> = new Set(),
 ): readonly Finding[] {
-  return queues.flatMap((stats) => {
-    const { queue, available, isPaused } = stats;
-    const waiting = `${plural(available, "message")} ${available === 1 ? "is waiting" : "are waiting"}`;
-    const found = (title: string, advice: string, tab: QueueTab = "now"): Finding[] => [
-      { severity: "info", title, advice, route: { page: "queue", queue, tab } },
-    ];
-    if (isPaused && available > 0) {
-      const advice = `${waiting}. Resume the queue to continue delivery.`;
-      return found(`${queue} is paused`, advice);
-    }
-    if (!isUnconsumed(stats)) return [];
-    if (deadLetterQueues.has(queue)) {
-      const title = `${queue} holds ${plural(available, "dead letter")}`;
-      return found(title, "Check why they failed, then redrive them.", "dead-letters");
-    }
-    const backlog = `${waiting}, the oldest for ${duration(Number(stats.oldestMs))}`;
-    return found(`${queue} has no consumers`, `${backlog}. Check that its workers are running.`);
-  });
+  return sorted(
+    queues.flatMap((stats) => queueFinding(stats, deadLetterQueues.has(stats.queue)) ?? []),
+  );
+}
+
+function queueFinding(stats: QueueStats, holdsDeadLetters: boolean): Finding | undefined {
+  const { queue, available, oldestMs } = stats;
+  const waiting = `${plural(available, "message")} ${available === 1 ? "is waiting" : "are waiting"}`;
+  const backlog = `${waiting}, the oldest for ${duration(Number(oldestMs))}`;
+  const route = (tab: QueueTab): Route => ({ page: "queue", queue, tab });
+  switch (diagnoseBacklog(stats)) {
+    case undefined:
+      return undefined;
+    case "blocked":
+      return {
+        severity: "warning",
+        title: `${queue} may have a blocked message group`,
+        advice: `${backlog}. One slow or failing message holds back the rest of its group.`,
+        route: route("messages"),
+      };
+    case "paused":
+      return {
+        severity: "info",
+        title: `${queue} is paused`,
+        advice: `${waiting}. Resume the queue to continue delivery.`,
+        route: route("now"),
+      };
+    case "unconsumed":
+      return holdsDeadLetters
+        ? {
+            severity: "warning",
+            title: `${queue} holds ${plural(available, "dead letter")}`,
+            advice: "Check why they failed, then redrive them.",
+            route: route("dead-letters"),
+          }
+        : {
+            severity: "info",
+            title: `${queue} has no consumers`,
+            advice: `${backlog}. Check that its workers are running.`,
+            route: route("now"),
+          };
+  }
 }
 
 function sorted(findings: readonly Finding[]): readonly Finding[] {

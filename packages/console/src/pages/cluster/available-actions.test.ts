@@ -16,25 +16,41 @@ function offered(member: Member, ...others: readonly Member[]): readonly string[
 }
 
 test("all actions are enabled while all nodes are healthy", () => {
-  expect(offered(voter, leader, third)).toEqual(["Make leader", "Drain", "Remove …"]);
+  expect(offered(voter, leader, third)).toEqual(["Transfer leadership", "Drain", "Remove …"]);
   expect(offered(leader, voter, third)).toEqual(["Drain", "Remove …"]);
 });
 
 test("an action is disabled if it would break the quorum or make an unreachable node the leader", () => {
   const unreachable = { ...third, healthy: false };
-  expect(offered(voter, leader, unreachable)).toEqual(["Make leader", "Drain", "(Remove …)"]);
-  expect(offered(unreachable, leader, voter)).toEqual(["(Make leader)", "Drain", "Remove …"]);
+  expect(offered(voter, leader, unreachable)).toEqual([
+    "Transfer leadership",
+    "Drain",
+    "(Remove …)",
+  ]);
+  expect(offered(unreachable, leader, voter)).toEqual([
+    "(Transfer leadership)",
+    "Drain",
+    "Remove …",
+  ]);
   expect(offered(leader)).toEqual(["(Drain)", "(Remove …)"]);
 });
 
 test("a drained node cannot be made leader until the drain is undone", () => {
   const drained = { ...voter, drained: true };
-  expect(offered(drained, leader, third)).toEqual(["(Make leader)", "Undo drain", "Remove …"]);
+  expect(offered(drained, leader, third)).toEqual([
+    "(Transfer leadership)",
+    "Undo drain",
+    "Remove …",
+  ]);
 });
 
 test("the last node that is not drained can be neither drained nor removed", () => {
   const drained = [leader, third].map((member) => ({ ...member, drained: true }));
-  expect(offered(voter, ...drained)).toEqual(["Make leader", "(Drain)", "(Remove …)"]);
+  expect(offered(voter, ...drained)).toEqual(["Transfer leadership", "(Drain)", "(Remove …)"]);
   const unreachable = { ...voter, healthy: false };
-  expect(offered(unreachable, ...drained)).toEqual(["(Make leader)", "(Drain)", "Remove …"]);
+  expect(offered(unreachable, ...drained)).toEqual([
+    "(Transfer leadership)",
+    "(Drain)",
+    "Remove …",
+  ]);
 });

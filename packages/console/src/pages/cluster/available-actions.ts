@@ -20,7 +20,7 @@ export function actionsFor(member: Member, members: readonly Member[]): readonly
   const { id: node, role, drained } = member;
   const name = `Node ${node}`;
   const lead: MemberAction = {
-    label: "Make leader",
+    label: "Transfer leadership",
     request: { action: "transfer", node },
     successText: `${name} is now the leader`,
     disabledReason: whyNotLead(member),

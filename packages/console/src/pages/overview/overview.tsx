@@ -1,31 +1,36 @@
 /** The console's start page, which summarises the cluster's health and the load on its queues. */
 import type { ListQueueStatsResponse, QueueStats, StatusResponse } from "@kqueuey/contract";
 import type { ReactNode } from "react";
+import {
+  type Backlogs,
+  examineBacklogs,
+  mergeBacklogs,
+  needsScan,
+  SCAN_EVERY_MS,
+  STREAMED_QUEUES,
+  scanRemainingBacklogs,
+} from "../../api/backlogs.ts";
 import { inspectApi, NO_TIMEOUT } from "../../api/clients.ts";
 import { useCluster } from "../../api/cluster.ts";
-import { deadLetterQueuesOf } from "../../api/dead-letter-queues.ts";
-import { useStream } from "../../api/live.ts";
+import { usePolling, useStream } from "../../api/live.ts";
 import { Link } from "../../components/link.tsx";
 import { Loading, Notices } from "../../components/notice.tsx";
 import { StatsPanel } from "../../components/stats-panel.tsx";
-import {
-  clusterFindings,
-  type Finding,
-  queueFindings,
-  quorumOf,
-  votersAmong,
-} from "../../health/findings.ts";
+import { clusterFindings, queueFindings, quorumOf, votersAmong } from "../../health/findings.ts";
 import { ALL_QUEUES, historyOf, recordSample } from "../../stats/history.ts";
-import { count, duration } from "../../text/format.ts";
+import { count, duration, plural } from "../../text/format.ts";
 import { Page } from "../page.tsx";
 import { ClusterDiagram } from "./cluster-diagram.tsx";
 
 const OLDEST_SHOWN = 6;
+const QUEUE_FINDINGS_SHOWN = 8;
 
 /** Shows the cluster's health, a diagram of its nodes, the total statistics and the queues with the oldest messages. */
 export function Overview(): ReactNode {
   const { value: status, problem } = useCluster();
   const { value: stats } = useStream(watch, read);
+  const isScanning = needsScan(stats?.queues ?? []);
+  const scan = usePolling(isScanning ? scanRemainingBacklogs : skipScan, SCAN_EVERY_MS);
   if (status === undefined) {
     return (
       <Page title="Overview">
@@ -38,8 +43,15 @@ export function Overview(): ReactNode {
       <HealthSummary
         status={status}
         isCurrent={problem === undefined}
-        notes={queueFindings(stats?.queues ?? [], stats?.deadLetterQueues)}
+        backlogs={stats && mergeBacklogs(stats.backlogs, scan.value)}
       />
+      {isScanning && (scan.value === undefined || scan.problem !== undefined) && (
+        <p className="quiet">
+          {scan.problem === undefined
+            ? "Checking the remaining queues …"
+            : `Not all queues could be checked: ${scan.problem.message}`}
+        </p>
+      )}
       <section className="panel" aria-label="Cluster">
         <ClusterDiagram status={status} />
       </section>
@@ -55,26 +67,34 @@ export function Overview(): ReactNode {
 }
 
 function watch(signal: AbortSignal): AsyncIterable<ListQueueStatsResponse> {
-  const request = { sort: "oldest", descending: true, limit: OLDEST_SHOWN };
+  const request = { sort: "oldest", descending: true, limit: STREAMED_QUEUES };
   return inspectApi.watchQueueStats(request, { signal, ...NO_TIMEOUT });
 }
 
 async function read({ queues, queueCount, total }: ListQueueStatsResponse, signal: AbortSignal) {
   if (total !== undefined) recordSample({ ...total, queue: ALL_QUEUES }, Date.now());
-  return { queues, queueCount, total, deadLetterQueues: await deadLetterQueuesOf(queues, signal) };
+  return { queues, queueCount, total, backlogs: await examineBacklogs(queues, signal) };
+}
+
+function skipScan(): Promise<Backlogs | undefined> {
+  return Promise.resolve(undefined);
 }
 
 interface HealthSummaryProps {
   readonly status: StatusResponse;
   /** False while the status cannot be refreshed, in which case the cluster's health is unknown. */
   readonly isCurrent: boolean;
-  /** Informational findings, which do not make the cluster unhealthy. */
-  readonly notes: readonly Finding[];
+  /** The stalled backlogs, which do not make the cluster itself unhealthy. */
+  readonly backlogs: Backlogs | undefined;
 }
 
 /** Shows one sentence if the cluster is healthy, otherwise its problems, most severe first. */
-function HealthSummary({ status, isCurrent, notes }: HealthSummaryProps): ReactNode {
+function HealthSummary({ status, isCurrent, backlogs }: HealthSummaryProps): ReactNode {
   const problems = clusterFindings(status);
+  const findings = queueFindings(backlogs?.urgent ?? [], backlogs?.deadLetterQueues);
+  const shown = findings.slice(0, QUEUE_FINDINGS_SHOWN);
+  const more = findings.length - shown.length + (backlogs?.omitted ?? 0);
+  const hasQueueWarning = findings.some(({ severity }) => severity !== "info");
   return (
     <>
       {!isCurrent && (
@@ -85,13 +105,25 @@ function HealthSummary({ status, isCurrent, notes }: HealthSummaryProps): ReactN
           </span>
         </p>
       )}
-      {isCurrent && problems.length === 0 && <Healthy {...status} />}
-      <Notices findings={[...problems, ...notes]} />
+      {isCurrent && problems.length === 0 && (
+        <Healthy nodes={status.nodes} hasQueueWarning={hasQueueWarning} />
+      )}
+      <Notices findings={[...problems, ...shown]} />
+      {more > 0 && (
+        <p className="quiet">
+          Messages are also not being delivered in{" "}
+          <Link to={{ page: "queues" }}>{plural(more, "more queue")}</Link>.
+        </p>
+      )}
     </>
   );
 }
 
-function Healthy({ nodes }: Pick<StatusResponse, "nodes">): ReactNode {
+interface HealthyProps extends Pick<StatusResponse, "nodes"> {
+  readonly hasQueueWarning: boolean;
+}
+
+function Healthy({ nodes, hasQueueWarning }: HealthyProps): ReactNode {
   const all =
     nodes.length === 1 ? "The node is reachable" : `All ${count(nodes.length)} nodes are reachable`;
   const voters = votersAmong(nodes).length;
@@ -103,14 +135,18 @@ function Healthy({ nodes }: Pick<StatusResponse, "nodes">): ReactNode {
       <span>
         <strong>The cluster is healthy.</strong> {all}.
         {spare > 0 && ` It can tolerate the failure of ${any} of them.`}
+        {hasQueueWarning && <strong> Some queues need attention.</strong>}
       </span>
     </p>
   );
 }
 
-/** Lists the queues with the oldest messages, where a backlog shows first. */
+/** Lists the queues with the oldest messages, where a backlog shows first. Delayed messages are no backlog. */
 function OldestMessages({ queues }: { readonly queues: readonly QueueStats[] }): ReactNode {
-  const waiting = queues.filter(({ oldestMs }) => oldestMs > 0n);
+  const waiting = queues
+    .filter(({ available, inFlight }) => available + inFlight > 0)
+    .slice(0, OLDEST_SHOWN);
+  const hasDelayed = queues.some(({ delayed }) => delayed > 0);
   return (
     <section className="panel" aria-labelledby="longest">
       <div className="panel__head">
@@ -118,7 +154,9 @@ function OldestMessages({ queues }: { readonly queues: readonly QueueStats[] }):
         <Link to={{ page: "queues" }}>All queues</Link>
       </div>
       {waiting.length === 0 ? (
-        <p className="quiet">All queues are empty.</p>
+        <p className="quiet">
+          {hasDelayed ? "The oldest messages are all delayed." : "All queues are empty."}
+        </p>
       ) : (
         <ul className="longest">
           {waiting.map(({ queue, oldestMs, available, inFlight }) => (
