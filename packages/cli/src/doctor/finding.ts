@@ -10,10 +10,10 @@ export const SEVERITIES: readonly Severity[] = ["critical", "warning", "ok"];
 /** The result of one check. Its fields are printed by `--json`. */
 export interface Finding {
   readonly severity: Severity;
-  /** `cluster`, or a node such as `node 2`. */
+  /** `cluster`, `queues`, or a node such as `node 2`. */
   readonly where: string;
   readonly what: string;
-  /** The recommended fix. Only problems have one. */
+  /** The recommended fix. An `ok` finding that has one is a note, which may need no action. */
   readonly next?: string;
 }
 

@@ -11,6 +11,8 @@ export interface NodeCheck {
   /** How far the node's clock is ahead of ours, accurate to a second. Undefined if the node is unreachable. */
   readonly clockOffsetMs: number | undefined;
   readonly version: string | undefined;
+  /** The wall-clock time of the cluster's last backup, if the node reports one. */
+  readonly lastBackupMs?: number | undefined;
 }
 
 /** The node to check, with the conditions that the cluster status reports for it. */
@@ -18,12 +20,15 @@ export interface NodeToCheck {
   readonly id: number;
   readonly clientUrl: string;
   readonly conditions: readonly string[];
+  /** False if the cluster itself reports the node as unreachable. */
+  readonly healthy: boolean;
   readonly http: NodeHttp;
   readonly signal: AbortSignal;
 }
 
 const ROUNDS = 3;
-const SLOW_RESPONSE_MS = 100;
+/** The response time includes the distance to this machine, so it must allow for another continent. */
+const SLOW_RESPONSE_MS = 500;
 const SLOW_SYNC_MS = 50;
 const SLOW_ITERATION_MS = 500;
 /** How long a node's own address may take to respond before the node is checked through the endpoint instead. */
@@ -51,9 +56,13 @@ export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
       path: METRICS_PATH,
       signal: node.signal,
     });
-    const { findings, version } = checkMetrics(response.status, await response.text(), where);
-    return { findings: [...conditionFindings, speed, ...findings], clockOffsetMs, version };
+    const { findings, ...facts } = checkMetrics(response.status, await response.text(), where);
+    return { findings: [...conditionFindings, speed, ...findings], clockOffsetMs, ...facts };
   } catch (error) {
+    // The cluster-wide checks already report a node that is down.
+    if (!node.healthy) {
+      return { findings: conditionFindings, clockOffsetMs: undefined, version: undefined };
+    }
     const why = errorMessage(error);
     const what = `${node.clientUrl} is unreachable from this machine: ${why}`;
     const forwarded = await checkThroughEndpoint(node, where, why);
@@ -80,12 +89,12 @@ async function checkThroughEndpoint(
   const response = await node.http.forward(node, request).catch(() => undefined);
   // A rejected access key says nothing about the node, because the endpoint itself rejects it.
   if (response?.status !== 200) return undefined;
-  const { findings, version } = checkMetrics(response.status, response.text, where);
+  const { findings, ...facts } = checkMetrics(response.status, response.text, where);
   const what = `checked through the endpoint, without latency and clock, because ${node.clientUrl} cannot be used from this machine: ${why}`;
   return {
     findings: [{ severity: "ok", where, what }, ...findings],
     clockOffsetMs: undefined,
-    version,
+    ...facts,
   };
 }
 
@@ -113,7 +122,7 @@ function checkMetrics(
   status: number,
   text: string,
   where: string,
-): Pick<NodeCheck, "findings" | "version"> {
+): Omit<NodeCheck, "clockOffsetMs"> {
   if (status !== 200) {
     const what = `its metrics cannot be read (HTTP ${status}): disk and memory were not checked`;
     const next = "use an access key that has the watch right";
@@ -128,7 +137,9 @@ function checkMetrics(
     checkRoundTrips(text, where),
   ];
   const version = /^kqueuey_build_info\{version="([^"]*)"/m.exec(text)?.[1];
-  return { findings: findings.flatMap((finding) => finding ?? []), version };
+  const backupSeconds = value("kqueuey_last_backup_timestamp_seconds");
+  const lastBackupMs = backupSeconds === undefined ? undefined : backupSeconds * 1_000;
+  return { findings: findings.flatMap((finding) => finding ?? []), version, lastBackupMs };
 }
 
 function checkDiskSpace(value: MetricLookup, where: string): Finding | undefined {

@@ -16,8 +16,8 @@ test("doctor exits according to its most severe finding and suggests a fix for e
 
   t.spy.stubStatus([{}], { pausedQueues: ["orders"] });
   const paused = await t.run("doctor");
-  expect(paused.code).toBe(5);
-  expect(paused.out).toMatch(/^WARN +cluster +paused queues/);
+  expect(paused.code).toBe(0);
+  expect(paused.out).toMatch(/^NOTE +cluster +paused queues/m);
   expect(paused.out).toContain("next: kqueuey queue resume orders\n");
 
   t.spy.stubStatus([{}, { healthy: false }], { leader: undefined, pausedQueues: ["orders"] });
@@ -25,7 +25,7 @@ test("doctor exits according to its most severe finding and suggests a fix for e
   expect(down.code).toBe(4);
   expect(down.out).toMatch(/^FAIL +cluster +no leader: writes are rejected\n/);
   expect(down.out).toContain("node 2 is unreachable\n");
-  expect(down.out).toMatch(/\n3 problems found\n$/);
+  expect(down.out).toMatch(/\n2 problems found\n$/);
 });
 
 test("doctor --json prints severity, and also the deprecated fields level and worst", async () => {
@@ -37,7 +37,7 @@ test("doctor --json prints severity, and also the deprecated fields level and wo
     findings: [
       { severity: "ok", level: "fine", where: "cluster" },
       { severity: "critical", level: "act" },
-      { severity: "warning", level: "look" },
+      { severity: "ok", level: "fine", next: "kqueuey queue resume orders" },
     ],
   });
 });
@@ -50,6 +50,59 @@ test("doctor reports a node's condition with the severity and advice from NODE_C
   const { code, out } = await t.run("doctor");
   expect(code).toBe(4);
   expect(out).toMatch(/^FAIL +node 1 +has a full disk\n +next: free disk space/);
+});
+
+test("doctor warns about dead letters and a blocked group, and notes a queue without consumers", async () => {
+  const t = setUp();
+  t.spy.stubStatus([{}]);
+  const client = await t.client("orders-dead", "mail.fifo", "reports");
+  const deadLetter = { queue: "orders-dead", maximumReceives: 1 };
+  await client.createQueue("orders", { attributes: { deadLetter } });
+  await client.queue("orders").sendBatch(["a", "b"]);
+  await client.queue("orders").receive({ maxMessages: 2, visibilityTimeoutMs: 1_000 });
+  await (await t.cluster()).advance(2_000);
+  await client.queue("orders").receive({ waitMs: 0 });
+  await client.queue("reports").send("a");
+  const mail = client.queue("mail.fifo");
+  for (const id of ["a", "b"]) await mail.send({ body: id, groupId: "ada", deduplicationId: id });
+  await mail.receive({ maxMessages: 1, visibilityTimeoutMs: 600_000 });
+  expect((await t.run("doctor")).code).toBe(0);
+
+  await (await t.cluster()).advance(70_000);
+  const { code, out } = await t.run("doctor");
+  expect(out).toMatch(/^WARN +queues +mail.fifo may have a blocked message group: 1 waiting/m);
+  expect(out).toMatch(/^WARN +queues +orders-dead holds 2 dead letters$/m);
+  expect(out).toMatch(/^NOTE +queues +messages wait without consumers in reports$/m);
+  expect(out).toContain("kqueuey dlq list orders\n");
+  expect(code).toBe(5);
+});
+
+test("doctor still reports on the cluster if the queues cannot be listed", async () => {
+  const t = setUp();
+  t.spy.stubStatus([{}]);
+  t.spy.stubs.listQueueStats = () => Promise.reject(new Error("not allowed"));
+  const { code, out } = await t.run("doctor");
+  expect(out).toMatch(/^NOTE +queues +not all queues were checked: not allowed$/m);
+  expect(code).toBe(0);
+});
+
+test("doctor counts a node that is down once", async () => {
+  const { url, close } = await startHttpNode((request) => void request.socket.destroy());
+  onTestFinished(close);
+  const t = setUp();
+  t.spy.stubStatus([{}, { healthy: false, clientUrl: url }]);
+  expect((await t.run("doctor", "--endpoint", url)).out).toMatch(/\n1 problem found\n$/);
+});
+
+test("doctor notes that there is no backup, or else shows the age of the last one", async () => {
+  let metrics = 'kqueuey_build_info{version="1"} 1\n';
+  const { url, close } = await startHttpNode((_, response) => void response.end(metrics));
+  onTestFinished(close);
+  const t = setUp();
+  t.spy.stubStatus([{ clientUrl: url }]);
+  expect((await t.run("doctor")).out).toMatch(/^NOTE +cluster +no backup has been recorded$/m);
+  metrics += `kqueuey_last_backup_timestamp_seconds ${Date.now() / 1_000 - 7_200}\n`;
+  expect((await t.run("doctor")).out).toMatch(/^OK +cluster +the last backup was made 2h /m);
 });
 
 test("NODE_CONDITIONS has exactly the conditions that the troubleshooting guide lists", () => {

@@ -11,11 +11,13 @@ import {
 import { NodeHttp } from "../../cluster/node-http.ts";
 import { type Finding, findingsToJson, SEVERITIES, worstOf } from "../../doctor/finding.ts";
 import { checkNode, type NodeCheck } from "../../doctor/node-check.ts";
+import { checkQueues } from "../../doctor/queue-checks.ts";
 import type { CliContext } from "../../environment.ts";
 import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { formatShortDuration } from "../../render/progress.ts";
 import { escapeControls } from "../../render/table.ts";
 
-/** Timeout for fetching the cluster status, and again for checking the nodes. */
+/** Timeout for fetching the cluster status, and again for checking the queues and the nodes. */
 const TIMEOUT_MS = 10_000;
 /** The tolerated clock skew between nodes. HTTP Date headers have a resolution of one second. */
 const CLOCK_SKEW_MAX_MS = 2_500;
@@ -27,7 +29,8 @@ export function addDoctor(parent: Command, context: CliContext): void {
     .summary("diagnose cluster problems and suggest fixes")
     .description(
       "Checks the leader and every node: reported conditions, latency, clock, disk, certificates " +
-        `and version. Exits with ${EXIT_CODE.refused} if there are warnings, and with ` +
+        "and version. Also looks for dead letters, stalled queues and the last backup. " +
+        `Exits with ${EXIT_CODE.refused} if there are warnings, and with ` +
         `${EXIT_CODE.unavailable} if there are critical problems.`,
     );
   addClusterOptions(command, [
@@ -37,27 +40,40 @@ export function addDoctor(parent: Command, context: CliContext): void {
 }
 
 async function runChecks(context: CliContext, options: ClusterOptions): Promise<void> {
-  const status = await withClient(
+  const { status, queueFindings } = await withClient(
     context,
     { ...options, timeout: options.timeout ?? TIMEOUT_MS },
-    (client) => client.clusterStatus({ signal: context.signal }),
+    async (client) => {
+      const status = await client.clusterStatus({ signal: context.signal });
+      if (status.leader === undefined) return { status, queueFindings: [] };
+      return { status, queueFindings: await checkQueues(client, timeLimit(context)) };
+    },
   );
   const http = new NodeHttp(context, options, status);
-  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(TIMEOUT_MS)]);
+  const signal = timeLimit(context);
   const checks = await Promise.all(
     status.nodes
       .filter(({ clientUrl }) => clientUrl !== "")
-      .map(({ id, clientUrl, conditions }) =>
-        checkNode({ id, clientUrl, conditions, http, signal }),
+      .map(({ id, clientUrl, conditions, healthy }) =>
+        checkNode({ id, clientUrl, conditions, healthy, http, signal }),
       ),
   );
   // After Ctrl-C, the cancelled checks would be reported as unreachable nodes.
   context.signal.throwIfAborted();
-  const findings = [...checkCluster(status, checks), ...checks.flatMap((check) => check.findings)];
+  const findings = [
+    ...checkCluster(status, checks),
+    ...checkBackup(checks),
+    ...queueFindings,
+    ...checks.flatMap((check) => check.findings),
+  ];
   const worst = worstOf(findings);
   print(context, options, { json: findingsToJson(findings), text: renderFindings(findings) });
   if (worst === "critical") throw new CommandExit(EXIT_CODE.unavailable);
   if (worst === "warning") throw new CommandExit(EXIT_CODE.refused);
+}
+
+function timeLimit({ signal }: CliContext): AbortSignal {
+  return AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
 }
 
 function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): readonly Finding[] {
@@ -95,9 +111,25 @@ function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): read
   if (pausedQueues.length > 0) {
     const what = `paused queues deliver no messages: ${pausedQueues.join(", ")}`;
     const next = `kqueuey queue resume ${pausedQueues[0] ?? ""}`;
-    findings.push({ severity: "warning", where, what, next });
+    // An operator paused them deliberately, so this is only a note.
+    findings.push({ severity: "ok", where, what, next });
   }
   return findings;
+}
+
+/** Reports the last backup. Not every cluster needs backups, so their absence is only a note. */
+function checkBackup(checks: readonly NodeCheck[]): readonly Finding[] {
+  const where = "cluster";
+  // Only the metrics tell whether there is a backup, and a node whose metrics were read has a version.
+  if (checks.every(({ version }) => version === undefined)) return [];
+  const times = checks.flatMap(({ lastBackupMs }) => lastBackupMs ?? []);
+  if (times.length === 0) {
+    const next =
+      "replication does not undo a mistaken purge or delete: see `kqueuey backup --help`";
+    return [{ severity: "ok", where, what: "no backup has been recorded", next }];
+  }
+  const age = formatShortDuration(Date.now() - Math.max(...times));
+  return [{ severity: "ok", where, what: `the last backup was made ${age} ago` }];
 }
 
 const LABELS = { ok: "OK  ", warning: "WARN", critical: "FAIL" } as const;
@@ -109,7 +141,8 @@ function renderFindings(findings: readonly Finding[]): string {
   );
   const width = Math.max(...sorted.map(({ where }) => where.length));
   const lines = sorted.map(({ severity, where, what, next }) => {
-    const line = `${LABELS[severity]}  ${where.padEnd(width)}  ${escapeControls(what)}\n`;
+    const label = severity === "ok" && next !== undefined ? "NOTE" : LABELS[severity];
+    const line = `${label}  ${where.padEnd(width)}  ${escapeControls(what)}\n`;
     return next === undefined
       ? line
       : `${line}${" ".repeat(width + 8)}next: ${escapeControls(next)}\n`;
