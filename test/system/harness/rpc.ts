@@ -9,6 +9,8 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /** The CA that signed the node's certificate, if the node uses TLS. */
   readonly ca?: Buffer | undefined;
+  /** The caller's credentials, if the cluster requires them. */
+  readonly accessKey?: { readonly id: string; readonly secret: string } | undefined;
 }
 
 /** The error of a call that did not return status 200. */
@@ -45,12 +47,14 @@ export async function call(
 ): Promise<unknown> {
   const limit = AbortSignal.timeout(options.timeoutMs ?? 15_000);
   const signal = options.signal === undefined ? limit : AbortSignal.any([limit, options.signal]);
+  const { accessKey } = options;
+  const credentials = accessKey && { authorization: `Bearer ${accessKey.id}:${accessKey.secret}` };
   let status: number;
   let text: string;
   try {
     ({ status, text } = await httpRequest(`${url}/kqueuey.v1.${method}`, {
       method: "POST",
-      headers: { "content-type": "application/json" },
+      headers: { "content-type": "application/json", ...credentials },
       body: typeof body === "string" ? body : JSON.stringify(body),
       signal,
       ca: options.ca,
@@ -66,7 +70,8 @@ export async function call(
 function failureOf(call: string, status: number, text: string): CallFailure {
   const detail = findDetail(text);
   const code = detail === undefined ? "" : textAt(detail, "code");
-  const retryable = detail === undefined ? false : at(detail, "retryable") === true;
+  // A proxy responds with 502 when it loses its connection to a node.
+  const retryable = detail === undefined ? status === 502 : at(detail, "retryable") === true;
   return new CallFailure(`${call} failed with status ${status}: ${text}`, {
     status,
     code,

@@ -5,17 +5,17 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { type Delivery, History } from "./history.ts";
-import { CallFailure, call, listAt, numberAt, textAt } from "./rpc.ts";
+import { CallFailure, type CallOptions, call, listAt, numberAt, textAt } from "./rpc.ts";
 import { until } from "./until.ts";
 
 /** A sender's pause between calls. A few hundred messages per second find the same bugs as thousands would. */
 const SEND_PAUSE_MS = 50;
 const RETRY_MS = 50;
 const RETRY_FOR_MS = 60_000;
-const ATTEMPT = { timeoutMs: 5_000 } as const;
+const ATTEMPT_TIMEOUT_MS = 5_000;
 
 /** The settings of a workload. */
-export interface WorkloadOptions {
+export interface WorkloadOptions extends Pick<CallOptions, "ca" | "accessKey"> {
   readonly endpoints: readonly string[];
   readonly queue: string;
   /** The default is 10 s. */
@@ -31,15 +31,16 @@ export interface Depth {
   readonly delayed: number;
 }
 
-/** Sends, receives and acknowledges messages on one queue. */
+/** Sends, receives and acknowledges messages on one queue. Senders and workers can be started again after a stop. */
 export class Workload {
   readonly history: History = new History();
   readonly #options: WorkloadOptions;
   readonly #batch: number;
-  readonly #sending = new AbortController();
-  readonly #working = new AbortController();
+  readonly #attempt: CallOptions;
   readonly #senders: Promise<void>[] = [];
   readonly #workers: Promise<void>[] = [];
+  #sending = new AbortController();
+  #working = new AbortController();
   #next = 0;
   #endpointIndex = 0;
   #failure: { readonly error: unknown } | undefined;
@@ -47,6 +48,7 @@ export class Workload {
   constructor(options: WorkloadOptions) {
     this.#options = options;
     this.#batch = options.batch ?? 20;
+    this.#attempt = { timeoutMs: ATTEMPT_TIMEOUT_MS, ca: options.ca, accessKey: options.accessKey };
   }
 
   async createQueue(attributes: Readonly<Record<string, unknown>> = {}): Promise<void> {
@@ -78,12 +80,14 @@ export class Workload {
 
   async stopSenders(): Promise<void> {
     this.#sending.abort();
+    this.#sending = new AbortController();
     await Promise.all(this.#senders);
     this.#throwFailure();
   }
 
   async stopWorkers(): Promise<void> {
     this.#working.abort();
+    this.#working = new AbortController();
     await Promise.all(this.#workers);
     this.#throwFailure();
   }
@@ -161,7 +165,7 @@ export class Workload {
     const { endpoints, queue } = this.#options;
     const response = await this.#withRetries((endpointIndex) => {
       const endpoint = endpoints[endpointIndex % endpoints.length] ?? "";
-      return call(endpoint, "QueueService/DescribeQueue", { queue }, ATTEMPT);
+      return call(endpoint, "QueueService/DescribeQueue", { queue }, this.#attempt);
     });
     return {
       available: numberAt(response, "available"),
@@ -176,7 +180,7 @@ export class Workload {
     const body = { queue, requestId: randomUUID(), ...fields };
     return await this.#withRetries((endpointIndex) => {
       const endpoint = endpoints[endpointIndex % endpoints.length] ?? "";
-      return call(endpoint, `QueueService/${method}`, body, ATTEMPT);
+      return call(endpoint, `QueueService/${method}`, body, this.#attempt);
     });
   }
 

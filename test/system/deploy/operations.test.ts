@@ -1,0 +1,196 @@
+/**
+ * Follows the operating manual through the life of a cluster that has TLS, access keys and a sealing key, behind one
+ * nginx address and under load: an upgrade from release 0.2.0, the replacement of a dead node, a certificate renewal, a
+ * backup and a restore. No confirmed message may be lost.
+ */
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { connect } from "node:tls";
+import { expect, test } from "vitest";
+import { freePorts } from "../harness/ports.ts";
+import { listAt, numberAt, textAt } from "../harness/rpc.ts";
+import { codeBlock, SecureSite } from "../harness/secure-site.ts";
+import { until } from "../harness/until.ts";
+import { requireTool } from "../tools/cache.ts";
+import { TOOLS } from "../tools/catalogue.ts";
+import { succeeds } from "../tools/run.ts";
+import { buildProgram, findCommit, RELEASES } from "../versions/earlier-program.ts";
+import { Applications } from "./applications.ts";
+import { startNginx } from "./nginx.ts";
+
+const FIRST_NODES = [1, 2, 3];
+const NODES_AFTER_REPLACEMENT = [1, 2, 4];
+
+/** Runs a `kqueuey` command as the administrator, through the proxy, and returns its JSON output. */
+type Administrator = (command: string) => Promise<unknown>;
+
+test("a secured cluster behind nginx loses no message in an upgrade, a node replacement, a certificate renewal and a restore", {
+  timeout: 900_000,
+}, async ({ skip }) => {
+  const tool = requireTool(TOOLS.nginx, skip);
+  if (!(await succeeds("openssl", "version"))) return skip("openssl is not installed");
+  const commit = findCommit(RELEASES.find(({ version }) => version === "0.2.0")?.commit ?? "");
+  if (commit === undefined) return skip("release 0.2.0 is not in this clone's history");
+
+  const site = await SecureSite.create();
+  site.install(await buildProgram(commit));
+  const adminKey = await setUpCluster(site);
+
+  // The proxy's certificate has a CA of its own. Clients trust only that CA, so they cannot bypass the proxy.
+  await site.shell("kqueuey certs 1 --out proxy; cat proxy/ca.crt certs/ca.crt > both-cas.crt");
+  const [port = 0] = await freePorts(1);
+  const endpoint = `https://127.0.0.1:${port}`;
+  const startProxy = (ids: readonly number[]) =>
+    startNginx({
+      tool,
+      port,
+      folder: site.folder,
+      certificates: join(site.folder, "proxy", "node-1"),
+      upstreams: ids.map((id) => site.address(id)),
+      upstreamCa: join(site.folder, "certs", "ca.crt"),
+    });
+  const proxy = await startProxy(FIRST_NODES);
+  const administrator =
+    (caFile: string): Administrator =>
+    async (command) => {
+      const variables = {
+        KQUEUEY_ENDPOINT: endpoint,
+        KQUEUEY_ACCESS_KEY: adminKey,
+        NODE_EXTRA_CA_CERTS: caFile,
+      };
+      return JSON.parse(await site.shell(`kqueuey ${command} --json`, variables));
+    };
+  const admin = administrator("proxy/ca.crt");
+  // Administrative commands must reach the nodes of release 0.2.0 at their own addresses.
+  const directAdmin = administrator("both-cas.crt");
+
+  await directAdmin("queue create invoices --visibility-timeout 10s");
+  const key = await directAdmin("key create apps --allow send,receive");
+  const applications = new Applications({
+    endpoint,
+    ca: readFileSync(join(site.folder, "proxy", "ca.crt")),
+    accessKey: { id: "apps", secret: textAt(key, "secret") },
+    queues: { http: "orders", library: "invoices" },
+  });
+  applications.start();
+  await applications.waitForProgress();
+
+  await directAdmin("backup backups/");
+  await upgrade(site, numberAt(await directAdmin("cluster status"), "leader"));
+  await admin("cluster upgrade");
+  await applications.waitForProgress();
+  // The documented configuration must not give up on all nodes when they restart in quick succession.
+  const proxyLog = readFileSync(join(site.folder, "error.log"), "utf8");
+  expect(/^.*no live upstreams.*$/m.exec(proxyLog)?.[0]).toBeUndefined();
+
+  await replaceDeadLeader(site, admin);
+  await proxy.stop();
+  await startProxy(NODES_AFTER_REPLACEMENT);
+  await applications.waitForProgress();
+
+  await renewCertificates(site);
+  await applications.waitForProgress();
+
+  // This backup reuses the repository of release 0.2.0.
+  await admin("backup backups/ --retain 48");
+  await admin("verify backups/");
+
+  // A restore loses whatever was sent after the backup, so the applications pause, as for a move to other machines.
+  await applications.pauseWithBacklog();
+  await admin("backup backups/ --retain 48");
+  await restore(site);
+  applications.start();
+  await applications.waitForProgress();
+  await admin("doctor");
+
+  expect(await applications.finish()).toEqual([]);
+});
+
+/** Follows steps 1 to 3 of "Set up a secure cluster" in security.md, and returns the administrator's access key. */
+async function setUpCluster(site: SecureSite): Promise<string> {
+  await site.shell(codeBlock(1, "sh"));
+  for (const id of FIRST_NODES) {
+    site.configure(id);
+    site.start(id);
+  }
+  await site.waitUntilReady(...FIRST_NODES);
+  const output = await site.shell(codeBlock(3, "sh"));
+  return /KQUEUEY_ACCESS_KEY=(admin:\S+)/.exec(output)?.[1] ?? "";
+}
+
+/** Follows steps 2 to 4 of "Rolling upgrade" in upgrade.md. */
+async function upgrade(site: SecureSite, leader: number): Promise<void> {
+  site.install();
+  for (const id of [...FIRST_NODES.filter((each) => each !== leader), leader]) {
+    await site.stop(id);
+    site.start(id);
+    await site.waitUntilReady(id);
+  }
+}
+
+/** Kills node 3 while it leads, and follows "Replace a node" in members.md. */
+async function replaceDeadLeader(site: SecureSite, admin: Administrator): Promise<void> {
+  await admin("cluster transfer 3");
+  await site.node(3).kill();
+  const printed = textAt(await admin("cluster replace 3"), "command");
+  await site.shell("kqueuey certs 4=10.0.0.4; cp sealing.key access-keys.yaml certs/node-4");
+  site.copyCertificates(4);
+  // For a cluster on loopback, the command names other ports and paths than it would for a real machine.
+  const command = printed
+    .replaceAll(new RegExp(site.pathOn(0, "/").replace("machine-0", "machine-\\d"), "g"), "/")
+    .replace(/--client-listen \S+/, "--client-listen 10.0.0.4:9324")
+    .replace(/--peer-listen \S+/, "--peer-listen 10.0.0.4:9325")
+    .replace(/--storage-directory \S+/, "--storage-directory /var/lib/kqueuey");
+  site.start(4, command);
+  await site.waitUntilReady(4);
+  await until(
+    async () => {
+      const nodes = listAt(await admin("cluster nodes"), "nodes");
+      const ids = nodes.map((node) => numberAt(node, "id"));
+      const allVote = nodes.every((node) => ["voter", "leader"].includes(textAt(node, "role")));
+      return allVote && ids.join() === NODES_AFTER_REPLACEMENT.join();
+    },
+    { what: "node 4 to replace node 3 as a voter" },
+  );
+}
+
+/** Follows "Certificates" in security.md, and waits until every node presents its new certificate. */
+async function renewCertificates(site: SecureSite): Promise<void> {
+  const before = await Promise.all(NODES_AFTER_REPLACEMENT.map((id) => servedSerial(site, id)));
+  await site.shell("kqueuey certs");
+  for (const id of NODES_AFTER_REPLACEMENT) {
+    site.copyCertificates(id);
+    site.node(id).signal("SIGHUP");
+    const renewed = new X509Certificate(readFileSync(site.pathOn(id, "/etc/kqueuey/tls.crt")));
+    expect(before).not.toContain(renewed.serialNumber);
+    await until(async () => (await servedSerial(site, id)) === renewed.serialNumber, {
+      what: `node ${id} to present its renewed certificate`,
+    });
+  }
+}
+
+/** Returns the serial number of the certificate that node `id` presents to clients. */
+async function servedSerial(site: SecureSite, id: number): Promise<string | undefined> {
+  const { hostname, port } = new URL(`https://${site.address(id)}`);
+  const socket = connect({ host: hostname, port: Number(port), ca: site.ca });
+  try {
+    await once(socket, "secureConnect");
+    return socket.getPeerX509Certificate()?.serialNumber;
+  } finally {
+    socket.destroy();
+  }
+}
+
+/** Follows "Restore a backup" in backup.md. The new cluster runs on the same machines. */
+async function restore(site: SecureSite): Promise<void> {
+  await Promise.all(NODES_AFTER_REPLACEMENT.map((id) => site.stop(id)));
+  for (const id of NODES_AFTER_REPLACEMENT) {
+    rmSync(site.pathOn(id, "/var/lib/kqueuey"), { recursive: true });
+    site.configure(id, NODES_AFTER_REPLACEMENT);
+    await site.shell(`kqueuey restore backups/ --config "${site.pathOn(id, "/etc/kqueuey.yaml")}"`);
+  }
+  for (const id of NODES_AFTER_REPLACEMENT) site.start(id);
+  await site.waitUntilReady(...NODES_AFTER_REPLACEMENT);
+}

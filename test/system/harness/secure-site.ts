@@ -1,0 +1,152 @@
+/**
+ * Simulates an operator's workstation and machines on loopback, for tests that follow "Set up a secure cluster" in
+ * docs/operate/security.md. The configuration and the commands come from that page, and only addresses and paths are
+ * replaced, so the page cannot go stale.
+ */
+import { execFile } from "node:child_process";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { onTestFailed, onTestFinished } from "vitest";
+import { httpRequest } from "./http-request.ts";
+import { Program } from "./node-process.ts";
+import { freePorts } from "./ports.ts";
+import { until } from "./until.ts";
+
+const PAGE = new URL("../../../docs/operate/security.md", import.meta.url);
+const CLI = fileURLToPath(new URL("../../../packages/cli/bin/kqueuey.js", import.meta.url));
+
+/** The three machines of the page, and a spare one. */
+const MACHINES = 4;
+
+/** Returns the first code block in `language` under the page's heading for the numbered step. */
+export function codeBlock(step: number, language: "sh" | "yaml"): string {
+  const sections = readFileSync(PAGE, "utf8").split(/^#{2,3} /m);
+  const section = sections.find((text) => text.startsWith(`${step}. `)) ?? "";
+  const block = new RegExp(`^\`\`\`${language}\\n([^]*?)^\`\`\``, "m").exec(section)?.[1];
+  if (block === undefined) throw new Error(`step ${step} of security.md has no ${language} block`);
+  return block;
+}
+
+/** A temporary folder that stands in for the workstation, with one subfolder and two ports for each machine. */
+export class SecureSite {
+  readonly folder: string;
+  /** The client ports of the machines, followed by their peer ports. */
+  readonly #ports: readonly number[];
+  readonly #nodes = new Map<number, Program>();
+  #program = CLI;
+
+  private constructor(folder: string, ports: readonly number[]) {
+    this.folder = folder;
+    this.#ports = ports;
+  }
+
+  /** Creates a site for the current test. Its nodes are killed and its files removed when the test ends. */
+  static async create(): Promise<SecureSite> {
+    const folder = mkdtempSync(join(tmpdir(), "kqueuey-secure-"));
+    const site = new SecureSite(folder, await freePorts(2 * MACHINES));
+    mkdirSync(join(folder, "bin"));
+    site.install(CLI);
+    onTestFailed(() => {
+      for (const [id, node] of site.#nodes) console.log(`--- node ${id}\n${node.output}`);
+    });
+    onTestFinished(async () => {
+      await Promise.all([...site.#nodes.values()].map((node) => node.kill()));
+      rmSync(folder, { recursive: true, force: true });
+    });
+    return site;
+  }
+
+  /** The certificate of the cluster's CA. */
+  get ca(): Buffer {
+    return readFileSync(join(this.folder, "certs", "ca.crt"));
+  }
+
+  /** Selects the program for later commands and node starts. The default is the current version. */
+  install(program: string = CLI): void {
+    this.#program = program;
+    const script = `#!/bin/sh\nexec node "${program}" "$@"\n`;
+    writeFileSync(join(this.folder, "bin", "kqueuey"), script, { mode: 0o755 });
+  }
+
+  /** Returns the host and port at which clients reach machine `id`. */
+  address(id: number): string {
+    return this.toLoopback(`10.0.0.${id}:9324`);
+  }
+
+  /** Returns the file that stands in for the absolute `path` on machine `id`. */
+  pathOn(id: number, path: string): string {
+    return join(this.folder, `machine-${id}`, path);
+  }
+
+  /** Replaces the addresses of the manual, 10.0.0.1 to 10.0.0.4, with loopback and the site's ports. */
+  toLoopback(text: string): string {
+    return text
+      .replaceAll(/10\.0\.0\.(\d):(9324|9325)/g, (_, id: string, port: string) => {
+        const offset = port === "9324" ? 0 : MACHINES;
+        return `127.0.0.1:${this.#ports[offset + Number(id) - 1]}`;
+      })
+      .replaceAll(/10\.0\.0\.\d/g, "127.0.0.1");
+  }
+
+  /** Runs commands on the workstation, and returns their standard output. Fails if any command fails. */
+  async shell(script: string, variables: Readonly<Record<string, string>> = {}): Promise<string> {
+    const path = [join(this.folder, "bin"), dirname(process.execPath), process.env["PATH"]];
+    // A minimal environment keeps the developer's contexts, access keys and proxy settings out of the commands.
+    const env = { PATH: path.join(delimiter), HOME: this.folder, ...variables };
+    const options = { cwd: this.folder, env, timeout: 120_000 };
+    const args = ["-e", "-c", this.toLoopback(script)];
+    return (await promisify(execFile)("sh", args, options)).stdout;
+  }
+
+  /** Copies the workstation's `certs/node-ID` to `/etc/kqueuey` on that node's machine. */
+  copyCertificates(id: number): void {
+    const source = join(this.folder, "certs", `node-${id}`);
+    cpSync(source, this.pathOn(id, "/etc/kqueuey"), { recursive: true });
+  }
+
+  /** Writes the page's configuration, which is given for node 1, to machine `id`. `members` replaces its peers. */
+  configure(id: number, members?: readonly number[]): void {
+    const peers = members?.map((member) => `${member}@10.0.0.${member}:9325`).join();
+    this.copyCertificates(id);
+    const config = codeBlock(2, "yaml")
+      .replace("nodeId: 1", `nodeId: ${id}`)
+      .replace(/(?<=^peers: ).*/m, (documented) => peers ?? documented)
+      .replaceAll("Listen: 10.0.0.1", `Listen: 10.0.0.${id}`)
+      .replaceAll(/(?<= )\/\S+/g, (path) => this.pathOn(id, path));
+    writeFileSync(this.pathOn(id, "/etc/kqueuey.yaml"), this.toLoopback(config));
+  }
+
+  /** Starts a node on machine `id`, by default with the page's `serve` command. */
+  start(id: number, command: string = codeBlock(2, "sh")): void {
+    const [, ...words] = this.toLoopback(command).trim().split(/\s+/);
+    const args = words.map((word) => (word.startsWith("/") ? this.pathOn(id, word) : word));
+    // Use the smallest WAL segments, so that tests do not wait for their preallocation.
+    const env = { KQUEUEY_WAL_SEGMENT_BYTES: "16MiB" };
+    this.#nodes.set(id, new Program(args, { env, cwd: this.folder, program: this.#program }));
+  }
+
+  /** Returns the current or most recent process on machine `id`. */
+  node(id: number): Program {
+    const node = this.#nodes.get(id);
+    if (node === undefined) throw new Error(`node ${id} was never started`);
+    return node;
+  }
+
+  /** Shuts a node down gracefully. */
+  async stop(id: number): Promise<void> {
+    this.node(id).signal("SIGTERM");
+    await this.node(id).ended();
+  }
+
+  /** Waits until `/readyz` of each of these nodes returns 200. */
+  async waitUntilReady(...ids: readonly number[]): Promise<void> {
+    for (const id of ids) {
+      const url = `https://${this.address(id)}/readyz`;
+      const probe = () => httpRequest(url, { ca: this.ca, signal: AbortSignal.timeout(2_000) });
+      await until(async () => (await probe()).status === 200, { what: `node ${id} to be ready` });
+    }
+  }
+}
