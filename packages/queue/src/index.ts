@@ -158,7 +158,6 @@ export {
   MOVES_RUNNING_MAX,
   SESSION_WINDOW,
 } from "./limits.ts";
-export type { QueueView } from "./machine.ts";
 export { QueueMachine } from "./machine.ts";
 export {
   MOVE_FAILURES,
@@ -175,6 +174,7 @@ export type { Backlog, QueueLoad, QueueStats } from "./operations/load-view.ts";
 export type { OutboxMessage } from "./operations/outbox-view.ts";
 export type { MessageState, MessageView, PeekOrder, PeekView } from "./operations/peek-view.ts";
 export { MESSAGE_STATES, PEEK_ORDERS } from "./operations/peek-view.ts";
+export type { QueueView } from "./operations/queue-view.ts";
 export type { MemoryView } from "./pages/memory.ts";
 export { newerEntry, newerUnit } from "./snapshot/newer-format.ts";
 export {

@@ -14,28 +14,22 @@ import {
   type SettingPage,
   type SettingView,
 } from "./catalogue/settings-view.ts";
-import type { QueueAttributes, Texts } from "./commands/attributes.ts";
+import type { QueueAttributes } from "./commands/attributes.ts";
 import { type CommandKind, REQUEST_HASH, requestIdBytes } from "./commands/command.ts";
-import { validateCommand } from "./commands/command-validation.ts";
 import type { MatchVector } from "./commands/entry.ts";
-import {
-  ENTRY_HEADER_BYTES,
-  isKnownVersion,
-  readEntryHeader,
-  readMatchVector,
-} from "./commands/entry.ts";
+import { isKnownVersion, readEntryHeader, readMatchVector } from "./commands/entry.ts";
 import type { GrantedOutcome, Outcome, OutcomeSink } from "./commands/outcome.ts";
 import { Core, STEP } from "./core.ts";
 import type { ArchivedGeneration } from "./dedup/archived-generation.ts";
 import { KEY_WORDS, type Key, readKey } from "./dedup/key-index.ts";
-import { replay, replayOutcome } from "./dedup/replay.ts";
+import { replayOutcome } from "./dedup/replay.ts";
 import type { FencingToken, QueueId, Sequence } from "./ids.ts";
 import { findViolation } from "./invariants.ts";
 import { CLUSTER_TIME_END, ENTRY_INDEX_END, FIFO_IN_FLIGHT_MAX } from "./limits.ts";
 import { type MoveTaskView, viewTasks } from "./moves/move-view.ts";
 import { completeRestore, endAllLeases, lineageOf } from "./operations/after-restore.ts";
-import { Call, reject } from "./operations/call.ts";
-import { dispatch } from "./operations/dispatch.ts";
+import { applyCommands } from "./operations/apply-commands.ts";
+import { Call } from "./operations/call.ts";
 import { type ExplainView, explain } from "./operations/explain-view.ts";
 import { type GrantOfRequest, grantedAt, grantOfRequest } from "./operations/grant-view.ts";
 import {
@@ -54,35 +48,14 @@ import {
 } from "./operations/load-view.ts";
 import { type OutboxMessage, viewOutbox } from "./operations/outbox-view.ts";
 import { type PeekOptions, type PeekView, peek } from "./operations/peek-view.ts";
-import { type FairnessView, viewFairness } from "./order/fair.ts";
+import { type QueueView, viewQueue } from "./operations/queue-view.ts";
+import { forEachLiveBody, visitLiveBodies } from "./pages/live-bodies.ts";
 import { type MemoryView, measureMemory } from "./pages/memory.ts";
-import { STATE } from "./pages/page.ts";
 import { CheckpointLoader, HeaderUnit } from "./snapshot/snapshot.ts";
 import type { CheckpointPart } from "./snapshot/units.ts";
 
 /** The number of purged pages that are freed after each entry. */
 const SWEEP_PAGES_PER_ENTRY = 4;
-
-/** A queue's settings and message counts. */
-export interface QueueView extends FairnessView {
-  readonly id: QueueId;
-  readonly name: string;
-  readonly placement: number;
-  readonly attributes: QueueAttributes;
-  readonly extra: Texts;
-  readonly tags: Texts;
-  /** In wall-clock ms, like `modifiedAtMs`. */
-  readonly createdAtMs: number;
-  readonly modifiedAtMs: number;
-  /** The number of messages that are ready to be received. */
-  readonly available: number;
-  /** The number of leased messages. */
-  readonly inFlight: number;
-  /** The number of messages whose delay has not ended. */
-  readonly delayed: number;
-  /** The number of messages in transit to a dead-letter queue in another Raft group. */
-  readonly outbox: number;
-}
 
 /** The replicated state machine of one Raft group. */
 export class QueueMachine {
@@ -131,34 +104,11 @@ export class QueueMachine {
     core.requests.advance(core.now);
     runHousekeeping(core);
     this.#call.enter(index, data, sink !== undefined);
-    const operations = this.#applyCommands(header.commands, sink);
+    const operations = applyCommands(core, this.#call, header.commands, sink);
     const vector = readMatchVector(data);
     if (vector !== undefined) core.matchVector = vector;
     if (core.purgedPages.length > 0) sweepPurgedPages(core, SWEEP_PAGES_PER_ENTRY);
     core.pool.packSparse();
-    return operations;
-  }
-
-  #applyCommands(count: number, sink: OutcomeSink | undefined): number {
-    const core = this.#core;
-    const call = this.#call;
-    let at = ENTRY_HEADER_BYTES;
-    let broken = false;
-    let operations = 0;
-    for (let ordinal = 0; ordinal < count; ordinal++) {
-      const command = broken ? undefined : validateCommand(call.data, at);
-      if (command?.ok) {
-        call.begin(command.kind, at);
-        execute(core, call);
-        at += command.length;
-        operations += command.operations;
-      } else {
-        // After a malformed command the start of the next one is unknown, so the rest are rejected too.
-        broken = true;
-        reject(core, call, "malformed");
-      }
-      if (sink !== undefined && call.outcome !== undefined) sink.outcome(ordinal, call.outcome);
-    }
     return operations;
   }
 
@@ -270,23 +220,7 @@ export class QueueMachine {
   }
 
   describe(queueId: QueueId): QueueView | undefined {
-    const queue = this.#core.queues.get(queueId);
-    if (queue === undefined) return undefined;
-    return {
-      id: queue.id,
-      name: queue.name,
-      placement: queue.placement,
-      attributes: queue.attributes,
-      extra: queue.extra,
-      tags: queue.tags,
-      createdAtMs: queue.createdAtMs,
-      modifiedAtMs: queue.modifiedAtMs,
-      available: queue.available,
-      inFlight: queue.inFlight,
-      delayed: queue.delayed,
-      outbox: queue.outbox,
-      ...viewFairness(queue),
-    };
+    return viewQueue(this.#core, queueId);
   }
 
   /** Returns a queue's attributes without building a `QueueView`. It is cheap enough to call for every send. */
@@ -482,21 +416,7 @@ export class QueueMachine {
 
   /** Reports all referenced bodies, for use after a restore. An entry may be reported more than once. */
   forEachLiveBody(each: (entry: LogIndex, count: number) => void): void {
-    for (const page of this.#core.pool.all()) {
-      if (page.purged) continue;
-      let entry = 0;
-      let count = 0;
-      for (let slot = 0; slot < page.used; slot++) {
-        if (page.state(slot) === STATE.dead) continue;
-        if (page.entry(slot) !== entry) {
-          if (count > 0) each(entry as LogIndex, count);
-          entry = page.entry(slot);
-          count = 0;
-        }
-        count += 1;
-      }
-      if (count > 0) each(entry as LogIndex, count);
-    }
+    forEachLiveBody(this.#core, each);
   }
 
   /** Visits each referenced body in the entries `from` to `upTo` (inclusive), in no particular order. */
@@ -504,22 +424,7 @@ export class QueueMachine {
     range: { readonly from: LogIndex; readonly upTo: LogIndex },
     visit: (entry: LogIndex, offset: number, queueId: QueueId, sequence: Sequence) => void,
   ): void {
-    for (const page of this.#core.pool.all()) {
-      const owner = page.queue.id;
-      if (page.purged) continue;
-      let first = 0;
-      let last = page.used - 1;
-      while (first <= last && page.state(first) === STATE.dead) first++;
-      while (last >= first && page.state(last) === STATE.dead) last--;
-      // Sent messages are in log order, so a page without moved messages can be skipped by its first and last entry.
-      const sorted = page.origin === undefined;
-      if (sorted && (page.entry(first) > range.upTo || page.entry(last) < range.from)) continue;
-      for (let slot = first; slot <= last; slot++) {
-        const entry = page.entry(slot);
-        if (entry < range.from || entry > range.upTo || page.state(slot) === STATE.dead) continue;
-        visit(entry as LogIndex, page.offset(slot), owner, (page.firstSequence + slot) as Sequence);
-      }
-    }
+    visitLiveBodies(this.#core, range, visit);
   }
 
   /** Frees up to `pages` pages of purged messages, and returns whether more remain. Not replicated. */
@@ -586,27 +491,5 @@ export class QueueMachine {
   /** Recounts the whole state and describes the first violated invariant. Returns undefined if all hold. */
   checkInvariants(): string | undefined {
     return findViolation(this.#core);
-  }
-}
-
-function execute(core: Core, call: Call): void {
-  const id = call.requestId;
-  if (id === undefined) {
-    dispatch(core, call);
-    return;
-  }
-  const known = core.requests.find(id);
-  if (known === "expired") {
-    reject(core, call, "session-expired");
-    return;
-  }
-  if (known !== undefined) {
-    replay(core, call, known);
-    return;
-  }
-  dispatch(core, call);
-  if (call.record.length > 0) {
-    const { index, hasNarrowWindow } = call;
-    core.requests.record(id, call.record.view(), { index, now: core.now, hasNarrowWindow });
   }
 }

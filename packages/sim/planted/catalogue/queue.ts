@@ -142,7 +142,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "a send is stored once, however often it is retried",
     patches: [
       {
-        file: "queue/src/machine.ts",
+        file: "queue/src/operations/apply-commands.ts",
         find: "if (known !== undefined) {\n    replay(core, call, known);",
         replace:
           'if (known !== undefined && call.kind !== "send") {\n    replay(core, call, known);',

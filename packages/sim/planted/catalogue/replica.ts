@@ -120,9 +120,9 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "queue/src/machine.ts",
-        find: 'import { STATE } from "./pages/page.ts";',
+        find: 'import type { CheckpointPart } from "./snapshot/units.ts";',
         replace:
-          'import { STATE } from "./pages/page.ts";\nimport { detach, putReady } from "./pages/state-transitions.ts";',
+          'import type { CheckpointPart } from "./snapshot/units.ts";\nimport { STATE } from "./pages/page.ts";\nimport { detach, putReady } from "./pages/state-transitions.ts";',
       },
     ],
     caughtBy: ["one-lease-at-a-time", "no-early-redelivery", "counters"],
