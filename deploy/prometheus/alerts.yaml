@@ -121,6 +121,12 @@ groups:
         annotations:
           summary: "The dead-letter queue {{ $labels.queue }} holds {{ $value }} messages."
           description: "Inspect them with `kqueuey dlq list`, fix the cause, and then redrive or purge them."
+      - alert: KQueueyMessagesExpired
+        expr: max by (job, cluster, namespace, service) (increase(kqueuey_messages_expired_total[30m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Messages outlived their retention period and were deleted without being acknowledged.
+          description: "The log event `messages.expired` names the queues. Run more workers, lengthen the retention period, or give failing messages a dead-letter queue."
       - alert: KQueueyBackupOld
         expr: time() - max by (job, cluster, namespace, service) (kqueuey_last_backup_timestamp_seconds) > 26 * 3600
         for: 10m

@@ -106,9 +106,11 @@ export type {
   HotNewMessage,
   HotNewMessageInput,
   HotSendRequest,
+  HotSendResponse,
   HotSendResult,
 } from "./wire/send.ts";
 export {
+  decodeFullSendResponse,
   decodeSendRequest,
   decodeSendResponse,
   encodeNewMessage,
@@ -117,5 +119,6 @@ export {
   encodeSendRequest,
   encodeSendResponse,
   packedOf,
+  summarizeSend,
 } from "./wire/send.ts";
 export { WireWriter } from "./wire/writer.ts";

@@ -4,7 +4,7 @@
  */
 
 /** The protocol version that this code implements. */
-export const PROTOCOL_VERSION = 13;
+export const PROTOCOL_VERSION = 14;
 
 /** The oldest protocol version that this code still supports. */
 export const PROTOCOL_VERSION_MIN = 1;
@@ -83,5 +83,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
     version: 13,
     schemas: "de1a8357f9c96738",
     summary: "The cluster's identity and its members in the welcome frame.",
+  },
+  {
+    version: 14,
+    schemas: "fed26851b60869a8",
+    summary: "Duplicates and warnings in send responses, expired messages in queue statistics.",
   },
 ];

@@ -81,6 +81,8 @@ export class Core {
   retentionSecond = -1;
   /** A lower bound of the second in which the next message outlives its retention period. Not replicated. */
   retentionDue: number = Number.POSITIVE_INFINITY;
+  /** The number of messages that have outlived their retention period since the state was loaded. Not replicated. */
+  expired = 0;
   /** The number of messages in all queues. */
   stored = 0;
   /**

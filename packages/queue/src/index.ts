@@ -141,7 +141,7 @@ export type { ArchivedGeneration } from "./dedup/archived-generation.ts";
 export { KEY_BYTES } from "./dedup/key-index.ts";
 export { asKeyHash, withContent } from "./dedup/request-hash.ts";
 export type { FencingToken, QueueId, Sequence, SessionId } from "./ids.ts";
-export { fencingToken, queueId, sequence, sessionId } from "./ids.ts";
+export { fencingToken, ID_END, queueId, sequence, sessionId } from "./ids.ts";
 export {
   BODY_RECORD_BYTES_MAX,
   CLUSTER_TIME_END,
@@ -167,6 +167,7 @@ export {
   TASK_ID_BYTES,
 } from "./moves/move-tasks.ts";
 export type { MoveTaskView } from "./moves/move-view.ts";
+export type { QueueExpiries } from "./operations/expiry-view.ts";
 export type { ExplainView } from "./operations/explain-view.ts";
 export type { GrantOfRequest } from "./operations/grant-view.ts";
 export { leasesOf } from "./operations/grant-view.ts";

@@ -30,6 +30,7 @@ import { type MoveTaskView, viewTasks } from "./moves/move-view.ts";
 import { completeRestore, endAllLeases, lineageOf } from "./operations/after-restore.ts";
 import { applyCommands } from "./operations/apply-commands.ts";
 import { Call } from "./operations/call.ts";
+import { type QueueExpiries, viewExpiries } from "./operations/expiry-view.ts";
 import { type ExplainView, explain } from "./operations/explain-view.ts";
 import { type GrantOfRequest, grantedAt, grantOfRequest } from "./operations/grant-view.ts";
 import {
@@ -301,6 +302,21 @@ export class QueueMachine {
   /** Returns the message counts and cumulative counters of all queues, in no particular order. */
   stats(): readonly QueueStats[] {
     return viewStats(this.#core);
+  }
+
+  /** The number of messages that have expired since this machine was created or loaded, including deleted queues. */
+  get expired(): number {
+    return this.#core.expired;
+  }
+
+  /** Lists the queues in which messages have expired since this machine was created or loaded, most recent first. */
+  expiries(): readonly QueueExpiries[] {
+    return viewExpiries(this.#core);
+  }
+
+  /** Returns the sequence number that the queue's next message gets, or undefined if the queue does not exist. */
+  nextSequence(queueId: QueueId): number | undefined {
+    return this.#core.queues.get(queueId)?.nextSequence;
   }
 
   /** Lists messages without receiving them. Returns undefined if the queue does not exist. */

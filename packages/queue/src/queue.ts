@@ -11,6 +11,7 @@ import {
   textsWithoutRemovals,
 } from "./commands/attributes.ts";
 import type { UnitDeps } from "./dedup/window-log.ts";
+import type { ExpiryRecord } from "./expiry-record.ts";
 import type { QueueId } from "./ids.ts";
 import { ID_END } from "./ids.ts";
 import { ACCEPT_SOURCES_MAX } from "./limits.ts";
@@ -78,6 +79,10 @@ export class QueueState implements Unit {
   recent: QueuePage | undefined = undefined;
   /** A lower bound of the enqueue seconds of the live messages. */
   oldestSecond: number = Number.POSITIVE_INFINITY;
+  /** Set once a message has expired. Not replicated. */
+  expiries: ExpiryRecord | undefined = undefined;
+  /** The first sequence number that was assigned after this replica loaded the queue. Not replicated. */
+  observedFrom = 1;
   /** True while the queue is in the list of queues whose long polls are to be woken. */
   woken = false;
   deleted = false;
@@ -170,6 +175,7 @@ export function decodeQueue(
   queue.createdAtMs = reader.u48();
   queue.modifiedAtMs = reader.u48();
   queue.nextSequence = reader.u48();
+  queue.observedFrom = queue.nextSequence;
   queue.nextToken = reader.u48();
   queue.available = reader.u48();
   queue.inFlight = reader.u48();

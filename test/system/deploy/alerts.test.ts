@@ -60,6 +60,11 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     [{ ...LEADER, 'kqueuey_queue_dead_letters queue="q"': "1x30" }],
     ["KQueueyDeadLetters"],
   ],
+  [
+    "an expired message",
+    [{ ...LEADER, kqueuey_messages_expired_total: "0x10 1x20" }],
+    ["KQueueyMessagesExpired"],
+  ],
   ["a recent backup", [{ ...LEADER, kqueuey_last_backup_timestamp_seconds: "0x30" }], []],
   [
     "an old backup",

@@ -156,6 +156,9 @@ function statsOf(stats: StatsMessage | undefined): QueueStats {
     receivedPerSecond: stats?.receivedPerSecond ?? 0,
     deletedPerSecond: stats?.deletedPerSecond ?? 0,
     receivesWaiting: stats?.receivesWaiting ?? 0,
+    ...(stats?.lastExpiredAtMs === undefined
+      ? {}
+      : { expired: Number(stats.expired), lastExpiredAtMs: Number(stats.lastExpiredAtMs) }),
   };
 }
 

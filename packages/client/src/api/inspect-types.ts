@@ -130,6 +130,13 @@ export interface QueueStats {
   readonly deletedPerSecond: number;
   /** The number of long polls that are waiting for a message. */
   readonly receivesWaiting: number;
+  /**
+   * The number of messages that outlived the retention period, counted by the responding node since it loaded its state
+   * at startup or from a snapshot. Absent if there were none.
+   */
+  readonly expired?: number;
+  /** The Unix time of the most recent of those expiries, in milliseconds. */
+  readonly lastExpiredAtMs?: number;
 }
 
 /** One page of queue statistics from {@link KQueueyClient.listQueueStats}. */

@@ -19,6 +19,11 @@ export interface Sent {
   readonly messageId: string;
   /** The message's position in its queue. Later messages have higher numbers. */
   readonly sequence: number;
+  /**
+   * Present and `true` if this message was dropped, because another one had the same deduplication key. The id and
+   * sequence are then those of the other message. The client's own retries do not count as duplicates.
+   */
+  readonly duplicate?: boolean;
 }
 
 /** A message of a batch that was not stored. */
@@ -42,8 +47,10 @@ export interface SendBatchOptions extends CallOptions {
 
 /** The result of {@link Queue.sendBatch}. */
 export interface SendBatchResult {
-  /** The number of messages that were stored. */
+  /** The number of messages that were accepted, including duplicates. */
   readonly sent: number;
+  /** How many of the accepted messages were dropped as duplicates. Absent if there were none. */
+  readonly duplicates?: number;
   /** The messages that were not stored. Always empty unless the call had `failures: "return"`. */
   readonly failures: readonly SendFailure[];
   /** With `ids: true`, one entry per message in input order. The entry of a failed message is `undefined`. */

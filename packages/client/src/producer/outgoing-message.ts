@@ -32,6 +32,7 @@ export interface OutgoingMessage {
 }
 
 const MESSAGE_BYTES_MAX = RELAXED_LIMITS.maximumMessageBytes.max;
+const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
 
 /** The properties of a queue that affect message validation. */
 export interface QueueTraits {
@@ -182,7 +183,17 @@ function missingGroupError({ name }: QueueTraits): KQueueyError {
 function bodyBytes(body: Uint8Array | string): number {
   const bytes = typeof body === "string" ? Buffer.byteLength(body) : body.length;
   if (bytes === 0) throw new KQueueyError("INVALID_MESSAGE", "a message's body must not be empty");
+  if (typeof body === "string" && bytes !== body.length) warnIfAltered(body);
   return bytes;
+}
+
+/** UTF-8 cannot represent half of a surrogate pair. Such strings have always been accepted, so this only warns. */
+function warnIfAltered(text: string): void {
+  if (!UNPAIRED_SURROGATE.test(text)) return;
+  warnOnce(
+    "a message has a string with an unpaired surrogate",
+    () => "it is sent as U+FFFD; use a Uint8Array for binary data",
+  );
 }
 
 function checkSize(bytes: number): number {
@@ -193,14 +204,19 @@ function checkSize(bytes: number): number {
   );
 }
 
+function encodeText(text: string): Uint8Array {
+  warnIfAltered(text);
+  return Buffer.from(text);
+}
+
 function attributesOf(record: Readonly<Record<string, AttributeValue>>): HotAttribute[] {
   if (!isRecord(record))
     throw invalidValue("attributes", record, 'an object, such as { kind: "new" }');
   return Object.entries(record).map(([name, value]) => {
-    if (typeof value === "string") return { name, type: "String", value: Buffer.from(value) };
+    if (typeof value === "string") return { name, type: "String", value: encodeText(value) };
     if (value instanceof Uint8Array) return { name, type: "Binary", value };
     const { type, value: raw } = isRecord(value) ? value : { type: undefined, value: undefined };
-    const bytes = typeof raw === "string" ? Buffer.from(raw) : raw;
+    const bytes = typeof raw === "string" ? encodeText(raw) : raw;
     if (typeof type === "string" && bytes instanceof Uint8Array)
       return { name, type, value: bytes };
     const expected = 'a string, a Uint8Array or an object such as { type: "Number", value: "7" }';

@@ -1,6 +1,6 @@
 /** Tests `send` and `sendBatch`: batching, backpressure, timeouts, failures and FIFO order. */
 import { KQueueyError } from "@kqueuey/contract";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ClientOptions } from "../api/client-types.ts";
 import type { NewMessage } from "../api/new-message.ts";
 import { createClient } from "../client.ts";
@@ -26,6 +26,37 @@ async function start(clientOptions: Partial<ClientOptions> = {}) {
 }
 
 describe("send", () => {
+  test("a repeated key is reported as a duplicate by send, and counted by sendBatch", async () => {
+    const { queue } = await start();
+    const first = await queue.send({ body: "a", key: "k" });
+    expect(first).not.toHaveProperty("duplicate");
+    expect(await queue.send({ body: "b", key: "k" })).toEqual({ ...first, duplicate: true });
+    const batch = await queue.sendBatch([{ body: "c", key: "k" }, "d"]);
+    expect(batch).toMatchObject({ sent: 2, duplicates: 1 });
+  });
+
+  test("a delay that uses up the retention period causes one warning per queue", async () => {
+    const { client, queue } = await start();
+    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+    onTestFinished(() => warn.mockRestore());
+    await client.setQueueAttributes("q", { retentionMs: 600_000 });
+    await queue.sendBatch([{ body: "a", delayMs: 590_000 }]);
+    await queue.send({ body: "b", delayMs: 590_000 });
+    expect(warn.mock.calls).toEqual([
+      [expect.stringMatching(/^queue q: .* expires 10 s after/), "KQueueySendWarning"],
+    ]);
+  });
+
+  test("a string with an unpaired surrogate causes a warning, because UTF-8 cannot represent it", async () => {
+    const { queue } = await start();
+    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+    onTestFinished(() => warn.mockRestore());
+    await queue.send("😀");
+    expect(warn).not.toHaveBeenCalled();
+    await queue.send("😀".slice(0, 1));
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining("U+FFFD"), expect.any(String));
+  });
+
   test("sends in one event-loop iteration share a batch, and each gets its own id", async () => {
     const { queue, sends } = await start();
     const all = await Promise.all(Array.from({ length: 50 }, (_, i) => queue.send(`${i}`)));

@@ -3,10 +3,10 @@
  */
 
 import {
-  decodeSendResponse,
+  decodeFullSendResponse,
   encodePackedSendRequest,
   encodeSendRequest,
-  type HotIndexedSendResult,
+  type HotSendResponse,
   isFifoQueueName,
   KQueueyError,
   METHOD,
@@ -68,6 +68,7 @@ export class Sender {
   readonly #config: BatcherConfig;
   readonly #batcher: Batcher<SendEntry>;
   readonly #traits: QueueTraits;
+  #hasWarned = false;
 
   constructor(queue: string, rpc: RpcClient, ids: RequestIds, config: BatcherConfig) {
     this.#queue = queue;
@@ -111,12 +112,14 @@ export class Sender {
     const ids: (Sent | undefined)[] = [];
     const failures: SendFailure[] = [];
     let stored = 0;
+    let duplicates = 0;
     const send = async (messages: readonly OutgoingMessage[], first: number): Promise<void> => {
       if (wantIds) for (const _ of messages) ids.push(undefined);
       try {
-        const results = await this.#call(messages, !wantIds, options);
+        const response = await this.#call(messages, !wantIds, options);
+        duplicates += response.duplicates ?? 0;
         stored += messages.length;
-        for (const result of results) {
+        for (const result of response.results) {
           const index = first + result.index;
           if (!result.ok) {
             failures.push({ index, error: result.error });
@@ -155,14 +158,14 @@ export class Sender {
         (least, { index }) => Math.min(least, index),
         chunks.count,
       );
-      throw endedEarly(thrown, { sent: stored, firstFailed });
+      throw endedEarly(thrown, { sent: stored, firstFailed, ...unlessZero(duplicates) });
     }
     const sent = count - failures.length;
     failures.sort((a, b) => a.index - b.index);
     const first = failures[0];
     if (first !== undefined && options.failures !== "return")
-      throw batchError(first, sent, failures);
-    return { sent, failures, ids: wantIds ? ids : undefined };
+      throw batchError(first, { sent, ...unlessZero(duplicates) }, failures);
+    return { sent, failures, ids: wantIds ? ids : undefined, ...unlessZero(duplicates) };
   }
 
   /** Flushes, and resolves when no send is waiting or in flight. */
@@ -185,7 +188,7 @@ export class Sender {
       cancelQueuedTimeout();
     };
     this.#call(messages, false, { timeoutMs }).then(
-      (results) => {
+      ({ results }) => {
         cancelTimeouts();
         done();
         for (const result of results) {
@@ -264,7 +267,7 @@ export class Sender {
     messages: readonly OutgoingMessage[],
     omitSuccesses: boolean,
     options: CallOptions,
-  ): Promise<HotIndexedSendResult[]> {
+  ): Promise<HotSendResponse> {
     const head = { queue: this.#queue, omitSuccesses, requestId: this.#ids.next() };
     const write = messages.every(isPlain)
       ? packedWriter(head, messages)
@@ -276,10 +279,19 @@ export class Sender {
         mutates: true,
         isLongPoll: false,
         write,
-        read: (bytes, start) => decodeSendResponse(bytes, start),
+        read: (bytes, start) => this.#reportWarning(decodeFullSendResponse(bytes, start)),
       },
       options,
     );
+  }
+
+  /** Emits the server's first warning about this queue as a process warning. */
+  #reportWarning(response: HotSendResponse): HotSendResponse {
+    if (response.warning !== undefined && !this.#hasWarned) {
+      this.#hasWarned = true;
+      process.emitWarning(`queue ${this.#queue}: ${response.warning}`, "KQueueySendWarning");
+    }
+    return response;
   }
 }
 
@@ -340,8 +352,12 @@ function hasId({ deduplicationId }: OutgoingMessage): boolean {
   return deduplicationId !== undefined;
 }
 
-function sentOf(result: { readonly messageId: string; readonly sequence: number }): Sent {
-  return { messageId: result.messageId, sequence: result.sequence };
+function sentOf({ messageId, sequence, duplicate }: Sent): Sent {
+  return duplicate === true ? { messageId, sequence, duplicate } : { messageId, sequence };
+}
+
+function unlessZero(duplicates: number): { readonly duplicates?: number } {
+  return duplicates === 0 ? {} : { duplicates };
 }
 
 /** Adds the progress so far to the error that ended `sendBatch`, so that the caller can resume from there. */
@@ -356,14 +372,14 @@ function endedEarly(
 
 function batchError(
   first: SendFailure,
-  sent: number,
+  accepted: Pick<SendBatchResult, "sent" | "duplicates">,
   failures: readonly SendFailure[],
 ): KQueueyError {
   const { code, message, details } = first.error;
   const failed = failures.length;
-  const text = `${failed} of ${sent + failed} messages were not stored; message ${first.index}: ${message}`;
+  const text = `${failed} of ${accepted.sent + failed} messages were not stored; message ${first.index}: ${message}`;
   return new KQueueyError(code, text, {
-    details: { ...details, sent, failed, firstFailed: first.index },
+    details: { ...details, ...accepted, failed, firstFailed: first.index },
     cause: first.error,
   });
 }

@@ -45,11 +45,29 @@ export interface HotSendRequest {
 
 /** The result for one sent message. */
 export type HotSendResult =
-  | { readonly ok: true; readonly messageId: string; readonly sequence: number }
+  | {
+      readonly ok: true;
+      readonly messageId: string;
+      readonly sequence: number;
+      readonly duplicate?: true;
+      readonly warning?: string;
+    }
   | { readonly ok: false; readonly error: KQueueyError };
 
 /** A decoded result, with the index of the message that it belongs to. */
 export type HotIndexedSendResult = HotSendResult & { readonly index: number };
+
+/** The fields of a SendResponse that describe the whole request. */
+export interface SendSummary {
+  /** Absent if there were none. */
+  readonly duplicates?: number;
+  readonly warning?: string;
+}
+
+/** A decoded SendResponse. */
+export interface HotSendResponse extends SendSummary {
+  readonly results: HotIndexedSendResult[];
+}
 
 /** Writes one element of `SendRequest.messages`, so that a client can build a batch incrementally. */
 export function encodeNewMessage(writer: WireWriter, message: HotNewMessageInput): void {
@@ -169,6 +187,25 @@ export function encodePackedSendResponse(
   writer.bytesField(3, sent.messageIds);
 }
 
+/** Counts the duplicates among the results, and picks the first warning. */
+export function summarizeSend(results: readonly HotSendResult[]): SendSummary {
+  let duplicates = 0;
+  let warning: string | undefined;
+  for (const result of results) {
+    if (!result.ok) continue;
+    if (result.duplicate === true) duplicates += 1;
+    warning ??= result.warning;
+  }
+  return summaryOf(duplicates, warning);
+}
+
+function summaryOf(duplicates: number, warning: string | undefined): SendSummary {
+  return {
+    ...(duplicates === 0 ? {} : { duplicates }),
+    ...(warning === undefined ? {} : { warning }),
+  };
+}
+
 /** Writes a SendResponse. `omitSuccesses` comes from the request. */
 export function encodeSendResponse(
   writer: WireWriter,
@@ -183,31 +220,45 @@ export function encodeSendResponse(
     if (result.ok) {
       writer.textField(2, result.messageId);
       writer.uintField(3, result.sequence);
+      writer.boolFieldUnlessFalse(5, result.duplicate === true);
     } else {
       writer.bytesField(4, encodeErrorPayload(result.error));
     }
     writer.end(mark);
   }
+  const { duplicates = 0, warning } = summarizeSend(results);
+  writer.uintFieldUnlessZero(4, duplicates);
+  if (warning !== undefined) writer.textField(5, warning);
 }
 
-/** Reads a SendResponse from `start` on. Throws MALFORMED_REQUEST. */
+/** Reads the results of a SendResponse from `start` on. Throws MALFORMED_REQUEST. */
 export function decodeSendResponse(bytes: Uint8Array, start = 0): HotIndexedSendResult[] {
+  return decodeFullSendResponse(bytes, start).results;
+}
+
+/** Reads a SendResponse from `start` on, including its summary. Throws MALFORMED_REQUEST. */
+export function decodeFullSendResponse(bytes: Uint8Array, start = 0): HotSendResponse {
   const reader = new WireReader(bytes, start);
   const results: HotIndexedSendResult[] = [];
   let firstSequence: number | undefined;
   let messageIds = EMPTY;
+  let duplicates = 0;
+  let warning: string | undefined;
   while (reader.next()) {
     if (reader.field === 1) results.push(decodeSendResult(reader));
     else if (reader.field === 2) firstSequence = reader.uint53();
     else if (reader.field === 3) messageIds = reader.data();
+    else if (reader.field === 4) duplicates = reader.uint32();
+    else if (reader.field === 5) warning = reader.text();
     else reader.skip();
   }
-  if (firstSequence === undefined) return results;
+  const response = { results, ...summaryOf(duplicates, warning) };
+  if (firstSequence === undefined) return response;
   for (let index = 0; index * MESSAGE_ID_BYTES < messageIds.length; index++) {
     const messageId = uuidText(messageIds, index * MESSAGE_ID_BYTES);
     results.push({ ok: true, index, messageId, sequence: firstSequence + index });
   }
-  return results;
+  return response;
 }
 
 function decodeNewMessage(reader: WireReader): HotNewMessage {
@@ -266,6 +317,7 @@ function decodeSendResult(reader: WireReader): HotIndexedSendResult {
   let messageId: string | undefined;
   let sequence: number | undefined;
   let error: KQueueyError | undefined;
+  let duplicate = false;
   while (reader.next()) {
     switch (reader.field) {
       case 1:
@@ -280,6 +332,9 @@ function decodeSendResult(reader: WireReader): HotIndexedSendResult {
       case 4:
         error = decodeErrorPayload(reader.data());
         break;
+      case 5:
+        duplicate = reader.bool();
+        break;
       default:
         reader.skip();
     }
@@ -289,6 +344,7 @@ function decodeSendResult(reader: WireReader): HotIndexedSendResult {
   if (messageId === undefined || sequence === undefined) {
     throw malformed("a send result has neither an id and a sequence nor an error");
   }
+  if (duplicate) return { ok: true, index, messageId, sequence, duplicate };
   return { ok: true, index, messageId, sequence };
 }
 

@@ -64,6 +64,11 @@ export interface SentOutcome {
   readonly count: number;
   /** Set when a FIFO send contained duplicates: the sequence number of each message, or of its original. */
   readonly sequences?: Float64Array | undefined;
+  /**
+   * Set when a FIFO send contained duplicates: messages with a lower sequence number were stored by earlier sends. The
+   * retry record does not hold it, and leaders of earlier versions do not report it.
+   */
+  readonly newFrom?: Sequence | undefined;
   /** True if this is the stored outcome for a retry, so that nothing was enqueued this time. */
   readonly replayed: boolean;
 }

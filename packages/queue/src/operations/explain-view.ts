@@ -40,6 +40,11 @@ export interface ExplainView {
   readonly isNoisy: boolean;
   /** True if the FIFO queue has reached its in-flight limit. */
   readonly isFull: boolean;
+  /**
+   * Why a message no longer exists, if this replica knows: it `expired` in the queue or its dead-letter queue, or it was
+   * `removed` in another way (acknowledged, purged or moved).
+   */
+  readonly fate?: "expired" | "removed" | undefined;
 }
 
 interface Found {
@@ -61,20 +66,47 @@ const NOT_FOUND: ExplainView = {
 export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainView | undefined {
   const queue = core.queues.get(queueId);
   if (queue === undefined) return undefined;
-  const found = findById(core, queue, id);
+  const own = ownSequence(core, queue, id);
+  const found = findById(core, queue, { id, own });
   if (found !== undefined) return explainFound(core, found);
   const deadLetterQueue = core.queues.get(queue.attributes.deadLetter?.queueId ?? 0);
-  const deadLetter = deadLetterQueue && findById(core, deadLetterQueue, id);
-  if (deadLetter === undefined) return NOT_FOUND;
+  const deadLetter =
+    deadLetterQueue &&
+    findById(core, deadLetterQueue, { id, own: ownSequence(core, deadLetterQueue, id) });
+  if (deadLetter === undefined) {
+    return own === undefined ? NOT_FOUND : explainGone(own, queue, deadLetterQueue);
+  }
   const message = viewMessage(deadLetter.page, deadLetter.slot);
   return { ...NOT_FOUND, message, deadLetterQueue: deadLetter.page.queue.id };
 }
 
+/** Returns the sequence number of the message if it was sent to this queue, rather than moved here. */
+function ownSequence({ secret }: Core, queue: QueueState, id: Uint8Array): Sequence | undefined {
+  return secret && sequenceOfId(secret, id, { queue: queue.id, end: queue.nextSequence });
+}
+
+/** Expiry can be ruled out only for a message whose whole life this replica has observed and still has on record. */
+function explainGone(
+  own: Sequence,
+  queue: QueueState,
+  deadLetterQueue: QueueState | undefined,
+): ExplainView {
+  const records = [queue.expiries, deadLetterQueue?.expiries];
+  if (records.some((record) => record?.has(queue.id, own)))
+    return { ...NOT_FOUND, fate: "expired" };
+  const isKnown =
+    own >= queue.observedFrom && records.every((record) => record?.isComplete ?? true);
+  return isKnown ? { ...NOT_FOUND, fate: "removed" } : NOT_FOUND;
+}
+
 /** Finds a message by id. A moved message keeps its original id, so it needs a separate search. */
-function findById(core: Core, queue: QueueState, id: Uint8Array): Found | undefined {
+function findById(
+  core: Core,
+  queue: QueueState,
+  { id, own }: { readonly id: Uint8Array; readonly own: Sequence | undefined },
+): Found | undefined {
   const { secret } = core;
   if (secret === undefined) return undefined;
-  const own = sequenceOfId(secret, id, { queue: queue.id, end: queue.nextSequence });
   const page = own === undefined ? undefined : queue.find(own);
   if (own !== undefined && page !== undefined) {
     const slot = own - page.firstSequence;

@@ -11,6 +11,7 @@
 import { must } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
+import { ExpiryRecord } from "../expiry-record.ts";
 import { HOUSEKEEPING_STEPS_MAX } from "../limits.ts";
 import { stepMoves } from "../moves/move.ts";
 import { LEASE_WORDS, NEXT_WORD } from "../pages/lease-plane.ts";
@@ -188,6 +189,7 @@ function enforcePageRetention(
     left -= 1;
     core.touch(page.queue);
     core.touch(page);
+    recordExpiry(core, page, slot);
     core.chain.mix(STEP.retire);
     core.chain.number(page.queue.id);
     core.chain.number(page.firstSequence + slot);
@@ -197,6 +199,15 @@ function enforcePageRetention(
   }
   page.oldestSecond = oldest;
   return left;
+}
+
+function recordExpiry(core: Core, page: QueuePage, slot: number): void {
+  const { queue } = page;
+  const origin = page.originQueue(slot);
+  core.expired += 1;
+  queue.expiries ??= new ExpiryRecord();
+  if (origin === 0) queue.expiries.add(queue.id, page.firstSequence + slot, core.wall);
+  else queue.expiries.add(origin, page.originSequence(slot), core.wall);
 }
 
 /**

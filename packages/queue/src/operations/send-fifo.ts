@@ -46,7 +46,7 @@ export function applySendFifo(core: Core, call: Call): void {
   core.chain.number(queue.id);
   core.chain.number(first);
   core.chain.mix(stored);
-  completeSend(call, queue, sequences);
+  completeSend(call, queue, sequences, stored < count ? (first as Sequence) : undefined);
 }
 
 /** Enqueues one message and returns its sequence number, or that of the original if it is a duplicate. */
@@ -91,7 +91,12 @@ function scopeKeyToGroup(): void {
   }
 }
 
-function completeSend(call: Call, queue: QueueState, sequences: Float64Array): void {
+function completeSend(
+  call: Call,
+  queue: QueueState,
+  sequences: Float64Array,
+  newFrom: Sequence | undefined,
+): void {
   const count = sequences.length;
   const first = sequences[0] ?? 0;
   const isRun = sequences.every((sequence, i) => sequence === first + i);
@@ -106,6 +111,7 @@ function completeSend(call: Call, queue: QueueState, sequences: Float64Array): v
     firstSequence: first as Sequence,
     count,
     ...(isRun ? {} : { sequences }),
+    ...(newFrom === undefined ? {} : { newFrom }),
     replayed: false,
   };
 }

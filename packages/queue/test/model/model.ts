@@ -382,6 +382,7 @@ export class Model {
   ): PlainOutcome {
     const { fifo } = queue;
     if (fifo === undefined) return rejected("wrong-kind");
+    const newFrom = queue.nextSequence;
     const sequences = command.messages.map(({ size, group, deduplicationId }) => {
       const known = fifo.findDuplicate(group, deduplicationId, this.now);
       if (known !== undefined) return known;
@@ -397,7 +398,16 @@ export class Model {
     const isRun = sequences.every((sequence, i) => sequence === firstSequence + i);
     const each = isRun ? {} : { sequences };
     const count = sequences.length;
-    return { kind: "sent", queueId: queue.id, firstSequence, count, ...each, replayed: false };
+    const repeats = queue.nextSequence - newFrom < count ? { newFrom } : {};
+    return {
+      kind: "sent",
+      queueId: queue.id,
+      firstSequence,
+      count,
+      ...each,
+      ...repeats,
+      replayed: false,
+    };
   }
 
   #receive(

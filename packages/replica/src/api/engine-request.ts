@@ -90,7 +90,12 @@ export interface Granted {
 
 /** The result of an {@link EngineRequest}. */
 export type EngineReply =
-  | { readonly kind: "outcome"; readonly outcome: Exclude<Outcome, GrantedOutcome> }
+  | {
+      readonly kind: "outcome";
+      readonly outcome: Exclude<Outcome, GrantedOutcome>;
+      /** Set by this node's router on the replayed outcome of a send that it submitted more than once. */
+      readonly wasResent?: true;
+    }
   | Granted
   | { readonly kind: "described"; readonly view: QueueView | undefined }
   /** The queue's most recent move tasks, newest first, or undefined if the queue does not exist. */

@@ -504,9 +504,12 @@ function isResult(reply: EngineReply | undefined): reply is EngineReply {
 
 /**
  * Turns a rejection into UNAVAILABLE. A rejection promises that nothing was executed, which is not certain if an
- * earlier attempt may have run.
+ * earlier attempt may have run. Likewise, a replayed send may be the result of that attempt rather than a duplicate.
  */
 function asUncertain(reply: EngineReply): EngineReply {
+  if (reply.kind === "outcome" && reply.outcome.kind === "sent" && reply.outcome.replayed) {
+    return { wasResent: true, ...reply };
+  }
   if (reply.kind !== "failed") return reply;
   if (reply.code === "UNAVAILABLE" || reply.code === "MALFORMED_REQUEST") return reply;
   return failure(

@@ -109,7 +109,16 @@ export function encodeInspectResult(writer: ByteWriter, result: InspectResult): 
       writer.u8(EXPLAIN);
       writer.u48(why.deadLetterQueue ?? 0);
       writer.u48(why.ahead);
-      writer.u8(flagsOf([why.isAheadInGroups, why.isNoisy, why.isFull]));
+      // Earlier versions ignore the last two flags, and never set them.
+      writer.u8(
+        flagsOf([
+          why.isAheadInGroups,
+          why.isNoisy,
+          why.isFull,
+          why.fate === "expired",
+          why.fate === "removed",
+        ]),
+      );
       writer.u32(result.waiting);
       writer.u48(
         result.lastReceiveAgoMs === undefined ? 0 : Math.floor(result.lastReceiveAgoMs) + 1,
@@ -182,6 +191,8 @@ function readExplained(reader: ByteReader): InspectResult | undefined {
     isAheadInGroups: (flags & 1) !== 0,
     isNoisy: (flags & 2) !== 0,
     isFull: (flags & 4) !== 0,
+    ...((flags & 8) === 0 ? {} : { fate: "expired" as const }),
+    ...((flags & 16) === 0 ? {} : { fate: "removed" as const }),
   };
   const lastReceiveAgoMs = lastReceive === 0 ? undefined : lastReceive - 1;
   return { kind: "explained", why, message, blocker, waiting, lastReceiveAgoMs };

@@ -4,7 +4,13 @@
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { groupId } from "@kqueuey/base";
-import type { CatalogueState, GrantedOutcome, Outcome, RejectionReason } from "@kqueuey/queue";
+import type {
+  CatalogueState,
+  GrantedOutcome,
+  Outcome,
+  RejectionReason,
+  SentOutcome,
+} from "@kqueuey/queue";
 import { queueId, sequence, sessionId, TASK_ID_BYTES } from "@kqueuey/queue";
 
 type Plain = Exclude<Outcome, GrantedOutcome>;
@@ -19,6 +25,11 @@ const ACCEPTED = 7;
 const MOVE = 8;
 /** A flag of a `sent` outcome: the sequence number of each message follows. */
 const HAS_SEQUENCES = 2;
+/**
+ * A flag of a `sent` outcome: `newFrom` takes the place of the first sequence number. It implies `HAS_SEQUENCES`, so
+ * earlier versions, which ignore this flag, do not use that number.
+ */
+const HAS_NEW_FROM = 4;
 const REASONS: readonly RejectionReason[] = [
   "queue-not-found",
   "session-expired",
@@ -46,11 +57,7 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
       return;
     case "sent":
       writer.u8(SENT);
-      writer.u48(outcome.queueId);
-      writer.u48(outcome.firstSequence);
-      writer.u16(outcome.count);
-      writer.u8((outcome.replayed ? 1 : 0) | (outcome.sequences === undefined ? 0 : HAS_SEQUENCES));
-      for (const number of outcome.sequences ?? []) writer.u48(number);
+      encodeSent(writer, outcome);
       return;
     case "settled":
       writer.u8(SETTLED);
@@ -90,6 +97,21 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
   }
 }
 
+function encodeSent(writer: ByteWriter, outcome: SentOutcome): void {
+  const { firstSequence, count, sequences, newFrom } = outcome;
+  const hasSequences = sequences !== undefined || newFrom !== undefined;
+  writer.u48(outcome.queueId);
+  writer.u48(newFrom ?? firstSequence);
+  writer.u16(count);
+  writer.u8(
+    (outcome.replayed ? 1 : 0) |
+      (hasSequences ? HAS_SEQUENCES : 0) |
+      (newFrom === undefined ? 0 : HAS_NEW_FROM),
+  );
+  if (!hasSequences) return;
+  for (let at = 0; at < count; at++) writer.u48(sequences?.[at] ?? firstSequence + at);
+}
+
 /** Decodes an outcome. Returns undefined if the bytes are malformed. */
 export function decodeOutcome(reader: ByteReader): Plain | undefined {
   switch (reader.u8()) {
@@ -97,16 +119,8 @@ export function decodeOutcome(reader: ByteReader): Plain | undefined {
       const reason = REASONS[reader.u8()];
       return reason === undefined ? undefined : { kind: "rejected", reason };
     }
-    case SENT: {
-      const [id, first, count] = [reader.u48(), reader.u48(), reader.u16()];
-      if (!reader.ok || id === 0 || first === 0) return undefined;
-      const flags = reader.u8();
-      const hasSequences = (flags & HAS_SEQUENCES) !== 0;
-      const each = hasSequences ? { sequences: readSequences(reader, count) } : {};
-      if (!reader.ok) return undefined;
-      const sent = { kind: "sent", queueId: queueId(id), firstSequence: sequence(first) } as const;
-      return { count, replayed: (flags & 1) === 1, ...sent, ...each };
-    }
+    case SENT:
+      return decodeSent(reader);
     case SETTLED: {
       const id = reader.u48();
       const results = reader.blob();
@@ -132,6 +146,27 @@ export function decodeOutcome(reader: ByteReader): Plain | undefined {
     default:
       return undefined;
   }
+}
+
+function decodeSent(reader: ByteReader): SentOutcome | undefined {
+  const [id, first, count] = [reader.u48(), reader.u48(), reader.u16()];
+  if (!reader.ok || id === 0 || first === 0) return undefined;
+  const flags = reader.u8();
+  const sequences = (flags & HAS_SEQUENCES) === 0 ? undefined : readSequences(reader, count);
+  if (!reader.ok) return undefined;
+  const replayed = (flags & 1) === 1;
+  const sent = {
+    kind: "sent",
+    queueId: queueId(id),
+    firstSequence: sequence(first),
+    count,
+    replayed,
+  } as const;
+  if (sequences === undefined) return sent;
+  if ((flags & HAS_NEW_FROM) === 0) return { sequences, ...sent };
+  const [own = 0] = sequences;
+  if (own === 0) return undefined;
+  return { ...sent, sequences, firstSequence: sequence(own), newFrom: sequence(first) };
 }
 
 function readSequences(reader: ByteReader, count: number): Float64Array {

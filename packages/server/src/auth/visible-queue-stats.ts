@@ -70,6 +70,10 @@ export async function listVisibleQueueStats(
 function totalOf(all: readonly QueueStats[]): QueueStats {
   const sum = (select: (stats: QueueStats) => number): number =>
     all.reduce((total, stats) => total + select(stats), 0);
+  const lastExpiredAtMs = all.reduce(
+    (last, stats) => Math.max(last, stats.lastExpiredAtMs ?? 0),
+    0,
+  );
   return {
     queue: "",
     available: sum(({ available }) => available),
@@ -80,6 +84,8 @@ function totalOf(all: readonly QueueStats[]): QueueStats {
     receivedPerSecond: sum(({ receivedPerSecond }) => receivedPerSecond),
     deletedPerSecond: sum(({ deletedPerSecond }) => deletedPerSecond),
     receivesWaiting: sum(({ receivesWaiting }) => receivesWaiting),
+    expired: sum(({ expired }) => expired),
+    lastExpiredAtMs: lastExpiredAtMs === 0 ? undefined : lastExpiredAtMs,
     isPaused: false,
   };
 }

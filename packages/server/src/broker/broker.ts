@@ -118,6 +118,10 @@ export type SendResult =
       readonly sequence: number;
       /** FIFO queues only: 20 digits. */
       readonly sequenceNumber?: string;
+      /** Set if nothing was stored, because another message had the same deduplication id. See duplicates.ts. */
+      readonly duplicate?: true;
+      /** Set if the message was stored but may expire before a consumer can process it. */
+      readonly warning?: string;
     }
   | { readonly ok: false; readonly error: KQueueyError };
 

@@ -30,6 +30,8 @@ export interface ExplanationFacts {
   readonly isAheadInGroups: boolean;
   readonly isNoisy: boolean;
   readonly isFull: boolean;
+  /** Why the message no longer exists, if the leader knows. */
+  readonly fate?: "expired" | "removed" | undefined;
   readonly waiting: number;
   readonly lastReceiveAgoMs: number | undefined;
 }
@@ -37,6 +39,12 @@ export interface ExplanationFacts {
 type Diagnosis = Pick<Explanation, "reason" | "text"> & {
   readonly remainingMs?: number | undefined;
 };
+
+const GONE = {
+  expired: "gone: it expired at the end of its retention period, without being acknowledged",
+  removed: "gone: it was acknowledged, purged or moved to another queue; it did not expire here",
+  unknown: "gone: it was deleted, its retention period expired, or it was never in this queue",
+} as const;
 
 /** Picks the most relevant reason and describes it. */
 export function buildExplanation(facts: ExplanationFacts): Explanation {
@@ -55,11 +63,7 @@ export function buildExplanation(facts: ExplanationFacts): Explanation {
 
 function diagnose(facts: ExplanationFacts): Diagnosis {
   const { message, deadLetterQueue } = facts;
-  if (message === undefined) {
-    const text =
-      "gone: it was deleted, its retention period expired, or it was never in this queue";
-    return { reason: "gone", text };
-  }
+  if (message === undefined) return { reason: "gone", text: GONE[facts.fate ?? "unknown"] };
   const { state, receiveCount, remainingMs } = message;
   if (deadLetterQueue !== undefined) {
     const why = message.lastFailure === undefined ? "" : `; last error: ${message.lastFailure}`;

@@ -101,6 +101,10 @@ export interface QueueStats {
   readonly receivedPerSecond: number;
   readonly deletedPerSecond: number;
   readonly receivesWaiting: number;
+  /** The messages that expired since this node loaded its state. Unlike the other fields, it is not the leader's. */
+  readonly expired: number;
+  /** The Unix time of the most recent of those expiries. */
+  readonly lastExpiredAtMs?: number | undefined;
   readonly isPaused: boolean;
   readonly deadLetterQueue?: string | undefined;
 }

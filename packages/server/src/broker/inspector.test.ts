@@ -201,6 +201,7 @@ test("queue statistics convert rates to per-second values and flag only the paus
     receivedPerSecond: 1.5,
     deletedPerSecond: 0.5,
     receivesWaiting: 4,
+    expired: 0,
   };
   expect(await broker.listQueueStats(call, query)).toEqual({
     queues: [{ queue: "q", ...stats, isPaused: true, deadLetterQueue: undefined }],
@@ -257,4 +258,33 @@ test("explain reports how long the queue has been paused", async () => {
   expect(messages).toMatchObject([{ isLost: false }]);
   const why = await broker.explainMessage(call, "q", messages[0]?.messageId ?? "");
   expect(why.text).toBe("the queue has been paused for 5 s: resume it");
+});
+
+test("expired messages are counted on every node, and explain tells them from removed ones", async () => {
+  const cluster = await setUp("q");
+  const { broker } = cluster.follower;
+  await broker.createQueue(call, "short", {
+    attributes: { retentionMs: 60_000 },
+    extra: {},
+    tags: {},
+  });
+  await broker.send(call, "short", [text("purged")]);
+  const [purged] = await idsOf(cluster, "short");
+  await broker.purgeQueue(call, "short");
+  await broker.send(call, "short", [text("one"), text("two")]);
+  const [one] = await idsOf(cluster, "short");
+  cluster.advance(63_000);
+  const query = { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 10 };
+  for (const node of [cluster.leader, cluster.follower]) {
+    expect(await node.broker.listQueueStats(call, query)).toMatchObject({
+      queues: [
+        { queue: "q", expired: 0, lastExpiredAtMs: undefined },
+        { queue: "short", available: 0, expired: 2, lastExpiredAtMs: expect.any(Number) },
+      ],
+      total: { expired: 2 },
+    });
+  }
+  expect(await explain(cluster, "short", one)).toMatch(/^gone: it expired/);
+  expect(await explain(cluster, "short", purged)).toMatch(/^gone: it was acknowledged, purged/);
+  expect(await explain(cluster, "q", one)).toMatch(/or it was never in this queue$/);
 });

@@ -129,8 +129,12 @@ export class Inspector implements InspectApi {
     const response = await this.#query(context, { group: CATALOGUE }, statsQuery);
     if (response.kind !== "stats") throw unexpectedResponse(response, "");
     const nowMs = this.#clusterNow(CATALOGUE) ?? 0;
+    // Every replica counts expiries itself, so these counts do not depend on the leader's version.
+    const expiries = this.#calls.engine.replica(CATALOGUE)?.machine.expiries() ?? [];
+    const expiriesById = new Map(expiries.map((queue) => [queue.id, queue]));
     const statsOf = (
       seen: Omit<QueueStatsRow, "id" | "name" | "deadLetterQueue">,
+      expired: { readonly count: number; readonly lastAtMs: number | undefined } | undefined,
     ): Omit<QueueStats, "queue"> => ({
       available: seen.available,
       inFlight: seen.inFlight,
@@ -141,19 +145,27 @@ export class Inspector implements InspectApi {
       receivedPerSecond: seen.received / 1_000,
       deletedPerSecond: seen.deleted / 1_000,
       receivesWaiting: seen.waiting,
+      expired: expired?.count ?? 0,
+      lastExpiredAtMs: expired?.lastAtMs,
       isPaused: false,
     });
     return {
       queues: response.queues.map((seen) => ({
         queue: seen.name,
-        ...statsOf(seen),
+        ...statsOf(seen, expiriesById.get(seen.id)),
         isPaused: this.#pauses.pausedAtMs(seen.id) !== undefined,
         deadLetterQueue:
           seen.deadLetterQueue === 0
             ? undefined
             : this.#calls.directory.nameOf(seen.deadLetterQueue),
       })),
-      total: { queue: "", ...statsOf(response.total) },
+      total: {
+        queue: "",
+        ...statsOf(response.total, {
+          count: expiries.reduce((sum, { count }) => sum + count, 0),
+          lastAtMs: expiries[0]?.lastAtMs,
+        }),
+      },
       found: response.found,
       queueCount: response.queueCount,
     };

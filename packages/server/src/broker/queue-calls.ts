@@ -145,7 +145,7 @@ export class QueueCalls {
     context: CallContext,
     { group, queue }: Target,
     conditional: { readonly command: Uint8Array; readonly precondition: number },
-  ): Promise<Done | PreconditionFailed> {
+  ): Promise<(Done & { readonly wasResent?: true }) | PreconditionFailed> {
     const { command, precondition } = conditional;
     const request = { kind: "command", command, precondition, caller: context.signal } as const;
     const reply = await callEngine(this.engine, group, request);
@@ -155,7 +155,7 @@ export class QueueCalls {
     }
     if (reply.kind !== "outcome") throw unexpectedReply(reply);
     if (reply.outcome.kind === "rejected") throw rejectionError(reply.outcome.reason, queue);
-    return reply.outcome;
+    return reply.wasResent === true ? { wasResent: true, ...reply.outcome } : reply.outcome;
   }
 
   async #propose(

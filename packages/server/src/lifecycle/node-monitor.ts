@@ -1,6 +1,6 @@
 /**
- * Runs a node's periodic checks once a second: event-loop delay, clock anomalies, disk space and lost messages. It also
- * ticks the components that need periodic work.
+ * Runs a node's periodic checks once a second: event-loop delay, clock anomalies, disk space, and lost and expired
+ * messages. It also ticks the components that need periodic work.
  */
 import type { NodeEngine } from "@kqueuey/replica";
 import type { NodeAccess } from "../auth/node-access.ts";
@@ -11,6 +11,7 @@ import type { DrainController } from "../members/drain-controller.ts";
 import type { Replacements } from "../members/replacements.ts";
 import type { ZoneRegistrar } from "../members/zones.ts";
 import { type Conditions, DISK_FULL } from "../observe/conditions.ts";
+import { ExpiryLog } from "../observe/expiry-log.ts";
 import type { Logger } from "../observe/log.ts";
 import type { Driver } from "./driver.ts";
 import type { NodeTls } from "./node-tls.ts";
@@ -43,10 +44,12 @@ export interface NodeMonitorDeps {
 /** Owns the timer of the periodic checks. */
 export class NodeMonitor {
   readonly #deps: NodeMonitorDeps;
+  readonly #expiryLog: ExpiryLog;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(deps: NodeMonitorDeps) {
     this.#deps = deps;
+    this.#expiryLog = new ExpiryLog(deps.logger);
   }
 
   start(): void {
@@ -63,7 +66,9 @@ export class NodeMonitor {
     this.#checkLoopDelay();
     this.#checkClock();
     conditions.set("disk.full", engine.isStorageFull, DISK_FULL);
-    const count = engine.replica(CATALOGUE)?.lost.count ?? 0;
+    const replica = engine.replica(CATALOGUE);
+    if (replica !== undefined) this.#expiryLog.check(replica.machine, nodeClock.monotonicMs());
+    const count = replica?.lost.count ?? 0;
     conditions.set("messages.lost", count > 0, { count, advice: LOST_MESSAGES_ADVICE });
     draining.check();
     zone.check();

@@ -2,13 +2,13 @@
  * Sends each line of standard input as a message. An invalid line is reported and the other lines are still sent. A
  * cluster error stops the command, which then prints the line to resume from.
  */
-import type { Client, NewMessage, SendFailure } from "@kqueuey/client";
+import type { Client, NewMessage, SendBatchResult } from "@kqueuey/client";
 import { ERRORS, type ErrorCode, KQueueyError } from "@kqueuey/contract";
 import { type ClusterOptions, CommandExit, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { EXIT_CODE, exitCodeOf } from "../../errors/exit-code.ts";
 import { Progress } from "../../render/progress.ts";
-import { formatMessages } from "../../render/table.ts";
+import { formatCount, formatMessages } from "../../render/table.ts";
 
 /** The input and options of `sendLines`. */
 export interface LinesCall {
@@ -55,18 +55,29 @@ export async function sendLines(
   const progress = new Progress(context, "sent");
   const failures: LineFailure[] = [];
   let sent = 0;
+  let duplicates = 0;
   let stop: LineFailure | undefined;
   while (!reader.hasEnded && stop === undefined && failures.length < FAILURES_MAX) {
     const part = await sendBatch(context, client, { queue: call.queue, reader });
     sent += part.sent;
+    duplicates += part.duplicates;
     failures.push(...part.failures);
     stop = part.failures.find(({ error }) => !PER_MESSAGE_ERRORS.has(error.code));
     progress.show({ done: sent, fraction: context.inputPart?.() });
   }
   progress.end();
+  const dropped =
+    duplicates === 0
+      ? ""
+      : `, dropped ${formatCount(duplicates)} with a duplicate deduplication id`;
   print(context, call.options, {
-    json: { sent, failed: failures.length, failures: failures.map(failureToJson) },
-    text: `sent ${formatMessages(sent)}\n`,
+    json: {
+      sent,
+      ...(duplicates === 0 ? {} : { duplicates }),
+      failed: failures.length,
+      failures: failures.map(failureToJson),
+    },
+    text: `sent ${formatMessages(sent - duplicates)}${dropped}\n`,
   });
   if (reader.index === 0) {
     const what = reader.line === 0 ? "was empty" : "had no lines to send";
@@ -79,25 +90,33 @@ async function sendBatch(
   context: CliContext,
   client: Client,
   call: { readonly queue: string; readonly reader: LineBatchReader },
-): Promise<{ readonly sent: number; readonly failures: readonly LineFailure[] }> {
+): Promise<{
+  readonly sent: number;
+  readonly duplicates: number;
+  readonly failures: readonly LineFailure[];
+}> {
   const { reader } = call;
   const messages = reader.nextBatch();
-  let result: { readonly sent: number; readonly failures: readonly SendFailure[] };
+  let result: Omit<SendBatchResult, "ids">;
   try {
     const options = { failures: "return", signal: context.signal } as const;
     result = await client.queue(call.queue).sendBatch(messages, options);
   } catch (error) {
     const ended = KQueueyError.from(error);
-    const { sent, firstFailed } = ended.details;
+    const { sent, firstFailed, duplicates } = ended.details;
     if (typeof sent !== "number" || typeof firstFailed !== "number") throw error;
-    result = { sent, failures: [{ index: firstFailed, error: ended }] };
+    result = {
+      sent,
+      duplicates: Number(duplicates ?? 0),
+      failures: [{ index: firstFailed, error: ended }],
+    };
   }
   const failed = result.failures.map(({ index, error }) => ({
     ...(reader.positions[index] ?? { line: reader.line + 1, index: reader.index }),
     error,
   }));
   const failures = [...failed, ...reader.takeRejected()].sort((a, b) => a.line - b.line);
-  return { sent: result.sent, failures };
+  return { sent: result.sent, duplicates: result.duplicates ?? 0, failures };
 }
 
 function reportFailures(

@@ -203,3 +203,14 @@ test("send requires exactly one readable source of messages", async () => {
     "--file none cannot be read: ENOENT",
   );
 });
+
+test("send reports the messages that were dropped as duplicates", async () => {
+  const t = await withLines("a", "b", "c");
+  const lines = await t.run("send", "q", "--dedup-id", "same");
+  expect(lines.out).toBe("sent 1 message, dropped 2 with a duplicate deduplication id\n");
+  const json = await t.run("send", "q", "--dedup-id", "same", "--json");
+  expect(JSON.parse(json.out)).toMatchObject({ sent: 3, duplicates: 3 });
+  const [first] = await stored(t);
+  const single = await t.run("send", "q", "d", "--dedup-id", "same");
+  expect(single).toMatchObject({ code: 0, out: `dropped as a duplicate of ${first?.id}\n` });
+});

@@ -101,7 +101,11 @@ async function send(
   const sent = await withClient(context, options, (client) =>
     client.queue(queue).send(withOptions(body, options), { signal: context.signal }),
   );
-  print(context, options, { json: sent, text: `sent ${sent.messageId}\n` });
+  const text =
+    sent.duplicate === true
+      ? `dropped as a duplicate of ${sent.messageId}\n`
+      : `sent ${sent.messageId}\n`;
+  print(context, options, { json: sent, text });
 }
 
 async function readBody(context: CliContext, path: string): Promise<Uint8Array> {

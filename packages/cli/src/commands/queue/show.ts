@@ -1,5 +1,6 @@
 /** `kqueuey queue show`: prints one queue's message counts, attributes and tags. */
-import type { QueueDescription } from "@kqueuey/client";
+import type { QueueDescription, QueueStats } from "@kqueuey/client";
+import { KQueueyError } from "@kqueuey/contract";
 import type { Command } from "commander";
 import {
   addClusterOptions,
@@ -10,6 +11,8 @@ import {
 import type { CliContext } from "../../environment.ts";
 import { formatCount, formatTime, renderPairs } from "../../render/table.ts";
 import { attributePairs, descriptionToJson } from "./attributes.ts";
+
+type Expiries = Pick<QueueStats, "expired" | "lastExpiredAtMs">;
 
 /** Registers `kqueuey queue show`. */
 export function addQueueShow(parent: Command, context: CliContext): void {
@@ -29,22 +32,34 @@ async function showQueue(
   name: string,
   options: ClusterOptions,
 ): Promise<void> {
-  const description = await withClient(context, options, (client) =>
-    client.describeQueue(name, { signal: context.signal }),
-  );
+  const { signal } = context;
+  const { description, stats } = await withClient(context, options, async (client) => ({
+    description: await client.describeQueue(name, { signal }),
+    stats: await client.listQueueStats({ queues: [name], signal }).catch(ignoreUnlessCancelled),
+  }));
+  const { expired, lastExpiredAtMs }: Expiries = stats?.queues[0] ?? {};
+  const expiries =
+    expired === undefined || lastExpiredAtMs === undefined ? {} : { expired, lastExpiredAtMs };
   print(context, options, {
-    json: descriptionToJson(description),
-    text: renderDescription(description),
+    json: { ...descriptionToJson(description), ...expiries },
+    text: renderDescription(description, expiries),
   });
 }
 
-function renderDescription(description: QueueDescription): string {
+/** The description is still shown if the statistics are unavailable, for example from a node of an earlier version. */
+function ignoreUnlessCancelled(error: unknown): undefined {
+  if (KQueueyError.is(error) && error.code !== "CANCELLED") return undefined;
+  throw error;
+}
+
+function renderDescription(description: QueueDescription, expiries: Expiries): string {
   const tags = Object.entries(description.tags).map(([name, value]) => `${name}=${value}`);
   return renderPairs([
     ["queue", description.name],
     ["available", formatCount(description.available)],
     ["in flight", formatCount(description.inFlight)],
     ["delayed", formatCount(description.delayed)],
+    ...expiredPairs(expiries),
     ...noisyPairs(description),
     ...pausedPairs(description),
     ...attributePairs(description.attributes),
@@ -52,6 +67,17 @@ function renderDescription(description: QueueDescription): string {
     ["created", formatTime(description.createdAtMs)],
     ["changed", formatTime(description.modifiedAtMs)],
   ]);
+}
+
+function expiredPairs({
+  expired,
+  lastExpiredAtMs,
+}: Expiries): readonly (readonly [string, string])[] {
+  if (expired === undefined || lastExpiredAtMs === undefined) return [];
+  return [
+    ["expired", `${formatCount(expired)} since the node loaded its state`],
+    ["last expired", formatTime(lastExpiredAtMs)],
+  ];
 }
 
 function pausedPairs({ pausedAtMs }: QueueDescription): readonly (readonly [string, string])[] {

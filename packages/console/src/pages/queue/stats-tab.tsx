@@ -15,14 +15,22 @@ interface StatsTabProps {
 }
 
 /**
- * Shows a queue's health findings and statistics, and says if some message groups are being deprioritised for fairness.
+ * Shows a queue's health findings and statistics, and says if messages have expired or some message groups are being
+ * deprioritised for fairness.
  */
 export function StatsTab({ description, stats, deadLetterQueues }: StatsTabProps): ReactNode {
   const { queue, noisyGroups, availableQuiet } = description;
+  const { expired = 0n, lastExpiredAtMs } = stats[0] ?? {};
   return (
     <>
       <Notices findings={queueFindings(stats, deadLetterQueues)} />
       <StatsPanel label="Statistics" stats={stats[0]} points={historyOf(queue)} />
+      {expired > 0n && (
+        <p>
+          {plural(Number(expired), "message")} expired without being acknowledged since this node
+          loaded its state, most recently at {new Date(Number(lastExpiredAtMs)).toLocaleString()}.
+        </p>
+      )}
       {noisyGroups > 0 && (
         <p className="quiet">
           {plural(noisyGroups, "message group")} {noisyGroups === 1 ? "holds" : "hold"} more than a

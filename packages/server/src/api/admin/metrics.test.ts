@@ -196,3 +196,22 @@ test("/metrics parses the queues parameter and rejects invalid values and method
   ]);
   expect(await scrape("POST", "")).toEqual([405, expect.stringContaining("GET")]);
 });
+
+test("a queue that expiry has emptied reports its expired messages, although it is not among the largest", async () => {
+  const cluster = new MemoryCluster();
+  const { broker } = cluster;
+  const message = { body: encodeUtf8("a"), attributes: [] };
+  await broker.createQueue(call, "large", NO_SETTINGS);
+  await broker.createQueue(call, "short", { ...NO_SETTINGS, attributes: { retentionMs: 60_000 } });
+  await broker.send(call, "large", [message]);
+  await broker.send(call, "short", [message, message]);
+  cluster.advance(63_000);
+  const text = await expose(cluster.leader, new CallMetrics(() => nodeClock.monotonicMs()), {
+    queuesMax: 1,
+  });
+  expect(text.match(/^kqueuey_\w+_expired_total.*/gm)?.sort()).toEqual([
+    "kqueuey_messages_expired_total 2",
+    'kqueuey_queue_expired_total{queue="large"} 0',
+    'kqueuey_queue_expired_total{queue="short"} 2',
+  ]);
+});

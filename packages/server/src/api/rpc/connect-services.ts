@@ -11,6 +11,7 @@ import {
   LookService,
   QueueService,
   StatusResponseSchema,
+  summarizeSend,
 } from "@kqueuey/contract";
 import type { Broker, Delivery } from "../../broker/broker.ts";
 import { IdentifiedSignal } from "../../broker/call-signal.ts";
@@ -191,7 +192,10 @@ function messageMethods(broker: Broker, run: Run): Omit<QueueMethods, Administra
     send: (request, context) =>
       run(context, async (caller) => {
         const results = await send(broker, caller, fromSendRequest(request));
-        return { results: toSendResults(results, request.omitSuccesses) };
+        return {
+          results: toSendResults(results, request.omitSuccesses),
+          ...summarizeSend(results),
+        };
       }),
     receive: (request, context) =>
       run(context, async (caller) => {

@@ -157,7 +157,13 @@ function textOf(body: Uint8Array, length: number): string | undefined {
 }
 
 function toQueueStats(stats: QueueStats): Fields<StatsMessage> {
-  const { deadLetterQueue, ...rest } = stats;
+  const { deadLetterQueue, lastExpiredAtMs, ...rest } = stats;
   const oldestMs = BigInt(Math.round(stats.oldestMs));
-  return { ...rest, oldestMs, ...(deadLetterQueue === undefined ? {} : { deadLetterQueue }) };
+  return {
+    ...rest,
+    oldestMs,
+    expired: BigInt(stats.expired),
+    ...(lastExpiredAtMs === undefined ? {} : { lastExpiredAtMs: BigInt(lastExpiredAtMs) }),
+    ...(deadLetterQueue === undefined ? {} : { deadLetterQueue }),
+  };
 }

@@ -122,8 +122,13 @@ export function toSendResults(
   for (const [index, result] of results.entries()) {
     if (!result.ok) messages.push({ index, error: errorToDetail(result.error) });
     else if (!omitSuccesses) {
-      const { messageId, sequence } = result;
-      messages.push({ index, messageId, sequence: BigInt(sequence) });
+      const { messageId, sequence, duplicate } = result;
+      messages.push({
+        index,
+        messageId,
+        sequence: BigInt(sequence),
+        ...(duplicate && { duplicate }),
+      });
     }
   }
   return messages;

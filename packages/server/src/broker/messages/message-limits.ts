@@ -2,6 +2,7 @@
 import { KQueueyError } from "@kqueuey/contract";
 import type { QueueAttributes } from "@kqueuey/queue";
 import type { NewMessage } from "../broker.ts";
+import { formatDuration } from "../explanation.ts";
 
 /** The maximum delay in Amazon SQS. */
 const SQS_DELAY_MAX_MS = 900_000;
@@ -44,4 +45,22 @@ export function validateMessageDelay(
     "INVALID_ARGUMENT",
     `the message would be delayed for ${delayMs} ms, but the queue retains messages for only ${attributes.retentionMs} ms: set a longer retention`,
   );
+}
+
+/** A message that is available for at least this long after its delay needs no warning. */
+const AMPLE_MS = 3_600_000;
+
+/**
+ * Returns a warning if the message's own delay uses up more than half of the retention period and leaves less than an
+ * hour of it. Such sends have always been accepted, so they cannot be rejected.
+ */
+export function delayWarning(
+  { delayMs = 0 }: NewMessage,
+  { retentionMs }: QueueAttributes,
+): string | undefined {
+  const leftMs = retentionMs - delayMs;
+  if (leftMs >= Math.min(delayMs, AMPLE_MS)) return undefined;
+  const when =
+    leftMs > 0 ? `${formatDuration(leftMs)} after it is due` : "before it can be received";
+  return `a message with a delay of ${formatDuration(delayMs)} expires ${when}, because the retention period of ${formatDuration(retentionMs)} counts from the send: set a longer retention`;
 }

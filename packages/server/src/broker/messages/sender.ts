@@ -6,7 +6,7 @@
 import type { Crc32, WallTimeMs } from "@kqueuey/base";
 import { ByteWriter } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type { QueueAttributes, RequestId, SendMessage, SentOutcome } from "@kqueuey/queue";
+import type { QueueAttributes, SendMessage, SentOutcome } from "@kqueuey/queue";
 import {
   encodePackedSend,
   encodeSend,
@@ -20,16 +20,21 @@ import { sendPrecondition } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
 import { unpackBodies } from "../broker.ts";
 import type { QueueCalls } from "../queue-calls.ts";
-import type { QueueLocation } from "../queue-directory.ts";
 import { contentOfBodies, contentOfMessages, deduplicationRequestId } from "../request-ids.ts";
 import { CommandWriterPool } from "./command-writer-pool.ts";
+import { DuplicateDetector, markRepeats, type SendCall } from "./duplicates.ts";
 import {
   fifoMessage,
   groupedMessage,
   sequenceNumberOf,
   validateFifoMessages,
 } from "./fifo-messages.ts";
-import { hasLongDelay, validateMessageDelay, validateMessageSize } from "./message-limits.ts";
+import {
+  delayWarning,
+  hasLongDelay,
+  validateMessageDelay,
+  validateMessageSize,
+} from "./message-limits.ts";
 
 /** The checksum and clock that `Sender` uses. */
 export interface SenderDeps {
@@ -51,11 +56,13 @@ interface Validation {
   readonly messageErrors: ReadonlyMap<number, KQueueyError> | undefined;
 }
 
-interface SendCall {
-  readonly context: CallContext;
-  readonly queue: string;
-  readonly location: QueueLocation;
-  readonly requestId: RequestId;
+/** A send call, and for a keyed message to a standard queue whether this is the call's first attempt. */
+type StoreCall = SendCall & { readonly isFirstAttempt?: Promise<boolean> };
+
+/** The outcome of a send command, in which the messages with a sequence number below `newFrom` are duplicates. */
+interface Stored {
+  readonly outcome: SentOutcome;
+  readonly newFrom: number;
 }
 
 /** Serves the broker's send calls. */
@@ -63,10 +70,12 @@ export class Sender {
   readonly #calls: QueueCalls;
   readonly #deps: SenderDeps;
   readonly #writers = new CommandWriterPool();
+  readonly #duplicates: DuplicateDetector;
 
   constructor(calls: QueueCalls, deps: SenderDeps) {
     this.#calls = calls;
     this.#deps = deps;
+    this.#duplicates = new DuplicateDetector(calls);
   }
 
   async send(
@@ -147,20 +156,20 @@ export class Sender {
     attributes: QueueAttributes,
   ): Promise<readonly SendResult[]> {
     const { queueId } = sent.location;
-    const store = (
-      requestId: RequestId,
-      some: readonly NewMessage[],
-    ): Promise<readonly SendResult[]> =>
-      this.#store({ ...sent, requestId }, some, validateBatch(some, attributes));
+    const isFirstAttempt = this.#duplicates.isFirstAttempt(sent);
+    const store = (call: StoreCall, some: readonly NewMessage[]): Promise<readonly SendResult[]> =>
+      this.#store(call, some, validateBatch(some, attributes));
     const others = messages.filter(({ deduplicationId }) => deduplicationId === undefined);
-    const ofOthers = others.length > 0 ? store(sent.requestId, others) : Promise.resolve([]);
+    const ofOthers = others.length > 0 ? store(sent, others) : Promise.resolve([]);
     const ofEach = messages.flatMap((message) => {
       const { deduplicationId: key } = message;
-      return key === undefined ? [] : [store(deduplicationRequestId(queueId, key), [message])];
+      if (key === undefined) return [];
+      const requestId = deduplicationRequestId(queueId, key);
+      return [store({ ...sent, requestId, isFirstAttempt }, [message])];
     });
     const [plain, ...keyed] = await Promise.all([ofOthers, ...ofEach]);
     const results = { plain: plain.values(), keyed: keyed.flat().values() };
-    return messages.map(({ deduplicationId }) => {
+    const merged = messages.map(({ deduplicationId }): SendResult => {
       const { value } = (deduplicationId === undefined ? results.plain : results.keyed).next();
       return (
         value ?? {
@@ -172,14 +181,17 @@ export class Sender {
         }
       );
     });
+    return markRepeats(merged);
   }
 
   async #store(
-    sent: SendCall,
+    sent: StoreCall,
     messages: readonly NewMessage[],
     initial: Validation,
   ): Promise<readonly SendResult[]> {
     let validation = initial;
+    const mayRepeat = initial.attributes.fifo !== undefined || sent.isFirstAttempt !== undefined;
+    const storedBelow = mayRepeat ? this.#duplicates.storedBelow(sent.location) : 0;
     for (let attempts = 0; attempts < VALIDATIONS_MAX; attempts++) {
       const { attributes, batchError, messageErrors } = validation;
       const accepted =
@@ -198,12 +210,19 @@ export class Sender {
         precondition,
       });
       if (outcome.kind === "sent") {
+        if (mayRepeat) this.#duplicates.observe(outcome);
+        // A replayed FIFO send is a retry. A replayed key belongs to another call, unless this call ran before.
+        let newFrom = outcome.replayed ? 0 : (outcome.newFrom ?? storedBelow);
+        if (outcome.replayed && sent.isFirstAttempt !== undefined && (await sent.isFirstAttempt)) {
+          newFrom = outcome.wasResent === true ? storedBelow : Number.POSITIVE_INFINITY;
+        }
+        const stored = { outcome, newFrom };
         // An earlier attempt, validated against different attributes, may have stored more or fewer messages.
         if (outcome.count === messages.length) {
-          return this.#results(messages, { ...validation, messageErrors: undefined }, outcome);
+          return this.#results(messages, { ...validation, messageErrors: undefined }, stored);
         }
         if (outcome.count !== accepted.length) throw partiallyStoredError(sent.queue);
-        return this.#results(messages, validation, outcome);
+        return this.#results(messages, validation, stored);
       }
       if (outcome.kind !== "precondition-failed")
         throw new KQueueyError(
@@ -261,13 +280,13 @@ export class Sender {
   #results(
     messages: readonly NewMessage[],
     { attributes, messageErrors }: Validation,
-    outcome: SentOutcome | undefined,
+    stored: Stored | undefined,
   ): readonly SendResult[] {
     const { bytes: secret } = this.#calls.secret.get();
     let ordinal = 0;
-    return messages.map((_, at): SendResult => {
+    const results = messages.map((message, at): SendResult => {
       const error = messageErrors?.get(at);
-      if (error !== undefined || outcome === undefined) {
+      if (error !== undefined || stored === undefined) {
         return {
           ok: false,
           error:
@@ -275,14 +294,19 @@ export class Sender {
             new KQueueyError("INTERNAL", "a message has no send result: please report this bug"),
         };
       }
+      const { outcome, newFrom } = stored;
       const number = sequence(outcome.sequences?.[ordinal] ?? outcome.firstSequence + ordinal);
       ordinal += 1;
       const id = messageId(secret, outcome.queueId, number);
-      const sent = { ok: true, messageId: id, sequence: number } as const;
+      let sent: SendResult & { ok: true } = { ok: true, messageId: id, sequence: number };
+      const warning = delayWarning(message, attributes);
+      if (number < newFrom) sent = { duplicate: true, ...sent };
+      else if (warning !== undefined) sent = { warning, ...sent };
       return attributes.fifo === undefined
         ? sent
         : { sequenceNumber: sequenceNumberOf(number), ...sent };
     });
+    return stored?.outcome.sequences === undefined ? results : markRepeats(results);
   }
 }
 

@@ -44,6 +44,10 @@ export const METRICS = {
     help: "Number of messages in all queues, by state (reported by the leader only).",
     labels: ["state"],
   },
+  kqueuey_messages_expired_total: {
+    type: "counter",
+    help: "Number of messages in all queues that outlived the retention period, since the node loaded its state. Every node counts the same messages.",
+  },
   kqueuey_queue_messages: {
     type: "gauge",
     help: "Number of messages in a queue, by state (reported by the leader only, for the largest queues).",
@@ -67,6 +71,11 @@ export const METRICS = {
   kqueuey_queue_removed_total: {
     type: "counter",
     help: "Number of messages that left the queue: acknowledged, moved, expired or purged (reported by the leader only).",
+    labels: ["queue"],
+  },
+  kqueuey_queue_expired_total: {
+    type: "counter",
+    help: "Number of messages in the queue that outlived the retention period, since the node loaded its state (reported by the leader only, also for the queues with the most recent expiries).",
     labels: ["queue"],
   },
   kqueuey_queue_failed_messages: {

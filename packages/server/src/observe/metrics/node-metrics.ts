@@ -109,6 +109,7 @@ async function addGroupMetrics(
   const { uncheckpointedBytes, bodySegmentBytes } = replica.storeStats;
   exposition.add("kqueuey_checkpoint_due_bytes", uncheckpointedBytes);
   exposition.add("kqueuey_bodies_bytes", bodySegmentBytes);
+  exposition.add("kqueuey_messages_expired_total", machine.expired);
   if (!isLeader) return;
   for (const { id, match } of status.peers) {
     if (id === status.id) continue;
@@ -129,8 +130,16 @@ async function addGroupMetrics(
   const loads = await readLoads(exposition, sources, machine);
   const nowSecond = replica.clusterNow(sources.monotonicMs()) / 1_000;
   const deadLetterQueues = new Set(loads.map(({ deadLetterQueue }) => deadLetterQueue));
-  const context = { machine, nowSecond, deadLetterQueues };
+  const expiries = machine.expiries();
+  const expired = new Map(expiries.map(({ id, count }) => [id, count]));
+  const context = { machine, nowSecond, deadLetterQueues, expired };
   const reported = selectQueues(loads, selection);
+  // A queue whose messages have expired may be empty, so this counter is not limited to the largest queues.
+  const reportedNames = new Set(reported.map(({ name }) => name));
+  for (const { name, count } of expiries.slice(0, selection.queuesMax)) {
+    if (!reportedNames.has(name))
+      exposition.add("kqueuey_queue_expired_total", count, { queue: name });
+  }
   for (let at = 0; at < reported.length; at += QUEUES_PER_BATCH) {
     await yieldToEventLoop();
     addQueueMetrics(exposition, reported.slice(at, at + QUEUES_PER_BATCH), context);
@@ -184,12 +193,14 @@ interface QueueContext {
   readonly nowSecond: number;
   /** The ids of the queues that are the dead-letter queue of another. */
   readonly deadLetterQueues: ReadonlySet<number>;
+  /** The number of expired messages by queue id. */
+  readonly expired: ReadonlyMap<number, number>;
 }
 
 function addQueueMetrics(
   exposition: Exposition,
   loads: readonly QueueStats[],
-  { machine, nowSecond, deadLetterQueues }: QueueContext,
+  { machine, nowSecond, deadLetterQueues, expired }: QueueContext,
 ): void {
   const queues = loads.map((load) => ({
     load,
@@ -217,6 +228,7 @@ function addQueueMetrics(
   add("kqueuey_queue_sent_total", ({ load }) => load.taken);
   add("kqueuey_queue_received_total", ({ load }) => load.granted);
   add("kqueuey_queue_removed_total", ({ load }) => load.removed);
+  add("kqueuey_queue_expired_total", ({ load }) => expired.get(load.id) ?? 0);
   add("kqueuey_queue_failed_messages", ({ backlog }) => backlog.failed);
 }
 

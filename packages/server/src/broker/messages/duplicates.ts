@@ -1,0 +1,81 @@
+/**
+ * Decides which messages of a send were dropped as duplicates. A message is reported only if that is certain: the retry
+ * of a call must not be told that it duplicates its own earlier attempt. The replicated state does not record which
+ * call stored a deduplication id, so such a retry reports only the repeats within its own batch.
+ */
+import { ByteWriter, RecentMap } from "@kqueuey/base";
+import type { QueueId, RequestId, SentOutcome } from "@kqueuey/queue";
+import { encodeTombstone, fencingToken, ID_END, sequence, withContent } from "@kqueuey/queue";
+import type { CallContext, SendResult } from "../broker.ts";
+import type { QueueCalls } from "../queue-calls.ts";
+import type { QueueLocation } from "../queue-directory.ts";
+
+/** One attempt of a send call. */
+export interface SendCall {
+  readonly context: CallContext;
+  readonly queue: string;
+  readonly location: QueueLocation;
+  readonly requestId: RequestId;
+}
+
+/** The number of queues for which a node remembers the highest sequence number that it has returned. */
+const QUEUES_MAX = 10_000;
+/** No message ever has this sequence number, so acknowledging it changes nothing. */
+const NO_LEASE = { sequence: sequence(ID_END - 1), token: fencingToken(1) };
+/** Distinguishes the request id of a call's marker from that of its messages without a key. */
+const MARKER_CONTENT = 0x6b72616d;
+
+/** Collects what a node needs to tell duplicates from retries. */
+export class DuplicateDetector {
+  readonly #calls: QueueCalls;
+  readonly #returned = new RecentMap<QueueId, number>(QUEUES_MAX);
+
+  constructor(calls: QueueCalls) {
+    this.#calls = calls;
+  }
+
+  /** Returns a sequence number below which every message of the queue is known to be stored already. */
+  storedBelow({ group, queueId }: QueueLocation): number {
+    const local = this.#calls.engine.replica(group)?.machine.nextSequence(queueId) ?? 0;
+    return Math.max(local, (this.#returned.get(queueId) ?? 0) + 1);
+  }
+
+  /** Remembers the sequence numbers of a send, because the replica of a follower may apply them only later. */
+  observe({ queueId, firstSequence, count, sequences }: SentOutcome): void {
+    const highest = sequences === undefined ? firstSequence + count - 1 : Math.max(...sequences);
+    if (highest > (this.#returned.get(queueId) ?? 0)) this.#returned.set(queueId, highest);
+  }
+
+  /**
+   * Resolves with true if no earlier attempt of a call to a standard queue was executed. The commands of keyed messages
+   * do not carry the call's request id, so a marker does: a command without effect that every version accepts. The
+   * caller must propose the messages after calling this, so that they follow the marker in the log.
+   */
+  async isFirstAttempt({ context, queue, location, requestId }: SendCall): Promise<boolean> {
+    if (context.requestId === undefined) return true;
+    if (requestId.kind !== "hash") return false;
+    const writer = new ByteWriter(64);
+    encodeTombstone(writer, {
+      requestId: { kind: "hash", hash: withContent(requestId.hash, MARKER_CONTENT) },
+      queueId: location.queueId,
+      leases: [NO_LEASE],
+    });
+    // If the marker fails, the messages report their own errors or results.
+    return this.#calls.command(context, { group: location.group, queue }, writer.view()).then(
+      (outcome) => outcome.kind === "settled" && !outcome.replayed,
+      () => false,
+    );
+  }
+}
+
+/** Marks each result that has the sequence number of an earlier result, unless that one is a duplicate itself. */
+export function markRepeats(results: readonly SendResult[]): readonly SendResult[] {
+  if (results.length === 1) return results;
+  const seen = new Set<number>();
+  return results.map((result) => {
+    if (!result.ok || result.duplicate === true) return result;
+    if (seen.has(result.sequence)) return { duplicate: true, ...result };
+    seen.add(result.sequence);
+    return result;
+  });
+}
