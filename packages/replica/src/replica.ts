@@ -40,7 +40,11 @@ import { DedupSync } from "./dedup/dedup-sync.ts";
 import { DedupWindow } from "./dedup/dedup-window.ts";
 import { FullDiskPolicy } from "./health/full-disk-policy.ts";
 import { WriteMonitor } from "./health/write-monitor.ts";
-import type { UnfinishedCheckTimer } from "./leader/leader-tasks.ts";
+import {
+  LEVEL_WITHIN_MS,
+  type NewClusterPeriod,
+  type UnfinishedCheckTimer,
+} from "./leader/leader-tasks.ts";
 import { Leadership } from "./leader/leadership.ts";
 import { ReceiveRegistry } from "./receives/receive-handler.ts";
 import { LostBodies } from "./repair/lost-bodies.ts";
@@ -87,6 +91,7 @@ export class Replica {
   readonly #writes = new WriteMonitor();
   readonly #receiveRegistry = new ReceiveRegistry();
   readonly #unfinishedCheck: UnfinishedCheckTimer = { dueMs: 0 };
+  readonly #newCluster: NewClusterPeriod = { untilMs: -Infinity };
   /** Defined exactly while this replica is the leader. */
   #leadership: Leadership | undefined;
   #role: SoftState;
@@ -112,6 +117,9 @@ export class Replica {
     this.#wallMs = now.wallMs;
     const status = recovered.raft.status();
     this.#role = { role: status.role, leader: status.leader, term: status.term };
+    // A node that joins a cluster or has lost its data starts in probation, so only a founding member passes this test.
+    const isFounder = status.term === 0 && !status.probation;
+    if (isFounder) this.#newCluster.untilMs = now.ms + LEVEL_WITHIN_MS;
     this.#clock.raiseFloor(recovered.machine.now);
     if (recovered.anchor !== undefined) this.#clock.restoreAnchor(recovered.anchor, now);
     this.#lost = new LostBodies({
@@ -193,6 +201,7 @@ export class Replica {
       lost: this.#lost,
       receiveRegistry: this.#receiveRegistry,
       unfinishedCheck: this.#unfinishedCheck,
+      newCluster: this.#newCluster,
       role: () => this.#role,
       nowMs: () => this.#nowMs,
       wallMs: () => this.#wallMs,
@@ -216,6 +225,11 @@ export class Replica {
   /** The role, leader and term as of the last `Ready`. */
   get role(): SoftState {
     return this.#role;
+  }
+
+  /** Whether this node has just founded the cluster, whose feature level then rises without an operator. */
+  get isNewCluster(): boolean {
+    return this.#nowMs < this.#newCluster.untilMs;
   }
 
   get isLeader(): boolean {

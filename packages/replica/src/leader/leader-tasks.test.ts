@@ -40,6 +40,7 @@ class Leader {
     this.#deps = {
       group,
       unfinishedCheck: { dueMs: 0 },
+      newCluster: { untilMs: -Infinity },
       machine: () => this.log.machine,
       propose: (command, operations, pending) => {
         expect(operations).toBe(1);
@@ -143,12 +144,15 @@ describe("a new cluster", () => {
     },
   );
 
-  test("after a re-election, the leader does not propose the feature level upgrade that only a cluster's first leader makes", () => {
+  test("a re-elected leader raises a new cluster's feature level unless it has already risen", () => {
     const leader = new Leader();
     leader.run(0);
     leader.commit();
     leader.reelect();
-    expect(leader.run(10)).toEqual([]);
+    expect(leader.run(10)).toEqual(["raiseLevel"]);
+    leader.commit();
+    leader.reelect();
+    expect(leader.run(20)).toEqual([]);
   });
 
   test("no secret is proposed by other groups or when one already exists", () => {

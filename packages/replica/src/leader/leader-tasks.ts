@@ -35,17 +35,26 @@ const UNFINISHED_AT_ONCE = 16;
  * The nodes of a new cluster report their features within this time. Later, only an operator can raise the feature
  * level.
  */
-const LEVEL_WITHIN_MS = 30_000;
+export const LEVEL_WITHIN_MS = 30_000;
 
 /** When the next check for abandoned changes is due. The replica keeps it, so the rate limit spans re-elections. */
 export interface UnfinishedCheckTimer {
   dueMs: number;
 }
 
+/**
+ * The deadline for raising a new cluster's feature level without an operator. The replica keeps it, so an election
+ * just after the cluster was created does not leave the cluster at level 1.
+ */
+export interface NewClusterPeriod {
+  untilMs: number;
+}
+
 /** The collaborators of {@link LeaderTasks}. */
 export interface LeaderTasksDeps {
   readonly group: GroupId;
   readonly unfinishedCheck: UnfinishedCheckTimer;
+  readonly newCluster: NewClusterPeriod;
   machine(): QueueMachine;
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
   randomBytes(count: number): Uint8Array;
@@ -57,8 +66,7 @@ export interface LeaderTasksDeps {
 export class LeaderTasks {
   readonly #deps: LeaderTasksDeps;
   #initProposed = false;
-  /** If this leader initialised the cluster, the deadline for raising it to the newest feature level. */
-  #levelUntilMs = -Infinity;
+  #levelProposed = false;
   #lastVectorMs = -Infinity;
   readonly #unfinishedSince = new Map<QueueId, MonotonicMs>();
 
@@ -69,6 +77,7 @@ export class LeaderTasks {
   /** Proposes the commands that are due. Returns true if an entry is needed only to advance cluster time. */
   run(nowMs: MonotonicMs, clusterNow: ClusterTimeMs, entriesInFlight: number): boolean {
     const machine = this.#deps.machine();
+    const { newCluster, unfinishedCheck } = this.#deps;
     if (!this.#initProposed && this.#deps.group === 0 && machine.secret === undefined) {
       this.#initProposed = true;
       const writer = new ByteWriter();
@@ -77,10 +86,9 @@ export class LeaderTasks {
       this.#proposeWithRetry(writer.take(), () => {
         this.#initProposed = false;
       });
-      this.#levelUntilMs = nowMs + LEVEL_WITHIN_MS;
+      newCluster.untilMs = nowMs + LEVEL_WITHIN_MS;
     }
-    if (nowMs < this.#levelUntilMs && machine.secret !== undefined) this.#raiseLevel();
-    const { unfinishedCheck } = this.#deps;
+    if (nowMs < newCluster.untilMs && machine.secret !== undefined) this.#raiseLevel(machine);
     if (nowMs >= unfinishedCheck.dueMs) {
       unfinishedCheck.dueMs = nowMs + UNFINISHED_CHECK_EVERY_MS;
       this.#resumeUnfinished(machine, nowMs);
@@ -93,14 +101,13 @@ export class LeaderTasks {
   }
 
   /** Raises a new cluster to the newest feature level once all members support it. */
-  #raiseLevel(): void {
-    if (!this.#deps.allSupportLevel()) return;
-    const untilMs = this.#levelUntilMs;
-    this.#levelUntilMs = -Infinity;
+  #raiseLevel(machine: QueueMachine): void {
+    if (this.#levelProposed || machine.level >= LEVEL_MAX || !this.#deps.allSupportLevel()) return;
+    this.#levelProposed = true;
     const writer = new ByteWriter();
     encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: LEVEL_MAX });
     this.#proposeWithRetry(writer.take(), () => {
-      this.#levelUntilMs = untilMs;
+      this.#levelProposed = false;
     });
   }
 

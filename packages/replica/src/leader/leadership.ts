@@ -17,7 +17,7 @@ import { ReceiveHandler, type ReceiveRegistry } from "../receives/receive-handle
 import type { HeldLeases, LostBodies } from "../repair/lost-bodies.ts";
 import { LEVEL_2 } from "../wire/features.ts";
 import { RequestAdmission } from "./admission.ts";
-import { LeaderTasks, type UnfinishedCheckTimer } from "./leader-tasks.ts";
+import { LeaderTasks, type NewClusterPeriod, type UnfinishedCheckTimer } from "./leader-tasks.ts";
 import { PendingReads } from "./pending-reads.ts";
 import { type PendingCommand, Proposals } from "./proposals.ts";
 
@@ -38,6 +38,7 @@ export interface LeadershipDeps {
   readonly lost: Pick<LostBodies, "tick" | "withholdLost">;
   readonly receiveRegistry: ReceiveRegistry;
   readonly unfinishedCheck: UnfinishedCheckTimer;
+  readonly newCluster: NewClusterPeriod;
   role(): SoftState;
   /** Returns the time of the event that the replica is processing. */
   nowMs(): MonotonicMs;
@@ -101,6 +102,7 @@ export class Leadership {
       allSupportLevel,
       group: deps.group,
       unfinishedCheck: deps.unfinishedCheck,
+      newCluster: deps.newCluster,
       randomBytes: (count) => node.randomBytes(count),
     });
   }

@@ -29,7 +29,7 @@ import { cacheUntilChanged, createChangeCounter } from "./setting-changes.ts";
 
 /** The dependencies of `NodeAccess`. */
 export interface NodeAccessDeps {
-  readonly engine: Pick<NodeEngine, "replica" | "peerReports">;
+  readonly engine: Pick<NodeEngine, "call" | "cancel" | "replica" | "peerReports">;
   readonly settings: ClusterSettings;
   readonly conditions: Conditions;
   readonly logger: Logger;
@@ -64,7 +64,8 @@ export class NodeAccess {
         conditions.record("keys.sealed", { key, advice: UNDECRYPTABLE_ADVICE }),
     });
     const [fileKeys, keys] = [this.#fileKeys, this.#clusterKeys];
-    const requireLevel = (): void => requireSettingsLevel(deps.engine, "securing the cluster");
+    const requireLevel = (): Promise<void> =>
+      requireSettingsLevel(deps.engine, "securing the cluster");
     this.keys = new KeyAdmin({ settings, keys, fileKeys, wallMs, requireLevel });
     const isCaughtUp = createCatchUpCheck(deps.engine, () => nodeClock.monotonicMs());
     const audit = new AuditLog({ node: config.nodeId, logger, wallMs });

@@ -350,7 +350,7 @@ export class Members {
       await settings.delete(DRAINED + id);
       return;
     }
-    requireSettingsLevel(this.#deps.engine, "draining a node");
+    await requireSettingsLevel(this.#deps.engine, "draining a node");
     if (this.#serving().every((each) => each.id === id)) {
       const why = `no other node could serve clients while node ${id} is drained`;
       throw new KQueueyError("UNSAFE", `${why}: first bring another node back or undo its drain`);

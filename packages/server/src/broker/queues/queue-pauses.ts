@@ -48,7 +48,7 @@ export class QueuePauses {
     return this.#calls.onQueue(context, queue, async (location) => {
       // The local replica may be stale and still list a queue that was deleted.
       await this.#calls.confirmLocation(context, queue, location);
-      if (isPaused) requireSettingsLevel(this.#engine, "pausing a queue");
+      if (isPaused) await requireSettingsLevel(this.#engine, "pausing a queue");
       const name = `${PREFIX}${location.queueId}`;
       const isChanged = isPaused
         ? await this.#settings.put(name, String(this.#wallMs()), { from: undefined })

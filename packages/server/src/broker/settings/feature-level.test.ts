@@ -1,9 +1,9 @@
 /** Tests that settings which an older version ignores require the feature level that excludes that version. */
-import { must } from "@kqueuey/base";
+import { monotonic, must } from "@kqueuey/base";
 import { expect, test, vi } from "vitest";
+import { EngineSpy } from "../../../test/engine-spy.ts";
 import { NodeAccess } from "../../auth/node-access.ts";
 import { loadConfig } from "../../config/load.ts";
-import { nodeClock } from "../../host/clock.ts";
 import { Members } from "../../members/members.ts";
 import { Conditions } from "../../observe/conditions.ts";
 import { createLogger } from "../../observe/log.ts";
@@ -11,19 +11,55 @@ import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { CallAborter } from "../call-signal.ts";
 import { CATALOGUE } from "../queue-directory.ts";
 
-test("at feature level 1, securing, pausing and draining are rejected, and undoing them is not", async () => {
-  const { broker, engine, settings } = new MemoryCluster({ nodes: 3 }).leader;
-  const context = { principal: "test", signal: new CallAborter() };
+const context = { principal: "test", signal: new CallAborter() };
+
+/** Makes the node see feature level 1, and returns its administrative interfaces. */
+async function atLevelOne({ broker, engine, settings }: MemoryCluster["node"]) {
   await broker.createQueue(context, "jobs", { attributes: {}, extra: {}, tags: {} });
   const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
   const logger = createLogger({ level: "silent", format: "json", fields: {} });
   const conditions = new Conditions(logger, () => 0);
   const security = new NodeAccess(config, { engine, settings, conditions, logger });
-  const clock = { monotonicMs: () => nodeClock.monotonicMs(), wallMs: () => 0 };
+  const clock = { monotonicMs: () => monotonic(0), wallMs: () => 0 };
   const members = new Members({ clusterId: "prod", engine, settings, security, ...clock });
   const { machine } = must(engine.replica(CATALOGUE), "the replica is open");
   vi.spyOn(machine, "level", "get").mockReturnValue(1);
+  return { broker, security, members };
+}
 
+test("a new cluster can be secured, paused and drained before the node has seen the feature level rise", async () => {
+  const { broker, security, members } = await atLevelOne(new MemoryCluster({ nodes: 3 }).leader);
+  await expect(security.keys.secure("admin", "test")).resolves.toMatchObject({ id: "admin" });
+  await broker.pauseQueue(context, "jobs", true);
+  await members.drain(1, true);
+});
+
+test("a new cluster that is still waiting for a node asks the caller to retry", async () => {
+  const { leader } = new MemoryCluster({ nodes: 3 });
+  const { security } = await atLevelOne(leader);
+  const outcome = { kind: "rejected", reason: "wrong-state" } as const;
+  new EngineSpy(leader.engine).stub = () => ({ kind: "outcome", outcome });
+  await expect(security.keys.secure("admin", "test")).rejects.toMatchObject({
+    code: "UNAVAILABLE",
+    message: expect.stringContaining("all nodes of the new cluster"),
+  });
+});
+
+test("every founding member regards the cluster as new, but not after a restart", () => {
+  const cluster = new MemoryCluster({ nodes: 3 });
+  const { follower, nodes } = cluster;
+  const isNew = ({ engine }: MemoryCluster["node"]) => engine.replica(CATALOGUE)?.isNewCluster;
+  expect(nodes.map(isNew)).toEqual([true, true, true]);
+  cluster.crash(follower);
+  cluster.restart(follower);
+  cluster.advance(1_000);
+  expect(nodes.map(isNew)).toEqual(nodes.map((node) => node !== follower));
+});
+
+test("in an existing cluster at feature level 1, securing, pausing and draining are rejected, and undoing them is not", async () => {
+  const cluster = new MemoryCluster({ nodes: 3 });
+  cluster.advance(31_000);
+  const { broker, security, members } = await atLevelOne(cluster.leader);
   const rejection = { code: "UNSAFE", message: expect.stringContaining("cluster upgrade") };
   await expect(security.keys.secure("admin", "test")).rejects.toMatchObject(rejection);
   await expect(broker.pauseQueue(context, "jobs", true)).rejects.toMatchObject(rejection);

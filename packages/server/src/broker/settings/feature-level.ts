@@ -2,23 +2,45 @@
  * Guards the settings that release 0.1.0 ignores. A node can be rolled back to that release while the cluster is at
  * feature level 1, and would then serve clients as if the setting did not exist.
  */
+import { ByteWriter } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
+import { encodeRaiseLevel, NO_REQUEST_ID } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
+import { callEngine } from "../engine-call.ts";
 import { CATALOGUE } from "../queue-directory.ts";
 
 /** The lowest level at which every version that can start obeys the replicated settings. */
 const SETTINGS_LEVEL = 2;
 
-/** Throws UNSAFE unless the feature level rules out a rollback to a version that would ignore `action`. */
-export function requireSettingsLevel(engine: Pick<NodeEngine, "replica">, action: string): void {
-  const machine = engine.replica(CATALOGUE)?.machine;
+type Engine = Pick<NodeEngine, "replica" | "call" | "cancel">;
+
+/** Rejects with UNSAFE unless the feature level rules out a rollback to a version that would ignore `action`. */
+export async function requireSettingsLevel(engine: Engine, action: string): Promise<void> {
+  const replica = engine.replica(CATALOGUE);
   // Without the cluster's secret, the replica has not applied the first entries and does not know the level yet.
-  if (machine?.secret === undefined) {
+  if (replica?.machine.secret === undefined) {
     throw new KQueueyError("UNAVAILABLE", "this node is starting: try again");
   }
-  if (machine.level >= SETTINGS_LEVEL) return;
+  if (replica.machine.level >= SETTINGS_LEVEL) return;
+  if (replica.isNewCluster) return raiseNewCluster(engine, action);
   throw new KQueueyError(
     "UNSAFE",
     `${action} requires feature level ${SETTINGS_LEVEL}, because a node that runs or is rolled back to release 0.1.0 would ignore it: upgrade all nodes, then run kqueuey cluster upgrade`,
+  );
+}
+
+/**
+ * The leader of a new cluster is about to raise the level, or has raised it without this node knowing yet. Requesting
+ * the same change, which is idempotent, waits until it is committed.
+ */
+async function raiseNewCluster(engine: Engine, action: string): Promise<void> {
+  const writer = new ByteWriter(32);
+  encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: SETTINGS_LEVEL });
+  const request = { kind: "command", command: writer.take(), caller: undefined } as const;
+  const reply = await callEngine(engine, CATALOGUE, request);
+  if (reply.kind === "outcome" && reply.outcome.kind !== "rejected") return;
+  throw new KQueueyError(
+    "UNAVAILABLE",
+    `${action} must wait until all nodes of the new cluster have started and support feature level ${SETTINGS_LEVEL}: try again`,
   );
 }
