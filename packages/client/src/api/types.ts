@@ -91,7 +91,10 @@ export interface Message<Data = unknown> {
   readonly id: string;
   /** The name of the queue that the message was received from. */
   readonly queue: string;
-  /** The body as bytes. */
+  /**
+   * The body as bytes. In `work` and `messages`, it has its own buffer. The messages that `receive` returns share the
+   * buffer of their response, so copy such a body before you transfer or overwrite `body.buffer`.
+   */
   readonly body: Uint8Array;
   /** The body decoded as UTF-8. Invalid bytes become U+FFFD. */
   readonly text: string;

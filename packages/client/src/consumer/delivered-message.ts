@@ -24,6 +24,8 @@ export interface MessageContext {
 export class DeliveredMessage implements Message, Leased {
   readonly #hot: HotReceivedMessage;
   readonly #context: MessageContext;
+  /** The copy of the body that a handler was given. */
+  #ownBody: Uint8Array | undefined;
   #attributes: Record<string, string | Uint8Array> | undefined;
   /** The earliest monotonic time at which the lease may expire. */
   deadlineMs: number;
@@ -73,7 +75,25 @@ export class DeliveredMessage implements Message, Leased {
   }
 
   get body(): Uint8Array {
+    if (!this.isStarted) return this.#hot.body;
+    this.#ownBody ??= this.#isolated(this.#hot.body);
+    return this.#ownBody;
+  }
+
+  /** The body as it was sent, whatever a handler has done to its copy. */
+  get originalBody(): Uint8Array {
     return this.#hot.body;
+  }
+
+  /**
+   * Copies bytes for a handler. The response's buffer also holds the bodies and receipts of other jobs, which a handler
+   * would destroy by transferring or overwriting it. Batches from `receive` have one owner and are not copied, because
+   * a copy would double their cost per message.
+   */
+  #isolated(bytes: Uint8Array): Uint8Array {
+    if (!this.isStarted) return bytes;
+    const copy = new Uint8Array(bytes);
+    return Buffer.isBuffer(bytes) ? Buffer.from(copy.buffer) : copy;
   }
 
   get text(): string {
@@ -126,7 +146,7 @@ export class DeliveredMessage implements Message, Leased {
     this.#attributes ??= Object.fromEntries(
       this.#hot.attributes.map(({ name, type, value }) => {
         const isBinary = type === "Binary" || type.startsWith("Binary.");
-        return [name, isBinary ? value : utf8.decode(value)];
+        return [name, isBinary ? this.#isolated(value) : utf8.decode(value)];
       }),
     );
     return this.#attributes;

@@ -223,3 +223,27 @@ test("closing the client does not wait again for acknowledgements that outlasted
   await cluster.advance(7_000);
   expect(closed).toHaveBeenCalled();
 });
+
+test.each([
+  ["overwrites", (buffer: ArrayBuffer) => void new Uint8Array(buffer).fill(0)],
+  ["transfers", (buffer: ArrayBuffer) => void structuredClone(buffer, { transfer: [buffer] })],
+])("a handler that %s the buffers of its message breaks no other job", async (_, destroy) => {
+  const { kq, jobs } = await start(1);
+  const texts = ["m0", "a", "b", "c"];
+  const attributes = { raw: Uint8Array.of(7) };
+  await jobs.sendBatch(texts.slice(1).map((body) => ({ body, attributes })));
+  const seen: string[] = [];
+  const worker = jobs.work(
+    ({ body, attributes: { raw } }) => {
+      seen.push(new TextDecoder().decode(body));
+      for (const bytes of [body, raw]) {
+        if (bytes instanceof Uint8Array && bytes.buffer instanceof ArrayBuffer)
+          destroy(bytes.buffer);
+      }
+    },
+    { concurrency: 4, onError: noop },
+  );
+  await kq.until(() => worker.stats().completed === texts.length, "10s");
+  expect(seen).toEqual(texts);
+  await kq.stop();
+});

@@ -167,7 +167,7 @@ function copyOf(message: DeliveredMessage, reason: string): NewMessage {
   for (const [name, value] of metadata) {
     if (attributes.has(name) || attributes.size < ATTRIBUTES_MAX) attributes.set(name, value);
   }
-  const { body, traceHeader, groupId, id } = message;
+  const { originalBody: body, traceHeader, groupId, id } = message;
   return {
     body,
     attributes: Object.fromEntries(attributes),
