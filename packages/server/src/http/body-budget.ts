@@ -8,12 +8,17 @@ const EVICTION_AGE_MS = 1_000;
 /** This many chunks are merged into one, because a chunk of one byte takes about a hundred bytes of memory. */
 const LOOSE_CHUNKS_MAX = 1_024;
 
+/** An upload that can be discarded. `release` returns its bytes to the budget and marks it as finished. */
+export interface Evictable {
+  release(): void;
+}
+
 /** The total size of the request bodies in flight. */
 export class BodyBudget {
   readonly #bytesMax: number;
   readonly #monotonicMs: () => number;
   /** The unfinished uploads with their start times, oldest first. */
-  readonly #unfinished = new Map<Upload, number>();
+  readonly #unfinished = new Map<Evictable, number>();
   #bytes = 0;
 
   constructor(bytesMax: number, monotonicMs: () => number = () => performance.now()) {
@@ -37,7 +42,7 @@ export class BodyBudget {
   }
 
   /** Records whether `upload` is still waiting for bytes, and may therefore be evicted. */
-  setUnfinished(upload: Upload, isUnfinished: boolean): void {
+  setUnfinished(upload: Evictable, isUnfinished: boolean): void {
     if (isUnfinished) this.#unfinished.set(upload, this.#monotonicMs());
     else this.#unfinished.delete(upload);
   }

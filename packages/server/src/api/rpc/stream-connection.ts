@@ -43,8 +43,10 @@ import type { OnFault } from "./connect-services.ts";
 import type { StreamCall, StreamResponse } from "./stream-calls.ts";
 import type { StreamSocket } from "./stream-socket.ts";
 
-/** Per-connection limits of the stream. */
+/** The limits of the stream. They apply to each connection unless stated otherwise. */
 export interface StreamLimits {
+  /** The maximum total size of the incomplete messages on all connections. Beyond it, connections are closed. */
+  readonly partialMessageBytesMax: number;
   /** The maximum number of calls in flight. */
   readonly requestsInFlightMax: number;
   /** The maximum total size of the request frames in flight. Beyond it the socket is paused. */
@@ -64,6 +66,7 @@ export interface StreamLimits {
 
 /** The default limits, sized for a small machine. */
 export const STREAM_LIMITS: StreamLimits = {
+  partialMessageBytesMax: 256 * 1_048_576,
   requestsInFlightMax: REQUESTS_IN_FLIGHT_MAX,
   requestBytesInFlightMax: 16 * 1_048_576,
   sendBufferBytesMax: 16 * 1_048_576,

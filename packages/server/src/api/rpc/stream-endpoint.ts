@@ -5,8 +5,10 @@
 import { FRAME_BYTES_MAX, WireWriter } from "@kqueuey/contract";
 import { type WebSocket, WebSocketServer } from "ws";
 import type { Broker } from "../../broker/broker.ts";
+import { BodyBudget } from "../../http/body-budget.ts";
 import type { Caller } from "./calls.ts";
 import type { OnFault } from "./connect-services.ts";
+import { PartialMessage } from "./partial-message.ts";
 import { createStreamCalls } from "./stream-calls.ts";
 import type { StreamContext, StreamLimits, StreamNode } from "./stream-connection.ts";
 import { STREAM_LIMITS, StreamConnection } from "./stream-connection.ts";
@@ -38,6 +40,7 @@ export class StreamEndpoint {
     // Handle all frames of a packet synchronously: deferring each one would cost more than processing it.
     allowSynchronousEvents: true,
   });
+  readonly #partialMessages: BodyBudget;
   readonly #timer: ReturnType<typeof setInterval>;
   /** Set during shutdown, and called when the last connection has closed. */
   #onEmpty: (() => void) | undefined;
@@ -51,6 +54,8 @@ export class StreamEndpoint {
       monotonicMs: options.monotonicMs ?? (() => performance.now()),
       onFault: options.onFault,
     };
+    const { limits, monotonicMs } = this.#context;
+    this.#partialMessages = new BodyBudget(limits.partialMessageBytesMax, monotonicMs);
     this.#timer = setInterval(() => this.sweep(), SWEEP_INTERVAL_MS);
     this.#timer.unref();
   }
@@ -110,15 +115,25 @@ export class StreamEndpoint {
     const streamSocket = new StreamSocket(webSocket, socket);
     const connection = new StreamConnection(this.#context, streamSocket, caller);
     this.#connections.set(connection, streamSocket);
+    const partial = new PartialMessage(this.#partialMessages, () => streamSocket.terminate());
+    // The library's listener was added first, so it has already emitted the frames that this chunk completes.
+    socket.on("data", (chunk: Uint8Array) => partial.onChunk(chunk.length));
     webSocket.on("message", (data: unknown, isBinary: boolean) => {
-      if (data instanceof Uint8Array) connection.onMessage(data, isBinary);
+      if (!(data instanceof Uint8Array)) return;
+      partial.onMessage(data.length);
+      connection.onMessage(data, isBinary);
     });
-    webSocket.on("ping", () => connection.onActivity());
-    webSocket.on("pong", () => connection.onActivity());
+    const onControlFrame = (data: Uint8Array): void => {
+      partial.onControlFrame(data.length);
+      connection.onActivity();
+    };
+    webSocket.on("ping", onControlFrame);
+    webSocket.on("pong", onControlFrame);
     // After an invalid frame or a reset, the library closes the socket itself and then emits "close".
     webSocket.on("error", () => undefined);
     webSocket.on("close", () => {
       this.#connections.delete(connection);
+      partial.release();
       connection.onClose();
       if (this.#connections.size === 0) this.#onEmpty?.();
     });
