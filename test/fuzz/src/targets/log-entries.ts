@@ -4,6 +4,7 @@
  */
 import { groupId, logIndex } from "@kqueuey/base";
 import { QueueMachine, readEntryHeader, readMatchVector } from "@kqueuey/queue";
+import { ENTRY_VERSION_MAX } from "../../../../packages/queue/src/commands/entry.ts";
 import { encodeEntry } from "../../../../packages/queue/test/driver.ts";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
@@ -11,8 +12,6 @@ import { concatBytes } from "../samples.ts";
 import { ensure, type Target } from "../target.ts";
 
 const ENTRIES_MAX = 30;
-/** The newest entry version that this target applies. An unknown version would stop the state machine. */
-const VERSION_MAX = 2;
 
 /** The `log-entries` fuzz target. */
 export const logEntries: Target = {
@@ -43,7 +42,7 @@ function run(input: Uint8Array): void {
 }
 
 function isKnown(version: number): boolean {
-  return version >= 1 && version <= VERSION_MAX;
+  return version >= 1 && version <= ENTRY_VERSION_MAX;
 }
 
 function samples(): readonly Uint8Array[] {
@@ -52,6 +51,7 @@ function samples(): readonly Uint8Array[] {
     encodeEntry(
       [
         { op: "init", secret: 3 },
+        { op: "raise", level: 2 },
         { op: "create", queue: 1, attributes: {} },
       ],
       1_000,
@@ -64,6 +64,7 @@ function samples(): readonly Uint8Array[] {
       ],
       2_000,
     ),
+    encodeEntry([{ op: "fail", queue: 1, leases: [[3, 3, 50]], failure: "timed out" }], 2_050),
     encodeEntry(
       [
         {
@@ -89,10 +90,13 @@ function samples(): readonly Uint8Array[] {
     encodeEntry([{ op: "startMove", queue: 2, task: 1, destination: 1 }], 3_300),
     encodeEntry([], 40_000),
     encodeEntry([{ op: "delete", queue: 1 }], 50_000),
-  ].map(framed);
+  ];
+  const versions = scenario.map((entry) => readEntryHeader(entry)?.version);
+  ensure(versions.includes(ENTRY_VERSION_MAX), "no sample has the newest entry version");
+  const entries = scenario.map(framed);
   return [
-    concatBytes(scenario),
-    ...scenario.map((entry) => concatBytes([...scenario.slice(0, 2), entry])),
+    concatBytes(entries),
+    ...entries.map((entry) => concatBytes([...entries.slice(0, 3), entry])),
   ];
 }
 
