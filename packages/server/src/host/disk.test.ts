@@ -2,9 +2,9 @@
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
-import type { DiskDone, DiskResult, FileHandle } from "@kqueuey/storage";
+import type { DiskDone, DiskResult, FileHandle, OpenOptions } from "@kqueuey/storage";
 import { DISK_CONTRACT } from "@kqueuey/storage/testing";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { NodeDisk } from "./disk.ts";
 
 let root = "";
@@ -14,6 +14,7 @@ beforeEach(() => {
 });
 
 afterEach(() => {
+  vi.restoreAllMocks();
   fs.rmSync(root, { recursive: true, force: true });
 });
 
@@ -93,5 +94,43 @@ describe("NodeDisk", () => {
     );
     expect(written).toMatchObject({ ok: false, error: { code: "no-space" } });
     await value<undefined>((done) => disk.close(file, done));
+  });
+});
+
+describe("the system calls that make NodeDisk durable", () => {
+  const { O_RDONLY, O_RDWR, O_CREAT, O_EXCL, O_DSYNC } = fs.constants;
+
+  test.each<[OpenOptions, number]>([
+    [{ mode: "read" }, O_RDONLY],
+    [{ mode: "write" }, O_RDWR],
+    [{ mode: "write", dsync: false, urgent: true }, O_RDWR],
+    [{ mode: "write", dsync: true }, O_RDWR | O_DSYNC],
+    [{ mode: "write", dsync: true, urgent: true }, O_RDWR | O_DSYNC],
+    [{ mode: "create" }, O_RDWR | O_CREAT | O_EXCL],
+    [{ mode: "create", dsync: true }, O_RDWR | O_CREAT | O_EXCL | O_DSYNC],
+  ])("a file opened with %j gets exactly the flags of that mode", async (options, flags) => {
+    const name = path.join(root, "a");
+    if (options.mode !== "create") fs.writeFileSync(name, "");
+    const open = vi.spyOn(fs, "open");
+    const disk = new NodeDisk(root);
+    const file = await value<FileHandle>((done) => disk.open("a", options, done));
+    await value((done) => disk.close(file, done));
+    expect(open).toHaveBeenCalledExactlyOnceWith(name, flags, 0o640, expect.any(Function));
+  });
+
+  test("sync, allocate and syncDirectory fail if the system cannot sync", async () => {
+    const disk = new NodeDisk(root);
+    const file = await value<FileHandle>((done) => disk.open("a", { mode: "create" }, done));
+    const error = Object.assign(new Error("the device failed"), { code: "EIO" });
+    for (const call of ["fdatasync", "fsync"] as const) {
+      vi.spyOn(fs, call).mockImplementation((_, done) => setImmediate(done, error));
+    }
+    const results = [
+      await resultOf((done) => disk.sync(file, done)),
+      await resultOf((done) => disk.allocate(file, { from: 0, to: 10 }, done)),
+      await resultOf((done) => disk.syncDirectory("", done)),
+    ];
+    await value((done) => disk.close(file, done));
+    expect(results).toMatchObject(Array(3).fill({ ok: false, error: { code: "io" } }));
   });
 });
