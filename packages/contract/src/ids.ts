@@ -22,6 +22,8 @@ export const RECEIPT_HANDLE_LENGTH_MAX = 1_024;
 
 /** The suffix that only the names of FIFO queues have. */
 const FIFO_SUFFIX = ".fifo";
+/** A longer queue name is rejected for its length alone. */
+const INSPECTED_LENGTH_MAX = 1_024;
 const NAME_CHARACTER = /^[A-Za-z0-9_-]$/;
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;
 
@@ -33,6 +35,8 @@ export function isFifoQueueName(name: string): boolean {
 /** Parses and validates a queue name. */
 export function parseQueueName(text: string): Parsed<QueueName> {
   if (text.length === 0) return invalid("a queue name must not be empty");
+  // Checking millions of characters one by one would block the event loop.
+  if (text.length > INSPECTED_LENGTH_MAX) return nameTooLong(text.length);
   let characters = 0;
   const suffixAt = isFifoQueueName(text) ? text.length - FIFO_SUFFIX.length : text.length;
   if (suffixAt === 0) return invalid("a queue name must have at least one character before .fifo");
@@ -47,12 +51,14 @@ export function parseQueueName(text: string): Parsed<QueueName> {
       );
     }
   }
-  if (characters > QUEUE_NAME_LENGTH_MAX) {
-    return invalid(
-      `the queue name has ${characters} characters; at most ${QUEUE_NAME_LENGTH_MAX} are allowed`,
-    );
-  }
+  if (characters > QUEUE_NAME_LENGTH_MAX) return nameTooLong(characters);
   return { ok: true, value: text as QueueName };
+}
+
+function nameTooLong(characters: number): Parsed<QueueName> {
+  return invalid(
+    `the queue name has ${characters} characters; at most ${QUEUE_NAME_LENGTH_MAX} are allowed`,
+  );
 }
 
 /** Parses and validates a message id. */

@@ -8,8 +8,17 @@
 export const JSON_VALUES_MAX = 100_000;
 /** The largest valid object is a map of 50 tags. */
 const MEMBERS_MAX = 10_000;
-/** Parsers copy an unknown name into their errors. */
-const NAME_BYTES_MAX = 262_144;
+/** No valid name of a member or parameter is longer than this, even if every character is escaped. */
+export const LONG_NAME_BYTES = 2_048;
+/**
+ * The total size of the longer names. Parsers copy an unknown name into their errors, and V8 hashes a very long string
+ * by its length alone, so that a table of such names takes quadratic time to build.
+ */
+export const LONG_NAMES_BYTES_MAX = 262_144;
+/** The total size of all names. Ten thousand attribute names of the maximum length take 2.5 MiB. */
+const NAMES_BYTES_MAX = 4 * 1_048_576;
+/** The total size of the numbers, keywords and closing brackets, which are slow to parse. */
+const LITERAL_BYTES_MAX = 1_048_576;
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
@@ -20,8 +29,8 @@ const OPENING_BRACKET = 0x5b;
 const OPENING_BRACE = 0x7b;
 
 /**
- * Whether `json` has more than `JSON_VALUES_MAX` values, more than `objectsMax` objects and arrays, or an oversized
- * object. The input does not have to be valid JSON.
+ * Whether `json` has more than `JSON_VALUES_MAX` values, more than `objectsMax` objects and arrays, an oversized
+ * object, or oversized names or numbers. The input does not have to be valid JSON.
  */
 export function hasTooManyValues(json: Uint8Array, objectsMax: number = JSON_VALUES_MAX): boolean {
   // Every value takes at least one byte, so a short body needs no scan.
@@ -31,6 +40,9 @@ export function hasTooManyValues(json: Uint8Array, objectsMax: number = JSON_VAL
   let strings = 0;
   let lastStringBytes = 0;
   let members = 0;
+  let nameBytes = 0;
+  let longNameBytes = 0;
+  let literalBytes = 0;
   const outerMembers: number[] = [];
   for (let at = 0; at < json.length; at++) {
     const byte = json[at] ?? 0;
@@ -44,7 +56,10 @@ export function hasTooManyValues(json: Uint8Array, objectsMax: number = JSON_VAL
         at += lastStringBytes + 1;
         break;
       case COLON:
-        if (++members > MEMBERS_MAX || lastStringBytes > NAME_BYTES_MAX) return true;
+        nameBytes += lastStringBytes;
+        if (lastStringBytes > LONG_NAME_BYTES) longNameBytes += lastStringBytes;
+        if (nameBytes > NAMES_BYTES_MAX || longNameBytes > LONG_NAMES_BYTES_MAX) return true;
+        if (++members > MEMBERS_MAX) return true;
         break;
       case COMMA:
         if (++values > JSON_VALUES_MAX) return true;
@@ -58,8 +73,10 @@ export function hasTooManyValues(json: Uint8Array, objectsMax: number = JSON_VAL
         break;
       case CLOSING_BRACE:
         members = outerMembers.pop() ?? 0;
+        if (++literalBytes > LITERAL_BYTES_MAX) return true;
         break;
       default:
+        if (++literalBytes > LITERAL_BYTES_MAX) return true;
     }
   }
   return false;

@@ -1,4 +1,6 @@
 /** A strict, bounded decoder for query strings and form bodies. Unlike `URLSearchParams`, it rejects invalid UTF-8. */
+import { decodeUtf8 } from "@kqueuey/base";
+import { decodeBody } from "./body-text.ts";
 
 /** The largest valid request, an SQS batch of 1,000 messages with ten attributes each, has about 35,000 parameters. */
 const PARAMETERS_MAX = 65_536;
@@ -7,7 +9,17 @@ type CreateError = (message: string) => Error;
 
 /** Decodes a query string into name-value pairs, in order. Invalid input throws the result of `malformed`. */
 export function decodeQuery(query: string, malformed: CreateError): [string, string][] {
-  if (query === "") return [];
+  return query === "" ? [] : decodePairs(query.replaceAll("+", " "), malformed);
+}
+
+/** Decodes a form body in the same way. */
+export function decodeForm(body: Uint8Array, malformed: CreateError): [string, string][] {
+  const text = decodeBody(withSpaces(body), decodeUtf8);
+  if (text === undefined) throw malformed("The body is not valid UTF-8.");
+  return decodePairs(text, malformed);
+}
+
+function decodePairs(query: string, malformed: CreateError): [string, string][] {
   const pairs: [string, string][] = [];
   let from = 0;
   for (let count = 0; from < query.length; count++) {
@@ -27,10 +39,9 @@ export function decodeQuery(query: string, malformed: CreateError): [string, str
 }
 
 function decode(text: string, malformed: CreateError): string {
-  const spaced = text.includes("+") ? withSpaces(text) : text;
-  if (!spaced.includes("%")) return spaced;
+  if (!text.includes("%")) return text;
   try {
-    return decodeURIComponent(spaced);
+    return decodeURIComponent(text);
   } catch {
     throw malformed("A parameter is not percent-encoded UTF-8.");
   }
@@ -40,9 +51,11 @@ const PLUS = 0x2b;
 const SPACE = 0x20;
 
 /** Replaces each plus sign with a space. `replaceAll` allocates for every match, which is too slow for a long text. */
-function withSpaces(text: string): string {
-  if (text.length < 64) return text.replaceAll("+", " ");
-  const bytes = Buffer.from(text);
-  for (let at = 0; at < bytes.length; at++) if (bytes[at] === PLUS) bytes[at] = SPACE;
-  return bytes.toString();
+function withSpaces(body: Uint8Array): Uint8Array {
+  const first = body.indexOf(PLUS);
+  if (first < 0) return body;
+  // The original bytes are still needed to verify the request's signature.
+  const bytes = Buffer.from(body);
+  for (let at = first; at < bytes.length; at++) if (bytes[at] === PLUS) bytes[at] = SPACE;
+  return bytes;
 }

@@ -20,6 +20,7 @@ import { ERRORS, errorMessage, KQueueyError } from "@kqueuey/contract";
 import type { Broker, Delivery } from "../../broker/broker.ts";
 import { CALL_ID_HEADER, callIdOf } from "../../broker/call-id.ts";
 import { BodyBudget, Upload } from "../../http/body-budget.ts";
+import { decodeBody } from "../../http/body-text.ts";
 import { CHALLENGE } from "../../http/guard.ts";
 import { HTTP_LIMITS } from "../../http/limits.ts";
 import type { NodeHandler, NodeRequest, NodeResponse } from "../../http/node-types.ts";
@@ -58,8 +59,7 @@ export function createConnectHandler(broker: Broker, options: ConnectOptions): N
   const router = createConnectRouter({
     acceptCompression: [compressionGzip],
     readMaxBytes: options.bodyBytesMax,
-    // Otherwise a misspelt field would be silently ignored, and the call would do something unintended.
-    jsonOptions: { ignoreUnknownFields: false, alwaysEmitImplicit: true },
+    jsonOptions: JSON_OPTIONS,
   });
   const { onFault, stopping = new AbortController().signal } = options;
   registerServices(router, broker, { onFault, stopping });
@@ -77,6 +77,15 @@ export function createConnectHandler(broker: Broker, options: ConnectOptions): N
     });
   };
 }
+
+const utf8 = new TextDecoder();
+
+const JSON_OPTIONS = {
+  // Otherwise a misspelt field would be silently ignored, and the call would do something unintended.
+  ignoreUnknownFields: false,
+  alwaysEmitImplicit: true,
+  textDecoder: { decode: (body: Uint8Array) => decodeBody(body, (bytes) => utf8.decode(bytes)) },
+};
 
 interface Exchange {
   readonly request: NodeRequest;

@@ -149,7 +149,7 @@ function checked({ method }: UnreadRequest, message: Uint8Array, format: BodyFor
     throw tooLarge(SMALL_JSON_BYTES_MAX);
   } else if (hasTooManyValues(message, REQUEST_OBJECTS_MAX)) {
     throw requestTooComplex(
-      `${JSON_VALUES_MAX} values or ${REQUEST_OBJECTS_MAX} objects, or an oversized object`,
+      `${JSON_VALUES_MAX} values or ${REQUEST_OBJECTS_MAX} objects, or an oversized object, name or number`,
     );
   }
   return message;

@@ -28,11 +28,13 @@ export function queueNameOf(input: Members): string {
   return name;
 }
 
+const SLASH = 0x2f;
+
 function lastSegment(url: string): string {
   const scheme = url.indexOf("://");
   const path = scheme < 0 ? url : url.slice(afterHost(url, scheme + 3));
   let end = path.length;
-  while (end > 0 && path[end - 1] === "/") end -= 1;
+  while (end > 0 && path.charCodeAt(end - 1) === SLASH) end -= 1;
   return path.slice(path.lastIndexOf("/", end - 1) + 1, end);
 }
 

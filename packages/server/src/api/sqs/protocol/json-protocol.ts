@@ -3,6 +3,7 @@
  * JSON object, and an error is identified by the type name in `__type`.
  */
 import { decodeUtf8 } from "@kqueuey/base";
+import { decodeBody } from "../../../http/body-text.ts";
 import type { PlainRequest, PlainResponse, RequestHead } from "../../../http/exchange.ts";
 import { isJsonRecord } from "../../../http/json.ts";
 import { hasTooManyValues } from "../../../http/json-size.ts";
@@ -51,7 +52,7 @@ function readMembers(body: Uint8Array): Members {
   if (hasTooManyValues(body)) {
     throw new SqsError("MalformedInput", "The body has too many values.");
   }
-  const text = decodeUtf8(body);
+  const text = decodeBody(body, decodeUtf8);
   if (text === undefined) throw new SqsError("MalformedInput", "The body is not valid UTF-8.");
   let value: unknown;
   try {

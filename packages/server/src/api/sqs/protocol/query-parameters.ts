@@ -3,9 +3,9 @@
  * paths ("MessageAttribute.1.Value.DataType"), which are parsed into a tree. query-members.ts reads lists and maps from
  * that tree.
  */
-import { decodeUtf8 } from "@kqueuey/base";
 import type { PlainRequest } from "../../../http/exchange.ts";
-import { decodeQuery } from "../../../http/query-string.ts";
+import { LONG_NAME_BYTES, LONG_NAMES_BYTES_MAX } from "../../../http/json-size.ts";
+import { decodeForm, decodeQuery } from "../../../http/query-string.ts";
 import { SqsError } from "../errors.ts";
 
 /** "SendMessageBatchRequestEntry.1.MessageAttribute.1.Value.StringListValue.1" has seven segments. */
@@ -18,18 +18,17 @@ const CHILDREN_MAX = 10_000;
 /** One segment of the parameter names, with its value (if any) and the segments that follow it. */
 export interface ParameterNode {
   value: string | undefined;
-  readonly children: Map<string, ParameterNode>;
+  children: Map<string, ParameterNode>;
 }
+
+/** All leaves share this map, which stays empty. A map for each would be most of the tree's cost. */
+const NO_CHILDREN = new Map<string, ParameterNode>();
 
 /** Parses a request's parameters. Those in the body take precedence over those in the query string. */
 export function readParameters(request: PlainRequest): ParameterNode {
   const root = makeNode();
-  const nodes = addAll(root, request.query, 0);
-  if (isForm(request)) {
-    const text = decodeUtf8(request.body);
-    if (text === undefined) throw malformed("The body is not valid UTF-8.");
-    addAll(root, text, nodes);
-  }
+  const nodes = addAll(root, decodeQuery(request.query, malformed), 0);
+  if (isForm(request)) addAll(root, decodeForm(request.body, malformed), nodes);
   return root;
 }
 
@@ -43,9 +42,17 @@ function isForm(request: PlainRequest): boolean {
 }
 
 /** Adds the parameters to a tree of `nodesBefore` nodes, and returns its new size. */
-function addAll(root: ParameterNode, query: string, nodesBefore: number): number {
+function addAll(
+  root: ParameterNode,
+  pairs: readonly [string, string][],
+  nodesBefore: number,
+): number {
   let nodes = nodesBefore;
-  for (const [name, value] of decodeQuery(query, malformed)) {
+  let longNameBytes = 0;
+  for (const [name, value] of pairs) {
+    if (name.length > LONG_NAME_BYTES) longNameBytes += name.length;
+    if (longNameBytes > LONG_NAMES_BYTES_MAX)
+      throw malformed("The request has too many long names.");
     nodes += add(root, name, value);
     if (nodes > NODES_MAX) throw malformed("The request has too many parameters.");
   }
@@ -63,6 +70,7 @@ function add(root: ParameterNode, name: string, value: string): number {
     if (child === undefined) {
       if (node.children.size === CHILDREN_MAX) throw malformed("A list has too many items.");
       child = makeNode();
+      if (node.children === NO_CHILDREN) node.children = new Map();
       node.children.set(segment, child);
       added += 1;
     }
@@ -73,7 +81,7 @@ function add(root: ParameterNode, name: string, value: string): number {
 }
 
 function makeNode(): ParameterNode {
-  return { value: undefined, children: new Map() };
+  return { value: undefined, children: NO_CHILDREN };
 }
 
 function malformed(message: string): SqsError {
