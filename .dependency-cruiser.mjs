@@ -44,7 +44,7 @@ const FOLDERS = {
   server: "host config transport broker observe members backup http auth api lifecycle",
   replica:
     "api wire inspect clock dedup membership health repair snapshot receives leader startup apply routing offline",
-  client: "api async validation rpc admin producer consumer leases worker",
+  client: "api async validation rpc admin cluster producer consumer leases worker",
 };
 
 /** @type {import('dependency-cruiser').IConfiguration} */
@@ -79,7 +79,7 @@ export default {
       name: "client-testing-runs-the-server",
     },
     layer("cli", ["client", "contract", "server"]),
-    layer("console", ["contract"]),
+    layer("console", ["client", "contract"]),
     layer("sim", ["base", "contract", "raft", "queue", "storage", "replica"]),
     ...folderOrder("server", FOLDERS.server.split(" "), { typesExempt: false }),
     ...folderOrder("replica", FOLDERS.replica.split(" "), { typesExempt: true }),
@@ -130,7 +130,7 @@ export default {
       from: { path: "^packages/([^/]+)/" },
       to: {
         path: "^packages/[^/]+/(src|dist)/",
-        pathNot: "^packages/($1/|[^/]+/(src|dist)/(index|testing/index)\\.)",
+        pathNot: "^packages/($1/|[^/]+/(src|dist)/(index|testing/index|cluster/admin-client)\\.)",
       },
     },
     {

@@ -52,7 +52,7 @@ function licencesPlugin(noticesOf) {
 
 function isUpToDate() {
   const madeMs = changedMs(join(CONSOLE_SITE, CONSOLE_PAGE));
-  const folders = ["packages/console/src", "packages/contract/src"];
+  const folders = ["packages/console/src", "packages/client/src", "packages/contract/src"];
   const files = ["index.html", "vite.config.mjs", "build.mjs", "package.json"];
   const sources = [
     ...folders.flatMap((folder) => [join(ROOT, folder), ...filesIn(join(ROOT, folder))]),

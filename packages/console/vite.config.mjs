@@ -8,7 +8,7 @@ const node = process.env.KQUEUEY_URL ?? "http://127.0.0.1:9324";
 export default defineConfig({
   root: fileURLToPath(new URL(".", import.meta.url)),
   base: "/console/",
-  // Resolve the contract package to its sources, so that the console needs no earlier build step.
+  // Resolve the workspace packages to their sources, so that the console needs no earlier build step.
   resolve: { conditions: ["dev", ...defaultClientConditions] },
   build: {
     outDir: "site",
@@ -25,5 +25,5 @@ export default defineConfig({
       },
     },
   },
-  server: { proxy: { "/kqueuey.v1.": node, "/members": node } },
+  server: { proxy: { "/kqueuey.v1.": node } },
 });

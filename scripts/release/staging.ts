@@ -15,7 +15,7 @@ const COMMAND = "packages/cli";
 /**
  * The pages that the client's README links to. They ship with the package, so they match its version and work offline.
  */
-const PAGES = ["guides", "api/client.md", "api/errors.md"];
+const PAGES = ["guides", "api/admin.md", "api/client.md", "api/errors.md"];
 /** The sources of the command package's other contents. */
 const OPERATOR_FILES = {
   "CHANGELOG.md": "CHANGELOG.md",

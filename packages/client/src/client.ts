@@ -2,15 +2,7 @@
  * Creates the client: wires the connection pool, the RPC layer and the queue handles together, and closes them in
  * order.
  */
-import {
-  ACCESS_KEY_RULE,
-  authorizationOf,
-  isAccessKeyId,
-  isAccessKeySecret,
-  isRecord,
-  KQueueyError,
-  RELAXED_LIMITS,
-} from "@kqueuey/contract";
+import { authorizationOf, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
 import { Admin } from "./admin/admin.ts";
 import { ATTRIBUTE_NAMES, checkAttributes, rejectUnknownAttributes } from "./admin/attributes.ts";
 import { ensureQueue } from "./admin/ensure-queue.ts";
@@ -65,6 +57,7 @@ import {
   type RulesOf,
   rejectMisplacedOptions,
 } from "./validation/arguments.ts";
+import { caOf, checkAccessKey } from "./validation/credentials.ts";
 import { DataSchema } from "./validation/data-schema.ts";
 import { warnUnknownOptions } from "./validation/unknown-options.ts";
 
@@ -347,15 +340,6 @@ function tracingOf(api: ClientOptions["openTelemetry"]): Tracing | undefined {
   throw invalidValue("openTelemetry", api, expected);
 }
 
-/** Validates the access key. The error never shows the value, which may be a secret. */
-function checkAccessKey(accessKey: unknown): void {
-  if (accessKey === undefined) return;
-  const { id, secret } = isRecord(accessKey) ? accessKey : {};
-  if (isAccessKeyId(id) && isAccessKeySecret(secret)) return;
-  const text = `accessKey must be an object such as { id: "ORDERS", secret: "…" }: ${ACCESS_KEY_RULE}`;
-  throw new KQueueyError("INVALID_ARGUMENT", text);
-}
-
 /** Validates the arguments of `createQueue` and `ensureQueue`, except the attributes, and returns the options to use. */
 function checkCreation<Options extends CreateQueueOptions | EnsureQueueOptions>(
   call: string,
@@ -374,15 +358,4 @@ function checkCreation<Options extends CreateQueueOptions | EnsureQueueOptions>(
     if (typeof text !== "string") throw invalidValue(`tags.${tag}`, text, "a string");
   }
   return options;
-}
-
-/** Returns the PEM text of `tls.ca`. Node would silently ignore anything else, such as a file name. */
-function caOf(tls: unknown): string | undefined {
-  if (tls === undefined) return undefined;
-  const ca = isRecord(tls) ? tls["ca"] : undefined;
-  const text = ca instanceof Uint8Array ? new TextDecoder().decode(ca) : ca;
-  if (typeof text === "string" && text.includes("CERTIFICATE-----")) return text;
-  const why =
-    'tls.ca must be the content of a PEM certificate file, such as readFileSync("ca.crt")';
-  throw new KQueueyError("INVALID_ARGUMENT", why);
 }

@@ -2,6 +2,22 @@
 export type { AccessKey, ErrorCode, ErrorDetails } from "@kqueuey/contract";
 export { KQueueyError } from "@kqueuey/contract";
 export type {
+  AccessKeyInfo,
+  AccessKeyLimits,
+  AccessKeyPage,
+  AdminClient,
+  BackupStream,
+  ClusterMember,
+  ClusterMembers,
+  Invitation,
+  LostMessage,
+  LostMessages,
+  NewAccessKey,
+  OpenInvitation,
+  RemovalPlan,
+  WithAuthMode,
+} from "./api/admin-types.ts";
+export type {
   BatchOptions,
   Client,
   ClientOptions,
@@ -76,7 +92,10 @@ export type {
   WorkOptions,
 } from "./api/types.ts";
 export { createClient } from "./client.ts";
+export { type AdminClientOptions, createAdminClient } from "./cluster/create-admin-client.ts";
 export { linesOf } from "./producer/lines.ts";
+export { clusterFetch } from "./rpc/cluster-fetch.ts";
+export type { ClusterFetch } from "./rpc/identity-check.ts";
 export { explainTlsFailure } from "./rpc/tls-failure.ts";
 export type { OpenTelemetry, TelemetrySpan, TelemetryTracer } from "./tracing.ts";
 export { type DataIssue, InvalidDataError } from "./validation/data-schema.ts";

@@ -1,7 +1,13 @@
 /** The rules and HTTP headers which ensure that a request reaches the intended cluster over the intended transport. */
 
-/** The request header with the identity of the intended cluster. A node of another cluster responds with 421. */
+/**
+ * In a request, the identity of the intended cluster. A node of another cluster responds with 421. In the response of
+ * `/healthz`, the identity of the node's cluster, which a client checks before it sends its access key there.
+ */
 export const CLUSTER_HEADER = "x-kqueuey-cluster";
+
+/** The value of `CLUSTER_HEADER` in the response of a node that knows no identity. */
+export const NO_IDENTITY = "none";
 
 /** The response header of the administration endpoints that names the node which produced the response. */
 export const NODE_HEADER = "x-kqueuey-node";

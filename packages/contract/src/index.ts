@@ -9,7 +9,9 @@ export {
   isAccessKeyId,
   isAccessKeySecret,
 } from "./access-key.ts";
-export { CLUSTER_HEADER, isDowngrade, NODE_HEADER } from "./addressing.ts";
+export { CLUSTER_HEADER, isDowngrade, NO_IDENTITY, NODE_HEADER } from "./addressing.ts";
+export type { AdminMethod, AdminRequest, AdminResponse, AdminRoute } from "./admin-routes.ts";
+export { adminRouteOf, httpError, KEY_PAGE_MAX, readAdminRoute } from "./admin-routes.ts";
 export type { Backlog } from "./backlog.ts";
 export {
   BACKLOGS_EXAMINED_MAX,
@@ -25,6 +27,7 @@ export { decodeMessage } from "./decode-message.ts";
 export { decodeErrorPayload, encodeErrorPayload, errorToDetail } from "./error-detail.ts";
 export type { ErrorCode, ErrorDetails, ErrorSpec } from "./errors.ts";
 export { ERRORS, isErrorCode, KQueueyError } from "./errors.ts";
+export * from "./gen/kqueuey/v1/admin_pb.ts";
 export * from "./gen/kqueuey/v1/cluster_pb.ts";
 export * from "./gen/kqueuey/v1/error_pb.ts";
 export * from "./gen/kqueuey/v1/inspect_pb.ts";

@@ -10,6 +10,7 @@ import {
   FileDescriptorSetSchema,
 } from "@bufbuild/protobuf/wkt";
 import { expect, test } from "vitest";
+import { file_kqueuey_v1_admin } from "./gen/kqueuey/v1/admin_pb.ts";
 import { file_kqueuey_v1_cluster } from "./gen/kqueuey/v1/cluster_pb.ts";
 import { file_kqueuey_v1_error } from "./gen/kqueuey/v1/error_pb.ts";
 import { file_kqueuey_v1_inspect } from "./gen/kqueuey/v1/inspect_pb.ts";
@@ -57,6 +58,7 @@ test("the generated code matches the proto files (run `npm run generate` if not)
   });
   const built = fromBinary(FileDescriptorSetSchema, image).file.map(describeFile);
   const generated = [
+    file_kqueuey_v1_admin,
     file_kqueuey_v1_cluster,
     file_kqueuey_v1_error,
     file_kqueuey_v1_inspect,

@@ -86,7 +86,8 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 14,
-    schemas: "fed26851b60869a8",
-    summary: "Duplicates and warnings in send responses, expired messages in queue statistics.",
+    schemas: "8e1b12d9e440b8bf",
+    summary:
+      "AdminService, duplicates and warnings in send responses, expired messages in queue statistics.",
   },
 ];

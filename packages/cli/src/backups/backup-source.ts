@@ -1,9 +1,9 @@
 /** Streams a backup of a running cluster from one of its nodes, and fails over to another node if the stream breaks. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ClusterStatus } from "@kqueuey/client";
-import { KQueueyError, NODE_HEADER } from "@kqueuey/contract";
+import type { AdminClient, BackupStream } from "@kqueuey/client";
+import { KQueueyError } from "@kqueuey/contract";
+import { adminFor } from "../cluster/admin-command.ts";
 import { type ClusterOptions, withClient } from "../cluster/cluster-command.ts";
-import { NodeHttp, type NodeRequest, NoResponse } from "../cluster/node-http.ts";
 import type { CliContext } from "../environment.ts";
 
 /** How many streams are started before the backup fails. */
@@ -11,19 +11,11 @@ const ATTEMPTS_MAX = 6;
 const RETRY_DELAY_MS = 2_000;
 /** How long to wait while the nodes are busy serving other backups. */
 const BUSY_MS_MAX = 3_600_000;
-/** The HTTP status of a node that is already serving a backup. */
-const BUSY_STATUS = 429;
 /**
  * Timeout for telling the cluster that a backup has finished. After a timeout, the cluster reports the previous backup
  * as its latest until the next backup is recorded.
  */
 const RECORD_TIMEOUT_MS = 10_000;
-
-/** A backup stream and the node that serves it. */
-export interface BackupStream {
-  readonly node: number;
-  readonly source: AsyncIterable<Uint8Array>;
-}
 
 /** The cluster as a source of backup streams. */
 export class BackupSource {
@@ -31,17 +23,21 @@ export class BackupSource {
   readonly #options: ClusterOptions;
   /** The number of failures so far, by node id. */
   readonly #failures = new Map<number, number>();
-  /** Set once no advertised address has led to the cluster, so that later requests go straight to the endpoints. */
-  #usesEndpoints = false;
+  readonly #admin: AdminClient;
 
   constructor(context: CliContext, options: ClusterOptions) {
     this.#context = context;
     this.#options = options;
+    this.#admin = adminFor(context, options);
   }
 
   /** Returns the cluster id. */
   async clusterId(): Promise<string> {
-    return (await this.#status()).clusterId;
+    const { signal } = this.#context;
+    const status = await withClient(this.#context, this.#options, (client) =>
+      client.clusterStatus({ signal }),
+    );
+    return status.clusterId;
   }
 
   /**
@@ -54,9 +50,9 @@ export class BackupSource {
       let failure: KQueueyError | undefined;
       const reading = new AbortController();
       try {
-        const { node, body } = await this.#open(preferred, reading.signal);
+        const { node, source: body } = await this.#open(preferred, reading.signal);
         const source = reportingFailure(body, (error) => {
-          this.#failures.set(node, (this.#failures.get(node) ?? 0) + 1);
+          this.#countFailure(node);
           failure = unavailable(`node ${node} aborted the backup stream: ${reasonOf(error)}`);
         });
         return await run({ node, source });
@@ -78,40 +74,23 @@ export class BackupSource {
    * regardless.
    */
   async recordBackup(location: string, madeAtMs: number): Promise<void> {
-    const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(RECORD_TIMEOUT_MS)]);
-    try {
-      const status = await this.#status();
-      const query = new URLSearchParams({ place: location, madeAtMs: String(madeAtMs) });
-      const request = { path: `/backup?${query}`, method: "POST", signal } as const;
-      const first = await this.#responses(status, undefined, request).next();
-      await first.value?.response.arrayBuffer();
-    } catch {
-      this.#throwIfCancelled();
-    }
+    const options = { signal: this.#context.signal, timeoutMs: RECORD_TIMEOUT_MS };
+    await this.#admin
+      .recordBackup(location, madeAtMs, options)
+      .catch(() => this.#throwIfCancelled());
   }
 
-  #status(): Promise<ClusterStatus> {
-    return withClient(this.#context, this.#options, (client) =>
-      client.clusterStatus({ signal: this.#context.signal }),
-    );
-  }
-
-  async #open(
-    preferred: number | undefined,
-    reading: AbortSignal,
-  ): Promise<{ readonly node: number; readonly body: AsyncIterable<Uint8Array> }> {
+  async #open(preferred: number | undefined, reading: AbortSignal): Promise<BackupStream> {
     const signal = AbortSignal.any([this.#context.signal, reading]);
+    const rank = (id: number): number =>
+      (this.#failures.get(id) ?? 0) * 2 - (id === preferred ? 1 : 0);
     for (let waitedMs = 0; ; waitedMs += RETRY_DELAY_MS) {
-      const status = await this.#status();
-      const from = Math.max(...status.nodes.map(({ appliedIndex }) => appliedIndex));
-      const request = { path: `/backup?from=${from}&keys=1`, signal };
-      for await (const { id, address, response } of this.#responses(status, preferred, request)) {
-        if (response.ok && response.body !== null) return { node: id, body: response.body };
-        const why = (await response.text()).trim();
-        if (response.status === BUSY_STATUS) continue;
-        this.#failures.set(id, (this.#failures.get(id) ?? 0) + 1);
-        const code = response.status === 401 ? "UNAUTHENTICATED" : "UNAVAILABLE";
-        throw new KQueueyError(code, `${address} returned HTTP ${response.status}: ${why}`);
+      try {
+        return await this.#admin.openBackup({ signal, rank });
+      } catch (error) {
+        const { code, details } = KQueueyError.from(error);
+        if (typeof details["node"] === "number") this.#countFailure(details["node"]);
+        if (code !== "THROTTLED") throw error;
       }
       if (waitedMs >= BUSY_MS_MAX)
         throw unavailable("timed out waiting for other backups to finish");
@@ -120,51 +99,8 @@ export class BackupSource {
     }
   }
 
-  /**
-   * Sends the request to one node after another, best first, and yields their responses. If none of their advertised
-   * addresses can be used from this machine, it is sent to the user's endpoints instead.
-   */
-  async *#responses(
-    status: ClusterStatus,
-    preferred: number | undefined,
-    request: NodeRequest,
-  ): AsyncGenerator<{ id: number; address: string; response: Response }, undefined> {
-    const http = new NodeHttp(this.#context, this.#options, status);
-    const reasons: string[] = [];
-    const noteFailure = (error: unknown): undefined => {
-      this.#throwIfCancelled();
-      if (!(error instanceof NoResponse)) throw error;
-      reasons.push(`${error.address} is unreachable: ${error.message}`);
-    };
-    const nodes = this.#usesEndpoints ? [] : this.#candidates(status, preferred);
-    for (const node of nodes) {
-      const response = await http.fetchAdvertised(node, request).catch(noteFailure);
-      if (response !== undefined) yield { id: node.id, address: node.clientUrl, response };
-    }
-    if (reasons.length < nodes.length) return;
-    for (const address of http.endpoints) {
-      const response = await http.fetchEndpoint(address, request).catch(noteFailure);
-      if (response === undefined) continue;
-      this.#usesEndpoints = true;
-      // An older node does not name itself, and is reported as node 0.
-      yield { id: Number(response.headers.get(NODE_HEADER)), address, response };
-    }
-    if (reasons.length < nodes.length + http.endpoints.length) return;
-    this.#usesEndpoints = false;
-    throw unavailable(reasons.join("; "));
-  }
-
-  /** Returns the nodes to try, best first. */
-  #candidates(
-    { nodes, leader }: ClusterStatus,
-    preferred: number | undefined,
-  ): ClusterStatus["nodes"] {
-    const healthy = nodes.filter((node) => node.healthy);
-    if (healthy.length === 0) throw unavailable("no node is reachable");
-    const followers = healthy.filter(({ id }) => id !== leader);
-    const rank = (id: number): number =>
-      (this.#failures.get(id) ?? 0) * 2 - (id === preferred ? 1 : 0);
-    return (followers.length === 0 ? healthy : followers).sort((a, b) => rank(a.id) - rank(b.id));
+  #countFailure(node: number): void {
+    this.#failures.set(node, (this.#failures.get(node) ?? 0) + 1);
   }
 
   #throwIfCancelled(): void {

@@ -64,12 +64,7 @@ export async function withClient<T>(
     accessKey: accessKeyOf(context, target),
     ca: caOf(context, options),
     timeoutMs: options.timeout,
-    onWaiting: (why) => {
-      // With --json, redirected standard error must hold at most one JSON document.
-      if (options.json === true && context.errIsTerminal !== true) return;
-      const clear = context.errIsTerminal === true ? CLEAR_LINE : "";
-      context.err(`${clear}kqueuey: ${why.message}; trying again\n`);
-    },
+    onWaiting: (why) => reportWaiting(context, options, why),
   });
   try {
     return await run(client);
@@ -78,6 +73,14 @@ export async function withClient<T>(
   } finally {
     await client.close();
   }
+}
+
+/** Tells the user why a call is waiting for the cluster. */
+export function reportWaiting(context: CliContext, options: ClusterOptions, why: Error): void {
+  // With --json, redirected standard error must hold at most one JSON document.
+  if (options.json === true && context.errIsTerminal !== true) return;
+  const clear = context.errIsTerminal === true ? CLEAR_LINE : "";
+  context.err(`${clear}kqueuey: ${why.message}; trying again\n`);
 }
 
 /** Returns the authorization header for plain HTTP requests to a node, if an access key is configured. */

@@ -1,44 +1,27 @@
-/** Tests which addresses the administration commands use, and what they send there. */
+/** Tests which addresses `kqueuey doctor` uses, and what it sends there. */
 import { CLUSTER_HEADER, NODE_HEADER } from "@kqueuey/contract";
 import { afterEach, expect, test, vi } from "vitest";
 import { setUp } from "../testing/command-line.ts";
 
 afterEach(() => vi.unstubAllGlobals());
 
-/** Runs a command against an endpoint and a leader at http://leader. Returns the requests that it sent as well. */
-async function run(line: string, respond: (url: URL) => Response) {
-  const requests: string[] = [];
+/** Runs the command while http://leader reports `identity`. Returns the addresses that received the access key. */
+async function run(endpoint: string, identity: string) {
+  const authorized = new Set<string>();
   vi.stubGlobal("fetch", async (url: URL, init: RequestInit) => {
-    requests.push(`${url.origin} ${new Headers(init.headers).get(CLUSTER_HEADER) ?? ""}`.trim());
-    return respond(url);
+    if (new Headers(init.headers).has("authorization")) authorized.add(url.origin);
+    return Response.json({}, { headers: { [NODE_HEADER]: "1", [CLUSTER_HEADER]: identity } });
   });
-  const t = setUp();
+  const t = setUp({ env: { KQUEUEY_ACCESS_KEY: `admin:${"s".repeat(40)}` } });
   t.spy.stubStatus([{ clientUrl: "http://leader" }], { identity: "prod" });
-  return { ...(await t.run(...line.split(" "))), requests };
+  return { ...(await t.run("doctor", "-e", endpoint)), authorized: [...authorized] };
 }
 
-const forwarded = (): Response => Response.json({}, { headers: { [NODE_HEADER]: "1" } });
-const misdirected = (): Response => Response.json({}, { status: 421 });
-
-test.each(["cluster nodes", "cluster drain 1", "cluster lost", "doctor"])(
-  "%s needs only its endpoint, and does not leave https for the leader's http address",
-  async (line) => {
-    const result = await run(`${line} -e https://proxy:443`, forwarded);
-    expect(result).toMatchObject({ code: 0, requests: ["https://proxy"] });
-  },
-);
-
-test("if the endpoint cannot forward, the request goes to the leader and names the cluster", async () => {
-  const result = await run("cluster drain 1 -e http://old:80", ({ hostname }) =>
-    hostname === "old" ? misdirected() : Response.json({}),
-  );
-  expect(result).toMatchObject({ code: 0, requests: ["http://old", "http://leader prod"] });
-});
-
-test("if an https endpoint cannot forward, the command fails instead of using http", async () => {
-  const { code, err, requests } = await run("cluster lost -e https://old:443", () =>
-    Response.json({}),
-  );
-  expect({ code, requests }).toEqual({ code: 4, requests: ["https://old"] });
-  expect(err).toContain("does not use https");
+test.each([
+  ["leads to the cluster", "http://proxy:80", "prod", "http://leader"],
+  ["leads to another cluster", "http://proxy:80", "staging", "http://proxy"],
+  ["does not use https", "https://proxy:443", "prod", "https://proxy"],
+])("when the advertised address %s, doctor sends its key to one safe address", async (...row) => {
+  const [, endpoint, identity, expected] = row;
+  expect(await run(endpoint, identity)).toMatchObject({ code: 0, authorized: [expected] });
 });

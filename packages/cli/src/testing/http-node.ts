@@ -8,6 +8,20 @@ export interface HttpNode {
   readonly close: () => void;
 }
 
+/**
+ * Starts a stub of node 1, which leads a cluster of `size` nodes that all advertise its address. It responds to status
+ * requests itself, and passes all others to `handler`.
+ */
+export async function startAdminNode(handler: RequestListener, size = 1): Promise<HttpNode> {
+  const node: HttpNode = await startHttpNode((request, response) => {
+    if (request.url?.endsWith("/Status") !== true) return handler(request, response);
+    const each = { clientUrl: node.url, healthy: true, version: "0.3.0" };
+    const nodes = Array.from({ length: size }, (_, at) => ({ id: at + 1, ...each }));
+    return response.end(JSON.stringify({ clusterId: "dev", leader: 1, nodes }));
+  });
+  return node;
+}
+
 /** Starts a server on a free local port that passes every request to `handler`. */
 export async function startHttpNode(handler: RequestListener): Promise<HttpNode> {
   const server = createServer(handler);

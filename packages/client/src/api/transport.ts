@@ -10,6 +10,12 @@ export interface Transport {
    * `authorization` is the value of the HTTP `Authorization` header, if the client has an access key.
    */
   connect(url: string, events: SocketEvents, authorization?: string): StreamSocket;
+  /**
+   * Asks the node at a WebSocket URL for its cluster's identity, without credentials. Resolves to "" if the node knows
+   * none, and to undefined if it does not report one. The client calls this before it sends its access key to an
+   * address that it has discovered.
+   */
+  identify?(url: string, signal: AbortSignal): Promise<string | undefined>;
   /** The clock that times calls and leases. */
   readonly timers: Timers;
   /** Returns a number in [0, 1), which is used for jitter and for the prefix of request ids. */

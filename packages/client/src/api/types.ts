@@ -2,16 +2,12 @@
  * Public types for queues, messages and workers. Times are in milliseconds and sizes in bytes. Calls fail with a
  * `KQueueyError`.
  */
+
 import type { KQueueyError } from "@kqueuey/contract";
+import type { CallOptions } from "./call-options.ts";
 import type { NewMessage, RawMessage } from "./new-message.ts";
 
-/** Options that every call accepts. */
-export interface CallOptions {
-  /** Aborting the signal rejects the call with `CANCELLED`. */
-  readonly signal?: AbortSignal | undefined;
-  /** The time limit of the call in milliseconds, including retries. Default: the client's `timeoutMs`. */
-  readonly timeoutMs?: number | undefined;
-}
+export type { CallOptions };
 
 /** Identifies a message that the cluster has stored. */
 export interface Sent {

@@ -14,7 +14,12 @@ const PROD = { clusterId: "orders", clusterIdentity: "prod" };
 const STAGING = { clusterId: "orders", clusterIdentity: "staging" };
 
 /** Creates a pool on a network of stub nodes, which are keyed by host name. */
-async function setUp(endpoints: string[], initial: Record<string, Welcome>, clusterId?: string) {
+async function setUp(
+  endpoints: string[],
+  initial: Record<string, Welcome>,
+  clusterId?: string,
+  authorization?: string,
+) {
   const time = new ManualTime();
   const nodes = new Map(Object.entries(initial));
   const sockets = new Map<string, SocketEvents>();
@@ -29,6 +34,7 @@ async function setUp(endpoints: string[], initial: Record<string, Welcome>, clus
   const transport: Transport = {
     timers: time,
     random: () => 0,
+    identify: async (url) => nodes.get(new URL(url).hostname)?.clusterIdentity,
     connect(url, events) {
       const host = new URL(url).hostname;
       dialled.push(host);
@@ -39,7 +45,7 @@ async function setUp(endpoints: string[], initial: Record<string, Welcome>, clus
       return { send: noop, ping, terminate: noop, bufferedBytes: () => 0 };
     },
   };
-  const config = { clientName: "", clusterId, authorization: undefined, discover: true };
+  const config = { clientName: "", clusterId, authorization, discover: true };
   const pool = new Pool({ urls: streamUrls(endpoints), ...config }, transport);
   onTestFinished(() => pool.close());
   pool.pick("", undefined);
@@ -97,6 +103,29 @@ test.each([
   expect(await t.hostAfter()).toBeUndefined();
   expect(t.pool.urls()).toEqual(streamUrls(["http://a"]));
   expect(t.dialled.filter((host) => host === "b").length).toBeLessThan(30);
+});
+
+test.each([
+  ["another identity", STAGING],
+  ["no identity yet", { ...PROD, clusterIdentity: "" }],
+  ["a version that reports no identity", { clusterId: "orders" }],
+])("an advertised address does not get the access key while its node has %s", async (_, b) => {
+  const nodes = { a: { ...PROD, leaderUrl: "http://b" }, b };
+  const t = await setUp(["http://a"], nodes, undefined, "Basic key");
+  expect(await t.hostAfter()).toBe("a");
+  expect(t.dialled).toEqual(["a"]);
+  t.replace("b", PROD);
+  t.replace("a");
+  expect(await t.hostAfter()).toBe("b");
+  t.replace("b", b);
+  expect(await t.hostAfter()).toBeUndefined();
+  expect(t.dialled.filter((host) => host === "b")).toHaveLength(1);
+});
+
+test("a client with an access key follows the advertised leader of a cluster without an identity", async () => {
+  const old = { clusterId: "orders", leaderUrl: "http://b" };
+  const t = await setUp(["http://a"], { a: old, b: old }, undefined, "Basic key");
+  expect(await t.hostAfter()).toBe("b");
 });
 
 test("an advertised node of another new cluster is dropped once the identities are known", async () => {

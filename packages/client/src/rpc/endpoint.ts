@@ -29,6 +29,11 @@ export function streamUrl(endpoint: string): string | undefined {
   }
 }
 
+/** Returns the HTTP URL, without a trailing slash, of the node whose WebSocket URL `streamUrl` returned. */
+export function httpUrl(url: string): string {
+  return `http${url.slice("ws".length, -STREAM_PATH.length)}`;
+}
+
 /** Returns `endpoints` if it is an array of strings. Throws INVALID_ARGUMENT otherwise. */
 export function checkEndpoints(endpoints: unknown): readonly string[] {
   const given: readonly unknown[] = Array.isArray(endpoints) ? endpoints : [];

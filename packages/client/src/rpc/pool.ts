@@ -5,12 +5,14 @@
  *
  * The configured endpoints determine which cluster the pool uses. An address that a node advertises is used only if it
  * is as secure as the endpoints and leads to the same cluster. The pool connects to the advertised leader at once, and
- * to the other members only when it needs to fail over.
+ * to the other members only when it needs to fail over. It sends the access key to an advertised address only after
+ * that address has reported the cluster's identity.
  */
 import { isDowngrade, KQueueyError } from "@kqueuey/contract";
 import type { Transport } from "../api/transport.ts";
 import { Connection } from "./connection.ts";
 import { streamUrl } from "./endpoint.ts";
+import { checkingIdentity } from "./identity-check.ts";
 import { TLS_FAILURE_PREFIX } from "./tls-failure.ts";
 
 /** The bounds of the backoff between connection attempts. */
@@ -286,7 +288,11 @@ export class Pool {
     node.requiresAccessKey = false;
     const { clientName, clusterId, authorization } = this.#config;
     const config = { url: node.url, clientName, clusterId, authorization };
-    node.connection = new Connection(config, this.#transport, {
+    const transport =
+      node.isConfigured || authorization === undefined
+        ? this.#transport
+        : checkingIdentity(this.#transport, (identity) => this.#mayGetAccessKey(node, identity));
+    node.connection = new Connection(config, transport, {
       ready: (connection) => this.#ready(node, connection),
       updated: (connection) => this.#updated(node, connection),
       goingAway: (connection, leaderUrl) => {
@@ -298,6 +304,15 @@ export class Pool {
       },
       closed: (_connection, reason, wasReady) => this.#lost(node, reason, wasReady),
     });
+  }
+
+  /** Decides by the identity that a discovered node reports before the client has sent it any credentials. */
+  #mayGetAccessKey(node: Node, identity: string | undefined): boolean {
+    node.isForeign =
+      this.#identity === ""
+        ? !this.#isSameCluster(node, { clusterId: this.#clusterId ?? "", identity })
+        : identity !== this.#identity;
+    return !node.isForeign;
   }
 
   #ready(node: Node, connection: Connection): void {
@@ -349,7 +364,10 @@ export class Pool {
     return true;
   }
 
-  #isSameCluster(node: Node, { clusterId, identity }: Connection): boolean {
+  #isSameCluster(
+    node: Node,
+    { clusterId, identity }: Pick<Connection, "clusterId" | "identity">,
+  ): boolean {
     if (clusterId !== this.#clusterId) return false;
     // Older servers report no identity, so only their cluster id can be compared.
     if (identity === undefined || identity === this.#identity) return true;

@@ -1,14 +1,18 @@
 /** The production transport: WebSockets from the `ws` package, with the host's clock and timers. */
 import type { Socket } from "node:net";
-import { FRAME_BYTES_MAX, HANDSHAKE_TIMEOUT_MS } from "@kqueuey/contract";
+import { FRAME_BYTES_MAX, HANDSHAKE_TIMEOUT_MS, NO_IDENTITY } from "@kqueuey/contract";
 import { WebSocket } from "ws";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
 import { HostTime } from "../async/host-time.ts";
+import { clusterFetch } from "./cluster-fetch.ts";
+import { httpUrl } from "./endpoint.ts";
+import { reportedIdentity } from "./identity-check.ts";
 import { explainTlsFailure } from "./tls-failure.ts";
 
 /** The default value of `ClientOptions.transport`. */
 export const webSocketTransport: Transport = {
   connect: connectWebSocket,
+  identify: fetchIdentity,
   timers: new HostTime(),
   random: () => Math.random(),
 };
@@ -18,7 +22,17 @@ export function transportTrusting(ca: string): Transport {
   return {
     ...webSocketTransport,
     connect: (url, events, authorization) => connectWebSocket(url, events, authorization, ca),
+    identify: (url, signal) => fetchIdentity(url, signal, ca),
   };
+}
+
+async function fetchIdentity(
+  url: string,
+  signal: AbortSignal,
+  ca?: string,
+): Promise<string | undefined> {
+  const identity = await reportedIdentity(clusterFetch(ca), httpUrl(url), signal);
+  return identity === NO_IDENTITY ? "" : identity;
 }
 
 function connectWebSocket(

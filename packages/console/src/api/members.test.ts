@@ -1,31 +1,55 @@
-/** Tests the errors of the console's membership API client. */
-import { afterEach, expect, test, vi } from "vitest";
-import { changeMember, planRemoval } from "./members.ts";
+/** Tests how the console reports the results of membership requests. */
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { changeMember, listMembers, planRemoval } from "./members.ts";
 
+beforeEach(() => void vi.useFakeTimers());
 afterEach(() => {
+  vi.useRealTimers();
   vi.unstubAllGlobals();
 });
 
-function rejection(status: number, body: object): Promise<void> {
-  vi.stubGlobal("fetch", async () => Response.json(body, { status }));
-  return changeMember({ action: "transfer", node: 2 });
+/** Runs a call against a node whose leader has the given version, and returns its result or error. */
+async function outcomeOf(call: () => Promise<unknown>, respond: () => Response, version = "0.3.0") {
+  const status = { leader: 2, nodes: [{ id: 2, clientUrl: "http://leader:9324", version }] };
+  vi.stubGlobal("location", { origin: "http://console" });
+  vi.stubGlobal("fetch", async (url: URL) =>
+    url.pathname.endsWith("/Status") ? Response.json(status) : respond(),
+  );
+  const outcome = call().catch((error: unknown) => error);
+  await vi.runAllTimersAsync();
+  return outcome;
 }
 
+const unavailable = (message: string) => (): Response =>
+  Response.json({ code: "UNAVAILABLE", message }, { status: 503 });
+
 test("a rejected membership request reports the reason", async () => {
-  const late = { code: "UNAVAILABLE", message: "node 2 did not take over" };
-  await expect(rejection(503, late)).rejects.toThrow("Node 2 did not take over.");
-  const elsewhere = { code: "UNAVAILABLE", leader: "http://127.0.0.1:9325" };
-  await expect(rejection(421, elsewhere)).rejects.toThrow(
-    "This node could not forward the request to the leader. Try again.",
-  );
+  const transfer = () => changeMember({ action: "transfer", node: 2 });
+  expect(await outcomeOf(transfer, unavailable("node 2 did not become leader"))).toMatchObject({
+    message: "Node 2 did not become leader.",
+    isOutcomeUnknown: false,
+  });
 });
 
-test("a membership request whose response was lost has an unknown outcome", async () => {
-  const late = { code: "OUTCOME_UNKNOWN", message: "the change is not decided yet" };
-  await expect(rejection(503, late)).rejects.toMatchObject({ isOutcomeUnknown: true });
-  await expect(rejection(409, late)).rejects.toMatchObject({ isOutcomeUnknown: false });
-  vi.stubGlobal("fetch", () => Promise.reject(new DOMException("signal timed out")));
-  const lost = { isOutcomeUnknown: true, message: "The node did not respond." };
-  await expect(changeMember({ action: "remove", node: 2 })).rejects.toMatchObject(lost);
-  await expect(planRemoval(2)).rejects.toMatchObject({ isOutcomeUnknown: false });
+test("a membership request is retried during an election", async () => {
+  const responses = [unavailable("the cluster has no leader")()];
+  const drain = () => changeMember({ action: "drain", node: 2, undo: false });
+  expect(await outcomeOf(drain, () => responses.pop() ?? Response.json({}))).toBeUndefined();
+});
+
+test("a membership request whose responses are lost has an unknown outcome", async () => {
+  const lose = (): never => {
+    throw new TypeError("Failed to fetch");
+  };
+  const remove = () => changeMember({ action: "remove", node: 2 });
+  expect(await outcomeOf(remove, lose)).toMatchObject({ isOutcomeUnknown: true });
+  expect(await outcomeOf(() => planRemoval(2), lose)).toMatchObject({ isOutcomeUnknown: false });
+});
+
+test("the list names the console of a leader that is too old for forwarding", async () => {
+  const list = () => listMembers(new AbortController().signal);
+  expect(await outcomeOf(list, unavailable("not the leader"), "0.1.0")).toMatchObject({
+    kind: "elsewhere",
+    leaderUrl: "http://leader:9324",
+  });
 });

@@ -1,17 +1,23 @@
-/** The console's client for the membership API: plain JSON at `/members`, which any node forwards to the leader. */
-import { authorizationOf } from "@kqueuey/contract";
+/** Adapts the shared admin client to the cluster page. Its calls go to the node that serves the page. */
+import {
+  type AdminClient,
+  adminClientOn,
+  type ClusterMember,
+  type RemovalPlan,
+} from "@kqueuey/client/admin";
+import { authorizationOf, KQueueyError } from "@kqueuey/contract";
 import { sentence } from "../text/format.ts";
 import { accessKey } from "./clients.ts";
 
+export type { RemovalPlan };
+
+/** A membership change may have to wait for another change or for an election. */
+const CHANGE_TIMEOUT_MS = 30_000;
+/** The list is polled, so it gives up sooner. */
+const LIST_TIMEOUT_MS = 4_000;
+
 /** A cluster member as the leader sees it. */
-export interface Member {
-  readonly id: number;
-  readonly role: string;
-  readonly healthy: boolean;
-  readonly drained: boolean;
-  /** The replication lag in log entries. */
-  readonly behind: number;
-}
+export type Member = Pick<ClusterMember, "id" | "role" | "healthy" | "drained" | "behind">;
 
 /** Whether the cluster's feature level (the version of the replicated features that all nodes use) can be raised. */
 export interface NextLevel {
@@ -27,8 +33,6 @@ type FailedResponse =
       readonly kind: "elsewhere";
       readonly leaderUrl: string | undefined;
       readonly message: string;
-      /** The request was received and may still take effect. */
-      readonly isOutcomeUnknown?: boolean;
     }
   | { readonly kind: "rejected"; readonly message: string };
 
@@ -44,17 +48,18 @@ export type MemberRequest =
 
 /** Fetches the members and the state of the feature level. */
 export async function listMembers(signal: AbortSignal): Promise<MembersResponse> {
-  const result = await callMembersApi({ signal });
-  if (result.kind !== "ok") return result;
-  const { next, missing } = result.body;
-  return {
-    kind: "members",
-    members: listOf(result.body["nodes"]).map(memberOf),
-    level: {
-      next: typeof next === "number" ? next : undefined,
-      missing: listOf(missing).map(Number),
-    },
-  };
+  try {
+    const options = { signal, timeoutMs: LIST_TIMEOUT_MS };
+    const { nodes, next, missing } = await admin().listMembers(options);
+    return { kind: "members", members: nodes, level: { next, missing } };
+  } catch (error) {
+    if (!KQueueyError.is(error) || signal.aborted) throw error;
+    const message = sentence(error.message);
+    if (!error.retryable) return { kind: "rejected", message };
+    const { nodeUrl } = error.details;
+    const isLink = typeof nodeUrl === "string" && /^https?:/.test(nodeUrl);
+    return { kind: "elsewhere", leaderUrl: isLink ? nodeUrl : undefined, message };
+  }
 }
 
 /** A membership request failed, or its outcome is unknown. */
@@ -70,103 +75,40 @@ export class MemberRequestError extends Error {
 
 /** Sends a change request. Throws a `MemberRequestError` if it failed or its outcome is unknown. */
 export async function changeMember(request: MemberRequest): Promise<void> {
-  await post(request);
-}
-
-/** The effect that removing a node would have. */
-export interface RemovalPlan {
-  readonly does: string;
-  /** The number of voters afterwards. `mayFailAfter` is how many failures they can tolerate. */
-  readonly votersAfter: number;
-  readonly mayFailAfter: number;
+  await sendChange(request).catch(rethrow);
 }
 
 /** Performs a dry run of a removal. Throws with the reason if the node cannot be removed. */
-export async function planRemoval(node: number): Promise<RemovalPlan> {
-  const { does, votersAfter, mayFailAfter } = await post({ action: "remove", node, dryRun: true });
-  return {
-    does: String(does),
-    votersAfter: Number(votersAfter),
-    mayFailAfter: Number(mayFailAfter),
-  };
+export function planRemoval(node: number): Promise<RemovalPlan> {
+  return admin().removeMember(node, { dryRun: true }).catch(rethrow);
 }
 
-async function post(request: MemberRequest & { readonly dryRun?: true }): Promise<JsonObject> {
-  const result = await callMembersApi({ method: "POST", body: JSON.stringify(request) }).catch(
-    () => undefined,
-  );
-  if (result === undefined)
-    throw new MemberRequestError("the node did not respond", request.dryRun !== true);
-  if (result.kind === "ok") return result.body;
-  const isOutcomeUnknown = result.kind === "elsewhere" && result.isOutcomeUnknown === true;
-  throw new MemberRequestError(result.message, isOutcomeUnknown);
+function sendChange(request: MemberRequest): Promise<unknown> {
+  switch (request.action) {
+    case "transfer":
+      return admin().transferLeadership(request.node);
+    case "remove":
+      return admin().removeMember(request.node);
+    case "drain":
+      return admin().drainMember(request.node, { undo: request.undo });
+  }
 }
 
-type JsonObject = Readonly<Record<string, unknown>>;
+function rethrow(error: unknown): never {
+  const { message, details } = KQueueyError.from(error);
+  throw new MemberRequestError(message, details["mayHaveHappened"] === true);
+}
 
-/** The request timeout. A membership change may have to wait for another change or for an election. */
-const TIMEOUT_MS = 30_000;
-
-async function callMembersApi({
-  signal,
-  ...init
-}: RequestInit): Promise<{ readonly kind: "ok"; readonly body: JsonObject } | FailedResponse> {
+/** Creates a client for one call, because the access key and the cluster behind this address can both change. */
+function admin(): AdminClient {
   const key = accessKey.get();
-  const headers = {
-    "content-type": "application/json",
-    ...(key === undefined ? {} : { authorization: authorizationOf(key) }),
-  };
-  const ends = AbortSignal.timeout(TIMEOUT_MS);
-  const response = await fetch("/members", {
-    ...init,
-    signal: signal ? AbortSignal.any([signal, ends]) : ends,
-    headers,
-    credentials: "omit",
-    cache: "no-store",
+  return adminClientOn({
+    endpoints: [location.origin],
+    authorization: key && authorizationOf(key),
+    discover: false,
+    timeoutMs: CHANGE_TIMEOUT_MS,
+    // Omitting credentials stops the browser from showing its own password dialog on a 401.
+    fetch: (url, init) =>
+      fetch(url, { ...init, credentials: "omit", cache: "no-store", redirect: "error" }),
   });
-  const body = recordOf(parse(await response.text()));
-  if (response.ok) return { kind: "ok", body };
-  const { leader } = body;
-  if (response.status === 421) {
-    const leaderUrl = typeof leader === "string" ? leader : undefined;
-    return {
-      kind: "elsewhere",
-      leaderUrl,
-      message: "This node could not forward the request to the leader. Try again.",
-    };
-  }
-  const message = typeof body["message"] === "string" ? body["message"] : undefined;
-  if (response.status === 503 || response.status === 504) {
-    const isOutcomeUnknown = body["code"] === "OUTCOME_UNKNOWN";
-    const why = message ?? "The cluster has no leader.";
-    return { kind: "elsewhere", leaderUrl: undefined, message: why, isOutcomeUnknown };
-  }
-  return { kind: "rejected", message: message ?? "Your access key lacks the admin right." };
-}
-
-function memberOf(value: unknown): Member {
-  const { id, role, healthy, drained, behind } = recordOf(value);
-  return {
-    id: Number(id),
-    role: String(role),
-    healthy: healthy === true,
-    drained: drained === true,
-    behind: Number(behind),
-  };
-}
-
-function listOf(value: unknown): readonly unknown[] {
-  return Array.isArray(value) ? value : [];
-}
-
-function recordOf(value: unknown): JsonObject {
-  return typeof value === "object" && value !== null ? { ...value } : {};
-}
-
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -8,7 +8,8 @@ import type { MonotonicMs } from "@kqueuey/base";
 import { NODE_HEADER, STREAM_PATH } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
 import { ACCESS_PATH_PREFIX, createAccessHandler } from "../api/admin/access-handler.ts";
-import { createBackupHandler } from "../api/admin/backup-handler.ts";
+import { type GuardedHandler, registerAdminService } from "../api/admin/admin-service.ts";
+import { createBackupHandler, createBackupRecordHandler } from "../api/admin/backup-handler.ts";
 import {
   CONSOLE_FOLDERS,
   createConsoleHandler,
@@ -50,7 +51,7 @@ import { connectionsFor, descriptorsMax } from "../host/descriptors.ts";
 import { nodeDigests } from "../host/digests.ts";
 import { CrossOriginPolicy } from "../http/cross-origin.ts";
 import type { PlainHandler, RequestHead } from "../http/exchange.ts";
-import { credentialsOf, guardPlain, guardRaw, guardUpgrade } from "../http/guard.ts";
+import { credentialsOf, type Guard, guardPlain, guardRaw, guardUpgrade } from "../http/guard.ts";
 import { type Certificate, createListener, type Listener } from "../http/listener.ts";
 import type { NodeHandler } from "../http/node-types.ts";
 import { Origins } from "../http/origin.ts";
@@ -240,12 +241,15 @@ export class ClientPort {
 
   #routes(): Routes {
     const { health, logger } = this.#deps;
-    const { access, keys } = this.#deps.access;
+    const { access } = this.#deps.access;
     const { nodeId, requestBodyBytesMax } = this.#config;
+    const admin = this.#adminHandlers();
+    const adminService = { handlers: this.#serviceHandlers(admin), leader: this.#leader };
     const rpc = createConnectHandler(this.#broker, {
       bodyBytesMax: requestBodyBytesMax,
       bodyBytesInFlightMax: RPC_BODY_BYTES_MAX,
       stopping: this.#stopping.signal,
+      registerMore: (router, run) => registerAdminService(router, run, adminService),
       onFault: (error, method, requestId) =>
         logger.error("rpc.fault", { requestId, method, error }),
       // Streaming responses are long-lived, so the caller is authenticated again for each message.
@@ -257,15 +261,12 @@ export class ClientPort {
       (caller, ...upgrade) => this.#stream.upgrade(...upgrade, caller),
     );
     const { settings } = this.#deps;
-    const probes = createHealthHandlers({ nodeId, ...health }, this.#internalBroker);
-    const handlers = new Map<GuardedPath, PlainHandler | NodeHandler>([
-      ...probes,
-      ...this.#adminHandlers(),
-      [ACCESS_PATH_PREFIX, createAccessHandler(keys, access)],
-    ]);
+    const identity = (): string | undefined => clusterIdentity(settings);
+    const probes = createHealthHandlers({ nodeId, identity, ...health }, this.#internalBroker);
+    const handlers = new Map<GuardedPath, PlainHandler | NodeHandler>([...probes, ...admin]);
     return {
       requests: [
-        wrongClusterRoute(() => clusterIdentity(settings)),
+        wrongClusterRoute(identity),
         pathPrefix(RPC_PATH_PREFIX, rpc),
         ...withSqsRoutes(this.#makeSqs(), [
           ...[...handlers].map(([path, handler]) => this.#guarded(path, handler)),
@@ -285,7 +286,8 @@ export class ClientPort {
   #adminHandlers(): [GuardedPath, PlainHandler | NodeHandler][] {
     const { engine, relay, settings } = this.#deps;
     const self = this.#config.nodeId;
-    const deps = { relay, self, leader: () => engine.replica(CATALOGUE)?.role.leader ?? 0 };
+    const { access, keys } = this.#deps.access;
+    const deps = { relay, self, leader: this.#leader };
     const members = this.#membersHandlerDeps();
     const metrics = createMetricsHandler((...selection) => this.#exposeMetrics(...selection));
     const lost = createLostHandler(() => engine.replica(CATALOGUE));
@@ -300,7 +302,33 @@ export class ClientPort {
       ["/backup", namedBackup],
       ["/members", forwardToLeader("/members", createMembersHandler(members), deps)],
       ["/join", forwardToLeader("/join", createJoinHandler(members), deps)],
+      [ACCESS_PATH_PREFIX, createAccessHandler(keys, access)],
     ];
+  }
+
+  readonly #leader = (): number => this.#deps.engine.replica(CATALOGUE)?.role.leader ?? 0;
+
+  /** The handlers that `AdminService` calls, guarded and audited exactly as their HTTP routes are. */
+  #serviceHandlers(
+    admin: readonly [GuardedPath, PlainHandler | NodeHandler][],
+  ): ReadonlyMap<string, GuardedHandler> {
+    const { access } = this.#deps.access;
+    const guardFor = (path: GuardedPath): Guard => access.guardFor(PATH_PERMISSIONS[path]);
+    const handlers = new Map<string, GuardedHandler>();
+    for (const [path, handler] of admin) {
+      if (typeof handler === "function") continue;
+      handlers.set(path, { guard: guardFor(path), handler: this.#audited(path, handler) });
+    }
+    return handlers.set("/backup", {
+      guard: auditAdmissions(guardFor("/backup"), access),
+      handler: createBackupRecordHandler(this.#deps),
+    });
+  }
+
+  #audited(path: GuardedPath, handler: PlainHandler): PlainHandler {
+    const isAdmin = PATH_PERMISSIONS[path] === "admin";
+    const audit = MEMBERSHIP_AUDITS[path] ?? (isAdmin ? auditMutations : undefined);
+    return audit?.(handler, this.#deps.access.access) ?? handler;
   }
 
   #membersHandlerDeps(): MembersHandlerDeps {
@@ -310,8 +338,7 @@ export class ClientPort {
 
   #guarded(path: GuardedPath, handler: PlainHandler | NodeHandler): PlainRoute | RawRoute {
     const { access } = this.#deps.access;
-    const permission = PATH_PERMISSIONS[path];
-    const guard = access.guardFor(permission);
+    const guard = access.guardFor(PATH_PERMISSIONS[path]);
     const matches = (head: RequestHead): boolean => head.path.startsWith(path);
     if (typeof handler === "function") {
       const isExactPath = (head: RequestHead): boolean => head.path === path;
@@ -319,8 +346,7 @@ export class ClientPort {
       const audited = auditAdmissions(guard, access);
       return guardRaw(route, (request) => audited(credentialsOf(request, this.#origins)));
     }
-    const audit = MEMBERSHIP_AUDITS[path] ?? (permission === "admin" ? auditMutations : undefined);
-    const audited = audit?.(handler, access) ?? handler;
+    const audited = this.#audited(path, handler);
     if (!path.endsWith("/")) return guardPlain(exactPath(path, audited), guard);
     return guardPlain({ kind: "plain", matches, handler: audited }, guard);
   }

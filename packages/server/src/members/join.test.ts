@@ -19,7 +19,7 @@ function emptyDirectory(): string {
   return directory;
 }
 
-test("a joining node retries after 429, 502 and 504 responses", async () => {
+test("a joining node retries after 429, 502 and 504 responses, and during an election", async () => {
   const flags = {
     join: "http://balancer.example",
     token: "kqj_word",
@@ -28,6 +28,9 @@ test("a joining node retries after 429, 502 and 504 responses", async () => {
   };
   const { config } = loadConfig({ flags, env: {}, readFile: () => "" });
   const responses = [429, 502, 504].map((status) => new Response("<h1>Later</h1>", { status }));
+  for (const code of ["UNAVAILABLE", "OUTCOME_UNKNOWN"]) {
+    responses.push(Response.json({ code, message: "no leader" }, { status: 503 }));
+  }
   const welcome = { clusterId: "orders", nodeId: 4, members: [] };
   vi.stubGlobal("fetch", async () => responses.shift() ?? Response.json(welcome));
   expect(await joinCluster(config)).toMatchObject({ clusterId: "orders", nodeId: 4 });

@@ -1,33 +1,27 @@
 /** Tests listing and discarding lost messages with `kqueuey cluster lost`. */
 import type { RequestListener } from "node:http";
-import { NODE_HEADER } from "@kqueuey/contract";
-import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { text } from "node:stream/consumers";
+import { expect, onTestFinished, test } from "vitest";
 import { type CommandLine, setUp } from "../../testing/command-line.ts";
-import { startHttpNode } from "../../testing/http-node.ts";
+import { startAdminNode } from "../../testing/http-node.ts";
 
 const LOST = { queue: "orders", messageId: "a-uuid", entry: 7, offset: 30 };
 
-afterEach(() => vi.unstubAllGlobals());
-
-/** Runs the command against three stubbed nodes, of which node 2 is the leader. Also returns their requests. */
+/** Runs the command against three stubbed nodes, of which node 1 is the leader. Also returns their requests. */
 async function run(messages: readonly object[], ...args: string[]) {
   const requests: string[] = [];
-  vi.stubGlobal("fetch", async (url: URL, init: RequestInit) => {
-    requests.push(`${init.method ?? "GET"} ${url.href} ${init.body ?? ""}`.trim());
-    return Response.json(
-      { isLeader: true, count: messages.length, messages },
-      { headers: { [NODE_HEADER]: url.searchParams.get("node") ?? "" } },
-    );
-  });
-  const t = setUp();
-  const nodes = [1, 2, 3].map((id) => ({ clientUrl: `http://node-${id}:9324` }));
-  t.spy.stubStatus(nodes, { leader: 2 });
-  return { ...(await t.run("cluster", "lost", "-e", "proxy:9324", ...args)), requests };
+  const t = await withLeader((request, response) => {
+    void text(request).then((body) => {
+      requests.push(`${request.url?.split("/").at(-1)} ${body}`);
+      response.end(JSON.stringify({ count: messages.length, messages }));
+    });
+  }, 3);
+  return { ...(await t.run("cluster", "lost", ...args)), requests };
 }
 
-/** A command line whose cluster has one node with this HTTP handler. */
-async function withLeader(handler: RequestListener): Promise<CommandLine> {
-  const { url: clientUrl, close } = await startHttpNode(handler);
+/** A command line whose cluster's nodes have this HTTP handler. */
+async function withLeader(handler: RequestListener, size = 1): Promise<CommandLine> {
+  const { url: clientUrl, close } = await startAdminNode(handler, size);
   onTestFinished(close);
   const t = setUp({ env: { KQUEUEY_ENDPOINT: clientUrl } });
   t.spy.stubStatus([{ clientUrl }]);
@@ -42,7 +36,7 @@ test("cluster lost lists the lost messages that the leader reports", async () =>
   const { code, out, requests } = await run([LOST]);
   expect(code).toBe(0);
   expect(out).toBe("1 lost\n\nQUEUE   MESSAGE ID\norders  a-uuid\n");
-  expect(requests).toEqual(["GET http://proxy:9324/lostz?node=2"]);
+  expect(requests).toEqual(["ListLostMessages {}"]);
 });
 
 test.each(["--discard", "--give-up"])(
@@ -50,10 +44,9 @@ test.each(["--discard", "--give-up"])(
   async (flag) => {
     const { out, requests } = await run([LOST], flag, "--json");
     expect(JSON.parse(out)).toEqual({ count: 1, discarded: 1, givenUp: 1, messages: [LOST] });
-    const request = '{"messages":[{"entry":7,"offset":30}]}';
-    expect(requests.slice(1)).toEqual(
-      [2, 1, 3].map((id) => `POST http://proxy:9324/lostz?node=${id} ${request}`),
-    );
+    const request = 'DiscardLostMessages {"messages":[{"entry":"7","offset":30}]';
+    expect(requests[1]).toBe(`${request}}`);
+    expect(requests.slice(2).sort()).toEqual([2, 3].map((id) => `${request},"node":${id}}`));
   },
 );
 
@@ -70,19 +63,13 @@ test("cluster lost --discard sends no discard request when no message is lost", 
 });
 
 test.each([
-  [
-    "is no longer the leader",
-    respondWith(200, '{"isLeader":false,"count":0,"messages":[]}'),
-    4,
-    "try again",
-  ],
   ["requires an access key", respondWith(401, "no credentials"), 5, "UNAUTHENTICATED"],
   ["denies access", respondWith(403, "the admin right is missing"), 5, "ACCESS_DENIED"],
 ])(
   "cluster lost fails instead of listing nothing when the node %s",
-  async (_, handler, code, text) => {
+  async (_, handler, code, error) => {
     const result = await (await withLeader(handler)).run("cluster", "lost");
-    expect(result).toMatchObject({ code, out: "", err: expect.stringContaining(text) });
+    expect(result).toMatchObject({ code, out: "", err: expect.stringContaining(error) });
   },
 );
 

@@ -2,12 +2,14 @@
  * `kqueuey cluster invite|replace|remove|drain|transfer|upgrade`: changes a running cluster's membership, its leader,
  * or its feature level (the version of the replicated features that all nodes have agreed to use).
  */
+
+import type { AdminClient, ClusterMember } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { Option } from "commander";
 import { countParser, parseDuration } from "../../args/values.ts";
+import { adminFor } from "../../cluster/admin-command.ts";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
-import { type ClusterNode, callMembersApi, listNodes } from "../../cluster/members-api.ts";
 import type { CliContext } from "../../environment.ts";
 import { CLEAR_LINE, truncateToScreen } from "../../render/progress.ts";
 import { shellWord } from "../../render/shell-word.ts";
@@ -47,7 +49,7 @@ export function addClusterInvite(parent: Command, context: CliContext): void {
   ]).action(async (options: InviteOptions & { readonly revoke?: number }) => {
     const { revoke } = options;
     if (revoke === undefined) return invite(context, options, undefined);
-    await callMembersApi(context, options, { action: "revoke", node: revoke });
+    await adminFor(context, options).revokeInvitation(revoke, { signal: context.signal });
     const text = `node ${revoke} has no valid invitation any more\n`;
     print(context, options, { json: { node: revoke, revoked: true }, text });
   });
@@ -104,7 +106,7 @@ export function addClusterDrain(parent: Command, context: CliContext): void {
   addClusterOptions(command, ["kqueuey cluster drain 2", "kqueuey cluster drain 2 --undo"]).action(
     async (drained: number, options: ClusterOptions & { readonly undo?: boolean }) => {
       const undo = options.undo === true;
-      await callMembersApi(context, options, { action: "drain", node: drained, undo });
+      await adminFor(context, options).drainMember(drained, { undo, signal: context.signal });
       const next = undo
         ? `node ${drained} is back in service`
         : `node ${drained} is drained and can be stopped; --undo returns it to service`;
@@ -124,7 +126,7 @@ export function addClusterTransfer(parent: Command, context: CliContext): void {
     .argument("<node>", "id of the new leader (see kqueuey cluster nodes)", node);
   addClusterOptions(command, ["kqueuey cluster transfer 2"]).action(
     async (to: number, options: ClusterOptions) => {
-      await callMembersApi(context, options, { action: "transfer", node: to });
+      await adminFor(context, options).transferLeadership(to, { signal: context.signal });
       print(context, options, { json: { leader: to }, text: `node ${to} is the leader\n` });
     },
   );
@@ -142,10 +144,10 @@ export function addClusterUpgrade(parent: Command, context: CliContext): void {
     );
   addClusterOptions(command, ["kqueuey cluster upgrade"]).action(
     async (options: ClusterOptions) => {
-      const { level } = await callMembersApi(context, options, { action: "upgrade" });
+      const { level } = await adminFor(context, options).upgradeCluster({ signal: context.signal });
       print(context, options, {
         json: { level },
-        text: `the cluster is at feature level ${String(level)}\n`,
+        text: `the cluster is at feature level ${level}\n`,
       });
     },
   );
@@ -162,19 +164,15 @@ async function invite(
   options: InviteOptions,
   replaces: number | undefined,
 ): Promise<void> {
-  const { nodes } = await listNodes(context, options);
-  const request = { action: "invite", lastsMs: options.expires, ...(replaces && { replaces }) };
-  const { token, nodeId, endsMs, flags } = await callMembersApi(context, options, request);
-  const ends = formatTime(Number(endsMs));
+  const admin = adminFor(context, options);
+  const { signal } = context;
+  const { nodes } = await admin.listMembers({ signal });
+  const request = { lastsMs: options.expires, replaces, signal };
+  const { token, nodeId, endsMs, flags } = await admin.inviteMember(request);
+  const ends = formatTime(endsMs);
   // In a clone of the repository the program is only available through npx.
   const program = context.env["npm_command"] === "exec" ? "npx kqueuey" : "kqueuey";
-  const newNode = {
-    program,
-    token: String(token),
-    id: Number(nodeId),
-    replaces,
-    flags: Array.isArray(flags) ? flags.map(String) : [],
-  };
+  const newNode = { program, token, id: nodeId, replaces, flags };
   const { command, notes } = joinCommand(nodes, newNode);
   const replacement = replaces === undefined ? "" : ` and replaces node ${replaces}`;
   const first = `Run this on the new machine before ${ends}; it joins as node ${nodeId}${replacement}:`;
@@ -189,7 +187,7 @@ async function invite(
   print(context, options, { json, text });
   if (options.follow !== true) return;
   try {
-    await waitForVoter(context, options, Number(nodeId));
+    await waitForVoter(context, options, admin, nodeId);
   } catch (error) {
     if (context.errIsTerminal === true) context.err(CLEAR_LINE);
     throw error;
@@ -200,6 +198,7 @@ async function invite(
 async function waitForVoter(
   context: CliContext,
   options: InviteOptions,
+  admin: AdminClient,
   id: number,
 ): Promise<void> {
   const isTerminal = context.errIsTerminal === true;
@@ -212,7 +211,7 @@ async function waitForVoter(
     lastStep = step;
   };
   for (;;) {
-    const { nodes } = await listNodes(context, options);
+    const { nodes } = await admin.listMembers({ signal: context.signal });
     const node = nodes.find((each) => each.id === id);
     if (node === undefined && context.nowMs() > deadlineMs) {
       const next = "create another with kqueuey cluster invite";
@@ -237,7 +236,7 @@ async function waitForVoter(
  * it has a HOST placeholder.
  */
 function joinCommand(
-  nodes: readonly ClusterNode[],
+  nodes: readonly ClusterMember[],
   newNode: {
     readonly program: string;
     readonly token: string;
@@ -295,11 +294,11 @@ function flagLines(words: readonly string[]): readonly string[] {
 
 /** Returns the zone with the fewest nodes, or undefined if the nodes have no zones. */
 function emptiestZone(
-  nodes: readonly ClusterNode[],
+  nodes: readonly ClusterMember[],
   replaced: number | undefined,
 ): string | undefined {
   const counts = new Map<string, number>();
-  for (const { id, zone = "" } of nodes) {
+  for (const { id, zone } of nodes) {
     if (zone !== "") counts.set(zone, (counts.get(zone) ?? 0) + (id === replaced ? 0 : 1));
   }
   return [...counts].sort(([, one], [, other]) => one - other)[0]?.[0];
@@ -316,18 +315,16 @@ async function remove(
   removed: number,
 ): Promise<void> {
   const dryRun = options.dryRun === true;
-  const response = await callMembersApi(context, options, {
-    action: "remove",
-    node: removed,
-    dryRun,
-  });
-  const { votersAfter, mayFailAfter, risk } = response;
-  const voters = votersAfter === 1 ? "one voter is" : `${String(votersAfter)} voters are`;
+  const { votersAfter, mayFailAfter, risk } = await adminFor(context, options).removeMember(
+    removed,
+    { dryRun, signal: context.signal },
+  );
+  const voters = votersAfter === 1 ? "one voter is" : `${votersAfter} voters are`;
   const tolerance =
-    mayFailAfter === 0 ? "none of them may fail" : `${String(mayFailAfter)} of them may fail`;
+    mayFailAfter === 0 ? "none of them may fail" : `${mayFailAfter} of them may fail`;
   const verb = dryRun ? "would remove" : "removed";
   const text = `${verb} node ${removed}: ${voters} left, and ${tolerance} without an interruption\n`;
-  const warning = typeof risk === "string" ? `${risk}\n` : "";
+  const warning = risk === undefined ? "" : `${risk}\n`;
   const json = { node: removed, dryRun, votersAfter, mayFailAfter, risk: risk ?? null };
   print(context, options, { json, text: text + warning });
 }

@@ -1,7 +1,9 @@
 /** `kqueuey cluster nodes`: lists the cluster's members as the leader sees them. */
+
+import type { ClusterMember, OpenInvitation } from "@kqueuey/client";
 import type { Command } from "commander";
+import { adminFor } from "../../cluster/admin-command.ts";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
-import { type ClusterNode, listNodes, type OpenInvitation } from "../../cluster/members-api.ts";
 import type { CliContext } from "../../environment.ts";
 import { formatRole } from "../../render/role.ts";
 import { formatCount, formatTime, renderTable } from "../../render/table.ts";
@@ -19,7 +21,8 @@ export function addClusterNodes(parent: Command, context: CliContext): void {
     "kqueuey cluster nodes",
     "kqueuey cluster nodes --json | jq '.nodes[] | select(.healthy | not).id'",
   ]).action(async (options: ClusterOptions) => {
-    const { nodes, invitations, level, next, risk } = await listNodes(context, options);
+    const members = await adminFor(context, options).listMembers({ signal: context.signal });
+    const { nodes, invitations, level, next, risk } = members;
     const advice = next === undefined ? "" : upgradeHint(level, next);
     const warning = risk === undefined ? "" : `\n${risk}\n`;
     const json = { nodes, invitations, level, nextLevel: next ?? null, risk: risk ?? null };
@@ -51,8 +54,8 @@ export function upgradeHint(level: number, next: number): string {
 }
 
 /** Renders the members as a table. */
-export function renderNodes(nodes: readonly ClusterNode[]): string {
-  const hasZones = nodes.some(({ zone = "" }) => zone !== "");
+export function renderNodes(nodes: readonly ClusterMember[]): string {
+  const hasZones = nodes.some(({ zone }) => zone !== "");
   const columns = [
     { title: "node", align: "right" },
     { title: "role" },
@@ -67,7 +70,7 @@ export function renderNodes(nodes: readonly ClusterNode[]): string {
     node.drained ? `${formatRole(node)}, drained` : formatRole(node),
     node.healthy ? "yes" : "NO",
     formatCount(node.behind),
-    ...(hasZones ? [node.zone ?? ""] : []),
+    ...(hasZones ? [node.zone] : []),
     node.clientUrl,
     node.peerAddress,
   ]);

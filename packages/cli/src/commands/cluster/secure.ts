@@ -1,7 +1,7 @@
 /** `kqueuey cluster secure`: enables authentication on a running cluster and creates the administrator's access key. */
 import { randomBytes } from "node:crypto";
 import type { Command } from "commander";
-import { callAccessApi } from "../../cluster/access-api.ts";
+import { adminFor, withRecoveryAdvice } from "../../cluster/admin-command.ts";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import { targetOf } from "../../contexts/target.ts";
 import type { CliContext } from "../../environment.ts";
@@ -29,10 +29,16 @@ export function addClusterSecure(parent: Command, context: CliContext): void {
     // The secret is generated here, not by the server. If the server generated it and the response were lost,
     // authentication would be enabled with a secret that the operator does not have.
     const secret = randomBytes(SECRET_BYTES).toString("base64url");
-    const body = { id: options.key, secret };
-    const lostResponseAdvice = recoveryAdvice(options.key, secret);
-    const request = { method: "POST", path: "secure", body, lostResponseAdvice } as const;
-    const key = await callAccessApi(context, options, request);
+    const call = adminFor(context, options).secureCluster(options.key, {
+      secret,
+      signal: context.signal,
+    });
+    const key = await withRecoveryAdvice(
+      context,
+      options,
+      recoveryAdvice(options.key, secret),
+      call,
+    );
     const isPlaintext = targetOf(context, options).endpoints.some((url) => !/^https:/.test(url));
     const text = `Authentication is now required on every node.\n\n${renderNewKey(key)}\n${NEXT_STEP}${isPlaintext ? PLAINTEXT_WARNING : ""}`;
     print(context, options, { json: key, text });

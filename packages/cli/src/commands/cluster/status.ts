@@ -1,6 +1,7 @@
 /** `kqueuey cluster status`: shows the leader and each node's health. */
 import type { ClusterStatus } from "@kqueuey/client";
 import type { Command } from "commander";
+import { adminFor } from "../../cluster/admin-command.ts";
 import {
   addClusterOptions,
   type ClusterOptions,
@@ -8,7 +9,6 @@ import {
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
-import { listNodes } from "../../cluster/members-api.ts";
 import type { CliContext } from "../../environment.ts";
 import { EXIT_CODE } from "../../errors/exit-code.ts";
 import { formatRole } from "../../render/role.ts";
@@ -18,6 +18,9 @@ import { upgradeHint } from "./nodes.ts";
 interface Options extends ClusterOptions {
   readonly check?: boolean;
 }
+
+/** It is shorter than the second after which a waiting call prints a notice. */
+const ADVICE_TIMEOUT_MS = 900;
 
 /** Registers `kqueuey cluster status`. */
 export function addClusterStatus(parent: Command, context: CliContext): void {
@@ -55,7 +58,9 @@ async function clusterStatus(context: CliContext, options: Options): Promise<voi
  * because the access key may lack the right to list members.
  */
 async function levelAdvice(context: CliContext, options: Options): Promise<string> {
-  const members = await listNodes(context, { ...options, timeout: 1_000 }).catch(() => undefined);
+  const members = await adminFor(context, options)
+    .listMembers({ timeoutMs: ADVICE_TIMEOUT_MS, signal: context.signal })
+    .catch(() => undefined);
   return members?.next === undefined ? "" : upgradeHint(members.level, members.next);
 }
 

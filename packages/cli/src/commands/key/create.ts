@@ -1,7 +1,7 @@
 /** `kqueuey key create`: creates an access key with rights and limits. */
 import type { Command } from "commander";
 import { countParser, parseSize } from "../../args/values.ts";
-import { callAccessApi } from "../../cluster/access-api.ts";
+import { adminFor, withRecoveryAdvice } from "../../cluster/admin-command.ts";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { renderNewKey } from "./format.ts";
@@ -49,13 +49,14 @@ export function addKeyCreate(parent: Command, context: CliContext): void {
     "kqueuey key create prometheus --allow watch --json",
   ]).action(async (id: string, options: Options) => {
     const { allow, callsPerSecond, bytesPerSecond, connections, queues } = options;
-    const given = Object.entries({ callsPerSecond, bytesPerSecond, connections, queues }).filter(
-      ([, limit]) => limit !== undefined,
-    );
-    const body = { id, allow, ...(given.length > 0 ? { limits: Object.fromEntries(given) } : {}) };
-    const lostResponseAdvice = `if \`kqueuey key show ${id}\` finds the key, run \`kqueuey key rotate ${id}\` to get a new secret`;
-    const request = { method: "POST", path: "keys", body, lostResponseAdvice } as const;
-    const key = await callAccessApi(context, options, request);
+    const limits = { callsPerSecond, bytesPerSecond, connections, queues };
+    const advice = `if \`kqueuey key show ${id}\` finds the key, run \`kqueuey key rotate ${id}\` to get a new secret`;
+    const call = adminFor(context, options).createKey(id, {
+      allow,
+      limits,
+      signal: context.signal,
+    });
+    const key = await withRecoveryAdvice(context, options, advice, call);
     print(context, options, { json: key, text: renderNewKey(key) });
   });
 }

@@ -1,14 +1,14 @@
 /** Formats access keys, their rights and their limits for output. */
-import type { AccessResponse } from "../../cluster/access-api.ts";
+import type { AccessKeyInfo, NewAccessKey } from "@kqueuey/client";
 
 /** Renders a newly created secret, which is shown only this once, with usage instructions. */
-export function renderNewKey(key: AccessResponse): string {
+export function renderNewKey(key: NewAccessKey): string {
   const { id, secret, oldSecretUntil, sealed, auth } = key;
   const lines = [
     `access key  ${id}`,
     `secret      ${secret}`,
-    `rights      ${rightsOf(key).join(", ")}`,
-    ...(key["limits"] === undefined ? [] : [`limits      ${limitsOf(key)}`]),
+    `rights      ${key.allow.join(", ")}`,
+    ...(key.limits === undefined ? [] : [`limits      ${limitsOf(key)}`]),
     "",
     "The secret will not be shown again. To use the key, set",
     `  AWS SDKs      AWS_ACCESS_KEY_ID=${id} AWS_SECRET_ACCESS_KEY=${secret}`,
@@ -18,7 +18,7 @@ export function renderNewKey(key: AccessResponse): string {
   if (oldSecretUntil !== undefined) {
     lines.push("", `The old secret is valid until ${oldSecretUntil}.`);
   }
-  if (sealed === false) {
+  if (!sealed) {
     lines.push(
       "",
       "No sealingKeyFile is set, so the secret is stored unencrypted on the nodes' disks and in backups.",
@@ -33,14 +33,9 @@ export function renderNewKey(key: AccessResponse): string {
   return `${lines.join("\n")}\n`;
 }
 
-/** Returns the rights of an access key. */
-export function rightsOf({ allow }: AccessResponse): readonly string[] {
-  return Array.isArray(allow) ? allow.map(String) : [];
-}
-
 /** Formats the limits of an access key, such as "50 calls/s, 20 queues". */
-export function limitsOf({ limits }: AccessResponse): string {
-  const known = Object.entries(Object(limits)).map(
+export function limitsOf({ limits }: AccessKeyInfo): string {
+  const known = Object.entries(limits ?? {}).map(
     ([name, limit]) => `${String(limit)} ${LIMIT_UNITS[name] ?? name}`,
   );
   return known.length === 0 ? "-" : known.join(", ");

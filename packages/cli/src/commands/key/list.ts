@@ -1,12 +1,12 @@
 /** `kqueuey key list` and `kqueuey key show`: print access keys without their secrets. */
+
+import type { AccessKeyInfo } from "@kqueuey/client";
 import type { Command } from "commander";
-import { type AccessResponse, callAccessApi } from "../../cluster/access-api.ts";
+import { adminFor } from "../../cluster/admin-command.ts";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { renderTable } from "../../render/table.ts";
-import { limitsOf, rightsOf } from "./format.ts";
-
-const PAGE_KEYS = 1_000;
+import { limitsOf } from "./format.ts";
 
 /** Registers `kqueuey key list`. */
 export function addKeyList(parent: Command, context: CliContext): void {
@@ -20,18 +20,16 @@ export function addKeyList(parent: Command, context: CliContext): void {
     "kqueuey key list",
     "kqueuey key list --json | jq -r '.keys[].id'",
   ]).action(async (options: ClusterOptions) => {
-    const keys: AccessResponse[] = [];
-    for (let after = ""; ; ) {
-      // An older node ignores the parameters and returns all keys.
-      const path = `keys?limit=${PAGE_KEYS}&after=${encodeURIComponent(after)}`;
-      const { nextAfter, ...page } = await callAccessApi(context, options, { method: "GET", path });
-      for (const key of Array.isArray(page["keys"]) ? page["keys"] : []) keys.push(key);
-      if (typeof nextAfter !== "string") {
-        print(context, options, { json: { ...page, keys }, text: renderKeys(keys) });
-        return;
-      }
-      after = nextAfter;
+    const admin = adminFor(context, options);
+    const { signal } = context;
+    let page = await admin.listKeys({ signal });
+    const pages = [page.keys];
+    while (page.nextAfter !== undefined) {
+      page = await admin.listKeys({ after: page.nextAfter, signal });
+      pages.push(page.keys);
     }
+    const keys = pages.flat();
+    print(context, options, { json: { keys, auth: page.auth }, text: renderKeys(keys) });
   });
 }
 
@@ -46,14 +44,13 @@ export function addKeyShow(parent: Command, context: CliContext): void {
     .argument("<name>", "access key name");
   addClusterOptions(command, ["kqueuey key show shop"]).action(
     async (id: string, options: ClusterOptions) => {
-      const path = `keys/${encodeURIComponent(id)}`;
-      const key = await callAccessApi(context, options, { method: "GET", path });
+      const key = await adminFor(context, options).getKey(id, { signal: context.signal });
       print(context, options, { json: key, text: renderKeys([key]) });
     },
   );
 }
 
-function renderKeys(keys: readonly AccessResponse[]): string {
+function renderKeys(keys: readonly AccessKeyInfo[]): string {
   if (keys.length === 0) return "no access keys\n";
   return renderTable(
     [
@@ -65,12 +62,12 @@ function renderKeys(keys: readonly AccessResponse[]): string {
       { title: "created by" },
     ],
     keys.map((key) => [
-      String(key["id"]),
-      rightsOf(key).join(" "),
+      key.id,
+      key.allow.join(" "),
       limitsOf(key),
-      String(key["rotatedAt"] ?? key["createdAt"]),
-      String(key["oldSecretUntil"] ?? "-"),
-      String(key["createdBy"]),
+      key.rotatedAt ?? key.createdAt,
+      key.oldSecretUntil ?? "-",
+      key.createdBy,
     ]),
   );
 }

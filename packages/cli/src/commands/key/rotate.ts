@@ -1,7 +1,7 @@
 /** `kqueuey key rotate`, `revoke` and `reseal`: replace, revoke and re-encrypt the secrets of access keys. */
 import type { Command } from "commander";
 import { parseDuration } from "../../args/values.ts";
-import { callAccessApi } from "../../cluster/access-api.ts";
+import { adminFor, withRecoveryAdvice } from "../../cluster/admin-command.ts";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { renderNewKey } from "./format.ts";
@@ -30,18 +30,15 @@ export function addKeyRotate(parent: Command, context: CliContext): void {
     "kqueuey key rotate shop --keep-old 7d",
     "kqueuey key rotate shop --keep-old 0",
   ]).action(async (id: string, options: RotateOptions) => {
-    const path = `keys/${encodeURIComponent(id)}/rotate`;
-    const body = { keepOldMs: options.keepOld };
-    const lostResponseAdvice =
+    const advice =
       "rotate the key again within a minute: the secret that clients use then stays valid, and the " +
       `lost one is dropped. After that minute, if \`kqueuey key show ${id}\` shows a new secret, ` +
       "rotating again revokes the clients' secret: move them to another access key first";
-    const key = await callAccessApi(context, options, {
-      method: "POST",
-      path,
-      body,
-      lostResponseAdvice,
+    const call = adminFor(context, options).rotateKey(id, {
+      keepOldMs: options.keepOld,
+      signal: context.signal,
     });
+    const key = await withRecoveryAdvice(context, options, advice, call);
     print(context, options, { json: key, text: renderNewKey(key) });
   });
 }
@@ -57,9 +54,8 @@ export function addKeyRevoke(parent: Command, context: CliContext): void {
     .argument("<name>", "access key name");
   addClusterOptions(command, ["kqueuey key revoke shop"]).action(
     async (id: string, options: ClusterOptions) => {
-      const path = `keys/${encodeURIComponent(id)}`;
-      const response = await callAccessApi(context, options, { method: "DELETE", path });
-      print(context, options, { json: response, text: `${id} is revoked\n` });
+      const { auth } = await adminFor(context, options).revokeKey(id, { signal: context.signal });
+      print(context, options, { json: { revoked: id, auth }, text: `${id} is revoked\n` });
     },
   );
 }
@@ -73,12 +69,8 @@ export function addKeyReseal(parent: Command, context: CliContext): void {
       "Re-encrypts the secrets of all access keys with the encryption key on the first line of the node's sealingKeyFile. The other lines can then be removed. Clients are not affected.",
     );
   addClusterOptions(command, ["kqueuey key reseal"]).action(async (options: ClusterOptions) => {
-    const response = await callAccessApi(context, options, {
-      method: "POST",
-      path: "reseal",
-      body: {},
-    });
-    const text = `re-encrypted the secrets of ${String(response["resealed"])} access keys\n`;
+    const response = await adminFor(context, options).resealKeys({ signal: context.signal });
+    const text = `re-encrypted the secrets of ${response.resealed} access keys\n`;
     print(context, options, { json: response, text });
   });
 }

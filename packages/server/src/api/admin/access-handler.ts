@@ -4,7 +4,7 @@
  * without a preflight request; this prevents cross-site request forgery.
  */
 import { setImmediate } from "node:timers/promises";
-import { ERRORS, KQueueyError } from "@kqueuey/contract";
+import { ERRORS, KEY_PAGE_MAX, KQueueyError } from "@kqueuey/contract";
 import type { KeyAdmin } from "../../auth/keys/key-admin.ts";
 import { type KeyLimits, LIMIT_NAMES } from "../../auth/limits/rate-limiter.ts";
 import type { AuthMode } from "../../config/spec.ts";
@@ -17,9 +17,6 @@ export const ACCESS_PATH_PREFIX = "/access/";
 
 /** Default grace period during which the old secret keeps working after a rotation. */
 const KEEP_OLD_MS = 86_400_000;
-
-/** The maximum number of keys in one page of the list. */
-const PAGE_KEYS_MAX = 1_000;
 
 /** What the handler needs from the node's authentication. */
 export interface AccessHandlerAuth {
@@ -97,14 +94,14 @@ async function listKeys(admin: KeyAdmin, query: URLSearchParams): Promise<object
   const limit = query.get("limit");
   let after: string | undefined = query.get("after") ?? "";
   if (limit !== null) {
-    const isValid = /^[1-9]\d*$/.test(limit) && Number(limit) <= PAGE_KEYS_MAX;
+    const isValid = /^[1-9]\d*$/.test(limit) && Number(limit) <= KEY_PAGE_MAX;
     if (isValid) return admin.listPage(after, Number(limit));
-    const text = `limit must be an integer from 1 to ${PAGE_KEYS_MAX}`;
+    const text = `limit must be an integer from 1 to ${KEY_PAGE_MAX}`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
   const keys: object[] = [];
   while (after !== undefined) {
-    const page = admin.listPage(after, PAGE_KEYS_MAX);
+    const page = admin.listPage(after, KEY_PAGE_MAX);
     keys.push(...page.keys);
     after = page.nextAfter;
     await setImmediate();

@@ -18,6 +18,7 @@ import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
 import type { HostClock } from "../../host/clock.ts";
+import type { PlainHandler, PlainResponse } from "../../http/exchange.ts";
 import type { NodeHandler, NodeResponse } from "../../http/node-types.ts";
 
 /** A client that reads nothing for this long is treated as disconnected. */
@@ -45,7 +46,10 @@ export function createBackupHandler(
   return (request, response) => {
     const { searchParams } = new URL(request.url ?? "", "http://node");
     if (request.method === "POST") {
-      void handleRecordRequest({ engine, settings }, searchParams, response);
+      void handleRecordRequest({ engine, settings }, searchParams).then((result) => {
+        response.writeHead(result.status, result.headers);
+        response.end(result.body);
+      });
       return;
     }
     const from = Number(searchParams.get("from") ?? 0);
@@ -86,11 +90,15 @@ interface BackupRecordDeps {
 /** The cluster feature level needed to record backups. Nodes of older versions would list the record as a queue. */
 const BACKUP_RECORD_LEVEL = 2;
 
+/** Creates a plain handler for `POST /backup` alone. */
+export function createBackupRecordHandler(deps: BackupRecordDeps): PlainHandler {
+  return { handle: ({ query }) => handleRecordRequest(deps, new URLSearchParams(query)) };
+}
+
 async function handleRecordRequest(
   { engine, settings }: BackupRecordDeps,
   parameters: URLSearchParams,
-  response: NodeResponse,
-): Promise<void> {
+): Promise<PlainResponse> {
   try {
     if ((engine.replica(CATALOGUE)?.machine.level ?? 1) < BACKUP_RECORD_LEVEL) {
       const advice = "update all nodes, then run kqueuey cluster upgrade";
@@ -100,12 +108,10 @@ async function handleRecordRequest(
       );
     }
     await recordBackup(settings, parameters);
-    response.writeHead(204);
-    response.end();
+    return { status: 204, headers: {}, body: "" };
   } catch (error) {
     const { code, message } = KQueueyError.from(error);
-    response.writeHead(ERRORS[code].http, TEXT);
-    response.end(`${message}\n`);
+    return { status: ERRORS[code].http, headers: TEXT, body: `${message}\n` };
   }
 }
 

@@ -2,7 +2,7 @@
  * HTTP health endpoints for probes and operators: liveness (`/healthz`), readiness (`/readyz`) and this node's view of
  * the cluster (`/clusterz`). Responses are JSON and are never cached.
  */
-import { ERRORS, KQueueyError } from "@kqueuey/contract";
+import { CLUSTER_HEADER, ERRORS, KQueueyError, NO_IDENTITY } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
 import type { PlainHandler, PlainRequest, PlainResponse } from "../../http/exchange.ts";
 import { json } from "../../http/json.ts";
@@ -18,6 +18,8 @@ export interface NodeHealth {
   log(): { readonly syncs: number; readonly appliedIndex: number };
   /** The names of the active node conditions: problems that do not stop the node. */
   conditions?(): readonly string[];
+  /** The identity of the node's cluster, if the node knows it. */
+  identity?(): string | undefined;
 }
 
 type ProbePath = "/healthz" | "/readyz" | "/clusterz";
@@ -28,7 +30,7 @@ export function createHealthHandlers(
   broker: Broker,
 ): ReadonlyMap<ProbePath, PlainHandler> {
   return new Map<ProbePath, PlainHandler>([
-    ["/healthz", readOnly(async () => liveness(health))],
+    ["/healthz", readOnly(async () => withIdentity(liveness(health), health))],
     ["/readyz", readOnly(async () => readiness(health))],
     ["/clusterz", readOnly((request) => clusterStatus(broker, request))],
   ]);
@@ -46,6 +48,11 @@ function readOnly(respond: (request: PlainRequest) => Promise<PlainResponse>): P
       return { ...rejection, headers: { ...rejection.headers, allow: "GET, HEAD" } };
     },
   };
+}
+
+function withIdentity(response: PlainResponse, health: NodeHealth): PlainResponse {
+  const identity = health.identity?.() ?? NO_IDENTITY;
+  return { ...response, headers: { ...response.headers, [CLUSTER_HEADER]: identity } };
 }
 
 function liveness(health: NodeHealth): PlainResponse {

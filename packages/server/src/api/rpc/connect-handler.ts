@@ -33,6 +33,7 @@ import {
   CALLER,
   DELIVERY_TRACKER,
   type OnFault,
+  type RegisterService,
   registerServices,
 } from "./connect-services.ts";
 
@@ -50,6 +51,8 @@ export interface ConnectOptions {
   readonly onFault: OnFault;
   /** Ends streaming responses when aborted. Without it, the server never ends them. */
   readonly stopping?: AbortSignal;
+  /** Adds a service to those of the broker. */
+  readonly registerMore?: RegisterService;
   /** Authenticates the caller, or throws UNAUTHENTICATED. Without it, all callers are anonymous. */
   readonly identify?: (request: NodeRequest) => Omit<Caller, "signal">;
 }
@@ -61,8 +64,8 @@ export function createConnectHandler(broker: Broker, options: ConnectOptions): N
     readMaxBytes: options.bodyBytesMax,
     jsonOptions: JSON_OPTIONS,
   });
-  const { onFault, stopping = new AbortController().signal } = options;
-  registerServices(router, broker, { onFault, stopping });
+  const { onFault, registerMore, stopping = new AbortController().signal } = options;
+  registerServices(router, broker, { onFault, stopping, registerMore });
   const handlers = new Map<string, UniversalHandler>();
   for (const handler of router.handlers) handlers.set(handler.requestPath, handler);
   const budget = new BodyBudget(options.bodyBytesInFlightMax);

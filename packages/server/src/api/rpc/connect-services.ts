@@ -50,7 +50,7 @@ export const CALLER: ContextKey<Omit<Caller, "signal">> = createContextKey<Omit<
 export const CALL_ID: ContextKey<string> = createContextKey<string>("");
 
 /** Runs a call and converts any error that it throws into a `ConnectError`. */
-type Run = <T>(context: HandlerContext, call: (caller: Caller) => Promise<T>) => Promise<T>;
+export type Run = <T>(context: HandlerContext, call: (caller: Caller) => Promise<T>) => Promise<T>;
 
 /** Called for every unexpected error, with the request id that the client received. */
 export type OnFault = (error: unknown, method: string, requestId: string) => void;
@@ -60,13 +60,17 @@ export interface ServiceOptions {
   readonly onFault: OnFault;
   /** Ends streaming responses when aborted. */
   readonly stopping: AbortSignal;
+  readonly registerMore?: RegisterService | undefined;
 }
+
+/** Registers a service that does not call the broker. */
+export type RegisterService = (router: ConnectRouter, run: Run) => void;
 
 /** Registers the queue, inspection and cluster services on `router`. */
 export function registerServices(
   router: ConnectRouter,
   broker: Broker,
-  { onFault, stopping }: ServiceOptions,
+  { onFault, stopping, registerMore }: ServiceOptions,
 ): void {
   const run: Run = async (context, call) => {
     const callId = context.values.get(CALL_ID);
@@ -94,6 +98,7 @@ export function registerServices(
     ...messageMethods(broker, run),
   });
   registerInspection(router, createInspection(broker), { run, watch });
+  registerMore?.(router, run);
   router.service(ClusterService, {
     status: (request, context) =>
       run(context, (caller) => administration.clusterStatus(caller, request)),

@@ -4,52 +4,45 @@
  */
 import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
-import { explainTlsFailure } from "@kqueuey/client";
-import { caOf } from "../contexts/ca-file.ts";
-import type { TargetOptions } from "../contexts/target.ts";
-import type { CliContext } from "../environment.ts";
-import { causeOf } from "./fetch-failure.ts";
+import { errorMessage, KQueueyError } from "@kqueuey/contract";
+import type { ClusterFetch } from "./identity-check.ts";
+import { explainTlsFailure } from "./tls-failure.ts";
 
 /** As in `fetch`, a request fails if the connection is silent for this long. */
 const IDLE_TIMEOUT_MS = 300_000;
 /** The statuses for which a `Response` must not have a body. */
 const BODILESS_STATUSES: ReadonlySet<number> = new Set([204, 205, 304]);
 
-/** The parts of `RequestInit` that commands use. */
-export interface ClusterRequest {
-  readonly method?: string;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly body?: string | null;
-  readonly signal: AbortSignal;
-}
-
-/** Like `fetch`, but it throws a `TlsFailure` if TLS is the reason why the request failed. */
-export type ClusterFetch = (url: URL, init: ClusterRequest) => Promise<Response>;
-
-/** A request failed because of TLS. The node did not process it, and a retry would fail too. */
-export class TlsFailure extends Error {
-  override readonly name = "TlsFailure";
-
-  override toString(): string {
-    return this.message;
-  }
-}
-
-/** Returns the function with which a command sends requests to its cluster. */
-export function fetchFor(context: CliContext, options: TargetOptions): ClusterFetch {
-  const ca = caOf(context, options);
+/** Returns a function that sends HTTP requests to nodes. With the PEM text `ca`, it trusts only those CAs. */
+export function clusterFetch(ca?: string): ClusterFetch {
   return async (url, init) => {
     try {
       if (ca !== undefined && url.protocol === "https:") return await fetchTrusting(ca, url, init);
       return await fetch(url, { ...init, redirect: "manual" });
     } catch (error) {
-      const why = await explainTlsFailure(url.href, causeOf(error));
-      throw why === undefined ? error : new TlsFailure(why);
+      // The message of an error from `fetch` is only "fetch failed".
+      const cause = error instanceof Error ? (error.cause ?? error) : error;
+      const tls = await explainTlsFailure(url.href, cause);
+      if (tls !== undefined) throw new KQueueyError("UNAVAILABLE", tls, { details: { tls: true } });
+      const causes: readonly unknown[] = cause instanceof AggregateError ? cause.errors : [cause];
+      const code = causes.every(isConnectFailure) ? "UNAVAILABLE" : "OUTCOME_UNKNOWN";
+      throw new KQueueyError(code, causes.map(errorMessage).join(", "), { cause });
     }
   };
 }
 
-async function fetchTrusting(ca: string, url: URL, init: ClusterRequest): Promise<Response> {
+function isConnectFailure(cause: unknown): boolean {
+  if (!(cause instanceof Error)) return false;
+  const { code = "", syscall }: NodeJS.ErrnoException = cause;
+  if (syscall === "connect" || syscall === "getaddrinfo") return true;
+  return /^UND_ERR_CONNECT|_TLS_/.test(code);
+}
+
+async function fetchTrusting(
+  ca: string,
+  url: URL,
+  init: Parameters<ClusterFetch>[1],
+): Promise<Response> {
   const { method = "GET", headers, body, signal } = init;
   const incoming = await new Promise<IncomingMessage>((resolve, reject) => {
     // A partial chain lets `ca` be an intermediate CA.

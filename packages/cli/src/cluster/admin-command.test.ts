@@ -1,18 +1,18 @@
 /** Tests retries and lost responses in the commands that create secrets. */
 import type { RequestListener } from "node:http";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { setUp } from "../testing/command-line.ts";
-import { startHttpNode } from "../testing/http-node.ts";
+import { startAdminNode } from "../testing/http-node.ts";
 
 /** Runs a command against a stopped node and a stub node with this handler. Also returns the stub's requests. */
 async function run(handler: RequestListener, ...words: string[]) {
   const requests: string[] = [];
-  const node = await startHttpNode((request, response) => {
+  const node = await startAdminNode((request, response) => {
     requests.push(`${request.method} ${request.url}`);
     request.resume().on("end", () => handler(request, response));
   });
   onTestFinished(node.close);
-  const stopped = await startHttpNode(() => undefined);
+  const stopped = await startAdminNode(() => undefined);
   stopped.close();
   const ended = await setUp().run(...words, "--endpoint", `${stopped.url},${node.url}`);
   return { ...ended, requests };
@@ -44,7 +44,7 @@ test.each([
 test("cluster secure prints the administrator's key when the response is lost or the user presses Ctrl-C", async () => {
   const ends: (() => void)[] = [];
   const shown: unknown[] = [];
-  const node = await startHttpNode((request, response) => {
+  const node = await startAdminNode((request, response) => {
     request.setEncoding("utf8").on("data", (body: string) => {
       const { id, secret } = JSON.parse(body);
       shown.push(`KQUEUEY_ACCESS_KEY=${id}:${secret}.`);
@@ -68,27 +68,16 @@ test("key rotate is retried when a node reports that it is unavailable", async (
   const { code, out } = await run(
     (_, response) => {
       attempts += 1;
-      response.writeHead(attempts === 1 ? 503 : 201, { "content-type": "application/json" });
+      response.writeHead(attempts === 1 ? 503 : 200, { "content-type": "application/json" });
       const rejection = { code: "UNAVAILABLE", message: "no node leads" };
       response.end(
-        JSON.stringify(attempts === 1 ? rejection : { id: "shop", secret: "s", auth: "all" }),
+        JSON.stringify(
+          attempts === 1 ? rejection : { key: { id: "shop" }, secret: "s", auth: "all" },
+        ),
       );
     },
     ...["key", "rotate", "shop"],
   );
   expect([code, attempts]).toEqual([0, 2]);
   expect(out).toContain("secret      s\n");
-});
-
-test("a request that every node rejected until the timeout fails with UNAVAILABLE, not OUTCOME_UNKNOWN", async () => {
-  // fetch is stubbed: over a real connection the timeout could hit mid-response and leave the outcome unknown.
-  const rejection = JSON.stringify({ code: "UNAVAILABLE", message: "no node leads" });
-  const reject = vi.fn(() => Promise.resolve(new Response(rejection, { status: 503 })));
-  vi.stubGlobal("fetch", reject);
-  onTestFinished(() => void vi.unstubAllGlobals());
-  const words = ["key", "rotate", "shop", "--timeout", "400ms"];
-  const { code, err } = await setUp().run(...words, "--endpoint", "http://127.0.0.1:1");
-  expect(reject).toHaveBeenCalled();
-  expect(code).toBe(4);
-  expect(err).toContain("kqueuey: UNAVAILABLE: no node leads\n");
 });

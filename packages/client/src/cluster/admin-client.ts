@@ -1,0 +1,284 @@
+/**
+ * The typed client of `AdminService`, which the CLI, the console and users' programs share. Nothing that this file
+ * imports depends on Node, so the console loads it in the browser, as the workspace export `@kqueuey/client/admin`.
+ */
+import { create, type MessageInitShape, toJsonString } from "@bufbuild/protobuf";
+import {
+  type AdminMethod,
+  type AdminResponse,
+  AdminService,
+  errorMessage,
+  type KeyDescription,
+  KeyDescriptionSchema,
+  type KeySecretResponse,
+  KQueueyError,
+} from "@kqueuey/contract";
+import type {
+  AccessKeyInfo,
+  AccessKeyLimits,
+  AdminClient,
+  NewAccessKey,
+} from "../api/admin-types.ts";
+import type { CallOptions } from "../api/call-options.ts";
+import { attemptCall } from "./admin-attempt.ts";
+import { AdminRetries, type Effect, type RetryOptions } from "./admin-retries.ts";
+import { downloadBackup } from "./backup-download.ts";
+import { ClusterHttp, type ClusterHttpOptions, type Contact } from "./cluster-http.ts";
+import { withTimeout } from "./deadline.ts";
+
+export type { AdminClient, ClusterMember, RemovalPlan } from "../api/admin-types.ts";
+
+type Methods = typeof AdminService.method;
+type Fields<M extends AdminMethod> = MessageInitShape<Methods[M]["input"]>;
+
+const EFFECTS: Readonly<Record<AdminMethod, Effect>> = {
+  listMembers: "none",
+  // A repetition leaves an invitation whose token nobody has, and that invitation expires.
+  inviteMember: "repeatable",
+  revokeInvitation: "repeatable",
+  removeMember: "repeatable",
+  drainMember: "repeatable",
+  transferLeadership: "repeatable",
+  upgradeCluster: "repeatable",
+  listKeys: "none",
+  getKey: "none",
+  createKey: "once",
+  rotateKey: "once",
+  revokeKey: "repeatable",
+  resealKeys: "repeatable",
+  secureCluster: "once",
+  recordBackup: "repeatable",
+  listLostMessages: "none",
+  discardLostMessages: "repeatable",
+};
+
+/** How long a follower may take to discard lost messages, after the leader has done so. */
+const FOLLOWER_TIMEOUT_MS = 10_000;
+const LIMIT_NAMES = ["callsPerSecond", "bytesPerSecond", "connections", "queues"] as const;
+
+/** Creates an admin client that sends its requests with `options.fetch`. */
+export function adminClientOn(options: ClusterHttpOptions & RetryOptions): AdminClient {
+  const http = new ClusterHttp(options);
+  const caller = new Caller(http, new AdminRetries(http, options));
+  return { ...memberCalls(caller), ...keyCalls(caller), ...dataCalls(caller) };
+}
+
+/** Builds the requests of calls, and runs the calls with retries. */
+class Caller {
+  readonly http: ClusterHttp;
+  readonly retries: AdminRetries;
+
+  constructor(http: ClusterHttp, retries: AdminRetries) {
+    this.http = http;
+    this.retries = retries;
+  }
+
+  call<M extends AdminMethod>(
+    name: M,
+    fields: Fields<M>,
+    options: CallOptions = {},
+    effect: Effect = EFFECTS[name],
+  ): Promise<AdminResponse<M>> {
+    return this.retries.run(effect, options, this.prepare(name, fields));
+  }
+
+  /** Returns a function that makes one attempt. Throws INVALID_ARGUMENT if a field has the wrong type. */
+  prepare<M extends AdminMethod>(
+    name: M,
+    fields: Fields<M>,
+  ): (contact: Contact, signal: AbortSignal) => Promise<AdminResponse<M>> {
+    const schema: Methods[M]["input"] = AdminService.method[name].input;
+    try {
+      const request = create(schema, fields);
+      toJsonString(schema, request);
+      return (contact, signal) => attemptCall(this.http, contact, { name, request, signal });
+    } catch (error) {
+      throw new KQueueyError("INVALID_ARGUMENT", `${name}: ${errorMessage(error)}`);
+    }
+  }
+}
+
+type MemberCall = Extract<keyof AdminClient, `${string}Member${"" | "s"}`>;
+type KeyCall = Extract<keyof AdminClient, `${string}Key${"" | "s"}`> | "secureCluster";
+type DataCall = Extract<keyof AdminClient, `${string}${"Backup" | "LostMessages"}`>;
+
+function memberCalls(
+  caller: Caller,
+): Pick<AdminClient, MemberCall | "revokeInvitation" | "transferLeadership" | "upgradeCluster"> {
+  return {
+    async listMembers(options) {
+      const response = await caller.call("listMembers", {}, options);
+      const { nodes, invitations, level, next, missing, risk } = response;
+      return {
+        nodes: nodes.map(({ $typeName, $unknown, ...node }) => ({
+          ...node,
+          behind: Number(node.behind),
+        })),
+        invitations: invitations.map(({ node, replaces, endsMs, createdBy }) => ({
+          node,
+          replaces,
+          endsMs: Number(endsMs),
+          createdBy,
+        })),
+        // Release 0.1.0 reports no level.
+        level: Math.max(1, level),
+        next,
+        missing,
+        risk,
+      };
+    },
+    async inviteMember(options = {}) {
+      const { replaces, lastsMs } = options;
+      const fields = {
+        ...(replaces === undefined ? {} : { replaces }),
+        ...(lastsMs === undefined ? {} : { lastsMs: uint64("lastsMs", lastsMs) }),
+      };
+      const { token, nodeId, endsMs, flags } = await caller.call("inviteMember", fields, options);
+      return { token, nodeId, endsMs: Number(endsMs), flags };
+    },
+    async revokeInvitation(node, options) {
+      await caller.call("revokeInvitation", { node }, options);
+    },
+    async removeMember(node, options = {}) {
+      const { dryRun = false } = options;
+      const effect = dryRun ? "none" : EFFECTS.removeMember;
+      const plan = await caller.call("removeMember", { node, dryRun }, options, effect);
+      const { does, votersAfter, mayFailAfter, risk } = plan;
+      return { does, votersAfter, mayFailAfter, risk };
+    },
+    async drainMember(node, options = {}) {
+      await caller.call("drainMember", { node, undo: options.undo ?? false }, options);
+    },
+    async transferLeadership(node, options) {
+      await caller.call("transferLeadership", { node }, options);
+    },
+    async upgradeCluster(options) {
+      return { level: (await caller.call("upgradeCluster", {}, options)).level };
+    },
+  };
+}
+
+function keyCalls(caller: Caller): Pick<AdminClient, KeyCall> {
+  return {
+    async listKeys(options = {}) {
+      const { after = "", limit = 0 } = options;
+      const { keys, nextAfter, auth } = await caller.call("listKeys", { after, limit }, options);
+      return { keys: keys.map((key) => keyInfoOf(key)), nextAfter, auth };
+    },
+    async getKey(id, options) {
+      const { key, auth } = await caller.call("getKey", { id }, options);
+      return { ...keyInfoOf(key), auth };
+    },
+    async createKey(id, options) {
+      // JavaScript callers may omit the options.
+      const { allow, limits }: Partial<typeof options> = { ...options };
+      if (!Array.isArray(allow))
+        throw new KQueueyError("INVALID_ARGUMENT", 'allow must be an array, such as ["send"]');
+      const fields = { id, allow, ...limitFields(limits) };
+      return newKeyOf(await caller.call("createKey", fields, options));
+    },
+    async rotateKey(id, options = {}) {
+      const { keepOldMs } = options;
+      const grace = keepOldMs === undefined ? {} : { keepOldMs: uint64("keepOldMs", keepOldMs) };
+      return newKeyOf(await caller.call("rotateKey", { id, ...grace }, options));
+    },
+    async revokeKey(id, options = {}) {
+      const revoke = caller.prepare("revokeKey", { id });
+      // Any page of the list reports the authentication mode.
+      const list = caller.prepare("listKeys", { limit: 1 });
+      const show = caller.prepare("getKey", { id });
+      return caller.retries.run(EFFECTS.revokeKey, options, async (contact, signal, isRepeated) => {
+        // If an attempt whose response was lost revoked the key, another one would fail because the key is unknown.
+        const isGone = isRepeated && (await show(contact, signal).then(() => false, isUnknownKey));
+        return { auth: (await (isGone ? list : revoke)(contact, signal)).auth };
+      });
+    },
+    async resealKeys(options) {
+      const { resealed, auth } = await caller.call("resealKeys", {}, options);
+      return { resealed, auth };
+    },
+    async secureCluster(id, options) {
+      const { secret = "" }: Partial<typeof options> = { ...options };
+      return newKeyOf(await caller.call("secureCluster", { id, secret }, options));
+    },
+  };
+}
+
+function dataCalls(caller: Caller): Pick<AdminClient, DataCall> {
+  return {
+    async openBackup(options = {}) {
+      const { signal = new AbortController().signal, rank = () => 0 } = options;
+      // The backup must include everything that the nodes have applied by now.
+      caller.retries.refresh();
+      const status = await caller.retries.run("none", options, async (contact) => contact.status);
+      return downloadBackup(caller.http, status, { signal, rank });
+    },
+    async recordBackup(place, madeAtMs, options) {
+      await caller.call("recordBackup", { place, madeAtMs: uint64("madeAtMs", madeAtMs) }, options);
+    },
+    async listLostMessages(options) {
+      const { count, messages } = await caller.call("listLostMessages", {}, options);
+      return {
+        count,
+        messages: messages.map(({ queue, messageId, entry, offset }) => ({
+          queue,
+          messageId,
+          entry: Number(entry),
+          offset,
+        })),
+      };
+    },
+    async discardLostMessages(lost, options = {}) {
+      const messages = lost.map(({ entry, offset }) => ({ entry: uint64("entry", entry), offset }));
+      const onLeader = caller.prepare("discardLostMessages", { messages });
+      caller.retries.refresh();
+      await caller.retries.run(EFFECTS.discardLostMessages, options, async (contact, signal) => {
+        await onLeader(contact, signal);
+        // A follower may become the next leader. If it misses the discard, it then lists the messages again.
+        const { nodes, leader } = contact.status;
+        const followers = nodes.filter(({ id, healthy }) => healthy && id !== leader);
+        await withTimeout(signal, FOLLOWER_TIMEOUT_MS, (ended) =>
+          Promise.allSettled(
+            followers.map(({ id: node }) =>
+              caller.prepare("discardLostMessages", { messages, node })(contact, ended),
+            ),
+          ),
+        );
+      });
+    },
+  };
+}
+
+function isUnknownKey(error: unknown): true {
+  if (KQueueyError.is(error) && error.code === "INVALID_ARGUMENT") return true;
+  throw error;
+}
+
+function uint64(name: string, value: number): bigint {
+  if (Number.isSafeInteger(value) && value >= 0) return BigInt(value);
+  const text = `${name} is ${String(value)}; it must be an integer of at least 0`;
+  throw new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+function limitFields(limits: AccessKeyLimits | undefined): { limits?: Record<string, bigint> } {
+  const fields: Record<string, bigint> = {};
+  for (const [name, value] of Object.entries(limits ?? {})) {
+    if (!LIMIT_NAMES.some((known) => known === name)) {
+      const text = `${name} is not a limit; the limits are ${LIMIT_NAMES.join(", ")}`;
+      throw new KQueueyError("INVALID_ARGUMENT", text);
+    }
+    if (value !== undefined) fields[name] = uint64(name, value);
+  }
+  return Object.keys(fields).length === 0 ? {} : { limits: fields };
+}
+
+function keyInfoOf(key: KeyDescription = create(KeyDescriptionSchema)): AccessKeyInfo {
+  const { id, allow, limits, createdAt, createdBy, rotatedAt, oldSecretUntil } = key;
+  const given = LIMIT_NAMES.filter((name) => limits?.[name] !== undefined);
+  const numbers = limits && Object.fromEntries(given.map((name) => [name, Number(limits[name])]));
+  return { id, allow, limits: numbers, createdAt, createdBy, rotatedAt, oldSecretUntil };
+}
+
+function newKeyOf({ key, secret, sealed, auth }: KeySecretResponse): NewAccessKey {
+  return { ...keyInfoOf(key), secret, sealed, auth };
+}

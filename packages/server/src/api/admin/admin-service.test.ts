@@ -1,0 +1,39 @@
+/** Tests that `AdminService` applies the authorization and the auditing of the HTTP routes. */
+import { type AccessKey, AdminService, authorizationOf } from "@kqueuey/contract";
+import { expect, test } from "vitest";
+import { startGuardedNode } from "../../../test/auth/guarded-node.ts";
+
+async function call(url: string, method: string, key?: AccessKey, body = {}): Promise<number> {
+  const response = await fetch(`${url}/${AdminService.typeName}/${method}`, {
+    method: "POST",
+    headers: {
+      "content-type": "application/json",
+      ...(key && { authorization: authorizationOf(key) }),
+    },
+    body: JSON.stringify(body),
+  });
+  await response.arrayBuffer();
+  return response.status;
+}
+
+test("every method of the admin service requires the right admin", async () => {
+  await using node = await startGuardedNode({});
+  const key = await node.keys.create("shop", ["send", "receive", "manage", "watch"], "test");
+  for (const { name } of AdminService.methods) {
+    const statuses = [await call(node.url, name), await call(node.url, name, key)];
+    expect(statuses, name).toEqual([401, 403]);
+  }
+});
+
+test("changes through the admin service are audited under their routes, and reads are not audited", async () => {
+  await using node = await startGuardedNode({});
+  const key = await node.keys.create("ops", ["admin"], "test");
+  expect(await call(node.url, "CreateKey", key, { id: "shop", allow: ["send"] })).toBe(200);
+  expect(await call(node.url, "ListKeys", key)).toBe(200);
+  expect(await call(node.url, "ListKeys", key, { limit: 1_001 })).toBe(400);
+  await call(node.url, "RecordBackup", key, { place: "disk", madeAtMs: "1" });
+  expect(node.lines.map((line): unknown => JSON.parse(line))).toMatchObject([
+    { who: "ops", from: "127.0.0.1", what: "POST /access/keys", on: "shop", answer: "done" },
+    { who: "ops", what: "POST /backup" },
+  ]);
+});
