@@ -397,7 +397,8 @@ class ServerNode implements RunningServer {
   #conditionNames(): readonly string[] {
     const names: string[] = [...this.#conditions.names];
     if (this.#logger.isBlocked === true) names.push(LOG_BLOCKED);
-    return this.#unreadyReason() === undefined ? names : [...names, UNREADY];
+    // A drain fails the readiness check, but it is deliberate and the node still counts toward the quorum.
+    return this.#unreadyReason({ ignoresDrain: true }) === undefined ? names : [...names, UNREADY];
   }
 
   readonly #acceptFailed = (error: Error): void => {
@@ -446,9 +447,9 @@ class ServerNode implements RunningServer {
     if (this.#openError !== undefined) throw this.#openError;
   }
 
-  #unreadyReason(): string | undefined {
+  #unreadyReason({ ignoresDrain = false } = {}): string | undefined {
     if (this.#stopping !== undefined) return "stopping";
-    if (this.#draining.isOutOfService(this.#peerReports)) {
+    if (!ignoresDrain && this.#draining.isOutOfService(this.#peerReports)) {
       return `drained by an operator: undo with kqueuey cluster drain ${this.#config.nodeId} --undo`;
     }
     return (

@@ -2,6 +2,7 @@
 import { createAdminClient, createClient } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
 import { startCluster } from "../harness/fixture.ts";
+import { listAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 
 test("one follower serves every administration call, also while the leader is replaced", async () => {
@@ -43,6 +44,11 @@ test("one follower serves every administration call, also while the leader is re
   const client = createClient({ endpoints: [cluster.url(other)], accessKey });
   onTestFinished(() => client.close());
   await client.createQueue("orders");
+  await admin.drainMember(follower);
+  await until(async () => !(await cluster.ready(follower)), { what: "the drain to take effect" });
+  const health: unknown = await (await fetch(`${cluster.url(follower)}/healthz`)).json();
+  expect(listAt(health, "conditions")).not.toContain("node.unready");
+  await admin.drainMember(follower, { undo: true });
   await admin.transferLeadership(other);
   await cluster.kill(other);
   const [lost] = await Promise.all([admin.listLostMessages(), admin.removeMember(other)]);
