@@ -238,7 +238,8 @@ export class Model {
   #replay(command: TestCommand, known: RetryRecord): PlainOutcome {
     const same = known.command.op === command.op && queueOf(known.command) === queueOf(command);
     if (!same) return rejected("request-id-reused");
-    if (command.op !== "receive") return { ...known.outcome, replayed: true };
+    const { newFrom: _, ...recorded } = known.outcome; // A retry record does not hold `newFrom`.
+    if (command.op !== "receive") return { ...recorded, replayed: true };
     const queue = this.queues.get(command.queue);
     if (queue === undefined) return rejected("queue-not-found");
     const grant = known.grant ?? { sequences: [], first: 0, leaseMs: 0 };
@@ -396,18 +397,12 @@ export class Model {
     });
     const firstSequence = sequences[0] ?? 0;
     const isRun = sequences.every((sequence, i) => sequence === firstSequence + i);
-    const each = isRun ? {} : { sequences };
     const count = sequences.length;
-    const repeats = queue.nextSequence - newFrom < count ? { newFrom } : {};
-    return {
-      kind: "sent",
-      queueId: queue.id,
-      firstSequence,
-      count,
-      ...each,
-      ...repeats,
-      replayed: false,
+    const each = {
+      ...(isRun ? {} : { sequences }),
+      ...(queue.nextSequence - newFrom < count ? { newFrom } : {}),
     };
+    return { kind: "sent", queueId: queue.id, firstSequence, count, ...each, replayed: false };
   }
 
   #receive(
