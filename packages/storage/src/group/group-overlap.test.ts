@@ -1,6 +1,6 @@
-/** Tests snapshots that are prepared while a checkpoint and compaction run, starting at each stage of the checkpoint. */
+/** Tests snapshots that are prepared while a checkpoint runs, starting at each stage of the checkpoint. */
 import { crc32 } from "node:zlib";
-import { assert, logIndex, must, term } from "@kqueuey/base";
+import { assert, logIndex, monotonic, must, term } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { CHUNK_ENTRIES } from "../bodies/map-chunk.ts";
 import type { SnapshotInstaller, SnapshotSender } from "../snapshot/types.ts";
@@ -40,7 +40,12 @@ function checkpointFor(node: ToyNode, steps: number): boolean {
   const meta = { index, term: term(1), membership: new Uint8Array(0) };
   const isBegun = node.store.checkpoint(node.machine, meta, () => undefined);
   assert(isBegun, "a checkpoint begins");
-  for (let step = 0; step < steps; step++) if (!node.disk.step()) node.run(TICK_MS);
+  for (let step = 0; step < steps; step++) {
+    if (node.disk.step()) continue;
+    // Unlike `node.run`, this leaves the tick's disk requests pending, so that each of them is a stage of its own.
+    node.nowMs += TICK_MS;
+    node.storage?.tick(monotonic(node.nowMs));
+  }
   return node.store.latestCheckpoint()?.index === index;
 }
 
