@@ -21,6 +21,7 @@ test.each([
   ["empty parameters", "&".repeat(100_000)],
   ["name prefixes", formOf(9_000, (i) => `${i}.a.b.c.d.e.f.g.h.i`)],
   ["long names", formOf(20, (i) => `${"a".repeat(17_000)}${i}`)],
+  ["parts in a name", `${"a.".repeat(10)}=1`],
   ["items in a list", formOf(10_001, (i) => `Tag.${i}`)],
 ])("a request with too many %s is rejected", (_, form) => {
   expect(() => read(form)).toThrow(/too many/);
