@@ -30,12 +30,16 @@ test("commands sent to a follower act on its cluster, although the advertised ad
   for (const { clientUrl } of prod.nodes) {
     await until(async () => (await identityAt(clientUrl)) !== undefined, { what: "an identity" });
   }
-  const endpoint = prod.url((await prod.status(1)).leader === 1 ? 2 : 1);
+  const ids = prod.nodes.map(({ id }) => id);
+  const leader = await prod.leader({ ids });
+  // Draining the leader would cause a failover during the next command.
+  const [follower = 0, drained = 0] = ids.filter((id) => id !== leader);
+  const endpoint = prod.url(follower);
 
   await kqueuey(endpoint, "queue", "create", "jobs");
-  await kqueuey(endpoint, "cluster", "drain", "3");
+  await kqueuey(endpoint, "cluster", "drain", `${drained}`);
   const nodes = listAt(await kqueuey(endpoint, "cluster", "nodes"), "nodes");
-  expect(nodes).toMatchObject([{ drained: false }, { drained: false }, { drained: true }]);
+  expect(nodes).toMatchObject(ids.map((id) => ({ drained: id === drained })));
   expect(numberAt(await kqueuey(endpoint, "cluster", "lost"), "count")).toBe(0);
   const backup = await kqueuey(endpoint, "backup", `${join(prod.folder, "backups")}/`);
   expect(JSON.stringify(backup)).toContain('"queues":1');
@@ -43,6 +47,13 @@ test("commands sent to a follower act on its cluster, although the advertised ad
 
   await kqueuey(endpoint, "key", "create", "aaa", "--allow", "all");
   await kqueuey(endpoint, "key", "create", "bbb", "--allow", "all");
-  const page: unknown = await (await fetch(`${endpoint}/access/keys?limit=1&after=aaa`)).json();
-  expect(listAt(page, "keys").map((key) => textAt(key, "id"))).toEqual(["bbb"]);
+  const keys = await until(
+    async () => {
+      const response = await fetch(`${endpoint}/access/keys?limit=1&after=aaa`);
+      const page = listAt(await response.json(), "keys");
+      return page.length > 0 && page;
+    },
+    { what: "the follower to apply the second key" },
+  );
+  expect(keys.map((key) => textAt(key, "id"))).toEqual(["bbb"]);
 });

@@ -5,6 +5,7 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { prepareCluster } from "../harness/fixture.ts";
+import { httpRequest } from "../harness/http-request.ts";
 import { Program } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
 
@@ -121,6 +122,13 @@ test("commands and contexts trust a given CA, and TLS errors are named", async (
     return program.output;
   };
   const caFile = join(out, "ca.crt");
+  await until(
+    async () => {
+      const options = { ca: readFileSync(caFile), signal: AbortSignal.timeout(2_000) };
+      return (await httpRequest(`${endpoint}/readyz`, options)).status === 200;
+    },
+    { what: "the node to be ready" },
+  );
   await run(0, "queue", "create", "orders", "--endpoint", endpoint, "--ca-file", caFile);
   await run(0, "context", "add", "tls", "--endpoint", endpoint, "--ca-file", caFile, "--use");
   await run(0, "key", "list");
