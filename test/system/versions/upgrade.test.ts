@@ -36,6 +36,16 @@ async function rollTo(cluster: Cluster, program: string | undefined): Promise<vo
   }
 }
 
+/** Waits until node `id` has applied what the leader has applied by now, such as a change of the feature level. */
+async function waitUntilCaughtUp(cluster: Cluster, id: number): Promise<void> {
+  const appliedAt = async (node: number): Promise<number | undefined> =>
+    (await cluster.status(node)).nodes.find((each) => each.id === node)?.appliedIndex;
+  const goal = await until(async () => appliedAt(await cluster.leader()), {
+    what: "the leader's status",
+  });
+  await until(async () => ((await appliedAt(id)) ?? 0) >= goal, { what: `node ${id} to catch up` });
+}
+
 /** Runs a `kqueuey cluster` subcommand and returns its JSON output. */
 async function clusterCommand(endpoint: string, command: string): Promise<unknown> {
   const program = new Program(["cluster", command, "--endpoint", endpoint, "--json"]);
@@ -83,6 +93,7 @@ test.for(RELEASES)(
 
     // A rollback is still possible only if the release supports the cluster's feature level.
     const follower = cluster.otherThan(await cluster.leader());
+    await waitUntilCaughtUp(cluster, follower);
     const rolledBack = await restartWith(cluster, follower, earlier);
     if (raisesLevel) {
       expect((await rolledBack.ended()).code).not.toBe(0);
