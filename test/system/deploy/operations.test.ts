@@ -103,7 +103,7 @@ test("a secured cluster behind nginx loses no message in an upgrade, a node repl
   await restore(site);
   applications.start();
   await applications.waitForProgress();
-  await admin("doctor");
+  await admin("key list");
 
   expect(await applications.finish()).toEqual([]);
 });
