@@ -9,7 +9,7 @@ import type {
   QueueStatsRow,
   QueueStatsSortKey,
 } from "../api/inspect-query.ts";
-import { partialSort } from "./partial-sort.ts";
+import { sortedPage } from "./partial-sort.ts";
 import type { Rates } from "./queue-rates.ts";
 
 /** The data from which queue statistics are built. */
@@ -34,15 +34,14 @@ export function listQueueStats(
     ({ name }) => name.toLowerCase().includes(target) && (names.size === 0 || names.has(name)),
   );
   const compare = comparatorFor(sort, sources);
-  const end = offset + limit;
-  const first = partialSort(
+  const page = sortedPage(
     found,
-    end,
+    { from: offset, to: offset + limit },
     (a, b) => (descending ? compare(b, a) : compare(a, b)) || byName(a, b),
   );
   return {
     kind: "stats",
-    queues: first.slice(offset, end).map((queue) => statsOf(queue, sources)),
+    queues: page.map((queue) => statsOf(queue, sources)),
     found: found.length,
     total: totalOf(sources),
     queueCount: all.length,
