@@ -60,6 +60,9 @@ describe("the console", () => {
       expect(await accessibilityViolations(page), path).toEqual([]);
     }
     expect(errors).toEqual([]);
+    for (const id of cluster.running) {
+      expect(cluster.program(id).output).not.toContain("MaxListenersExceededWarning");
+    }
     await page.context().close();
   });
 

@@ -107,5 +107,5 @@ export function stateOf(node: NodeStatus, leading: NodeStatus | undefined): stri
   if (node.role === "candidate") return "candidate in an election";
   if (leading === undefined) return "waiting for a leader";
   const behind = Number(leading.appliedIndex - node.appliedIndex);
-  return behind > CAUGHT_UP_LAG_MAX ? `${count(behind)} entries behind` : "caught up";
+  return behind > CAUGHT_UP_LAG_MAX ? `${count(behind)} entries behind` : "in sync";
 }
