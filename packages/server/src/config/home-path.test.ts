@@ -3,16 +3,16 @@ import { expect, test } from "vitest";
 import { expandHome } from "./home-path.ts";
 import { loadConfig } from "./load.ts";
 
-const env = { HOME: "/home/ada" };
+const env = { HOME: "/srv/kqueuey" };
 
 test("a leading ~ is expanded in the path of the configuration file and in the paths that it sets", () => {
   const files = new Map([
-    ["/home/ada/k.yaml", "storageDirectory: ~/data\nsealingKeyFile: ~/seal\nzone: a"],
+    ["/srv/kqueuey/k.yaml", "storageDirectory: ~/data\nsealingKeyFile: ~/seal\nzone: a"],
   ]);
   const readFile = (path: string): string => files.get(path) ?? "";
   expect(loadConfig({ flags: { config: "~/k.yaml" }, env, readFile }).config).toMatchObject({
-    storageDirectory: "/home/ada/data",
-    sealingKeyFile: "/home/ada/seal",
+    storageDirectory: "/srv/kqueuey/data",
+    sealingKeyFile: "/srv/kqueuey/seal",
   });
 });
 
