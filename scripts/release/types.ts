@@ -5,8 +5,8 @@ import { ROOT } from "../bootstrap.mjs";
 
 /**
  * Declares the few globals that the public types use and a user's `lib` may lack: TypeScript 5.0 has no
- * `AsyncDisposable`, and only the DOM and Node types have `AbortSignal`. Where they exist, these declarations merge
- * with them.
+ * `AsyncDisposable`, and only the DOM and Node types have `AbortSignal`, `URL` and `Response`. Where they exist, these
+ * declarations merge with them.
  */
 const AMBIENT = `
 declare global {
@@ -21,6 +21,8 @@ declare global {
 		readonly reason: any;
 		throwIfAborted(): void;
 	}
+	interface URL {}
+	interface Response {}
 }
 `;
 
