@@ -43,7 +43,7 @@ async function run(call: (admin: AdminClient) => Promise<unknown>, stubs: Stubs)
     },
   });
   const outcome = call(admin).catch((error: unknown) => error);
-  await vi.runAllTimersAsync();
+  await vi.advanceTimersByTimeAsync(60_000);
   return { outcome: await outcome, requests };
 }
 

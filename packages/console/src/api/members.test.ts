@@ -16,7 +16,7 @@ async function outcomeOf(call: () => Promise<unknown>, respond: () => Response, 
     url.pathname.endsWith("/Status") ? Response.json(status) : respond(),
   );
   const outcome = call().catch((error: unknown) => error);
-  await vi.runAllTimersAsync();
+  await vi.advanceTimersByTimeAsync(60_000);
   return outcome;
 }
 

@@ -24,6 +24,13 @@ class Reader {
     },
     (lost) => this.lostCounts.push(lost),
   );
+
+  constructor() {
+    // A blocked output retries forever, and its timers would run during the later tests in this process.
+    onTestFinished(() => {
+      this.mode = "reads";
+    });
+  }
 }
 
 function errorOf(code: string): NodeJS.ErrnoException {

@@ -26,7 +26,7 @@ test("the lock of a holder that never finishes is taken over", async () => {
     const settings = memorySettings();
     void withCreationLock(settings, "shop", () => new Promise(() => undefined));
     const second = withCreationLock(settings, "shop", () => Promise.resolve("created"));
-    await vi.runAllTimersAsync();
+    await vi.advanceTimersByTimeAsync(60_000);
     expect(await second).toBe("created");
   } finally {
     vi.useRealTimers();
