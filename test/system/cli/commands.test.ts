@@ -132,7 +132,7 @@ test("a FIFO queue delivers each group in order and drops duplicate sends", asyn
   await send("a2", "a", "2");
   await send("b1", "b", "3");
   const again = JSON.parse((await send("other", "b", "1")).stdout);
-  expect(again).toEqual(first);
+  expect(again).toEqual({ ...first, duplicate: true });
   const receive = ["receive", "orders.fifo", "--json", "--max", "1"];
   const one = JSON.parse((await run(receive)).stdout);
   const named = { groupId: "a", deduplicationId: "1", sequenceNumber: "10000000000000000001" };
