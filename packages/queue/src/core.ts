@@ -1,6 +1,7 @@
 /** The mutable state of a `QueueMachine`, which all of its operations share. */
 import type { GroupId } from "@kqueuey/base";
 import { Catalogue } from "./catalogue/catalogue.ts";
+import type { StoredLayout } from "./commands/command.ts";
 import type { MatchVector } from "./commands/entry.ts";
 import { RequestLedger } from "./dedup/request-ledger.ts";
 import type { QueueId } from "./ids.ts";
@@ -58,6 +59,7 @@ export const STEP = {
   session: 15,
   redrive: 16,
   task: 17,
+  layout: 18,
 } as const;
 
 /** The state of the queues of one Raft group. Fields that are marked "not replicated" may differ between replicas. */
@@ -72,6 +74,8 @@ export class Core {
   secret: Uint8Array | undefined = undefined;
   /** The cluster's feature level: every node can read the formats of this level. */
   level = 1;
+  /** In group 0, the placement of all data groups. In a data group, its own placement. */
+  layout: StoredLayout | undefined = undefined;
   /** The id of the backup that this state was restored from, until the next entry completes the restore. */
   restoredFrom: string | undefined = undefined;
   /** The index of the entry that completed a restore, if this process applied it, or 0. Not replicated. */

@@ -56,10 +56,12 @@ export type {
   SendMessage,
   SetQueueCommand,
   StartMoveCommand,
+  StoredLayout,
   TimedLeasesCommand,
 } from "./commands/command.ts";
 export {
   attemptKeyBytes,
+  COMMAND,
   DEAD_LETTER_NOW,
   NO_REQUEST_ID,
   requestIdBytes,
@@ -88,6 +90,7 @@ export {
   encodeSend,
   encodeSendFifo,
   encodeSendGrouped,
+  encodeSetLayout,
   encodeSetQueue,
   encodeStartMove,
   encodeTombstone,
@@ -150,6 +153,7 @@ export {
   ENTRY_COMMANDS_MAX,
   ENTRY_OPERATIONS_MAX,
   FAILURE_BYTES_MAX,
+  GROUPS_LEVEL,
   LEASE_MS_MAX,
   LEVEL_MAX,
   MOVE_RATE_MAX,

@@ -25,7 +25,11 @@ export const LEASE_MS_MAX = 43_200_000;
 /** The maximum size of a failed message's reason, in bytes. */
 export const FAILURE_BYTES_MAX = 256;
 /** The highest feature level that this build supports. See `QueueMachine.level`. */
-export const LEVEL_MAX = 2;
+export const LEVEL_MAX = 3;
+/** The feature level from which messages live in data groups. */
+export const GROUPS_LEVEL = 3;
+/** The maximum size of an encoded layout. */
+export const LAYOUT_BYTES_MAX = 65_536;
 /** The longest delay of a newly sent message: 365 days. */
 export const DELAY_MS_MAX = 31_536_000_000;
 /** The longest time from a receive to the end of the lease, including extensions: 12 hours. */

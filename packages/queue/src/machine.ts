@@ -15,6 +15,7 @@ import {
   type SettingView,
 } from "./catalogue/settings-view.ts";
 import type { QueueAttributes } from "./commands/attributes.ts";
+import type { StoredLayout } from "./commands/command.ts";
 import { type CommandKind, REQUEST_HASH, requestIdBytes } from "./commands/command.ts";
 import type { MatchVector } from "./commands/entry.ts";
 import { isKnownVersion, readEntryHeader, readMatchVector } from "./commands/entry.ts";
@@ -160,9 +161,14 @@ export class QueueMachine {
     return this.#core.restoreCompletedIndex;
   }
 
-  /** The cluster's feature level, initially 1: every node can read the formats of this level. Raft group 0 only. */
+  /** The cluster's feature level, initially 1: every node can read the formats of this level. */
   get level(): number {
     return this.#core.level;
+  }
+
+  /** In group 0, the placement of all data groups. In a data group, its own. The object changes only with its version. */
+  get layout(): StoredLayout | undefined {
+    return this.#core.layout;
   }
 
   /** The members' match indexes from the most recent applied entry that recorded them. */

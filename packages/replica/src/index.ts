@@ -31,10 +31,18 @@ export { NodeEngine } from "./node.ts";
 export { DirectoryRestorer, type DirectoryRestorerOptions } from "./offline/restore.ts";
 export type { Salvage } from "./offline/salvage.ts";
 export { DirectoryVerifier, type VerifiedQueue, type VerifyResult } from "./offline/verify.ts";
+export type { GroupPlacement, Layout } from "./placement/layout.ts";
 export { isFreshGrant } from "./receives/fresh-grant.ts";
 export type { PausedQueues } from "./receives/paused-queues.ts";
 export { undoGrantCommand } from "./receives/undo-grant.ts";
 export type { Replica } from "./replica.ts";
 export type { RequestHandle } from "./routing/router.ts";
-export { ADMIN_RELAY, FEATURES, LEVEL_2, LINEAGE } from "./wire/features.ts";
+export {
+  ADMIN_RELAY,
+  FEATURES,
+  FEATURES_WITH_GROUPS,
+  highestLevel,
+  LEVEL_2,
+  LINEAGE,
+} from "./wire/features.ts";
 export type { NodeRole } from "./wire/frame.ts";

@@ -27,12 +27,14 @@ import { hasIntactHistory } from "./health/voter-readiness.ts";
 import { SlowDiskLog } from "./health/write-monitor.ts";
 import { AddressBook, withoutAddresses } from "./membership/address-book.ts";
 import { LineageFilter } from "./membership/lineage-filter.ts";
+import { type Layout, LayoutCache } from "./placement/layout.ts";
 import { PausedQueues } from "./receives/paused-queues.ts";
 import { ResponseBudget } from "./receives/response-budget.ts";
 import type { PeerRepair } from "./repair/peer-repair.ts";
 import { Replica } from "./replica.ts";
 import { FrameDispatcher } from "./routing/frame-dispatcher.ts";
 import { createGroupSenders, createPeerRepair } from "./routing/group-senders.ts";
+import { GroupTable } from "./routing/group-table.ts";
 import type { RequestHandle } from "./routing/router.ts";
 import { Router } from "./routing/router.ts";
 import { loadMachine } from "./startup/open-replica.ts";
@@ -48,6 +50,9 @@ const PUMP_BYTES = 128 * 1024;
 export class NodeEngine {
   /** The paused queues. The host keeps this set up to date. */
   readonly paused: PausedQueues = new PausedQueues();
+  /** The leaders of the data groups, and each node's report on its replicas. */
+  readonly groups: GroupTable = new GroupTable();
+  readonly #layout = new LayoutCache();
   readonly #config: NodeConfig;
   readonly #ports: EnginePorts;
   readonly #events: NodeEvents;
@@ -252,6 +257,16 @@ export class NodeEngine {
   /** Returns this node's replica of a group, once it is open. */
   replica(group: GroupId): Replica | undefined {
     return this.#replicas.get(group);
+  }
+
+  /** Returns this node's open replicas. */
+  replicas(): Iterable<Replica> {
+    return this.#replicas.values();
+  }
+
+  /** The placement of the data groups according to this node's replica of group 0. Undefined below feature level 3. */
+  get layout(): Layout | undefined {
+    return this.#layout.get(this.#replicas.get(groupId(0))?.machine.layout);
   }
 
   /** Returns why this node is not ready, or undefined if it is. No other node should be stopped until it is ready. */

@@ -28,12 +28,14 @@ import type {
   SendGroupedCommand,
   SetQueueCommand,
   StartMoveCommand,
+  StoredLayout,
   TimedLeasesCommand,
 } from "./command.ts";
 import {
   COMMAND,
   COMMAND_HEADER_BYTES,
   EXTEND_REVIVES,
+  NO_REQUEST_ID,
   QUEUE_DEFAULT,
   RECEIVE_BOUNDED,
   REQUEST_HASH,
@@ -237,6 +239,15 @@ export function encodeRaiseLevel(
 ): void {
   const start = begin(writer, COMMAND.raiseLevel, command.requestId, 0);
   writer.u8(command.level);
+  end(writer, start);
+}
+
+/** Appends a `setLayout`. It needs no request id, because its version makes it idempotent. */
+export function encodeSetLayout(writer: ByteWriter, { version, bytes }: StoredLayout): void {
+  const start = begin(writer, COMMAND.setLayout, NO_REQUEST_ID, 0);
+  writer.u32(version);
+  writer.u32(bytes.length);
+  writer.raw(bytes);
   end(writer, start);
 }
 

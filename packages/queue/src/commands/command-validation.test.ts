@@ -5,6 +5,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { encodeCommand, keyOf, recordBytes, sum32, type TestCommand } from "../../test/commands.ts";
 import { encodeEntry } from "../../test/driver.ts";
+import { GROUP_COMMANDS } from "../../test/group-commands.ts";
 import { ENTRY_OPERATIONS_MAX } from "../limits.ts";
 import { bodyRecordLength, decodeBodyRecord } from "./body-record.ts";
 import { attemptKeyBytes, COMMAND, DEAD_LETTER_NOW } from "./command.ts";
@@ -148,6 +149,11 @@ describe("validateCommand", () => {
       expect(valid.operations).toBe(operationsOf(command));
       kinds.add(valid.kind);
     }
+    for (const bytes of GROUP_COMMANDS) {
+      const valid = validateCommand(bytes);
+      expect(valid).toMatchObject({ ok: true, length: bytes.length });
+      if (valid.ok) kinds.add(valid.kind);
+    }
     expect([...kinds].sort()).toEqual(Object.keys(COMMAND).sort());
     expect(validateCommand(encodeCommand({ op: "receive", queue: 1, limit: 7 }))).toMatchObject({
       operations: 7,
@@ -210,7 +216,7 @@ describe("validateCommand", () => {
       { op: "fail", queue: 1, leases: [[1, 1, 0]], failure: "x".repeat(257) },
     ],
     ["a raise to feature level 1", { op: "raise", level: 1 }],
-    ["a raise to an unknown feature level", { op: "raise", level: 3 }],
+    ["a raise to an unknown feature level", { op: "raise", level: 4 }],
     ["a move rate over the maximum", { op: "startMove", queue: 1, task: 1, perSecond: 100_001 }],
     ["a tombstone without leases", { op: "tombstone", queue: 1, leases: [] }],
     ["an empty queue name", { op: "reserve", name: "" }],

@@ -10,6 +10,7 @@ import {
   COMMAND_OPERATIONS_MAX,
   DELAY_MS_MAX,
   FAILURE_BYTES_MAX,
+  LAYOUT_BYTES_MAX,
   LEASE_MS_MAX,
   LEVEL_MAX,
   MOVE_RATE_MAX,
@@ -51,6 +52,7 @@ const WITHOUT_QUEUE: ReadonlySet<CommandKind> = new Set([
   "openSession",
   "initCluster",
   "raiseLevel",
+  "setLayout",
 ]);
 
 const NAMES: ReadonlyMap<number, CommandKind> = new Map(
@@ -128,6 +130,8 @@ function walkFields(kind: CommandKind, reader: ByteReader): number {
       if (level < 2 || level > LEVEL_MAX) reader.fail();
       return 1;
     }
+    case "setLayout":
+      return walkLayout(reader);
     case "createQueue":
       reader.skip(4);
       walkNewQueue(reader);
@@ -309,4 +313,12 @@ function walkAccept(reader: ByteReader): void {
   walkRecord(reader);
   // The key of a message group may follow.
   if (reader.remaining > 0) reader.skip(KEY_BYTES);
+}
+
+function walkLayout(reader: ByteReader): number {
+  const version = reader.u32();
+  const length = reader.u32();
+  if (version === 0 || length > LAYOUT_BYTES_MAX) reader.fail();
+  reader.skip(length);
+  return 1;
 }

@@ -4,9 +4,10 @@ import { decodeAttributes, decodeTexts, hasKindAttributes } from "./attributes.t
 import { bodyRecordLength } from "./body-record.ts";
 import { COMMAND, COMMAND_HEADER_BYTES, REQUEST_HASH, REQUEST_SESSION } from "./command.ts";
 
-/** The first command kinds that require entry versions 2 and 3. */
+/** The first command kinds that require entry versions 2, 3 and 4. */
 const FIRST_KIND_OF_2 = 19;
 const FIRST_KIND_OF_3 = 23;
+const FIRST_KIND_OF_4 = 25;
 /** The size of a receive's fields without the optional in-flight limit and attempt id. */
 const RECEIVE_BYTES = 10;
 /** The size of the fields that precede the body record of an `accept`. */
@@ -21,12 +22,14 @@ const QUEUE_ID_BYTES = 6;
  * - 2: FIFO queues, message groups, fairness, move tasks, receives with an in-flight limit, extensions that revive an
  *   expired lease, conditional updates, and purges with a minimum interval.
  * - 3: `fail` commands.
+ * - 4: the commands for data groups.
  * - The feature level plus 1: `raiseLevel`.
  * - 1: everything else.
  */
 export function commandVersion(command: Uint8Array): number {
   const kind = command[0] ?? 0;
   if (kind === COMMAND.raiseLevel) return (command.at(-1) ?? 0) + 1;
+  if (kind >= FIRST_KIND_OF_4) return 4;
   if (kind >= FIRST_KIND_OF_3) return 3;
   if (kind >= FIRST_KIND_OF_2) return 2;
   const tag = command[COMMAND_HEADER_BYTES];

@@ -40,6 +40,7 @@ export const COMMAND = {
   sendGrouped: 22,
   fail: 23,
   raiseLevel: 24,
+  setLayout: 25,
 } as const;
 
 /** The name of a command. */
@@ -266,6 +267,13 @@ export interface StartMoveCommand extends QueueCommand {
 /** Cancels a running move task. Messages that were already moved stay in their destination. */
 export interface CancelMoveCommand extends QueueCommand {
   readonly taskId: Uint8Array;
+}
+
+/** The placement of data groups, in an encoding that the replica package defines. */
+export interface StoredLayout {
+  /** 1 to 2^32 - 1. */
+  readonly version: number;
+  readonly bytes: Uint8Array;
 }
 
 /** A send of plain bodies that are concatenated in one buffer, which avoids an object per message. */

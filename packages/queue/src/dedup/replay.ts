@@ -97,6 +97,7 @@ function outcomeOf(
     case "initCluster":
     case "dropOutbox":
     case "raiseLevel":
+    case "setLayout":
       return { kind: "done", changed: reader.u8() === 1, replayed: true };
   }
 }

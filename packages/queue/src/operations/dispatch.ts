@@ -2,6 +2,7 @@
 import type { Core } from "../core.ts";
 import { applyCancelMove, applyStartMove } from "../moves/move.ts";
 import type { Call } from "./call.ts";
+import { applySetLayout } from "./layout.ts";
 import {
   applyAccept,
   applyCatalogueStep,
@@ -68,6 +69,9 @@ export function dispatch(core: Core, call: Call): void {
       return;
     case "raiseLevel":
       applyRaiseLevel(core, call);
+      return;
+    case "setLayout":
+      applySetLayout(core, call);
       return;
     case "accept":
       applyAccept(core, call);

@@ -9,7 +9,7 @@ import { UNIT_KIND, unitKey } from "./units.ts";
 test("entries and units above the supported version are reported as newer", () => {
   // Update these when a unit gets a version that older builds cannot read.
   const newest = {
-    header: 3,
+    header: 4,
     queue: 4,
     catalogue: 1,
     page: 3,
@@ -26,11 +26,11 @@ test("entries and units above the supported version are reported as newer", () =
     const what = `checkpoint unit ${key}`;
     expect(newerUnit(key, Uint8Array.of(found))).toEqual({ what, found, supported });
   }
-  expect(newerEntry(logIndex(8), Uint8Array.of(3))).toBeUndefined();
-  expect(newerEntry(logIndex(8), Uint8Array.of(4))).toEqual({
+  expect(newerEntry(logIndex(8), Uint8Array.of(4))).toBeUndefined();
+  expect(newerEntry(logIndex(8), Uint8Array.of(5))).toEqual({
     what: "entry 8",
-    found: 4,
-    supported: 3,
+    found: 5,
+    supported: 4,
   });
 });
 

@@ -15,6 +15,7 @@ import {
   DELETED_QUEUES_MAX,
   ENTRY_INDEX_END,
   FAILURE_BYTES_MAX,
+  GROUPS_LEVEL,
   LEVEL_MAX,
 } from "../limits.ts";
 import { retainTenant, tenantReady } from "../order/fair.ts";
@@ -40,6 +41,7 @@ import { referenceTo } from "../pages/page-pool.ts";
 import { trackEnqueueSecond } from "../pages/state-transitions.ts";
 import type { QueuePage } from "../queue.ts";
 import { decodeQueue, type QueueState } from "../queue.ts";
+import { decodeGroupsHeader, encodeGroupsHeader } from "./groups-header.ts";
 import { sortedEntries } from "./sorted-entries.ts";
 import { TrackedUnit, UNIT_KIND, unitKey } from "./units.ts";
 
@@ -51,6 +53,8 @@ const LEVELLED_HEADER_VERSION = 2;
  * a checkpoint, because they would not advance the counters.
  */
 const RESTORED_HEADER_VERSION = 3;
+/** The header version of a cluster with data groups, which also stores the layout. An empty backup id means none. */
+const GROUPS_HEADER_VERSION = 4;
 
 /** The state that belongs to no other unit: times, counters and the chain hash. Every checkpoint includes it. */
 export class HeaderUnit extends TrackedUnit {
@@ -64,8 +68,7 @@ export class HeaderUnit extends TrackedUnit {
 
   encode(writer: ByteWriter): void {
     const core = this.#core;
-    const plainVersion = core.level === 1 ? HEADER_VERSION : LEVELLED_HEADER_VERSION;
-    const version = core.restoredFrom === undefined ? plainVersion : RESTORED_HEADER_VERSION;
+    const version = headerVersionOf(core);
     writer.u8(version);
     writer.u16(core.group);
     writer.u53(core.appliedIndex);
@@ -83,8 +86,15 @@ export class HeaderUnit extends TrackedUnit {
     for (const id of core.deletedQueues) writer.u48(id);
     encodeMatches(writer, core.matchVector ?? []);
     if (version >= LEVELLED_HEADER_VERSION) writer.u8(core.level);
-    if (core.restoredFrom !== undefined) writer.text(core.restoredFrom);
+    if (version >= RESTORED_HEADER_VERSION) writer.text(core.restoredFrom ?? "");
+    if (version >= GROUPS_HEADER_VERSION) encodeGroupsHeader(writer, core);
   }
+}
+
+function headerVersionOf(core: Core): number {
+  if (core.level >= GROUPS_LEVEL || core.layout !== undefined) return GROUPS_HEADER_VERSION;
+  if (core.restoredFrom !== undefined) return RESTORED_HEADER_VERSION;
+  return core.level === 1 ? HEADER_VERSION : LEVELLED_HEADER_VERSION;
 }
 
 function encodeMatches(writer: ByteWriter, vector: MatchVector): void {
@@ -357,7 +367,8 @@ function decodeHeader(core: Core, bytes: Uint8Array): boolean {
   for (let i = 0; i < deleted; i++) core.deletedQueues.push(reader.u48() as QueueId);
   const vector = decodeMatchVector(reader);
   if (version >= LEVELLED_HEADER_VERSION) core.level = reader.u8();
-  if (version === RESTORED_HEADER_VERSION) core.restoredFrom = reader.text();
+  if (version >= RESTORED_HEADER_VERSION) core.restoredFrom = reader.text() || undefined;
+  if (version >= GROUPS_HEADER_VERSION) decodeGroupsHeader(reader, core);
   core.matchVector = vector?.length === 0 ? undefined : vector;
   const reencoded = new HeaderUnit(core);
   return (

@@ -8,6 +8,7 @@ import {
   encodeReceive,
   encodeUndelivered,
   fencingToken,
+  LEVEL_MAX,
   NO_REQUEST_ID,
   type Outcome,
   queueId,
@@ -105,7 +106,7 @@ class Bench {
           if (pending !== undefined) this.proposed.push(pending);
         },
         isStorageFull: () => this.isFull,
-        allSupportLevel: () => this.allSupportLevel,
+        supportedLevel: () => (this.allSupportLevel ? LEVEL_MAX : 1),
       },
     );
   }

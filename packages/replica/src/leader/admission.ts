@@ -5,7 +5,14 @@
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import type { CommandKind, QueueId, QueueMachine } from "@kqueuey/queue";
-import { leasesOf, requestIdBytes, SENDS, validateCommand } from "@kqueuey/queue";
+import {
+  COMMAND,
+  GROUPS_LEVEL,
+  leasesOf,
+  requestIdBytes,
+  SENDS,
+  validateCommand,
+} from "@kqueuey/queue";
 import type { Raft, SoftState } from "@kqueuey/raft";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
@@ -31,8 +38,8 @@ export interface RequestAdmissionDeps {
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
   /** Returns true if this node's disk is full, or so many disks that no quorum has free space. */
   isStorageFull(): boolean;
-  /** Returns true if all members support the newest feature level. */
-  allSupportLevel(): boolean;
+  /** Returns the highest feature level that all members support. */
+  supportedLevel(): number;
 }
 
 const STORAGE_FULL = failure(
@@ -135,7 +142,7 @@ export class RequestAdmission {
     }
     const { operations, queueId } = valid;
     const isRejected = valid.kind === "undelivered" && !this.#mayUndo(queueId, command);
-    if (isRejected || !this.#isSupportedByAll(valid.kind)) {
+    if (isRejected || !this.#isSupportedByAll(valid.kind, command)) {
       // The caller handles this rejection: it falls back to an older command, or lets the leases expire.
       ticket.reply({ kind: "outcome", outcome: { kind: "rejected", reason: "wrong-state" } });
       return;
@@ -186,8 +193,9 @@ export class RequestAdmission {
   }
 
   /** Returns true if every member supports this kind of command. */
-  #isSupportedByAll(kind: CommandKind): boolean {
-    if (kind === "raiseLevel") return this.#deps.allSupportLevel();
+  #isSupportedByAll(kind: CommandKind, command: Uint8Array): boolean {
+    if (kind === "raiseLevel") return (command.at(-1) ?? 0) <= this.#deps.supportedLevel();
+    if (COMMAND[kind] >= COMMAND.setLayout) return this.#deps.machine().level >= GROUPS_LEVEL;
     return kind !== "fail" || this.#deps.machine().level >= LEVEL_OF_FAIL;
   }
 

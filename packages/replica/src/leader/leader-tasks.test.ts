@@ -49,7 +49,7 @@ class Leader {
         this.#waiting.push({ command, pending });
       },
       randomBytes: (count) => new Uint8Array(count).fill(7),
-      allSupportLevel: () => this.allSupportLevel,
+      supportedLevel: () => (this.allSupportLevel ? LEVEL_MAX : 1),
     };
     this.tasks = new LeaderTasks(this.#deps);
   }

@@ -16,7 +16,6 @@ import {
   encodeForgetQueue,
   encodeInitCluster,
   encodeRaiseLevel,
-  LEVEL_MAX,
   NO_REQUEST_ID,
 } from "@kqueuey/queue";
 import type { PendingCommand } from "./proposals.ts";
@@ -58,8 +57,8 @@ export interface LeaderTasksDeps {
   machine(): QueueMachine;
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
   randomBytes(count: number): Uint8Array;
-  /** Returns true if all members support the newest feature level. */
-  allSupportLevel(): boolean;
+  /** Returns the highest feature level that all members support. */
+  supportedLevel(): number;
 }
 
 /** The background tasks of one period of leadership. */
@@ -100,12 +99,14 @@ export class LeaderTasks {
     return due <= clusterNow || clusterNow - machine.now >= TIME_ENTRY_EVERY_MS;
   }
 
-  /** Raises a new cluster to the newest feature level once all members support it. */
+  /** Raises a new cluster to the highest feature level that all its members support. */
   #raiseLevel(machine: QueueMachine): void {
-    if (this.#levelProposed || machine.level >= LEVEL_MAX || !this.#deps.allSupportLevel()) return;
+    if (this.#levelProposed) return;
+    const level = this.#deps.supportedLevel();
+    if (level <= machine.level) return;
     this.#levelProposed = true;
     const writer = new ByteWriter();
-    encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: LEVEL_MAX });
+    encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level });
     this.#proposeWithRetry(writer.take(), () => {
       this.#levelProposed = false;
     });

@@ -15,7 +15,7 @@ import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
 import type { WriteMonitor } from "../health/write-monitor.ts";
 import { ReceiveHandler, type ReceiveRegistry } from "../receives/receive-handler.ts";
 import type { HeldLeases, LostBodies } from "../repair/lost-bodies.ts";
-import { LEVEL_2 } from "../wire/features.ts";
+import { highestLevel } from "../wire/features.ts";
 import { RequestAdmission } from "./admission.ts";
 import { LeaderTasks, type NewClusterPeriod, type UnfinishedCheckTimer } from "./leader-tasks.ts";
 import { PendingReads } from "./pending-reads.ts";
@@ -71,7 +71,7 @@ export class Leadership {
     const machine = (): Applier["machine"] => applier.machine;
     const propose: Leadership["propose"] = (command, operations, pending) =>
       this.propose(command, operations, pending);
-    const allSupportLevel = (): boolean => deps.dedupWindow.allSupport(LEVEL_2);
+    const supportedLevel = (): number => highestLevel((name) => deps.dedupWindow.allSupport(name));
     this.receives = new ReceiveHandler(limits.waitingPollsMax, {
       machine,
       propose,
@@ -87,7 +87,7 @@ export class Leadership {
     this.admission = new RequestAdmission(limits, {
       machine,
       propose,
-      allSupportLevel,
+      supportedLevel,
       raft: deps.raft,
       receives: this.receives,
       reads: this.reads,
@@ -99,7 +99,7 @@ export class Leadership {
     this.#tasks = new LeaderTasks({
       machine,
       propose,
-      allSupportLevel,
+      supportedLevel,
       group: deps.group,
       unfinishedCheck: deps.unfinishedCheck,
       newCluster: deps.newCluster,

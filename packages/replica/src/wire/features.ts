@@ -33,6 +33,9 @@ export const MEMBERS = "members";
 /** The node reads the formats of feature level 2. See docs/internals/levels.md. */
 export const LEVEL_2 = "level-2";
 
+/** The node reads the formats of feature level 3, and hosts and reaches data groups. */
+export const LEVEL_3 = "level-3";
+
 /** The node honours an entry's `FLAG_WIDE_WINDOW` when it remembers request ids. */
 export const WIDE_WINDOW = "wide-window";
 
@@ -59,6 +62,15 @@ export const FEATURES: readonly string[] = [
   WIDE_WINDOW,
   LINEAGE,
 ];
+
+/** The features with level 3, which is not released. Only tests advertise it. */
+export const FEATURES_WITH_GROUPS: readonly string[] = [...FEATURES, LEVEL_3];
+
+/** Returns the highest feature level for which `supports` accepts the feature name. */
+export function highestLevel(supports: (feature: string) => boolean): number {
+  if (!supports(LEVEL_2)) return 1;
+  return supports(LEVEL_3) ? 3 : 2;
+}
 
 /** The maximum number of names in a frame. A frame with more is malformed. */
 export const FEATURES_MAX = 1_000;

@@ -4,9 +4,9 @@
  */
 import { ByteWriter, type MonotonicMs, type NodeId, nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { encodeRaiseLevel, LEVEL_MAX, NO_REQUEST_ID } from "@kqueuey/queue";
+import { encodeRaiseLevel, NO_REQUEST_ID } from "@kqueuey/queue";
 import type { MembershipChange, RaftStatus } from "@kqueuey/raft";
-import { LEVEL_2, type NodeEngine, REMOVED } from "@kqueuey/replica";
+import { highestLevel, type NodeEngine, REMOVED } from "@kqueuey/replica";
 import { callEngine } from "../broker/engine-call.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
@@ -152,11 +152,13 @@ export class Members {
   level(): LevelView {
     const { engine } = this.#deps;
     const level = engine.replica(CATALOGUE)?.machine.level ?? 1;
-    if (level >= LEVEL_MAX) return { level, next: undefined, missing: [] };
     const { id: self, membership } = this.#changes.status();
+    const levelOf = (id: NodeId): number => highestLevel((name) => engine.understands(id, name));
+    const next = levelOf(self);
+    if (level >= next) return { level, next: undefined, missing: [] };
     const others = membership.members.filter(({ id }) => id !== self);
-    const missing = others.filter(({ id }) => !engine.understands(id, LEVEL_2)).map(({ id }) => id);
-    return { level, next: missing.length === 0 ? LEVEL_MAX : undefined, missing };
+    const missing = others.filter(({ id }) => levelOf(id) < next).map(({ id }) => id);
+    return { level, next: missing.length === 0 ? next : undefined, missing };
   }
 
   /**
@@ -164,15 +166,14 @@ export class Members {
    * impossible.
    */
   async upgrade(): Promise<LevelView> {
-    const { level, missing } = this.level();
-    if (level < LEVEL_MAX) {
-      if (missing.length > 0) {
-        const names = missing.join(", ");
-        const why = `node ${names} runs an older version or is unreachable`;
-        throw new KQueueyError("UNSAFE", `${why}: upgrade it, start it, or remove it first`);
-      }
+    const { next, missing } = this.level();
+    if (missing.length > 0) {
+      const why = `node ${missing.join(", ")} runs an older version or is unreachable`;
+      throw new KQueueyError("UNSAFE", `${why}: upgrade it, start it, or remove it first`);
+    }
+    if (next !== undefined) {
       const writer = new ByteWriter(32);
-      encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: LEVEL_MAX });
+      encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: next });
       const request = { kind: "command", command: writer.take(), caller: undefined } as const;
       await callEngine(this.#deps.engine, CATALOGUE, request);
     }

@@ -16,6 +16,7 @@ import {
   wallTime,
 } from "@kqueuey/base";
 import type { NodeEngine, ServedCall } from "@kqueuey/replica";
+import { FEATURES_WITH_GROUPS } from "@kqueuey/replica";
 import type { Broker } from "../broker/broker.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
@@ -26,6 +27,8 @@ import { MemoryTime } from "./memory-time.ts";
 export interface MemoryClusterOptions {
   /** The number of nodes. Defaults to 1. */
   readonly nodes?: number;
+  /** Whether the cluster has data groups, which need the unreleased feature level 3. */
+  readonly groups?: boolean;
   /** The wall-clock time when the constructor returns. It is later if the first election had a split vote. */
   readonly startMs?: number;
   /** The seed of all random decisions. Defaults to 1. */
@@ -228,6 +231,7 @@ export class MemoryCluster {
     return new MemoryNode({
       config: testEngineConfig(number, count, {
         clientUrl: () => clientUrl(number),
+        ...(options.groups === true && { features: FEATURES_WITH_GROUPS }),
         ...(requestTimeoutMs !== undefined && { requestTimeoutMs }),
       }),
       random,

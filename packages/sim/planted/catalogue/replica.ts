@@ -174,7 +174,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/leader/admission.ts",
-        find: 'if (kind === "raiseLevel") return this.#deps.allSupportLevel();',
+        find: 'if (kind === "raiseLevel") return (command.at(-1) ?? 0) <= this.#deps.supportedLevel();',
         replace: 'if (kind === "raiseLevel") return true;',
       },
     ],

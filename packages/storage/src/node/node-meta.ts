@@ -33,9 +33,9 @@ import {
 const MAGIC = 0x444e514b;
 /**
  * The newest format of the data directory as a whole. A version that does not know the format leaves the directory
- * untouched. Format 2 is written once the cluster reaches feature level 2; until then a rollback is possible.
+ * untouched. The format follows the cluster's feature level; until that is raised, a rollback is possible.
  */
-export const DIRECTORY_FORMAT = 2;
+export const DIRECTORY_FORMAT = 3;
 const FIRST_FORMAT = 1;
 const META_BYTES = 48;
 const META_PATH = "node.meta";

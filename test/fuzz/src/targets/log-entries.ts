@@ -52,6 +52,7 @@ function samples(): readonly Uint8Array[] {
       [
         { op: "init", secret: 3 },
         { op: "raise", level: 2 },
+        { op: "raise", level: 3 },
         { op: "create", queue: 1, attributes: {} },
       ],
       1_000,
