@@ -33,6 +33,7 @@ import { ResponseBudget } from "./receives/response-budget.ts";
 import type { PeerRepair } from "./repair/peer-repair.ts";
 import { Replica } from "./replica.ts";
 import { FrameDispatcher } from "./routing/frame-dispatcher.ts";
+import { GroupReporter } from "./routing/group-reporter.ts";
 import { createGroupSenders, createPeerRepair } from "./routing/group-senders.ts";
 import { GroupTable } from "./routing/group-table.ts";
 import type { RequestHandle } from "./routing/router.ts";
@@ -64,6 +65,7 @@ export class NodeEngine {
   readonly #lineage: LineageFilter;
   readonly #repair: PeerRepair;
   readonly #statusReporter: StatusReporter;
+  readonly #groupReporter: GroupReporter;
   readonly #addressBook: AddressBook;
   readonly #dispatcher: FrameDispatcher;
   readonly #startup: Startup;
@@ -95,6 +97,7 @@ export class NodeEngine {
         id: config.id,
         random: ports.random,
         replica: (group) => this.#replicas.get(group),
+        reportedLeader: (group) => this.groups.leaderOf(group),
         send: (to, frame, urgency) => ports.net.send(to, "main", frame, urgency),
         understands: (peer, feature) => this.#peerSupports(peer, feature),
         released: (records) => this.#responseBudget.release(records),
@@ -109,7 +112,9 @@ export class NodeEngine {
       isStorageFull: () => this.isStorageFull,
       members: () => this.#addressBook.members,
       lineage: () => this.#lineage.own,
+      sent: (peers) => this.#groupReporter.sendTo(peers),
     });
+    this.#groupReporter = this.#createGroupReporter();
     this.#addressBook = this.#createAddressBook();
     this.#dispatcher = this.#createDispatcher();
     this.#repair = createPeerRepair(ports, {
@@ -164,6 +169,7 @@ export class NodeEngine {
       this.#features.forget(peer);
       this.#lineage.forget(peer);
       this.#peers.onDown(peer);
+      this.groups.forget(peer);
       for (const replica of this.#replicas.values()) replica.peerDown(peer, this.#nowMs);
       this.#router.peerDown(peer);
     });
@@ -315,7 +321,17 @@ export class NodeEngine {
 
   /** Returns the best estimate of a group's cluster time, from which the remaining time of a lease is computed. */
   clusterNow(group: GroupId, nowMs: MonotonicMs): ClusterTimeMs | undefined {
-    return this.#replicas.get(group)?.clusterNow(nowMs);
+    const replica = this.#replicas.get(group);
+    // A replica that knows no leader may never have heard one.
+    const isFollowing = group === groupId(0) || replica?.role.leader !== 0;
+    return (
+      (isFollowing ? replica?.clusterNow(nowMs) : undefined) ?? this.groups.clusterNow(group, nowMs)
+    );
+  }
+
+  /** Returns the leader of a group to which calls are sent, or 0 if it is unknown. */
+  leaderOf(group: GroupId): NodeId | 0 {
+    return this.#router.leaderOf(group);
   }
 
   /** Returns the latest known status of every node, including this one. */
@@ -359,6 +375,7 @@ export class NodeEngine {
       replica.tick(this.#nowMs, this.#wallMs);
       replica.pump(PUMP_BYTES);
     }
+    this.#groupReporter.tick(this.#nowMs);
     if (this.#nowMs < this.#nextStatusMs && !this.#statusReporter.hasUrgentChange) return;
     this.#nextStatusMs = this.#nowMs + STATUS_EVERY_MS;
     this.#statusReporter.sendTo(this.#addressBook.others);
@@ -471,6 +488,19 @@ export class NodeEngine {
     });
   }
 
+  #createGroupReporter(): GroupReporter {
+    return new GroupReporter({
+      id: this.#config.id,
+      net: this.#ports.net,
+      features: this.#features,
+      table: this.groups,
+      metadata: () => this.#replicas.get(groupId(0)),
+      replicas: () => this.replicas(),
+      boot: () => this.#startup.storage?.boot,
+      others: () => this.#addressBook.others,
+    });
+  }
+
   #createDispatcher(): FrameDispatcher {
     return new FrameDispatcher({
       router: this.#router,
@@ -480,6 +510,7 @@ export class NodeEngine {
       repair: () => this.#repair,
       replica: (group) => this.#replicas.get(group),
       greeted: (from, frame) => this.#startup.greeted(from, frame),
+      groupsReported: (from, frame, nowMs) => this.#groupReporter.onReport(from, frame, nowMs),
       statusReceived: () => this.#reportLostEntries(),
       reportUnknownKind: (from, of, kind) => this.#reportUnknownKind(from, of, kind),
     });

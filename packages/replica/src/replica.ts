@@ -236,6 +236,11 @@ export class Replica {
     return this.#role.role === "leader";
   }
 
+  /** True once this replica, as the leader, has applied an entry of its own term and synchronized its clock. */
+  get isServing(): boolean {
+    return this.#clock.leaderSince < Number.POSITIVE_INFINITY;
+  }
+
   /** The messages whose bodies are corrupt here and that no peer could supply at the last repair attempt. */
   get lost(): Pick<LostBodies, "count" | "list"> {
     return this.#lost;

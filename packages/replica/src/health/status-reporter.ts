@@ -20,6 +20,8 @@ export interface StatusReporterDeps {
   members(): readonly MemberAddress[];
   /** Returns the lineage of this node's data. It is "" by default. */
   lineage?(): string;
+  /** Called after the status was sent to `peers`, so that the report on the data groups follows it. */
+  sent?(peers: readonly NodeId[]): void;
 }
 
 type ReportConfig = Pick<NodeConfig, "id" | "clientUrl" | "conditions" | "features" | "nodeInfo">;
@@ -87,5 +89,6 @@ export class StatusReporter {
       if (names === undefined || !known.understands(peer, CONDITIONS)) continue;
       net.send(peer, "main", controlFrame({ kind: "conditions", names }));
     }
+    this.#deps.sent?.(peers);
   }
 }

@@ -57,7 +57,7 @@ describe("isFreshGrant", () => {
     ],
     ["a grant with a zero lease is always fresh", NO_LEASE, clusterTime(9_999), true],
     ["an empty grant is always fresh", grantUntil(), clusterTime(9_999), true],
-    ["a grant is fresh if cluster time is unknown", grantUntil(1_000), undefined, true],
+    ["a grant is stale if cluster time is unknown", grantUntil(1_000), undefined, false],
   ])("%s", (_, grant, now, fresh) => {
     expect(isFreshGrant(grant, now)).toBe(fresh);
   });

@@ -4,10 +4,11 @@ import type { GrantedOutcome } from "@kqueuey/queue";
 
 /**
  * Returns true if at least half of every lease remains. A grant that was delayed for longer, for example by a paused
- * node, should be undone instead. Without a cluster time, the grant is assumed to be fresh.
+ * node, should be undone instead. Without a cluster time, the age of the grant is unknown, so it is not fresh.
  */
 export function isFreshGrant(grant: GrantedOutcome, now: ClusterTimeMs | undefined): boolean {
-  if (grant.count === 0 || grant.leaseMs === 0 || now === undefined) return true;
+  if (grant.count === 0 || grant.leaseMs === 0) return true;
+  if (now === undefined) return false;
   let earliest = Number.POSITIVE_INFINITY;
   for (const deadline of grant.deadlines) earliest = Math.min(earliest, deadline);
   return earliest - now >= grant.leaseMs / 2;

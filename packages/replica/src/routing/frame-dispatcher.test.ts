@@ -39,6 +39,10 @@ describe("FrameDispatcher", () => {
     [{ kind: "hash", group: GROUP, index: logIndex(9), hash: "ab" }, ["hash", GROUP, PEER, "ab"]],
     [{ kind: "dedup", group: GROUP, message: LATER }, ["dedup", GROUP, PEER, LATER]],
     [{ kind: "conditions", names: ["slow"] }, ["conditions", PEER, ["slow"]]],
+    [
+      { kind: "groups", report: { boot: 7, metadataIndex: logIndex(3), replicas: [] } },
+      ["groups", PEER, 7],
+    ],
   ])("a frame is passed to its handler: %o", (frame, expected) => {
     expect(dispatch(frame)).toEqual([expected]);
   });
@@ -147,6 +151,7 @@ function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
       };
     },
     greeted: (from, { state }) => record("greeted", from, state),
+    groupsReported: (from, { report }) => record("groups", from, report.boot),
     statusReceived: () => record("statusReceived"),
     reportUnknownKind: (from, of, kind) => record("newer", from, of, kind),
   });

@@ -28,6 +28,7 @@ export interface FrameDispatcherDeps {
   repair(): Pick<PeerRepair, "onMessage" | "peerAvailable">;
   replica(group: GroupId): GroupHandlers | undefined;
   greeted(from: NodeId, frame: Extract<Frame, { kind: "greet" }>): void;
+  groupsReported(from: NodeId, frame: Extract<Frame, { kind: "groups" }>, nowMs: MonotonicMs): void;
   /** Called after a peer reported its status. */
   statusReceived(): void;
   /** Reports an undecodable message. `kind` is set if it is from a newer version, and undefined if it is malformed. */
@@ -94,6 +95,9 @@ export class FrameDispatcher {
         return;
       case "conditions":
         peers.onConditions(from, frame.names);
+        return;
+      case "groups":
+        this.#deps.groupsReported(from, frame, nowMs);
         return;
     }
   }

@@ -1,6 +1,14 @@
-/** What this node knows about every data group, including those of which it has no replica. */
-import type { GroupId, NodeId, Term } from "@kqueuey/base";
+/**
+ * What this node knows about every data group, including those of which it has no replica. The table only directs
+ * calls: a node that is wrongly listed as a leader refuses them. See docs/internals/groups/routing.md.
+ */
+import type { ClusterTimeMs, GroupId, MonotonicMs, NodeId, Term } from "@kqueuey/base";
+import { ClusterClock } from "../clock/cluster-clock.ts";
+import { STATUS_EVERY_MS } from "../health/peer-status.ts";
 import type { GroupsReport, LeaderReport } from "../wire/group-report.ts";
+
+/** A node that has not reported for this long may be paused or partitioned, and is no longer listed as a leader. */
+const LEADER_EXPIRES_MS = 4 * STATUS_EVERY_MS;
 
 /** The leader of a data group, and what it last reported. */
 export interface GroupLeader extends LeaderReport {
@@ -8,33 +16,76 @@ export interface GroupLeader extends LeaderReport {
   readonly term: Term;
 }
 
+interface RecordedReport {
+  readonly report: GroupsReport;
+  readonly atMs: number;
+  isExpired: boolean;
+}
+
 /** The latest report of each connected node, this one included, and the leaders that follow from them. */
 export class GroupTable {
-  readonly #reports = new Map<NodeId, GroupsReport>();
+  readonly #reports = new Map<NodeId, RecordedReport>();
+  readonly #clocks = new Map<GroupId, ClusterClock>();
+  /** Derived from the reports when it is first needed after a change. */
+  #leaders: Map<GroupId, GroupLeader> | undefined;
+  #nowMs = 0;
 
-  /** Records a node's report. */
-  record(node: NodeId, report: GroupsReport): void {
-    this.#reports.set(node, report);
+  /** Advances the table's time, and stops listing the leaders that have been silent for too long. */
+  tick(nowMs: MonotonicMs): void {
+    this.#nowMs = nowMs;
+    for (const recorded of this.#reports.values()) {
+      if (recorded.isExpired || nowMs - recorded.atMs <= LEADER_EXPIRES_MS) continue;
+      recorded.isExpired = true;
+      this.#leaders = undefined;
+    }
+  }
+
+  /** Records a node's report, which arrived at `nowMs`. */
+  record(node: NodeId, report: GroupsReport, nowMs: number = this.#nowMs): void {
+    this.#reports.set(node, { report, atMs: nowMs, isExpired: false });
+    this.#leaders = undefined;
+  }
+
+  /** Samples the cluster times in a report. `nowMs` must have been read after the report arrived. */
+  sampleClocks({ replicas }: GroupsReport, nowMs: MonotonicMs): void {
+    for (const { group, term, leader } of replicas) {
+      if (leader === undefined) continue;
+      const clock = this.#clocks.get(group) ?? new ClusterClock();
+      this.#clocks.set(group, clock);
+      clock.observeLeaderTime(leader.clusterTime, term, nowMs);
+    }
   }
 
   /** Forgets a node whose connection has closed. */
   forget(node: NodeId): void {
-    this.#reports.delete(node);
+    if (this.#reports.delete(node)) this.#leaders = undefined;
   }
 
-  /** Returns a node's latest report. */
+  /** Returns a node's latest report, however old it is. */
   reportOf(node: NodeId): GroupsReport | undefined {
-    return this.#reports.get(node);
+    return this.#reports.get(node)?.report;
   }
 
-  /** Returns the reported leader with the highest term. */
+  /** Returns the recently reported leader with the highest term. */
   leaderOf(group: GroupId): GroupLeader | undefined {
-    let best: GroupLeader | undefined;
-    for (const [node, { replicas }] of this.#reports) {
-      const replica = replicas.find((each) => each.group === group);
-      if (replica?.leader === undefined || replica.term <= (best?.term ?? 0)) continue;
-      best = { node, term: replica.term, ...replica.leader };
+    this.#leaders ??= this.#findLeaders();
+    return this.#leaders.get(group);
+  }
+
+  /** Returns a lower bound of a group's cluster time, or undefined if no leader has reported it. */
+  clusterNow(group: GroupId, nowMs: MonotonicMs): ClusterTimeMs | undefined {
+    return this.#clocks.get(group)?.now(nowMs);
+  }
+
+  #findLeaders(): Map<GroupId, GroupLeader> {
+    const leaders = new Map<GroupId, GroupLeader>();
+    for (const [node, { report, isExpired }] of this.#reports) {
+      if (isExpired) continue;
+      for (const { group, term, leader } of report.replicas) {
+        if (leader === undefined || term <= (leaders.get(group)?.term ?? 0)) continue;
+        leaders.set(group, { node, term, ...leader });
+      }
     }
-    return best;
+    return leaders;
   }
 }

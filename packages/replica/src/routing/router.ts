@@ -3,12 +3,13 @@
  * forwarded over one hop, or held until there is a leader. Mutating requests carry request ids, so retrying after a
  * lost response is safe.
  */
-import type { GroupId, MonotonicMs, NodeId, Random } from "@kqueuey/base";
+import type { GroupId, MonotonicMs, NodeId, Random, Term } from "@kqueuey/base";
 import { ByteReader, between, monotonic, RecentMap, TransientMap } from "@kqueuey/base";
 import type { EngineReply, ServedCall, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
 import type { Urgency } from "../api/ports.ts";
 import type { Ticket } from "../api/ticket.ts";
+import { METADATA_GROUP } from "../placement/layout.ts";
 import { isUndoGrant, undoGrantCommand } from "../receives/undo-grant.ts";
 import type { Replica } from "../replica.ts";
 import { CALL_IDS, INSPECT_QUERIES } from "../wire/features.ts";
@@ -40,6 +41,8 @@ export interface RouterDeps {
   readonly id: NodeId;
   readonly random: Random;
   replica(group: GroupId): RoutedReplica | undefined;
+  /** Returns the leader that the nodes report for a data group. See group-table.ts. */
+  reportedLeader?(group: GroupId): { readonly node: NodeId; readonly term: Term } | undefined;
   send(to: NodeId, frame: readonly Uint8Array[], urgency: Urgency): boolean;
   /** Returns whether a peer supports the named feature, or undefined if it has not reported its features yet. */
   understands(peer: NodeId, feature: string): boolean | undefined;
@@ -132,6 +135,18 @@ export class Router {
     return this.#calls.size;
   }
 
+  /**
+   * Returns a group's leader, or 0 if it is unknown. The local replica may know none, or only a former one if it was
+   * removed from the group, so a reported leader of a later term takes precedence.
+   */
+  leaderOf(group: GroupId): NodeId | 0 {
+    const role = this.#deps.replica(group)?.role;
+    const reported = this.#deps.reportedLeader?.(group);
+    if (reported === undefined) return role?.leader ?? 0;
+    const isKnown = role !== undefined && role.leader !== 0 && role.term >= reported.term;
+    return isKnown ? role.leader : reported.node;
+  }
+
   /** Starts a call. Unless it is cancelled, `done` is called once, possibly synchronously. */
   call(group: GroupId, request: TracedRequest, done: (reply: EngineReply) => void): RequestHandle {
     this.#serial += 1;
@@ -188,7 +203,10 @@ export class Router {
     }
     if (nowMs < this.#nextExpiryMs) return;
     this.#nextExpiryMs = nowMs + 50;
-    for (const call of this.#calls.values()) if (call.deadlineMs <= nowMs) this.#expire(call);
+    for (const call of this.#calls.values()) {
+      if (call.deadlineMs <= nowMs) this.#expire(call);
+      else if (this.#isAtFormerLeader(call)) this.#retryLater(call);
+    }
     for (const call of this.#abandoned.values()) {
       if (call.untilMs <= nowMs) this.#abandoned.delete(call.serial);
     }
@@ -352,7 +370,7 @@ export class Router {
       replica.submit(ticket, request);
       return;
     }
-    const leader = replica?.role.leader ?? 0;
+    const leader = this.leaderOf(call.group);
     if (leader !== 0 && leader !== this.#deps.id) {
       const isSupported =
         request.kind !== "inspect" || this.#deps.understands(leader, INSPECT_QUERIES);
@@ -377,6 +395,16 @@ export class Router {
       }
     }
     this.#retryLater(call);
+  }
+
+  /**
+   * Returns true if a call waits for a node that no longer leads its data group. A paused or partitioned node keeps its
+   * connections open, so nothing else would end the wait before the call's deadline.
+   */
+  #isAtFormerLeader({ group, state }: Call): boolean {
+    if (state.kind !== "forwarded" || group === METADATA_GROUP) return false;
+    const leader = this.leaderOf(group);
+    return leader !== 0 && leader !== state.node;
   }
 
   /** Waits briefly for the leader to report the inspection feature. A leader that does not is an older version. */

@@ -19,6 +19,7 @@
  *     repair      u8 11 · u16 group · repair message     needs the feature `copies`
  *     dedup       u8 12 · u16 group · dedup message      needs the feature `request-ages`
  *     traced      u8 13 · text call id · as request      needs the feature `call-ids`
+ *     groups      u8 14 · report                         needs the feature `level-3`; see group-report.ts
  *
  * Kinds 64 and 65 are reserved for the server's peer-relay.ts, which takes them before they reach the engine.
  *
@@ -37,6 +38,7 @@ import {
 } from "@kqueuey/base";
 import type { MemberAddress } from "@kqueuey/storage";
 import { FEATURES_MAX } from "./features.ts";
+import { type GroupsReport, readGroupsReport, writeGroupsReport } from "./group-report.ts";
 
 /** One group's Raft message within a frame. Messages of several groups can share a frame. */
 export interface RaftPacket {
@@ -104,7 +106,8 @@ export type Frame =
       /** The lineage of the sender's data. Absent if the data was never restored or the sender is an older version. */
       readonly lineage?: string;
     }
-  | { readonly kind: "conditions"; readonly names: readonly string[] };
+  | { readonly kind: "conditions"; readonly names: readonly string[] }
+  | { readonly kind: "groups"; readonly report: GroupsReport };
 
 /** A node's role in group 0, as shown to operators. */
 export type NodeRole = "leader" | "follower" | "candidate" | "learner" | "probation" | "unknown";
@@ -122,6 +125,7 @@ const CONDITIONS = 10;
 const REPAIR = 11;
 const DEDUP = 12;
 const TRACED_REQUEST = 13;
+const GROUPS = 14;
 const CARRIERS = { snapshot: SNAPSHOT, repair: REPAIR, dedup: DEDUP } as const;
 const FROM_LEADER = 1;
 const ESTIMATED = 2;
@@ -212,22 +216,30 @@ export function controlFrame(frame: Exclude<Frame, { kind: "raft" }>): Uint8Arra
       head.text(frame.clientUrl);
       return [head.take()];
     case "features":
-      head.u8(FEATURES);
-      head.u16(frame.names.length);
-      for (const name of frame.names) head.text(name);
-      head.u16(frame.members.length);
-      for (const { id, address } of frame.members) {
-        head.u16(id);
-        head.text(address);
-      }
-      head.text(frame.nodeInfo);
-      if (frame.lineage !== undefined) head.text(frame.lineage);
+      writeFeatures(frame);
       return [head.take()];
     case "conditions":
       head.u8(CONDITIONS);
       head.text(frame.names.join(","));
       return [head.take()];
+    case "groups":
+      head.u8(GROUPS);
+      writeGroupsReport(head, frame.report);
+      return [head.take()];
   }
+}
+
+function writeFeatures(frame: Extract<Frame, { kind: "features" }>): void {
+  head.u8(FEATURES);
+  head.u16(frame.names.length);
+  for (const name of frame.names) head.text(name);
+  head.u16(frame.members.length);
+  for (const { id, address } of frame.members) {
+    head.u16(id);
+    head.text(address);
+  }
+  head.text(frame.nodeInfo);
+  if (frame.lineage !== undefined) head.text(frame.lineage);
 }
 
 /** Decodes a frame, which shares memory with `bytes`. Returns undefined if they are malformed. */
@@ -284,6 +296,8 @@ export function decodeFrame(bytes: Uint8Array): Frame | undefined {
       if (!reader.ok || reader.remaining > 0) return undefined;
       return { kind: "conditions", names: names === "" ? [] : names.split(",") };
     }
+    case GROUPS:
+      return decodeGroups(reader);
     default:
       return undefined;
   }
@@ -303,7 +317,7 @@ export function isReplicationFrame(bytes: Uint8Array | undefined): boolean {
 /** Returns the frame's kind if it is from a newer version. */
 export function newerFrameKind(bytes: Uint8Array): number | undefined {
   const kind = new ByteReader(bytes).u8();
-  return kind > TRACED_REQUEST ? kind : undefined;
+  return kind > GROUPS ? kind : undefined;
 }
 
 function decodeRequestOf(reader: ByteReader, callId?: string): Frame | undefined {
@@ -322,6 +336,11 @@ function decodeCarrier(reader: ByteReader, kind: keyof typeof CARRIERS): Frame |
   const group = reader.u16();
   const message = reader.raw(reader.remaining);
   return reader.ok ? { kind, group: groupId(group), message } : undefined;
+}
+
+function decodeGroups(reader: ByteReader): Frame | undefined {
+  const report = readGroupsReport(reader);
+  return reader.ok && reader.remaining === 0 ? { kind: "groups", report } : undefined;
 }
 
 /** Decodes a features frame. Trailing bytes are for newer versions, and fields that older versions omit are empty. */

@@ -1,6 +1,14 @@
-/** The report in which a node tells its peers about its replicas of data groups. */
-import type { ClusterTimeMs, GroupId, LogIndex, Term } from "@kqueuey/base";
-import type { Membership } from "@kqueuey/raft";
+/**
+ * The report in which a node tells its peers about its replicas of data groups, and its encoding.
+ *
+ *     report   u53 boot · u53 metadata index · u16 count · replicas
+ *     replica  u16 group · u53 term · u53 applied index · u8 flags · leader, if flag 2 is set
+ *                flags: 1 if the replica is counted, 2 if it is the leader
+ *     leader   u48 cluster time · u32 epoch · u16 length · membership, which is empty if there is none
+ */
+import type { ByteReader, ByteWriter, ClusterTimeMs, GroupId, LogIndex, Term } from "@kqueuey/base";
+import { clusterTime, groupId, logIndex, term } from "@kqueuey/base";
+import { decodeMembership, encodeMembership, type Membership } from "@kqueuey/raft";
 
 /** What only the leader of a data group reports. */
 export interface LeaderReport {
@@ -19,7 +27,7 @@ export interface ReplicaReport {
   readonly applied: LogIndex;
   /** True if the replica is a voter whose acknowledgements the group's leader counts. */
   readonly isCounted: boolean;
-  /** Defined if this replica is the leader. */
+  /** Defined if this replica is the leader and has begun to serve requests. */
   readonly leader: LeaderReport | undefined;
 }
 
@@ -31,4 +39,51 @@ export interface GroupsReport {
   readonly metadataIndex: LogIndex;
   /** The node's replicas of data groups, ordered by group. */
   readonly replicas: readonly ReplicaReport[];
+}
+
+const IS_COUNTED = 1;
+const IS_LEADER = 2;
+
+/** Encodes a report. */
+export function writeGroupsReport(writer: ByteWriter, report: GroupsReport): void {
+  writer.u53(report.boot);
+  writer.u53(report.metadataIndex);
+  writer.u16(report.replicas.length);
+  for (const { group, term: at, applied, isCounted, leader } of report.replicas) {
+    writer.u16(group);
+    writer.u53(at);
+    writer.u53(applied);
+    writer.u8((isCounted ? IS_COUNTED : 0) | (leader === undefined ? 0 : IS_LEADER));
+    if (leader === undefined) continue;
+    writer.u48(leader.clusterTime);
+    writer.u32(leader.epoch);
+    const membership = leader.membership && encodeMembership(leader.membership);
+    writer.u16(membership?.length ?? 0);
+    if (membership !== undefined) writer.raw(membership);
+  }
+}
+
+/** Decodes a report. The caller must check `reader.ok`. */
+export function readGroupsReport(reader: ByteReader): GroupsReport {
+  const boot = reader.u53();
+  const metadataIndex = logIndex(reader.u53());
+  const replicas: ReplicaReport[] = [];
+  for (let left = reader.u16(); left > 0 && reader.ok; left--) {
+    const group = groupId(reader.u16());
+    const at = term(reader.u53());
+    const applied = logIndex(reader.u53());
+    const flags = reader.u8();
+    const leader = (flags & IS_LEADER) === 0 ? undefined : readLeader(reader);
+    replicas.push({ group, term: at, applied, isCounted: (flags & IS_COUNTED) !== 0, leader });
+  }
+  return { boot, metadataIndex, replicas };
+}
+
+function readLeader(reader: ByteReader): LeaderReport {
+  const time = clusterTime(reader.u48());
+  const epoch = reader.u32();
+  const bytes = reader.raw(reader.u16());
+  const membership = decodeMembership(bytes);
+  if (bytes.length > 0 && membership === undefined) reader.fail();
+  return { clusterTime: time, epoch, membership };
 }
