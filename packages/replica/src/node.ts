@@ -13,39 +13,34 @@ import type {
 } from "@kqueuey/base";
 import { assert, groupId, incarnation, monotonic, wallTime } from "@kqueuey/base";
 import type { StepDownReason } from "@kqueuey/raft";
-import type { GroupStore, MemberAddress, OpenRejection, StoreFailure } from "@kqueuey/storage";
+import type { MemberAddress, OpenRejection, StoreFailure } from "@kqueuey/storage";
 import type { EngineReply, TracedRequest } from "./api/engine-request.ts";
 import { failure } from "./api/engine-request.ts";
 import type { NodeConfig, NodeEvents } from "./api/node-config.ts";
 import type { Channel, EnginePorts } from "./api/ports.ts";
-import type { ReplicaDeps } from "./api/replica-deps.ts";
-import { writeAnchor } from "./clock/clock-anchor.ts";
 import { type NodeReport, PeerStatusTracker, STATUS_EVERY_MS } from "./health/peer-status.ts";
 import { ReadinessLog, whyUnready } from "./health/readiness.ts";
 import { StatusReporter } from "./health/status-reporter.ts";
 import { hasIntactHistory } from "./health/voter-readiness.ts";
-import { SlowDiskLog } from "./health/write-monitor.ts";
 import { AddressBook, withoutAddresses } from "./membership/address-book.ts";
 import { LineageFilter } from "./membership/lineage-filter.ts";
-import { type Layout, LayoutCache } from "./placement/layout.ts";
+import type { Layout } from "./placement/layout.ts";
 import { PausedQueues } from "./receives/paused-queues.ts";
 import { ResponseBudget } from "./receives/response-budget.ts";
 import type { PeerRepair } from "./repair/peer-repair.ts";
-import { Replica } from "./replica.ts";
+import type { Replica } from "./replica.ts";
+import { ReplicaSet } from "./replica-set.ts";
 import { FrameDispatcher } from "./routing/frame-dispatcher.ts";
 import { GroupReporter } from "./routing/group-reporter.ts";
-import { createGroupSenders, createPeerRepair } from "./routing/group-senders.ts";
+import { createPeerRepair } from "./routing/group-senders.ts";
 import { GroupTable } from "./routing/group-table.ts";
 import type { RequestHandle } from "./routing/router.ts";
 import { Router } from "./routing/router.ts";
-import { loadMachine } from "./startup/open-replica.ts";
 import { type Phase, Startup } from "./startup/startup.ts";
 import { FEATURES, LOGGED_BOOTS, PEER_REPAIR, PeerFeatures } from "./wire/features.ts";
 import { decodeFrame, newerFrameKind } from "./wire/frame.ts";
 
 const TICK_EVERY_MS = 10;
-/** The bytes that a checkpoint copies per tick, which takes well under a millisecond. */
-const PUMP_BYTES = 128 * 1024;
 
 /** One node of a cluster. See index.ts for the host's contract. */
 export class NodeEngine {
@@ -53,7 +48,6 @@ export class NodeEngine {
   readonly paused: PausedQueues = new PausedQueues();
   /** The leaders of the data groups, and each node's report on its replicas. */
   readonly groups: GroupTable = new GroupTable();
-  readonly #layout = new LayoutCache();
   readonly #config: NodeConfig;
   readonly #ports: EnginePorts;
   readonly #events: NodeEvents;
@@ -69,8 +63,7 @@ export class NodeEngine {
   readonly #addressBook: AddressBook;
   readonly #dispatcher: FrameDispatcher;
   readonly #startup: Startup;
-  readonly #slowDisk = new SlowDiskLog();
-  readonly #replicas = new Map<GroupId, Replica>();
+  readonly #replicas: ReplicaSet;
   #inbox: (() => void)[] = [];
   #nowMs: MonotonicMs = monotonic(0);
   #wallMs: WallTimeMs = wallTime(0);
@@ -84,6 +77,7 @@ export class NodeEngine {
     this.#lineage = this.#createLineageFilter();
     const ports = { ...hostPorts, net: this.#lineage.guard(hostPorts.net) };
     this.#ports = ports;
+    this.#replicas = this.#createReplicaSet();
     this.#features = new PeerFeatures((peer, what) =>
       events.log("warn", "peer.newer", {
         peer,
@@ -251,10 +245,7 @@ export class NodeEngine {
     if (nowMs >= this.#nextTickMs) this.#tick();
     this.#responseBudget.tick(nowMs);
     this.#router.run(nowMs);
-    let more = this.#inbox.length > 0;
-    for (const replica of this.#replicas.values()) {
-      if (replica.run(nowMs, wallMs)) more = true;
-    }
+    const more = this.#replicas.run(nowMs, wallMs);
     if (more || this.#inbox.length > 0) this.#ports.wake();
   }
 
@@ -272,7 +263,7 @@ export class NodeEngine {
 
   /** The placement of the data groups according to this node's replica of group 0. Undefined below feature level 3. */
   get layout(): Layout | undefined {
-    return this.#layout.get(this.#replicas.get(groupId(0))?.machine.layout);
+    return this.#replicas.layout;
   }
 
   /** Returns why this node is not ready, or undefined if it is. No other node should be stopped until it is ready. */
@@ -371,10 +362,8 @@ export class NodeEngine {
     const { storage } = this.#startup;
     storage?.requireFormat(this.#replicas.get(groupId(0))?.machine.level ?? 1);
     storage?.tick(this.#nowMs);
-    for (const replica of this.#replicas.values()) {
-      replica.tick(this.#nowMs, this.#wallMs);
-      replica.pump(PUMP_BYTES);
-    }
+    this.#startup.followLayout(this.layout);
+    this.#replicas.tick(this.#nowMs, this.#wallMs);
     this.#groupReporter.tick(this.#nowMs);
     if (this.#nowMs < this.#nextStatusMs && !this.#statusReporter.hasUrgentChange) return;
     this.#nextStatusMs = this.#nowMs + STATUS_EVERY_MS;
@@ -413,44 +402,31 @@ export class NodeEngine {
     if (kind !== undefined) this.#features.reportUnknown(from, `${of} of kind ${kind}`);
   }
 
-  #replicaDeps(group: GroupId, store: GroupStore): ReplicaDeps {
-    return {
-      readResponseBodies: this.#responseBudget.reader(store),
+  #createReplicaSet(): ReplicaSet {
+    return new ReplicaSet(this.#config, {
+      ports: this.#ports,
+      events: this.#events,
       paused: this.paused,
-      released: (records) => this.#responseBudget.release(records),
-      ...createGroupSenders(group, this.#ports.net, {
-        others: () => this.#addressBook.others,
-        heartbeatSent: (to) => this.#peers.onHeartbeatSent(to, this.#nowMs),
-      }),
+      responseBudget: this.#responseBudget,
+      peers: this.#peers,
+      otherNodes: () => this.#addressBook.others,
       understands: (peer, feature) => this.#features.understands(peer, feature),
+      nowMs: () => this.#nowMs,
+      wallMs: () => this.#wallMs,
       later: (task) => this.#later(task),
-      saveAnchor: (anchor, done) => writeAnchor(this.#ports, { group, anchor }, done),
-      slowDisk: () => this.#slowDisk.warn(this.#nowMs, this.#events),
       isStorageFull: () => this.isStorageFull,
-      fullPeers: this.#peers.full,
-      randomBytes: (count) => this.#ports.randomBytes(count),
-      roleChanged: (state) => {
+      roleChanged: (group, state) => {
         this.#events.roleChanged(group, state);
         this.#reportLostEntries();
         this.#statusReporter.sendTo(this.#addressBook.others);
         this.#router.leaderChanged();
         this.#ports.wake();
       },
-      checkpointing: (running) => this.#events.checkpointing?.(group, running),
-      applied: (entry, machine) => this.#events.applied?.(group, entry, machine),
+      stateLoaded: () => this.#lineage.refresh(),
+      loadFailed: (what) => this.#loadFailed(what),
+      reject: (rejection) => this.#rejectDirectory(rejection),
       fatal: (reason) => this.#die(reason),
-      newer: (newer) => this.#rejectDirectory({ kind: "newer-format", ...newer }),
-      reload: (meta) => {
-        loadMachine(store, (result) =>
-          this.#later(() => {
-            const replica = this.#replicas.get(group);
-            if ("machine" in result) replica?.replaceMachine(result.machine, meta.term);
-            else this.#loadFailed(result);
-            this.#lineage.refresh();
-          }),
-        );
-      },
-    };
+    });
   }
 
   #createStartup(): Startup {
@@ -463,14 +439,7 @@ export class NodeEngine {
         nowMs: () => this.#nowMs,
         later: (task) => this.#later(task),
         term: () => this.#replicas.get(groupId(0))?.raft.status().term,
-        loaded: (store, recovered) => {
-          const { group } = store;
-          const now = { ms: this.#nowMs, wallMs: this.#wallMs };
-          const deps = this.#replicaDeps(group, store);
-          const replica = new Replica(this.#config.limits, { ...recovered, store }, deps, now);
-          this.#replicas.set(group, replica);
-          this.#lineage.refresh();
-        },
+        loaded: (store, recovered) => this.#replicas.add(store, recovered),
         loadFailed: (what) => this.#loadFailed(what),
         storeFailed: (what) => this.#storeFailed(what),
         reject: (rejection) => this.#rejectDirectory(rejection),

@@ -158,7 +158,6 @@ export class EngineCluster {
       id: node.id,
       clusterId: CLUSTER,
       initialMembers: ids,
-      groups: [GROUP],
       bootstrap: false,
       raft: {},
       limits: {

@@ -112,7 +112,6 @@ export class MemoryCluster {
         id: nodeId(id),
         clusterId: new Uint8Array(16).fill(7),
         initialMembers: IDS.map(nodeId),
-        groups: [GROUP],
         bootstrap: false,
         raft: {},
         limits: {

@@ -17,7 +17,6 @@ export interface NodeConfig {
   readonly addresses?: readonly MemberAddress[];
   /** True if the cluster already exists without this node, which joins it if its data directory is empty. */
   readonly joins?: boolean;
-  readonly groups: readonly GroupId[];
   /** Overrides the features that this node advertises, for tests of mixed-version clusters. */
   readonly features?: readonly string[];
   /**

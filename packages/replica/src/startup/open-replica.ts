@@ -7,7 +7,7 @@ import { incarnation, logIndex, term } from "@kqueuey/base";
 import { newerUnit, QueueMachine } from "@kqueuey/queue";
 import type { HardState, Membership, MembershipAt, RaftConfig } from "@kqueuey/raft";
 import { Raft } from "@kqueuey/raft";
-import type { CheckpointMeta, GroupStore, StoreFailure } from "@kqueuey/storage";
+import type { CheckpointMeta, GroupRecovered, GroupStore, StoreFailure } from "@kqueuey/storage";
 import { newerFailure } from "@kqueuey/storage";
 import { type AnchorPorts, type ClockAnchor, readAnchor } from "../clock/clock-anchor.ts";
 import { DedupStore } from "../dedup/dedup-store.ts";
@@ -37,6 +37,8 @@ export type OpenReplicaResult =
 /** The inputs of {@link openReplica}. */
 export interface OpenReplicaOptions {
   readonly store: GroupStore;
+  /** The state of the log, if it has changed since the store was opened. */
+  readonly log?: GroupRecovered | undefined;
   readonly raft: RaftConfig;
   readonly random: Random;
   readonly boot: number;
@@ -171,7 +173,7 @@ function createRaft(
     readonly newestVector: NewestVector | undefined;
   },
 ): Raft {
-  const { recovered } = options.store;
+  const recovered = options.log ?? options.store.recovered;
   const initial: MembershipAt = { index: logIndex(0), membership: options.initialMembers };
   const membership = group?.membership ?? initial;
   return new Raft(

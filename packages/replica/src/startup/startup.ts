@@ -6,6 +6,7 @@ import type { MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { term } from "@kqueuey/base";
 import { type RaftConfig, raftConfig } from "@kqueuey/raft";
 import type {
+  GroupRecovered,
   GroupStore,
   NodeStorage,
   NodeStorageConfig,
@@ -19,10 +20,13 @@ import { SINGLE_NODE_ADVICE } from "../health/readiness.ts";
 import type { AddressBook } from "../membership/address-book.ts";
 import { Bootstrap, initialMembership } from "../membership/bootstrap.ts";
 import { membershipMismatch } from "../membership/membership-check.ts";
+import { type Layout, METADATA_GROUP } from "../placement/layout.ts";
 import type { DirectoryState, Frame } from "../wire/frame.ts";
 import { controlFrame } from "../wire/frame.ts";
 import { BODY_FRAMING } from "./body-framing.ts";
-import { openReplica, type RecoveredReplica } from "./open-replica.ts";
+import { foundGroup, NO_MEMBERS } from "./found-group.ts";
+import { Hosting } from "./hosting.ts";
+import { type OpenReplicaOptions, openReplica, type RecoveredReplica } from "./open-replica.ts";
 
 const RESYNC_ADVICE =
   "the corrupt data was set aside; this node does not vote or count towards a quorum until it has resynced from the other nodes";
@@ -63,6 +67,7 @@ export class Startup {
   readonly #ports: EnginePorts;
   readonly #events: NodeEvents;
   readonly #deps: StartupDeps;
+  readonly #hosting: Hosting;
   #phase: Phase = { kind: "opening" };
 
   constructor(
@@ -75,6 +80,13 @@ export class Startup {
     this.#ports = host.ports;
     this.#events = host.events;
     this.#deps = deps;
+    this.#hosting = new Hosting({
+      id: config.id,
+      load: (store, isFounder) => this.#loadAdded(store, isFounder),
+      storeFailed: deps.storeFailed,
+      later: deps.later,
+      log: host.events.log,
+    });
   }
 
   get phase(): Phase {
@@ -101,7 +113,7 @@ export class Startup {
         nodeId: config.id,
         members: config.addresses,
         joins: config.joins,
-        groups: config.groups,
+        groups: [METADATA_GROUP],
         framing: BODY_FRAMING,
         limits: config.store,
         wal: { segmentBytes: config.walSegmentBytes, syncMode: config.walSyncMode() },
@@ -117,6 +129,12 @@ export class Startup {
           else reject(result.rejection);
         }),
     );
+  }
+
+  /** Opens the replicas that the layout assigns to this node, once the node is running. */
+  followLayout(layout: Layout | undefined): void {
+    if (this.#phase.kind !== "running" || layout === undefined) return;
+    this.#hosting.tick(this.#phase.storage, layout, this.#deps.nowMs());
   }
 
   /** Completes pending writes and closes the storage. */
@@ -198,44 +216,76 @@ export class Startup {
 
   #load(storage: NodeStorage, probation: boolean): void {
     this.#phase = { kind: "loading", storage };
-    const { addresses, groups } = this.#config;
-    const initialMembers = storage.members?.initialMembers ?? this.#config.initialMembers;
-    const { later, loaded, loadFailed, reject, nowMs } = this.#deps;
+    const { groups } = storage;
     let remaining = groups.length;
     for (const group of groups) {
       const store = storage.group(group);
       const { corruption } = store.recovered;
-      const isCorrupt = corruption !== undefined;
       // Corruption of the shared WAL has already been logged.
-      if (isCorrupt && storage.corruption === undefined) {
+      if (corruption !== undefined && storage.corruption === undefined) {
         this.#events.log("error", "storage.damaged", {
           what: corruption.message,
           next: this.#corruptionAdvice,
         });
       }
-      openReplica(
-        {
-          store,
-          raft: this.#raft,
-          random: this.#ports.random,
-          boot: storage.boot,
-          probation: probation || isCorrupt,
-          initialMembers: initialMembership(initialMembers),
-          isMembershipPersisted: addresses === undefined || storage.isMembershipPersisted,
-          anchors: this.#ports,
-          nowMs,
-        },
-        (result) =>
-          later(() => {
-            if (result.ok) {
-              loaded(store, result.recovered);
-              remaining -= 1;
-              if (remaining === 0) this.#running(storage);
-            } else if ("failure" in result) loadFailed(result.failure);
-            else reject(membershipMismatch(result.others, initialMembers));
-          }),
+      const start = { store, probation: probation && group === METADATA_GROUP };
+      this.#loadReplica(storage, start, () => {
+        remaining -= 1;
+        if (remaining === 0) this.#running(storage);
+      });
+    }
+  }
+
+  /** Loads the replica of a data group that was added while the node runs. */
+  #loadAdded(store: GroupStore, isFounder: boolean): void {
+    const { later, loadFailed } = this.#deps;
+    const load = (log: GroupRecovered | undefined): void => {
+      const { storage } = this;
+      if (storage !== undefined) this.#loadReplica(storage, { store, log, probation: false });
+    };
+    if (!isFounder) load(undefined);
+    else {
+      foundGroup(store, this.#config.id, (founded) =>
+        later(() => (founded.ok ? load(founded.value) : loadFailed(founded.failure))),
       );
     }
+  }
+
+  #loadReplica(
+    storage: NodeStorage,
+    start: Pick<OpenReplicaOptions, "store" | "log" | "probation">,
+    done?: () => void,
+  ): void {
+    const { store, log } = start;
+    const { later, loaded, loadFailed, reject, nowMs } = this.#deps;
+    const initialMembers = storage.members?.initialMembers ?? this.#config.initialMembers;
+    const { hardState, corruption } = log ?? store.recovered;
+    const isDataGroup = store.group !== METADATA_GROUP;
+    // A data replica without a hard state may have replaced one that voted, so only the leader can make it a voter.
+    const isEmpty = isDataGroup && hardState === undefined;
+    openReplica(
+      {
+        store,
+        log,
+        raft: this.#raft,
+        random: this.#ports.random,
+        boot: storage.boot,
+        probation: start.probation || corruption !== undefined || isEmpty,
+        initialMembers: isDataGroup ? NO_MEMBERS : initialMembership(initialMembers),
+        isMembershipPersisted:
+          isDataGroup || this.#config.addresses === undefined || storage.isMembershipPersisted,
+        anchors: this.#ports,
+        nowMs,
+      },
+      (result) =>
+        later(() => {
+          if (result.ok) {
+            loaded(store, result.recovered);
+            done?.();
+          } else if ("failure" in result) loadFailed(result.failure);
+          else reject(membershipMismatch(result.others, initialMembers));
+        }),
+    );
   }
 
   #running(storage: NodeStorage): void {

@@ -1,7 +1,6 @@
 /** Derives the engine's configuration from the server configuration. */
 import { nodeId } from "@kqueuey/base";
 import { FEATURES_WITH_GROUPS, type NodeConfig } from "@kqueuey/replica";
-import { CATALOGUE } from "../broker/queue-directory.ts";
 import { clusterIdBytes } from "../config/cluster-id.ts";
 import { TEST_GROUPS_VARIABLE } from "../config/load.ts";
 import { formatAddress } from "../config/parse.ts";
@@ -25,7 +24,6 @@ export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): Node
       id: nodeId(peer.id),
       address: formatAddress(peer.peerAddress),
     })),
-    groups: [CATALOGUE],
     ...(process.env[TEST_GROUPS_VARIABLE] === "1" && { features: FEATURES_WITH_GROUPS }),
     bootstrap: config.bootstrap,
     raft: {

@@ -23,7 +23,6 @@ export function testEngineConfig(
     id: nodeId(number),
     clusterId: new Uint8Array(16),
     initialMembers: Array.from({ length: count }, (_, at) => nodeId(at + 1)),
-    groups: [CATALOGUE],
     bootstrap: true,
     raft: {},
     limits: {

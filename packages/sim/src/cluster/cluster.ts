@@ -304,7 +304,6 @@ export class SimCluster {
       ...(options.namesMembers === true && {
         addresses: this.#initialMembers.map((each) => ({ id: each, address: `sim://${each}` })),
       }),
-      groups: [GROUP],
       bootstrap: options.bootstrap ?? false,
       raft: {},
       limits: {

@@ -36,6 +36,8 @@ const MAGIC = 0x444e514b;
  * untouched. The format follows the cluster's feature level; until that is raised, a rollback is possible.
  */
 export const DIRECTORY_FORMAT = 3;
+/** The first format in which groups are added and dropped. */
+export const GROUPS_FORMAT = 3;
 const FIRST_FORMAT = 1;
 const META_BYTES = 48;
 const META_PATH = "node.meta";

@@ -2,10 +2,10 @@
  * The entry point to a node's storage: its identity, the WAL that all groups share, and each group's store. Opening it
  * validates that this node may use the data directory, and runs recovery.
  */
-import { type GroupId, type MonotonicMs, must, type NodeId } from "@kqueuey/base";
-import { DEFAULT_LIMITS, type GroupDeps, type GroupStoreLimits } from "../group/group-deps.ts";
-import { GroupEngine } from "../group/group-engine.ts";
-import { openGroup, writeCorruptionMarker } from "../group/group-open.ts";
+import { assert, type GroupId, type MonotonicMs, must, type NodeId } from "@kqueuey/base";
+import { DEFAULT_LIMITS, type GroupStoreLimits } from "../group/group-deps.ts";
+import type { GroupEngine } from "../group/group-engine.ts";
+import { writeCorruptionMarker } from "../group/group-open.ts";
 import type { GroupStore } from "../group/group-store.ts";
 import { Pacer } from "../group/pacer.ts";
 import { DrainingDisk } from "../io/draining-disk.ts";
@@ -23,9 +23,11 @@ import {
 import { LOG_START } from "../wal/group-log.ts";
 import { openWal, quarantineWal } from "../wal/open.ts";
 import type { RecoveredGroup, Wal, WalConfig, WalFailure, WalStats } from "../wal/types.ts";
+import { GroupStores } from "./group-stores.ts";
 import type { KnownMembers, MemberAddress } from "./members-file.ts";
 import { MembersFileWriter } from "./members-file-writer.ts";
 import {
+  GROUPS_FORMAT,
   type Identity,
   type NodeMeta,
   type OpenRejection,
@@ -79,6 +81,10 @@ export interface NodeStorage {
   /** The groups that are open, ascending. */
   readonly groups: readonly GroupId[];
   group(id: GroupId): GroupStore;
+  /** Returns true if the directory has no such group, and its format on disk allows more groups. */
+  canAddGroup(id: GroupId): boolean;
+  /** Creates an empty store for a group. `canAddGroup` must be true. */
+  addGroup(id: GroupId, done: StoreDone<GroupStore>): void;
   /** Whether the `members` file on disk is up to date. */
   readonly isMembershipPersisted: boolean;
   /** The cluster's members as the directory knows them, or undefined if none were ever configured. */
@@ -268,41 +274,24 @@ function openGroups(opening: Opening, log: OpenedLog): void {
   const { config, ports, limits, reserve } = opening;
   const pacer = new Pacer(limits.backgroundBytesPerSecond);
   const { disk, crc32, digest } = ports;
-  const { framing } = config;
+  const { framing, repairPeers } = config;
   const lifecycle: Lifecycle = { isClosed: false };
   const failed = (failure: StoreFailure): void => {
     if (!lifecycle.isClosed) config.onFailure(failure);
   };
   const ids = idsOf(config, log.groups);
-  const engines = new Map<GroupId, GroupEngine>();
+  const shared = { disk, crc32, digest, framing, limits, reserve, pacer, repairPeers, failed };
+  const stores = new GroupStores({ wal: log.wal, ...shared });
   const next = (at: number): void => {
     const group = ids[at];
     if (group === undefined) {
-      const storage = new OpenStorage(opening, { log, engines, pacer, lifecycle, failed });
+      const storage = new OpenStorage(opening, { log, stores, pacer, lifecycle, failed });
       opening.done({ ok: true, storage });
       return;
     }
-    const groupDeps: GroupDeps = {
-      disk,
-      crc32,
-      digest,
-      wal: log.wal,
-      group,
-      framing,
-      limits,
-      reserve,
-      pacer,
-      peers: config.repairPeers?.(group),
-      failed,
-    };
-    const context = { log: log.groups.get(group), corruption: log.corruption };
-    openGroup(groupDeps, context, (opened) => {
-      if (!opened.ok) {
-        reject(opening, opened.failure);
-        return;
-      }
-      engines.set(group, new GroupEngine(groupDeps, opened.value));
-      next(at + 1);
+    stores.open(group, { log: log.groups.get(group), corruption: log.corruption }, (opened) => {
+      if (opened.ok) next(at + 1);
+      else reject(opening, opened.failure);
     });
   };
   next(0);
@@ -314,6 +303,7 @@ class OpenStorage implements NodeStorage {
   readonly corruption: StoreFailure | undefined;
   readonly #ports: Opening["ports"];
   readonly #wal: Wal;
+  readonly #stores: GroupStores;
   readonly #engines: ReadonlyMap<GroupId, GroupEngine>;
   readonly #reserve: ReserveFile;
   readonly #pacer: Pacer;
@@ -329,20 +319,22 @@ class OpenStorage implements NodeStorage {
     opening: Opening,
     parts: {
       readonly log: OpenedLog;
-      readonly engines: ReadonlyMap<GroupId, GroupEngine>;
+      readonly stores: GroupStores;
       readonly pacer: Pacer;
       readonly lifecycle: Lifecycle;
       readonly failed: (failure: StoreFailure) => void;
     },
   ) {
     const { meta } = opening.identity;
-    const { log, engines, failed } = parts;
+    const { log, stores, failed } = parts;
+    const { engines } = stores;
     this.#members = new MembersFileWriter(opening.ports, opening.identity, failed);
     this.fresh = !meta.used && log.fresh && log.corruption === undefined;
     this.boot = meta.boot;
     this.corruption = log.corruption;
     this.#ports = opening.ports;
     this.#wal = log.wal;
+    this.#stores = stores;
     this.#engines = engines;
     this.#reserve = opening.reserve;
     this.#pacer = parts.pacer;
@@ -355,11 +347,20 @@ class OpenStorage implements NodeStorage {
   }
 
   get groups(): readonly GroupId[] {
-    return [...this.#engines.keys()];
+    return [...this.#engines.keys()].sort((a, b) => a - b);
   }
 
   group(id: GroupId): GroupStore {
     return must(this.#engines.get(id), "the group is open");
+  }
+
+  canAddGroup(id: GroupId): boolean {
+    return !this.#lifecycle.isClosed && this.#meta.format >= GROUPS_FORMAT && !this.#stores.has(id);
+  }
+
+  addGroup(id: GroupId, done: StoreDone<GroupStore>): void {
+    assert(this.canAddGroup(id), "the group can be added");
+    this.#stores.open(id, { log: undefined, corruption: undefined }, done);
   }
 
   get isMembershipPersisted(): boolean {
@@ -403,7 +404,7 @@ class OpenStorage implements NodeStorage {
   close(done: StoreDone<undefined>): void {
     this.#lifecycle.isClosed = true;
     this.#wal.close((result) => {
-      for (const engine of this.#engines.values()) engine.stop();
+      this.#stores.stop();
       this.#ports.disk.drained(() => {
         if (result.ok) done({ ok: true, value: undefined });
         else done({ ok: false, failure: { ...result.failure } });

@@ -1,0 +1,71 @@
+/**
+ * Opens this node's replicas of data groups as its copy of the layout requires. See docs/internals/groups/replicas.md.
+ *
+ * The copy may be arbitrarily old, for example while the node replays group 0's log after it lost its disk. Every
+ * decision here must therefore be safe for any layout that was ever committed.
+ */
+import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
+import type { GroupStore, NodeStorage, StoreFailure } from "@kqueuey/storage";
+import type { NodeEvents } from "../api/node-config.ts";
+import type { GroupPlacement, Layout } from "../placement/layout.ts";
+
+/** The pause after the disk was too full to create a group's files. */
+const RETRY_MS = 1_000;
+
+/** The collaborators of {@link Hosting}. */
+export interface HostingDeps {
+  readonly id: NodeId;
+  /** Loads the replica from its store. The founder first writes the group's initial membership. */
+  load(store: GroupStore, isFounder: boolean): void;
+  storeFailed(what: StoreFailure): void;
+  /** Schedules a task for the engine's next run. */
+  later(task: () => void): void;
+  readonly log: NodeEvents["log"];
+}
+
+/** Makes the node's replicas follow the layout. */
+export class Hosting {
+  readonly #deps: HostingDeps;
+  #retryAtMs = 0;
+
+  constructor(deps: HostingDeps) {
+    this.#deps = deps;
+  }
+
+  /** Starts the changes that the layout requires. */
+  tick(storage: NodeStorage, layout: Layout, nowMs: MonotonicMs): void {
+    if (nowMs < this.#retryAtMs) return;
+    for (const placement of layout.groups) {
+      if (!placement.nodes.includes(this.#deps.id) || !storage.canAddGroup(placement.id)) continue;
+      const isFounder = mayFound(placement, { node: this.#deps.id, boot: storage.boot });
+      this.#open(storage, { group: placement.id, isFounder }, nowMs);
+    }
+  }
+
+  #open(
+    storage: NodeStorage,
+    { group, isFounder }: { readonly group: GroupId; readonly isFounder: boolean },
+    nowMs: MonotonicMs,
+  ): void {
+    const deps = this.#deps;
+    storage.addGroup(group, (result) =>
+      deps.later(() => {
+        if (result.ok) {
+          deps.log("info", isFounder ? "group.founded" : "replica.added", { group });
+          deps.load(result.value, isFounder);
+        } else {
+          this.#retryAtMs = nowMs + RETRY_MS;
+          deps.storeFailed(result.failure);
+        }
+      }),
+    );
+  }
+}
+
+/**
+ * Returns true if this process may create the group as its only voter. A later process of the same node may not,
+ * because it cannot know whether the group has already been created on a disk that was since lost.
+ */
+function mayFound({ state, founder }: GroupPlacement, self: GroupPlacement["founder"]): boolean {
+  return state === "founding" && founder.node === self.node && founder.boot === self.boot;
+}
