@@ -25,6 +25,7 @@ import { hasIntactHistory } from "./health/voter-readiness.ts";
 import { AddressBook, withoutAddresses } from "./membership/address-book.ts";
 import { LineageFilter } from "./membership/lineage-filter.ts";
 import type { Layout } from "./placement/layout.ts";
+import { PlacementController } from "./placement/placement-controller.ts";
 import { PausedQueues } from "./receives/paused-queues.ts";
 import { ResponseBudget } from "./receives/response-budget.ts";
 import type { PeerRepair } from "./repair/peer-repair.ts";
@@ -64,6 +65,7 @@ export class NodeEngine {
   readonly #dispatcher: FrameDispatcher;
   readonly #startup: Startup;
   readonly #replicas: ReplicaSet;
+  readonly #placement: PlacementController;
   #inbox: (() => void)[] = [];
   #nowMs: MonotonicMs = monotonic(0);
   #wallMs: WallTimeMs = wallTime(0);
@@ -123,6 +125,7 @@ export class NodeEngine {
       log: events.log,
     });
     this.#startup = this.#createStartup();
+    this.#placement = new PlacementController(config, this);
   }
 
   // --- inputs -----------------------------------------------------------------------------------
@@ -364,6 +367,7 @@ export class NodeEngine {
     storage?.tick(this.#nowMs);
     this.#startup.followLayout(this.layout);
     this.#replicas.tick(this.#nowMs, this.#wallMs);
+    this.#placement.tick(this.#nowMs);
     this.#groupReporter.tick(this.#nowMs);
     if (this.#nowMs < this.#nextStatusMs && !this.#statusReporter.hasUrgentChange) return;
     this.#nextStatusMs = this.#nowMs + STATUS_EVERY_MS;

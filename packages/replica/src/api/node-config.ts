@@ -26,6 +26,13 @@ export interface NodeConfig {
   readonly bootstrap: boolean;
   readonly raft: Partial<Omit<RaftConfig, "id">>;
   readonly limits: ReplicaLimits;
+  /** Shortens the waits of placement, for tests. */
+  readonly placement?: {
+    /** A node that is down for this long loses its replicas. The default is ten minutes. */
+    readonly deadAfterMs?: number;
+    /** A leader hands over to a more preferred node that has been caught up for this long. The default is 30 s. */
+    readonly handOverAfterMs?: number;
+  };
   readonly store: Partial<GroupStoreLimits>;
   readonly walSegmentBytes: number;
   /** Returns how WAL writes are made durable. It is called when the data directory is opened. */

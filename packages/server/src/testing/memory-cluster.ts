@@ -6,6 +6,7 @@
  */
 import {
   assert,
+  groupId,
   type MonotonicMs,
   monotonic,
   must,
@@ -15,7 +16,7 @@ import {
   type WallTimeMs,
   wallTime,
 } from "@kqueuey/base";
-import type { NodeEngine, ServedCall } from "@kqueuey/replica";
+import type { NodeConfig, NodeEngine, ServedCall } from "@kqueuey/replica";
 import { FEATURES_WITH_GROUPS } from "@kqueuey/replica";
 import type { Broker } from "../broker/broker.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
@@ -29,6 +30,8 @@ export interface MemoryClusterOptions {
   readonly nodes?: number;
   /** Whether the cluster has data groups, which need the unreleased feature level 3. */
   readonly groups?: boolean;
+  /** Shortens the planner's waits. */
+  readonly placement?: NodeConfig["placement"];
   /** The wall-clock time when the constructor returns. It is later if the first election had a split vote. */
   readonly startMs?: number;
   /** The seed of all random decisions. Defaults to 1. */
@@ -59,25 +62,35 @@ const ITERATIONS_MAX = 100_000;
 
 /** Runs the nodes, their network and their clock. */
 export class MemoryCluster {
-  readonly nodes: readonly MemoryNode[];
   readonly time: MemoryTime = new MemoryTime();
+  readonly #nodes: MemoryNode[];
+  readonly #options: MemoryClusterOptions;
+  readonly #random: Prng;
   readonly #startMs: number;
   #frames: (() => void)[] = [];
   #isAwake = false;
   #isRunning = false;
 
-  /** When the constructor returns, the cluster has a leader and serves calls. */
+  /** When the constructor returns, the cluster serves calls, and all its groups are active and have a leader. */
   constructor(options: MemoryClusterOptions = {}) {
     const { nodes: count = 1, startMs = 1_700_000_000_000, seed = 1 } = options;
     this.#startMs = startMs - ELECTION_MS;
-    const random = new Prng(seed);
-    this.nodes = Array.from({ length: count }, (_, at) => this.#makeNode(at + 1, random, options));
+    this.#options = options;
+    this.#random = new Prng(seed);
+    this.#nodes = Array.from({ length: count }, (_, at) => this.#makeNode(at + 1, count, false));
     for (const { engine } of this.nodes) engine.open(this.#monotonicMs(), this.#wallMs());
     for (const node of this.nodes) this.#connect(node, this.nodes.slice(node.id));
     while (this.time.nowMs < ELECTION_MS || !this.hasLeader) {
       assert(this.time.nowMs < ELECTION_MS_MAX, "the nodes elected a leader");
       this.step(ELECTION_MS_MAX, FIRST_STEP_MS);
     }
+    if (options.groups === true)
+      this.advanceUntil("all groups are active", () => this.#hasGroups());
+  }
+
+  /** All nodes, including crashed ones, in the order of their ids. */
+  get nodes(): readonly MemoryNode[] {
+    return this.#nodes;
   }
 
   /** The first node's broker. */
@@ -95,6 +108,18 @@ export class MemoryCluster {
       this.nodes.find((node) => node.leads),
       "the cluster has a leader",
     );
+  }
+
+  /** The leader of a group. Of two nodes that both claim to lead it, this is the one with the later term. */
+  leaderOf(group: number): MemoryNode {
+    const termOf = (node: MemoryNode): number => {
+      const replica = node.isUp ? node.engine.replica(groupId(group)) : undefined;
+      return replica?.isLeader === true ? replica.role.term : 0;
+    };
+    const [leader] = this.nodes
+      .filter((node) => termOf(node) > 0)
+      .sort((one, other) => termOf(other) - termOf(one));
+    return must(leader, `group ${group} has a leader`);
   }
 
   /** Any node that is not the leader. */
@@ -126,6 +151,15 @@ export class MemoryCluster {
     const untilMs = this.time.nowMs + ms;
     const stepMs = this.stepFor(ms);
     while (this.time.nowMs < untilMs) this.step(untilMs, stepMs);
+  }
+
+  /** Advances time until `condition` holds. It throws an error that names `what` if that takes more than `withinMs`. */
+  advanceUntil(what: string, condition: () => boolean, withinMs: number = ELECTION_MS_MAX): void {
+    const untilMs = this.time.nowMs + withinMs;
+    while (!condition()) {
+      assert(this.time.nowMs < untilMs, what);
+      this.step(untilMs, FIRST_STEP_MS);
+    }
   }
 
   /** The step size to use for advancing by `ms`. */
@@ -179,6 +213,37 @@ export class MemoryCluster {
     this.#wake();
   }
 
+  /**
+   * Adds a node with the next id. When it returns, the node is a member of group 0. The planner gives it replicas of
+   * data groups as time advances.
+   */
+  addNode(): MemoryNode {
+    const id = nodeId(this.nodes.length + 1);
+    const others = this.nodes.filter((other) => other.isUp);
+    const node = this.#makeNode(id, id, true);
+    this.#nodes.push(node);
+    node.engine.open(this.#monotonicMs(), this.#wallMs());
+    this.#connect(node, others);
+    const kind = this.#options.groups === true ? "add-learner" : "add";
+    this.advanceUntil(`node ${id} has joined`, () => {
+      // The leader rejects the change while another one is in progress, and once the node is a member.
+      const engine = this.nodes.find((each) => each.leads)?.engine;
+      engine?.schedule(() => engine.replica(CATALOGUE)?.raft.changeMembership([{ kind, id }]));
+      return node.engine.replica(CATALOGUE)?.machine.secret !== undefined;
+    });
+    return node;
+  }
+
+  /** Whether every node knows of one active group per node, and of the leaders of these groups. */
+  #hasGroups(): boolean {
+    return this.nodes.every(({ engine }) => {
+      const active = engine.layout?.groups.filter(({ state }) => state === "active") ?? [];
+      return (
+        active.length === this.nodes.length && active.every(({ id }) => engine.leaderOf(id) > 0)
+      );
+    });
+  }
+
   #connect(node: MemoryNode, others: readonly MemoryNode[]): void {
     for (const other of others) {
       node.engine.onPeerUp(nodeId(other.id), "main");
@@ -223,18 +288,21 @@ export class MemoryCluster {
     return wallTime(this.#startMs + this.time.nowMs);
   }
 
-  #makeNode(number: number, random: Prng, options: MemoryClusterOptions): MemoryNode {
-    const { nodes: count = 1, requestTimeoutMs, clientUrl = () => "" } = options;
+  #makeNode(number: number, count: number, joins: boolean): MemoryNode {
+    const options = this.#options;
+    const { placement, requestTimeoutMs, clientUrl = () => "" } = options;
     const fail = (reason: unknown): never => {
       throw new Error(`node ${number} stopped with a fatal error: ${JSON.stringify(reason)}`);
     };
     return new MemoryNode({
       config: testEngineConfig(number, count, {
+        joins,
         clientUrl: () => clientUrl(number),
+        ...(placement !== undefined && { placement }),
         ...(options.groups === true && { features: FEATURES_WITH_GROUPS }),
         ...(requestTimeoutMs !== undefined && { requestTimeoutMs }),
       }),
-      random,
+      random: this.#random,
       events: {
         fatal: fail,
         openRejected: fail,

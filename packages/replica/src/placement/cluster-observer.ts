@@ -1,0 +1,94 @@
+/**
+ * Builds the planner's view of the cluster from group 0's membership and settings and from the nodes' reports. It also
+ * measures how long each node has been down. Only time in which this node was able to hear from its peers may count,
+ * so the measurement skips pauses of this process and restarts when this node becomes the leader of group 0.
+ */
+import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
+import type { MemberAddress } from "@kqueuey/storage";
+import type { NodeReport } from "../health/peer-status.ts";
+import type { Replica } from "../replica.ts";
+import type { GroupTable } from "../routing/group-table.ts";
+import type { ClusterView, GroupView, NodeView } from "./cluster-view.ts";
+import type { Layout } from "./layout.ts";
+import { DRAINED, LEAVING, ZONES } from "./node-settings.ts";
+
+/** The conditions with which a node reports that its disk is full or nearly full. */
+const DISK_CONDITIONS: readonly string[] = ["disk.full", "disk.tight"];
+/** A longer interval between two observations means that this process was paused. */
+const INTERVAL_MS_MAX = 1_000;
+
+/** The sources of a {@link ClusterObserver}. */
+export interface ClusterObserverDeps {
+  readonly groups: Pick<GroupTable, "leaderOf" | "reportOf">;
+  readonly members: readonly MemberAddress[];
+  /** Returns the latest status of every node, including this one. */
+  reports(nowMs: MonotonicMs): readonly NodeReport[];
+}
+
+/** The part of group 0's replica that the observer reads. */
+export interface ObservedReplica extends Pick<Replica, "role"> {
+  readonly raft: Pick<Replica["raft"], "membership">;
+  readonly machine: Pick<Replica["machine"], "setting">;
+}
+
+/** Observes the cluster from one node. */
+export class ClusterObserver {
+  readonly #deadAfterMs: number;
+  readonly #deps: ClusterObserverDeps;
+  #downMs = new Map<NodeId, number>();
+  /** Cancelling a copy frees space. A disk therefore counts as full for a while, or the copy would start again. */
+  readonly #fullUntilMs = new Map<NodeId, number>();
+  #lastMs: number | undefined;
+  #ledTerm = 0;
+
+  constructor(deadAfterMs: number, deps: ClusterObserverDeps) {
+    this.#deadAfterMs = deadAfterMs;
+    this.#deps = deps;
+  }
+
+  /** Returns the current view. Call it several times a second. */
+  observe(metadata: ObservedReplica, layout: Layout, nowMs: MonotonicMs): ClusterView {
+    const { machine, raft, role } = metadata;
+    const elapsedMs = Math.min(nowMs - (this.#lastMs ?? nowMs), INTERVAL_MS_MAX);
+    this.#lastMs = nowMs;
+    if (role.role === "leader" && role.term !== this.#ledTerm) this.#downMs.clear();
+    if (role.role === "leader") this.#ledTerm = role.term;
+    const reports = new Map(this.#deps.reports(nowMs).map((report) => [report.id, report]));
+    const addresses = new Map(this.#deps.members.map(({ id, address }) => [id, address]));
+    const nodes = new Map<NodeId, NodeView>();
+    for (const { id, role: memberRole } of raft.membership.membership.members) {
+      const report = reports.get(id);
+      const boot = isAdmitted(report) ? this.#deps.groups.reportOf(id)?.boot : undefined;
+      if (report?.conditions?.some((name) => DISK_CONDITIONS.includes(name)) === true) {
+        this.#fullUntilMs.set(id, nowMs + this.#deadAfterMs);
+      }
+      nodes.set(id, {
+        id,
+        role: memberRole,
+        zone: machine.setting(ZONES + id) ?? hostZone(id, addresses.get(id) ?? ""),
+        boot,
+        downMs: boot === undefined ? (this.#downMs.get(id) ?? 0) + elapsedMs : 0,
+        isFull: nowMs < (this.#fullUntilMs.get(id) ?? 0),
+        isDrained: machine.setting(DRAINED + id) !== undefined,
+        isLeaving: machine.setting(LEAVING + id) !== undefined,
+      });
+    }
+    this.#downMs = new Map([...nodes].map(([id, { downMs }]) => [id, downMs]));
+    const groups = new Map<GroupId, GroupView>();
+    for (const { id } of layout.groups) {
+      const leader = this.#deps.groups.leaderOf(id);
+      if (leader === undefined || reports.get(leader.node)?.healthy !== true) continue;
+      groups.set(id, { epoch: leader.epoch, membership: leader.membership });
+    }
+    return { nodes, groups, leader: role.leader, deadAfterMs: this.#deadAfterMs };
+  }
+}
+
+function isAdmitted(report: NodeReport | undefined): boolean {
+  return report?.healthy === true && report.role !== "unknown" && report.role !== "probation";
+}
+
+/** Returns the zone of a node that has none configured: its host, or a zone of its own if the address is unknown. */
+function hostZone(id: NodeId, address: string): string {
+  return address === "" ? `node ${id}` : `host ${address.replace(/:\d+$/, "")}`;
+}

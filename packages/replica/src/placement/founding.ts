@@ -1,0 +1,66 @@
+/** The planner's rules for new data groups: where to found one, and when to activate or abandon it. */
+import { groupId, type NodeId } from "@kqueuey/base";
+import {
+  acceptsReplicas,
+  type ClusterView,
+  cheapest,
+  countInZone,
+  isComplete,
+  isUp,
+  type NodeView,
+} from "./cluster-view.ts";
+import type { GroupPlacement, Layout } from "./layout.ts";
+import { countLeaders, countReplicas, groupSize } from "./load.ts";
+import type { FoundStep, RecordStep } from "./steps.ts";
+
+/** Founding waits this long for a node that is down. It then continues without that node. */
+export const FOUNDING_WAIT_MS = 10_000;
+/** The layout stores the next id in 16 bits. */
+const GROUP_ID_MAX = 0xfffe;
+
+/** Activates a founding group that is complete, or abandons one that may never be. It holds no queues until then. */
+export function concludeFounding(
+  view: ClusterView,
+  placement: GroupPlacement,
+): RecordStep | undefined {
+  const { id: group, founder, nodes } = placement;
+  if (isComplete(view, placement)) return { kind: "activate", group };
+  const boot = view.nodes.get(founder.node)?.boot;
+  const hasRestarted = boot !== undefined && boot !== founder.boot;
+  const isUnfit = (node: NodeView | undefined): boolean =>
+    node === undefined || node.isLeaving || node.isFull || node.downMs >= FOUNDING_WAIT_MS;
+  const isHopeless = hasRestarted || nodes.some((node) => isUnfit(view.nodes.get(node)));
+  return isHopeless ? { kind: "abandon", group } : undefined;
+}
+
+/** Founds a group if there are fewer groups than usable nodes. A group always starts with all its replicas. */
+export function nextFounding(layout: Layout, view: ClusterView): FoundStep | undefined {
+  const members = [...view.nodes.values()];
+  const usable = members.filter(acceptsReplicas);
+  const size = groupSize(layout, view);
+  if (layout.groups.length >= usable.length || usable.length < size) return undefined;
+  if (layout.nextGroup > GROUP_ID_MAX) return undefined;
+  // The nodes of a new cluster report one after another. Waiting for all of them avoids moves afterwards.
+  if (members.some((node) => !isUp(node) && node.downMs < FOUNDING_WAIT_MS)) return undefined;
+  const leaders = countLeaders(layout);
+  const replicas = countReplicas(layout);
+  const founder = cheapest(usable, (node) => [Number(node.isDrained), leaders(node.id)]);
+  if (founder?.boot === undefined) return undefined;
+  const nodes: NodeId[] = [founder.id];
+  while (nodes.length < size) {
+    const next = cheapest(
+      usable.filter(({ id }) => !nodes.includes(id)),
+      ({ id, isDrained }) => [
+        countInZone(view, nodes, id),
+        Number(isDrained),
+        // A node that leads no group is about to found one, which adds a replica.
+        replicas(id) + Number(leaders(id) === 0),
+        Number(id < founder.id),
+      ],
+    );
+    if (next === undefined) return undefined;
+    nodes.push(next.id);
+  }
+  const group = groupId(layout.nextGroup);
+  return { kind: "found", group, founder: { node: founder.id, boot: founder.boot }, nodes };
+}

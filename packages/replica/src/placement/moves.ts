@@ -1,0 +1,146 @@
+/**
+ * The planner's rules for moving replicas. A repair gives a group the right number of replicas on usable nodes. An
+ * improvement lowers the sum of the squared replica counts per zone of one group or, without raising that, the sum of
+ * the squared replica counts per node. Neither sum depends on which nodes are up, so improvements cannot oscillate.
+ */
+import type { NodeId } from "@kqueuey/base";
+import {
+  acceptsReplicas,
+  type ClusterView,
+  cheapest,
+  countInZone,
+  isLost,
+  isSettled,
+  isStalled,
+  isUp,
+  isVoter,
+} from "./cluster-view.ts";
+import type { GroupPlacement, Layout } from "./layout.ts";
+import { countReplicas, groupSize, type NodeCounts } from "./load.ts";
+import type { MoveReason, MoveStep } from "./steps.ts";
+
+interface Situation {
+  readonly view: ClusterView;
+  readonly size: number;
+  readonly replicas: NodeCounts;
+  /** The nodes that may be receiving a copy now. */
+  readonly receiving: ReadonlySet<NodeId>;
+}
+
+/** Returns the most urgent repair. Repairs of different groups run at the same time, onto different nodes. */
+export function nextRepair(layout: Layout, view: ClusterView): MoveStep | undefined {
+  const situation: Situation = {
+    view,
+    size: groupSize(layout, view),
+    replicas: countReplicas(layout),
+    receiving: new Set(layout.groups.flatMap((placement) => receivingNodes(view, placement))),
+  };
+  const repairs = layout.groups.flatMap((placement) => {
+    // A group without a leader cannot change its membership, and its old nodes are the only ones that can revive it.
+    const isLed = view.groups.get(placement.id)?.membership !== undefined;
+    const step = isLed && placement.state === "active" ? repair(situation, placement) : undefined;
+    const up = placement.nodes.filter((node) => isUp(view.nodes.get(node))).length;
+    return step === undefined ? [] : [{ step, up }];
+  });
+  return cheapest(repairs, ({ up }) => [up])?.step;
+}
+
+/** Returns the move that best spreads a group over zones or, if there is none, that best evens out the replicas. */
+export function nextImprovement(layout: Layout, view: ClusterView): MoveStep | undefined {
+  const replicas = countReplicas(layout);
+  const targets = [...view.nodes.values()].filter(
+    (each) => acceptsReplicas(each) && !each.isDrained,
+  );
+  const options: { readonly step: MoveStep; readonly cost: readonly number[] }[] = [];
+  for (const { id: group, nodes } of layout.groups) {
+    if (!nodes.every((node) => isUp(view.nodes.get(node)))) continue;
+    for (const from of nodes) {
+      const others = nodes.filter((node) => node !== from);
+      const crowding = countInZone(view, others, from);
+      for (const { id: to } of targets) {
+        if (nodes.includes(to)) continue;
+        const zoneChange = countInZone(view, others, to) - crowding;
+        const loadChange = replicas(to) + 1 - replicas(from);
+        if (zoneChange > 0 || (zoneChange === 0 && loadChange >= 0)) continue;
+        const reason = zoneChange < 0 ? "zones" : "balance";
+        const cost = [zoneChange, loadChange, Number(from === nodes[0])];
+        options.push({ step: { kind: "move", group, from, to, reason }, cost });
+      }
+    }
+  }
+  return cheapest(options, ({ cost }) => cost)?.step;
+}
+
+function receivingNodes(view: ClusterView, placement: GroupPlacement): readonly NodeId[] {
+  const group = view.groups.get(placement.id);
+  if (group === undefined || placement.state === "founding") return [];
+  return placement.nodes.filter((node) => !isVoter(group.membership, node));
+}
+
+function repair(situation: Situation, placement: GroupPlacement): MoveStep | undefined {
+  const { view, size, replicas } = situation;
+  const { id: group, nodes } = placement;
+  const settled = isSettled(view, placement);
+  const unfit = nodes.flatMap((from) => {
+    const reason = whyUnfit(view, placement, from);
+    return reason === undefined ? [] : [{ from, reason }];
+  });
+  const worst = cheapest(unfit, ({ from }) => [Number(isUp(view.nodes.get(from)))]);
+  if (nodes.length > size && (settled || worst !== undefined)) {
+    const from =
+      worst?.from ??
+      cheapest(nodes, (node) => [
+        Number(isUp(view.nodes.get(node))),
+        -countInZone(view, nodes, node),
+        -replicas(node),
+        Number(node === nodes[0]),
+      ]);
+    // The node that an operator is removing goes first, even if a dead node is in the group too.
+    const leaving = unfit.find(({ reason }) => reason === "remove-node");
+    const reason = leaving?.reason ?? "shrink";
+    return { kind: "move", group, from: leaving?.from ?? from, to: undefined, reason };
+  }
+  if (worst === undefined && (nodes.length >= size || !settled)) return undefined;
+  const to = chooseTarget(situation, placement, worst?.from);
+  if (to === undefined) return undefined;
+  return { kind: "move", group, from: worst?.from, to, reason: worst?.reason ?? "restore" };
+}
+
+/** Returns why a node must give up its place in a group, or undefined if it may keep it. */
+function whyUnfit(
+  view: ClusterView,
+  placement: GroupPlacement,
+  id: NodeId,
+): MoveReason | undefined {
+  const node = view.nodes.get(id);
+  if (node === undefined || node.isLeaving) return "remove-node";
+  if (isVoter(view.groups.get(placement.id)?.membership, id)) {
+    return isLost(view, node) ? "restore" : undefined;
+  }
+  return node.isFull || isStalled(view, node) ? "cancel" : undefined;
+}
+
+/** Chooses the node for a new replica. A leaving node that still votes is best, because it needs no copy. */
+function chooseTarget(
+  { view, replicas, receiving }: Situation,
+  placement: GroupPlacement,
+  from: NodeId | undefined,
+): NodeId | undefined {
+  const membership = view.groups.get(placement.id)?.membership;
+  const others = placement.nodes.filter((node) => node !== from);
+  const candidates = [...view.nodes.values()].filter((node) => {
+    if (placement.nodes.includes(node.id)) return false;
+    return isVoter(membership, node.id) ? isUp(node) && !node.isLeaving : acceptsReplicas(node);
+  });
+  const best = cheapest(candidates, ({ id, isDrained }) => [
+    Number(!isVoter(membership, id)),
+    countInZone(view, others, id),
+    Number(isDrained),
+    Number(receiving.has(id)),
+    replicas(id),
+  ]);
+  // Waiting for a busy node in the right zone is better than copying the group twice.
+  if (best === undefined || (receiving.has(best.id) && !isVoter(membership, best.id)))
+    return undefined;
+  return best.id;
+}
