@@ -93,6 +93,7 @@ export class NodeEngine {
         id: config.id,
         random: ports.random,
         replica: (group) => this.#replicas.get(group),
+        isMetadataCurrent: () => this.isMetadataCurrent,
         reportedLeader: (group) => this.groups.leaderOf(group),
         send: (to, frame, urgency) => ports.net.send(to, "main", frame, urgency),
         understands: (peer, feature) => this.#peerSupports(peer, feature),
@@ -249,7 +250,7 @@ export class NodeEngine {
     this.#responseBudget.tick(nowMs);
     this.#router.run(nowMs);
     const more = this.#replicas.run(nowMs, wallMs);
-    if (more || this.#inbox.length > 0) this.#ports.wake();
+    if (more || this.#inbox.length > 0 || this.#router.hasUnstartedCalls) this.#ports.wake();
   }
 
   // --- queries for endpoints and operators ------------------------------------------------------
@@ -283,8 +284,15 @@ export class NodeEngine {
       logsBoots: (leader) => this.#peerSupports(leader, LOGGED_BOOTS) !== false,
       report: (id) => this.#peers.report(id, this.#nowMs),
     });
+    if (why === undefined && this.layout !== undefined && !this.isMetadataCurrent)
+      return "catching up: this node's copy of the cluster's metadata is out of date";
     // Without a leader, peers of another lineage are the likely cause. They would be reported as unreachable.
     return (replica.role.leader === 0 ? this.#lineage.describeConflicts() : undefined) ?? why;
+  }
+
+  /** True if this node's copy of group 0 is recent enough to serve calls to data groups. See metadata-lag.ts. */
+  get isMetadataCurrent(): boolean {
+    return this.#groupReporter.isCurrent;
   }
 
   /** This node's incarnation, or 0 before it is admitted. */
@@ -368,7 +376,7 @@ export class NodeEngine {
     this.#startup.followLayout(this.layout);
     this.#replicas.tick(this.#nowMs, this.#wallMs);
     this.#placement.tick(this.#nowMs);
-    this.#groupReporter.tick(this.#nowMs);
+    this.#groupReporter.tick();
     if (this.#nowMs < this.#nextStatusMs && !this.#statusReporter.hasUrgentChange) return;
     this.#nextStatusMs = this.#nowMs + STATUS_EVERY_MS;
     this.#statusReporter.sendTo(this.#addressBook.others);
@@ -471,6 +479,7 @@ export class NodeEngine {
       replicas: () => this.replicas(),
       boot: () => this.#startup.storage?.boot,
       others: () => this.#addressBook.others,
+      nowMs: () => this.#nowMs,
     });
   }
 
@@ -483,7 +492,7 @@ export class NodeEngine {
       repair: () => this.#repair,
       replica: (group) => this.#replicas.get(group),
       greeted: (from, frame) => this.#startup.greeted(from, frame),
-      groupsReported: (from, frame, nowMs) => this.#groupReporter.onReport(from, frame, nowMs),
+      groupsReported: (from, frame) => this.#groupReporter.onReport(from, frame),
       statusReceived: () => this.#reportLostEntries(),
       reportUnknownKind: (from, of, kind) => this.#reportUnknownKind(from, of, kind),
     });

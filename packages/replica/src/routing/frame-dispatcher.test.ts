@@ -40,7 +40,13 @@ describe("FrameDispatcher", () => {
     [{ kind: "dedup", group: GROUP, message: LATER }, ["dedup", GROUP, PEER, LATER]],
     [{ kind: "conditions", names: ["slow"] }, ["conditions", PEER, ["slow"]]],
     [
-      { kind: "groups", report: { boot: 7, metadataIndex: logIndex(3), replicas: [] } },
+      {
+        kind: "groups",
+        isCurrent: true,
+        probe: 1,
+        echo: { boot: 0, probe: 0 },
+        report: { boot: 7, metadataIndex: logIndex(3), replicas: [] },
+      },
       ["groups", PEER, 7],
     ],
   ])("a frame is passed to its handler: %o", (frame, expected) => {

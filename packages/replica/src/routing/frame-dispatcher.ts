@@ -28,7 +28,7 @@ export interface FrameDispatcherDeps {
   repair(): Pick<PeerRepair, "onMessage" | "peerAvailable">;
   replica(group: GroupId): GroupHandlers | undefined;
   greeted(from: NodeId, frame: Extract<Frame, { kind: "greet" }>): void;
-  groupsReported(from: NodeId, frame: Extract<Frame, { kind: "groups" }>, nowMs: MonotonicMs): void;
+  groupsReported(from: NodeId, frame: Extract<Frame, { kind: "groups" }>): void;
   /** Called after a peer reported its status. */
   statusReceived(): void;
   /** Reports an undecodable message. `kind` is set if it is from a newer version, and undefined if it is malformed. */
@@ -97,7 +97,7 @@ export class FrameDispatcher {
         peers.onConditions(from, frame.names);
         return;
       case "groups":
-        this.#deps.groupsReported(from, frame, nowMs);
+        this.#deps.groupsReported(from, frame);
         return;
     }
   }

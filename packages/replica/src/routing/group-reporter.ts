@@ -3,7 +3,7 @@
  * and within a tick of any change other than the progress of an index or a clock.
  */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
-import { logIndex, monotonic } from "@kqueuey/base";
+import { GROUPS_LEVEL } from "@kqueuey/queue";
 import { isJoint } from "@kqueuey/raft";
 import type { Net } from "../api/ports.ts";
 import { whyNotCounted } from "../health/voter-readiness.ts";
@@ -13,9 +13,7 @@ import { LEVEL_3, type PeerFeatures } from "../wire/features.ts";
 import { controlFrame, type Frame } from "../wire/frame.ts";
 import type { GroupsReport, ReplicaReport } from "../wire/group-report.ts";
 import type { GroupTable } from "./group-table.ts";
-
-/** The feature level at which a cluster has data groups. */
-const GROUPS_LEVEL = 3;
+import { MetadataLag } from "./metadata-lag.ts";
 
 /** The collaborators of {@link GroupReporter}. */
 export interface GroupReporterDeps {
@@ -29,31 +27,53 @@ export interface GroupReporterDeps {
   /** Returns the boot number of this process, once the data directory is open. */
   boot(): number | undefined;
   others(): readonly NodeId[];
+  /** Returns the time of the engine's current run. */
+  nowMs(): MonotonicMs;
 }
+
+/** What this node last sent to all its peers. */
+interface Published {
+  readonly report: GroupsReport;
+  readonly isCurrent: boolean;
+  readonly probe: number;
+}
+
+const NO_ECHO = { boot: 0, probe: 0 };
 
 /** Sends this node's report on its data groups, and records the reports of its peers. */
 export class GroupReporter {
   readonly #deps: GroupReporterDeps;
-  /** The last report that was sent to all peers. */
-  #published: GroupsReport | undefined;
-  /** The highest index of group 0 that a peer has reported. */
-  #heardIndex = 0;
-  /** True once a peer has sent a report, which shows that the cluster has groups even if this node is behind. */
-  #hasHeard = false;
-  #nowMs: MonotonicMs = monotonic(0);
+  readonly #lag: MetadataLag;
+  /** The latest probe of each peer. */
+  readonly #probes = new Map<NodeId, { readonly boot: number; readonly probe: number }>();
+  #published: Published | undefined;
 
   constructor(deps: GroupReporterDeps) {
     this.#deps = deps;
+    this.#lag = new MetadataLag({
+      id: deps.id,
+      appliedIndex: () => deps.metadata()?.machine.appliedIndex ?? 0,
+      isServing: () => deps.metadata()?.isServing === true,
+      voters: () => {
+        const members = deps.metadata()?.raft.membership.membership.members ?? [];
+        return members.filter(({ role }) => role === "voter").map(({ id }) => id);
+      },
+    });
+  }
+
+  /** True if this node's copy of group 0 is recent enough to serve calls to data groups. */
+  get isCurrent(): boolean {
+    return this.#lag.isCurrent(this.#deps.nowMs());
   }
 
   /** Sends the report to all peers if it has changed. */
-  tick(nowMs: MonotonicMs): void {
-    this.#nowMs = nowMs;
+  tick(): void {
     const report = this.#build();
     if (report === undefined) return;
-    this.#deps.table.tick(nowMs);
-    if (this.#published !== undefined && isEquivalent(report, this.#published)) return;
-    this.#published = report;
+    this.#deps.table.tick(this.#deps.nowMs());
+    const next = { report, isCurrent: this.isCurrent, probe: this.#lag.probe };
+    if (this.#published !== undefined && isEquivalent(next, this.#published)) return;
+    this.#published = next;
     this.#send(report, this.#deps.others());
   }
 
@@ -64,42 +84,53 @@ export class GroupReporter {
   }
 
   /** Records a peer's report. */
-  onReport(from: NodeId, { report }: Extract<Frame, { kind: "groups" }>, nowMs: MonotonicMs): void {
+  onReport(from: NodeId, frame: Extract<Frame, { kind: "groups" }>): void {
+    const { report, isCurrent, probe } = frame;
     const { table } = this.#deps;
-    const isNewProcess = table.reportOf(from)?.boot !== report.boot;
-    this.#nowMs = nowMs;
-    this.#hasHeard = true;
-    this.#heardIndex = Math.max(this.#heardIndex, report.metadataIndex);
+    const nowMs = this.#deps.nowMs();
+    const known = table.reportOf(from) && this.#probes.get(from);
+    this.#probes.set(from, { boot: report.boot, probe });
     table.record(from, report, nowMs);
-    table.sampleClocks(report, nowMs);
-    // The peer has just connected, and cannot route calls until it knows the leaders.
-    if (isNewProcess) this.sendTo([from]);
+    const echo = frame.echo.boot === this.#deps.boot() ? frame.echo.probe : 0;
+    const isRecent = this.#lag.record(
+      from,
+      { index: report.metadataIndex, isCurrent, echo },
+      nowMs,
+    );
+    // A report that waited in a buffer during a pause would set a new leader's clock back by the length of the pause.
+    if (isRecent) table.sampleClocks(report, nowMs);
+    // The peer has just connected or resumed, and serves no calls until it has the response.
+    if (known?.boot !== report.boot || known.probe !== probe) this.sendTo([from]);
   }
 
   #send(report: GroupsReport, peers: readonly NodeId[]): void {
     const { id, net, features, table } = this.#deps;
-    table.record(id, report, this.#nowMs);
-    table.sampleClocks(report, this.#nowMs);
-    const frame = controlFrame({ kind: "groups", report });
+    const nowMs = this.#deps.nowMs();
+    table.record(id, report, nowMs);
+    table.sampleClocks(report, nowMs);
+    const { isCurrent } = this;
+    const { probe } = this.#lag;
     for (const peer of peers) {
-      if (features.understands(peer, LEVEL_3)) net.send(peer, "main", frame);
+      if (!features.understands(peer, LEVEL_3)) continue;
+      const echo = this.#probes.get(peer) ?? NO_ECHO;
+      net.send(peer, "main", controlFrame({ kind: "groups", isCurrent, probe, echo, report }));
     }
   }
 
   /** Returns undefined while the node is starting, and in a cluster without data groups. */
   #build(): GroupsReport | undefined {
     const machine = this.#deps.metadata()?.machine;
-    if (machine === undefined || (machine.level < GROUPS_LEVEL && !this.#hasHeard))
-      return undefined;
+    // A peer's report shows that the cluster has groups, even if this node has not applied the level yet.
+    const hasGroups = (machine?.level ?? 0) >= GROUPS_LEVEL || this.#probes.size > 0;
     const boot = this.#deps.boot();
-    if (boot === undefined) return undefined;
+    if (machine === undefined || !hasGroups || boot === undefined) return undefined;
     const replicas: ReplicaReport[] = [];
     for (const replica of this.#deps.replicas()) {
-      if (replica.group !== METADATA_GROUP) replicas.push(reportOn(replica, boot, this.#nowMs));
+      if (replica.group === METADATA_GROUP) continue;
+      replicas.push(reportOn(replica, boot, this.#deps.nowMs()));
     }
     replicas.sort((one, other) => one.group - other.group);
-    const metadataIndex = logIndex(Math.max(machine.appliedIndex, this.#heardIndex));
-    return { boot, metadataIndex, replicas };
+    return { boot, metadataIndex: machine.appliedIndex, replicas };
   }
 }
 
@@ -121,10 +152,11 @@ function reportOn(replica: Replica, boot: number, nowMs: MonotonicMs): ReplicaRe
 }
 
 /** Returns true if two reports differ only in their indexes and times. */
-function isEquivalent(one: GroupsReport, other: GroupsReport): boolean {
-  if (one.replicas.length !== other.replicas.length) return false;
-  return one.replicas.every(({ group, term, isCounted, leader }, at) => {
-    const before = other.replicas[at];
+function isEquivalent(one: Published, other: Published): boolean {
+  if (one.isCurrent !== other.isCurrent || one.probe !== other.probe) return false;
+  if (one.report.replicas.length !== other.report.replicas.length) return false;
+  return one.report.replicas.every(({ group, term, isCounted, leader }, at) => {
+    const before = other.report.replicas[at];
     return (
       before?.group === group &&
       before.term === term &&

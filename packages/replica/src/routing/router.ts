@@ -43,6 +43,8 @@ export interface RouterDeps {
   replica(group: GroupId): RoutedReplica | undefined;
   /** Returns the leader that the nodes report for a data group. See group-table.ts. */
   reportedLeader?(group: GroupId): { readonly node: NodeId; readonly term: Term } | undefined;
+  /** Returns false if this node's copy of group 0 is too old to serve calls to data groups. See metadata-lag.ts. */
+  isMetadataCurrent?(): boolean;
   send(to: NodeId, frame: readonly Uint8Array[], urgency: Urgency): boolean;
   /** Returns whether a peer supports the named feature, or undefined if it has not reported its features yet. */
   understands(peer: NodeId, feature: string): boolean | undefined;
@@ -107,6 +109,8 @@ export class Router {
   readonly #waiting = new Set<Call>();
   /** The calls made since the last `beginRun`. The next `beginRun` moves their deadlines to count from its time. */
   #newCalls: Call[] = [];
+  /** The calls to data groups that have not passed the metadata lag check, which needs the time of the next run. */
+  #unchecked: Call[] = [];
   /** The forwarded requests in progress, by peer and serial. */
   readonly #forwarded = new TransientMap<string, Forwarded>();
   /** The recent rejections of forwarded requests, by the same key. */
@@ -135,6 +139,11 @@ export class Router {
     return this.#calls.size;
   }
 
+  /** True if calls to data groups are waiting for the next `run`. */
+  get hasUnstartedCalls(): boolean {
+    return this.#unchecked.length > 0;
+  }
+
   /**
    * Returns a group's leader, or 0 if it is unknown. The local replica may know none, or only a former one if it was
    * removed from the group, so a reported leader of a later term takes precedence.
@@ -152,7 +161,7 @@ export class Router {
     this.#serial += 1;
     const serial = this.#serial;
     const isFull = this.#calls.size >= this.#callsMax;
-    if (isFull && !(request.kind === "command" && isUndoGrant(request.command))) {
+    if (isFull && !isUndo(request)) {
       done(failure("THROTTLED", "this node has too many calls in flight: retry shortly"));
       return serial;
     }
@@ -169,7 +178,8 @@ export class Router {
     };
     this.#calls.set(serial, call);
     this.#newCalls.push(call);
-    this.#attempt(call);
+    if (group === METADATA_GROUP) this.#attempt(call);
+    else this.#unchecked.push(call);
     return serial;
   }
 
@@ -198,6 +208,7 @@ export class Router {
   run(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     this.#backlog.run(({ peer, frame }) => this.#deps.send(peer, frame, "deferrable"));
+    if (this.#unchecked.length > 0) this.#startUnchecked();
     for (const call of this.#waiting) {
       if (call.state.kind === "waiting" && call.state.untilMs <= nowMs) this.#attempt(call);
     }
@@ -352,6 +363,18 @@ export class Router {
   endCalls(): void {
     for (const call of this.#calls.values()) {
       this.#end(call, "this node is stopping and cannot reach a leader: retry on another node");
+    }
+  }
+
+  /** Starts the new calls to data groups, or fails them if they may have been authorized with outdated metadata. */
+  #startUnchecked(): void {
+    const calls = this.#unchecked;
+    this.#unchecked = [];
+    const isCurrent = this.#deps.isMetadataCurrent?.() !== false;
+    for (const call of calls) {
+      if (this.#calls.get(call.serial) !== call) continue;
+      if (isCurrent || isUndo(call.request)) this.#attempt(call);
+      else this.#complete(call, METADATA_BEHIND);
     }
   }
 
@@ -518,6 +541,15 @@ const BUSY: EngineReply = failure(
   "THROTTLED",
   "too many large messages are in flight between two nodes: retry shortly",
 );
+
+const METADATA_BEHIND: EngineReply = failure(
+  "UNAVAILABLE",
+  "this node has not caught up with the cluster's metadata: retry shortly or on another node",
+);
+
+function isUndo(request: TracedRequest): boolean {
+  return request.kind === "command" && isUndoGrant(request.command);
+}
 
 function urgencyOf(frame: readonly Uint8Array[]): Urgency {
   let length = 0;

@@ -19,7 +19,8 @@
  *     repair      u8 11 · u16 group · repair message     needs the feature `copies`
  *     dedup       u8 12 · u16 group · dedup message      needs the feature `request-ages`
  *     traced      u8 13 · text call id · as request      needs the feature `call-ids`
- *     groups      u8 14 · report                         needs the feature `level-3`; see group-report.ts
+ *     groups      u8 14 · u8 is current · u32 probe · u53 echoed boot · u32 echoed probe · report
+ *                   needs the feature `level-3`; see group-report.ts and routing/metadata-lag.ts
  *
  * Kinds 64 and 65 are reserved for the server's peer-relay.ts, which takes them before they reach the engine.
  *
@@ -107,7 +108,16 @@ export type Frame =
       readonly lineage?: string;
     }
   | { readonly kind: "conditions"; readonly names: readonly string[] }
-  | { readonly kind: "groups"; readonly report: GroupsReport };
+  | {
+      readonly kind: "groups";
+      /** True if the sender's copy of group 0 is recent enough for it to serve calls. */
+      readonly isCurrent: boolean;
+      /** The number that the sender asks the receiver to echo. */
+      readonly probe: number;
+      /** The latest probe that the sender has from the receiver, and the boot that sent it. Both are 0 if none. */
+      readonly echo: { readonly boot: number; readonly probe: number };
+      readonly report: GroupsReport;
+    };
 
 /** A node's role in group 0, as shown to operators. */
 export type NodeRole = "leader" | "follower" | "candidate" | "learner" | "probation" | "unknown";
@@ -223,8 +233,7 @@ export function controlFrame(frame: Exclude<Frame, { kind: "raft" }>): Uint8Arra
       head.text(frame.names.join(","));
       return [head.take()];
     case "groups":
-      head.u8(GROUPS);
-      writeGroupsReport(head, frame.report);
+      writeGroups(frame);
       return [head.take()];
   }
 }
@@ -240,6 +249,15 @@ function writeFeatures(frame: Extract<Frame, { kind: "features" }>): void {
   }
   head.text(frame.nodeInfo);
   if (frame.lineage !== undefined) head.text(frame.lineage);
+}
+
+function writeGroups(frame: Extract<Frame, { kind: "groups" }>): void {
+  head.u8(GROUPS);
+  head.u8(frame.isCurrent ? 1 : 0);
+  head.u32(frame.probe);
+  head.u53(frame.echo.boot);
+  head.u32(frame.echo.probe);
+  writeGroupsReport(head, frame.report);
 }
 
 /** Decodes a frame, which shares memory with `bytes`. Returns undefined if they are malformed. */
@@ -339,8 +357,12 @@ function decodeCarrier(reader: ByteReader, kind: keyof typeof CARRIERS): Frame |
 }
 
 function decodeGroups(reader: ByteReader): Frame | undefined {
+  const isCurrent = reader.u8() === 1;
+  const probe = reader.u32();
+  const echo = { boot: reader.u53(), probe: reader.u32() };
   const report = readGroupsReport(reader);
-  return reader.ok && reader.remaining === 0 ? { kind: "groups", report } : undefined;
+  if (!reader.ok || reader.remaining > 0) return undefined;
+  return { kind: "groups", isCurrent, probe, echo, report };
 }
 
 /** Decodes a features frame. Trailing bytes are for newer versions, and fields that older versions omit are empty. */

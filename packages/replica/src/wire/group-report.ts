@@ -35,7 +35,7 @@ export interface ReplicaReport {
 export interface GroupsReport {
   /** The boot number of the node's process. */
   readonly boot: number;
-  /** The highest index of group 0 that the node has applied or has heard that another node applied. */
+  /** The index of group 0 that the node has applied. */
   readonly metadataIndex: LogIndex;
   /** The node's replicas of data groups, ordered by group. */
   readonly replicas: readonly ReplicaReport[];
