@@ -1,4 +1,4 @@
-/** A test cluster of node engines on in-memory disks. The test drives its clock, and its network has no faults. */
+/** A test cluster of node engines on in-memory disks. The test drives its clock and its faults. */
 import { createHash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import {
@@ -47,6 +47,8 @@ export class EngineNode {
   isUp = false;
   /** While true, no disk request completes. */
   isDiskStuck = false;
+  /** While true, the process does not run, and its connections stay open. */
+  isPaused = false;
 
   constructor(id: NodeId, make: (node: EngineNode) => NodeEngine) {
     this.id = id;
@@ -59,7 +61,8 @@ export class EngineNode {
   }
 }
 
-interface Frame {
+/** A frame on its way between two nodes. */
+export interface Frame {
   readonly from: EngineNode;
   readonly to: EngineNode;
   readonly channel: Channel;
@@ -68,6 +71,8 @@ interface Frame {
 
 export class EngineCluster {
   readonly nodes: readonly EngineNode[];
+  /** Decides whether a frame is delivered, for tests that lose or delay frames. */
+  delivers: (frame: Frame) => boolean = () => true;
   readonly #config: Partial<NodeConfig>;
   readonly #frames: Frame[] = [];
   #nowMs = 1_000;
@@ -125,9 +130,9 @@ export class EngineCluster {
   }
 
   /** Sends a request to a node and returns the reply, if one arrives within ten seconds. */
-  call(node: EngineNode, request: EngineRequest): EngineReply | undefined {
+  call(node: EngineNode, request: EngineRequest, group = GROUP): EngineReply | undefined {
     let reply: EngineReply | undefined;
-    node.engine.call(GROUP, request, (response) => {
+    node.engine.call(group, request, (response) => {
       reply = response;
     });
     this.pass(10_000, () => reply !== undefined);
@@ -138,11 +143,12 @@ export class EngineCluster {
   #work(): void {
     for (let busy = true; busy; ) {
       busy = false;
-      for (const { from, to, channel, bytes } of this.#frames.splice(0)) {
-        if (to.isUp) to.engine.onFrame(from.id, channel, bytes);
+      for (const frame of this.#frames.splice(0)) {
+        const { from, to, channel, bytes } = frame;
+        if (to.isUp && this.delivers(frame)) to.engine.onFrame(from.id, channel, bytes);
       }
       for (const node of this.nodes) {
-        if (!node.isUp || !node.isWoken) continue;
+        if (!node.isUp || !node.isWoken || node.isPaused) continue;
         node.isWoken = false;
         node.engine.run(this.now, this.wall);
         if (!node.isDiskStuck) node.disk.run();

@@ -13,6 +13,7 @@ import {
 } from "@kqueuey/base";
 import type { GrantedOutcome } from "@kqueuey/queue";
 import { DEFAULT_ATTRIBUTES, encodeBodyRecord, queueId, sequence } from "@kqueuey/queue";
+import { bootstrapMembership } from "@kqueuey/raft";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
@@ -281,6 +282,27 @@ describe("the wire formats", () => {
       },
       { kind: "conditions", names: [] },
       { kind: "conditions", names: ["disk.full", "log.lost"] },
+      {
+        kind: "groups",
+        isCurrent: true,
+        probe: 3,
+        echo: { boot: 2 ** 40, probe: 9 },
+        report: {
+          boot: 5,
+          metadataIndex: logIndex(8),
+          replicas: [
+            undefined,
+            { membership: undefined },
+            { membership: bootstrapMembership([nodeId(1)]) },
+          ].map((leader, at) => ({
+            group: groupId(at + 1),
+            term: term(7),
+            applied: logIndex(2 ** 33),
+            isCounted: at > 0,
+            leader: leader && { clusterTime: clusterTime(2 ** 40), epoch: 2, ...leader },
+          })),
+        },
+      },
     ];
     for (const frame of frames) expect(decodeFrame(join(controlFrame(frame)))).toEqual(frame);
   });
