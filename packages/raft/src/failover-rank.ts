@@ -6,13 +6,16 @@ import type { NodeId } from "@kqueuey/base";
 import { voterSets } from "./quorum/joint.ts";
 import { isPromotable, type RaftCore } from "./state.ts";
 
-/** Returns this node's zero-based rank by id among the voters other than `lost`, or undefined if it may not lead. */
+/** Returns this node's zero-based rank among the voters other than `lost`, or undefined if it may not lead. */
 export function failoverRank(core: RaftCore, lost: NodeId): number | undefined {
   if (!isPromotable(core)) return undefined;
   const { incoming, outgoing } = voterSets(core.memberships.latest.membership);
+  const order = core.failoverOrder;
+  const position = (id: NodeId): number =>
+    order.includes(id) ? order.indexOf(id) : order.length + id;
   const before = new Set<NodeId>();
   for (const { id } of [...incoming, ...outgoing]) {
-    if (id !== lost && id < core.config.id) before.add(id);
+    if (id !== lost && position(id) < position(core.config.id)) before.add(id);
   }
   return before.size;
 }

@@ -111,7 +111,8 @@ export class Raft {
 
   /**
    * Reports that the connection to or from `id` was refused or closed. If `id` was the leader, this node starts a
-   * pre-vote early. The voter with the lowest id starts immediately and the others are staggered to avoid a split vote.
+   * pre-vote early. The first voter in the failover order starts immediately, and the others are staggered to avoid a
+   * split vote.
    */
   peerDisconnected(nowMs: MonotonicMs, id: NodeId): void {
     const core = this.#core;
@@ -129,6 +130,11 @@ export class Raft {
     const dueMs = core.nowMs + (rank * core.config.heartbeatMs) / 2;
     core.electionDueMs = Math.min(core.electionDueMs, dueMs);
     if (rank === 0) startPreVote(core);
+  }
+
+  /** Sets the order in which voters campaign when the leader disconnects. Unlisted voters follow, by id. */
+  setFailoverOrder(nodes: readonly NodeId[]): void {
+    this.#core.failoverOrder = nodes;
   }
 
   /** Leader only: appends one `commands` entry for each item of `batch`, which must not be empty. */

@@ -100,6 +100,8 @@ export interface RaftCore {
   readonly amnesiacs: Set<NodeId>;
   readonly outbox: Outbox;
 
+  /** The nodes in the order in which they campaign when the leader disconnects. See failover-rank.ts. */
+  failoverOrder: readonly NodeId[];
   nowMs: MonotonicMs;
   term: Term;
   vote: NodeId | 0;
@@ -195,6 +197,7 @@ export function createCore(config: RaftConfig, initial: RaftInitial, random: Ran
     records,
     amnesiacs: new Set(),
     outbox: new Outbox(),
+    failoverOrder: [],
     nowMs: initial.nowMs,
     term: ownTerm,
     vote: ownTerm === hardState.term ? hardState.vote : 0,

@@ -33,6 +33,7 @@ export type { Salvage } from "./offline/salvage.ts";
 export { DirectoryVerifier, type VerifiedQueue, type VerifyResult } from "./offline/verify.ts";
 export type { GroupPlacement, Layout } from "./placement/layout.ts";
 export { DRAINED, LEAVING, ZONES } from "./placement/node-settings.ts";
+export type { Plan, PlanStep } from "./placement/plan.ts";
 export { isFreshGrant } from "./receives/fresh-grant.ts";
 export type { PausedQueues } from "./receives/paused-queues.ts";
 export { undoGrantCommand } from "./receives/undo-grant.ts";

@@ -14,7 +14,7 @@ import type {
 import { assert, groupId, incarnation, monotonic, wallTime } from "@kqueuey/base";
 import type { StepDownReason } from "@kqueuey/raft";
 import type { MemberAddress, OpenRejection, StoreFailure } from "@kqueuey/storage";
-import type { EngineReply, TracedRequest } from "./api/engine-request.ts";
+import type { EngineReply, Failure, TracedRequest } from "./api/engine-request.ts";
 import { failure } from "./api/engine-request.ts";
 import type { NodeConfig, NodeEvents } from "./api/node-config.ts";
 import type { Channel, EnginePorts } from "./api/ports.ts";
@@ -26,6 +26,8 @@ import { AddressBook, withoutAddresses } from "./membership/address-book.ts";
 import { LineageFilter } from "./membership/lineage-filter.ts";
 import type { Layout } from "./placement/layout.ts";
 import { PlacementController } from "./placement/placement-controller.ts";
+import type { Plan } from "./placement/plan.ts";
+import type { PlannerSettings } from "./placement/planner-settings.ts";
 import { PausedQueues } from "./receives/paused-queues.ts";
 import { ResponseBudget } from "./receives/response-budget.ts";
 import type { PeerRepair } from "./repair/peer-repair.ts";
@@ -268,6 +270,16 @@ export class NodeEngine {
   /** The placement of the data groups according to this node's replica of group 0. Undefined below feature level 3. */
   get layout(): Layout | undefined {
     return this.#replicas.layout;
+  }
+
+  /** Returns the planner's steps as this node sees them. Undefined below feature level 3. */
+  plan(): Plan | undefined {
+    return this.#placement.plan();
+  }
+
+  /** Stops or resumes the planner, or sets the replication factor. `done` gets no failure if that is committed. */
+  configurePlanner(settings: PlannerSettings, done: (failed: Failure | undefined) => void): void {
+    this.#placement.settings.write(settings, done);
   }
 
   /** Returns why this node is not ready, or undefined if it is. No other node should be stopped until it is ready. */

@@ -77,8 +77,7 @@ export class ClusterObserver {
     const groups = new Map<GroupId, GroupView>();
     for (const { id } of layout.groups) {
       const leader = this.#deps.groups.leaderOf(id);
-      if (leader === undefined || reports.get(leader.node)?.healthy !== true) continue;
-      groups.set(id, { epoch: leader.epoch, membership: leader.membership });
+      if (leader !== undefined) groups.set(id, leader);
     }
     return { nodes, groups, leader: role.leader, deadAfterMs: this.#deadAfterMs };
   }

@@ -1,9 +1,10 @@
 /**
  * The placement duties of a data group's leader. It copies the secret, the feature level and the group's placement from
- * this node's replica of group 0 into the group's log, in that order, and brings the Raft membership to the placement.
- * It acts only on the placement in the group's own state machine, so a stale replica of group 0 cannot undo anything.
+ * this node's replica of group 0 into the group's log, in that order. It brings the Raft membership to the placement,
+ * and hands over to the preferred leader. It acts only on the placement in the group's own state machine, so a stale
+ * replica of group 0 cannot undo anything.
  */
-import type { LogIndex, NodeId } from "@kqueuey/base";
+import type { LogIndex, MonotonicMs, NodeId } from "@kqueuey/base";
 import {
   encodeInitCluster,
   encodeRaiseLevel,
@@ -12,15 +13,19 @@ import {
 } from "@kqueuey/queue";
 import type { MemberChange, RaftStatus } from "@kqueuey/raft";
 import type { Replica } from "../replica.ts";
-import { isVoter } from "./cluster-view.ts";
+import { type ClusterView, isVoter } from "./cluster-view.ts";
 import { decodePlacement, encodePlacement, type GroupPlacement } from "./layout.ts";
 import { LocalProposer } from "./local-proposer.ts";
+import { PreferredLeader } from "./preferred-leader.ts";
+
+/** A leader accepts no commands during a transfer, so it pauses after one that failed. */
+const TRANSFER_EVERY_MS = 10_000;
 
 /** What this node's replica of group 0 holds for a data group. */
 export interface GroupMetadata {
   readonly secret: Uint8Array | undefined;
   readonly level: number;
-  readonly placement: GroupPlacement | undefined;
+  readonly placement: GroupPlacement;
 }
 
 /** The part of a data group's replica that its leader's duties use. */
@@ -38,30 +43,42 @@ export class GroupLeaderDuties {
   readonly #proposer = new LocalProposer();
   /** The log up to this index may hold a placement that an earlier leader has already acted on. */
   readonly #inheritedIndex: LogIndex;
+  readonly #preferred: PreferredLeader;
+  #nextTransferMs = 0;
 
-  constructor(replica: LedReplica) {
+  constructor(replica: LedReplica, handOverAfterMs: number) {
+    this.#preferred = new PreferredLeader(handOverAfterMs);
     this.#replica = replica;
     this.#inheritedIndex = replica.raft.lastIndex;
   }
 
   /** Takes the next step, if one is due. */
-  run(metadata: GroupMetadata): void {
+  run(metadata: GroupMetadata, view: ClusterView, nowMs: MonotonicMs): void {
     const { machine, raft } = this.#replica;
     if (machine.appliedIndex < this.#inheritedIndex) return;
     if (!this.#proposer.isBusy) this.#copy(metadata);
     const placement = decodePlacement(machine.layout);
     if (placement === undefined) return;
+    const { nodes } = placement;
     const status = raft.status();
-    const change = nextMemberChange(status, placement.nodes);
-    if (change.some(({ id }) => id === status.id)) this.#handOver(status, placement.nodes);
-    else if (change.length > 0) raft.changeMembership(change);
+    const self = status.id;
+    const change = nextMemberChange(status, nodes);
+    const mustLeave = change.some(({ id }) => id === self);
+    if (change.length > 0 && !mustLeave) raft.changeMembership(change);
+    this.#preferred.observe(status, nowMs);
+    const successor = mustLeave
+      ? this.#preferred.anySuccessor(view, nodes)
+      : this.#preferred.dueSuccessor(view, { self, nodes }, nowMs);
+    if (successor === undefined || nowMs < this.#nextTransferMs) return;
+    this.#nextTransferMs = nowMs + TRANSFER_EVERY_MS;
+    raft.transferLeadership(successor);
   }
 
   #copy({ secret, level, placement }: GroupMetadata): void {
     const replica = this.#replica;
     const { machine } = replica;
     const requestId = NO_REQUEST_ID;
-    if (secret === undefined || placement === undefined) return;
+    if (secret === undefined) return;
     if (machine.secret === undefined) {
       this.#proposer.submit(replica, (writer) => encodeInitCluster(writer, { requestId, secret }));
     } else if (machine.level < level) {
@@ -69,11 +86,6 @@ export class GroupLeaderDuties {
     } else if (placement.epoch > (machine.layout?.version ?? 0)) {
       this.#proposer.submit(replica, (out) => encodeSetLayout(out, encodePlacement(placement)));
     }
-  }
-
-  #handOver({ peers }: RaftStatus, nodes: readonly NodeId[]): void {
-    const successor = nodes.find((node) => peers.some(({ id, active }) => id === node && active));
-    if (successor !== undefined) this.#replica.raft.transferLeadership(successor);
   }
 }
 

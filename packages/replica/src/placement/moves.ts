@@ -57,9 +57,11 @@ export function nextImprovement(layout: Layout, view: ClusterView): MoveStep | u
     for (const from of nodes) {
       const others = nodes.filter((node) => node !== from);
       const crowding = countInZone(view, others, from);
-      for (const { id: to } of targets) {
+      const zones = others.map((node) => view.nodes.get(node)?.zone);
+      for (const { id: to, zone } of targets) {
         if (nodes.includes(to)) continue;
-        const zoneChange = countInZone(view, others, to) - crowding;
+        let zoneChange = -crowding;
+        for (const other of zones) if (other === zone) zoneChange += 1;
         const loadChange = replicas(to) + 1 - replicas(from);
         if (zoneChange > 0 || (zoneChange === 0 && loadChange >= 0)) continue;
         const reason = zoneChange < 0 ? "zones" : "balance";

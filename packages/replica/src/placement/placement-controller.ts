@@ -11,36 +11,45 @@ import type { ClusterView } from "./cluster-view.ts";
 import { GroupLeaderDuties } from "./group-leader.ts";
 import { encodeLayout, type Layout, METADATA_GROUP } from "./layout.ts";
 import { LocalProposer } from "./local-proposer.ts";
+import { nextVoterStep } from "./metadata-voters.ts";
+import { describePlan, type Plan } from "./plan.ts";
 import { firstLayout, nextStep } from "./planner.ts";
+import { type PlannerSettingsDeps, PlannerSettingsWriter } from "./planner-settings.ts";
+import { leadershipOrder } from "./preferred-leader.ts";
 import { applyStep, type LayoutStep } from "./steps.ts";
 
 const DEAD_AFTER_MS = 600_000;
+const HAND_OVER_AFTER_MS = 30_000;
 const RUN_EVERY_MS = 200;
 /** The number of steps in one version of the layout. It is enough to found a group on every node. */
 const STEPS_MAX = 64;
 
 /** The part of the node engine that {@link PlacementController} uses. */
-export interface PlacementControllerDeps extends ClusterObserverDeps {
-  readonly layout: Layout | undefined;
+export interface PlacementControllerDeps extends ClusterObserverDeps, PlannerSettingsDeps {
   replica(group: GroupId): Replica | undefined;
-  replicas(): Iterable<Replica>;
 }
 
 /** One node's placement work. */
 export class PlacementController {
+  readonly settings: PlannerSettingsWriter;
   readonly #deps: PlacementControllerDeps;
+  readonly #handOverAfterMs: number;
   readonly #observer: ClusterObserver;
   readonly #proposer = new LocalProposer();
   readonly #duties = new WeakMap<Replica, { term: Term; duties: GroupLeaderDuties }>();
+  #view: ClusterView | undefined;
   #nextRunMs = 0;
 
   constructor(config: Pick<NodeConfig, "placement">, deps: PlacementControllerDeps) {
     this.#deps = deps;
+    this.settings = new PlannerSettingsWriter(deps);
+    this.#handOverAfterMs = config.placement?.handOverAfterMs ?? HAND_OVER_AFTER_MS;
     this.#observer = new ClusterObserver(config.placement?.deadAfterMs ?? DEAD_AFTER_MS, deps);
   }
 
   /** Does the work that is due. Call it on every tick of the engine. */
   tick(nowMs: MonotonicMs): void {
+    this.settings.tick(nowMs);
     if (nowMs < this.#nextRunMs) return;
     const metadata = this.#deps.replica(METADATA_GROUP);
     if (metadata === undefined || metadata.machine.level < GROUPS_LEVEL) return;
@@ -49,25 +58,39 @@ export class PlacementController {
     const isStarting =
       layout.version === 0 || layout.groups.some(({ state }) => state !== "active");
     this.#nextRunMs = isStarting ? nowMs : nowMs + RUN_EVERY_MS;
-    for (const replica of this.#deps.replicas()) {
-      if (replica !== metadata && replica.isLeader) this.#lead(replica, metadata, layout);
-    }
     const view = this.#observer.observe(metadata, layout, nowMs);
-    if (metadata.isLeader && !this.#proposer.isBusy) this.#plan(metadata, layout, view);
+    this.#view = view;
+    const { secret, level } = metadata.machine;
+    for (const placement of layout.groups) {
+      const replica = this.#deps.replica(placement.id);
+      if (replica === undefined) continue;
+      replica.raft.setFailoverOrder(leadershipOrder(view, placement.nodes));
+      if (replica.isLeader) this.#dutiesOf(replica).run({ secret, level, placement }, view, nowMs);
+    }
+    if (!metadata.isServing) return;
+    if (!this.#proposer.isBusy) this.#writeLayout(metadata, layout, view);
+    // The first layout must count the voters before any of them is demoted.
+    const step = layout.version > 0 ? nextVoterStep(layout, view) : undefined;
+    if (step !== undefined) metadata.raft.changeMembership([{ kind: step.kind, id: step.node }]);
   }
 
-  #lead(replica: Replica, { machine }: Replica, layout: Layout): void {
-    let current = this.#duties.get(replica);
-    if (current?.term !== replica.role.term) {
-      current = { term: replica.role.term, duties: new GroupLeaderDuties(replica) };
-      this.#duties.set(replica, current);
-    }
-    const placement = layout.groups.find(({ id }) => id === replica.group);
-    current.duties.run({ secret: machine.secret, level: machine.level, placement });
+  /** Returns the plan according to the latest observation, or undefined if the cluster has no data groups. */
+  plan(): Plan | undefined {
+    const { layout } = this.#deps;
+    return layout && this.#view && describePlan(layout, this.#view);
+  }
+
+  #dutiesOf(replica: Replica): GroupLeaderDuties {
+    const { term } = replica.role;
+    const current = this.#duties.get(replica);
+    if (current?.term === term) return current.duties;
+    const duties = new GroupLeaderDuties(replica, this.#handOverAfterMs);
+    this.#duties.set(replica, { term, duties });
+    return duties;
   }
 
   /** Proposes the next version of the layout. Group 0 rejects it if `layout` is no longer the latest. */
-  #plan(metadata: Replica, layout: Layout, view: ClusterView): void {
+  #writeLayout(metadata: Replica, layout: Layout, view: ClusterView): void {
     const steps: LayoutStep[] = [];
     let next = layout;
     while (steps.length < STEPS_MAX) {
