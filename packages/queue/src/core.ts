@@ -98,6 +98,8 @@ export class Core {
   queueOrder: QueueId[] = [];
   /** The ids of recently deleted queues, oldest first. */
   deletedQueues: QueueId[] = [];
+  /** In a data group, no queue with a lower id remains to be created. See sync-queue.ts. */
+  createdBelow = 0;
   readonly chain: ChainHash = new ChainHash();
   readonly pool: PagePool<QueueState>;
   readonly wheel: TimingWheel;
@@ -149,7 +151,12 @@ export class Core {
     this.queues.delete(queue.id);
     this.moves.remove(queue.id);
     this.queueOrder.splice(this.queueOrder.indexOf(queue.id), 1);
-    this.deletedQueues.push(queue.id);
+    this.rememberDeleted(queue.id);
+  }
+
+  /** Records that a queue was deleted, so that a late duplicate of its creation is rejected. */
+  rememberDeleted(id: QueueId): void {
+    this.deletedQueues.push(id);
     if (this.deletedQueues.length > DELETED_QUEUES_MAX) this.deletedQueues.shift();
   }
 

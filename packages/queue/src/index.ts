@@ -98,6 +98,7 @@ export {
 } from "./commands/command-encoders.ts";
 export type { ValidateResult } from "./commands/command-validation.ts";
 export { countUndelayedMessages, validateCommand } from "./commands/command-validation.ts";
+export { commandVersion } from "./commands/command-version.ts";
 export type { EntryHeader, EntryStamp, Match, MatchVector } from "./commands/entry.ts";
 export { EntryBuilder, readEntryHeader, readMatchVector } from "./commands/entry.ts";
 export { bodyRecordCrc, bodyRecordsOf } from "./commands/entry-records.ts";
@@ -140,6 +141,7 @@ export {
   packReceipts,
   RECEIPT_PART_BYTES,
 } from "./commands/receipt.ts";
+export { encodeConfirmSync, encodeSyncQueue } from "./commands/sync-commands.ts";
 export type { ArchivedGeneration } from "./dedup/archived-generation.ts";
 export { KEY_BYTES } from "./dedup/key-index.ts";
 export { asKeyHash, withContent } from "./dedup/request-hash.ts";

@@ -7,7 +7,8 @@
  */
 import type { ClusterTimeMs, GroupId, LogIndex } from "@kqueuey/base";
 import { assert, StateHasher } from "@kqueuey/base";
-import type { CatalogueEntry } from "./catalogue/catalogue.ts";
+import type { CatalogueEntry, Creation } from "./catalogue/catalogue.ts";
+import { RemoteQueuesView } from "./catalogue/remote-view.ts";
 import {
   findSetting,
   listSettings,
@@ -61,6 +62,8 @@ const SWEEP_PAGES_PER_ENTRY = 4;
 
 /** The replicated state machine of one Raft group. */
 export class QueueMachine {
+  /** The queues whose messages are in data groups. Raft group 0 only. */
+  readonly remoteQueues: RemoteQueuesView;
   readonly #core: Core;
   readonly #call: Call = new Call();
   readonly #header: HeaderUnit;
@@ -73,6 +76,7 @@ export class QueueMachine {
   constructor(options: { readonly group: GroupId; readonly sparseSlots?: number }) {
     this.#core = new Core(options.group, options.sparseSlots);
     this.#header = new HeaderUnit(this.#core);
+    this.remoteQueues = new RemoteQueuesView(this.#core.catalogue);
   }
 
   /**
@@ -232,12 +236,21 @@ export class QueueMachine {
 
   /** Returns a queue's attributes without building a `QueueView`. It is cheap enough to call for every send. */
   attributes(queueId: QueueId): QueueAttributes | undefined {
-    return this.#core.queues.get(queueId)?.attributes;
+    return this.#settingsOf(queueId)?.attributes;
   }
 
   /** Returns one of a queue's `extra` attributes without building a `QueueView`. */
   extraAttribute(queueId: QueueId, name: string): string | undefined {
-    return this.#core.queues.get(queueId)?.extra.get(name);
+    return this.#settingsOf(queueId)?.extra.get(name);
+  }
+
+  #settingsOf(queueId: QueueId): Creation | undefined {
+    return this.#core.queues.get(queueId) ?? this.remoteQueues.get(queueId)?.definition;
+  }
+
+  /** Whether a queue of this data group is paused. The pause of a queue in group 0 is a cluster setting instead. */
+  isPaused(queueId: QueueId): boolean {
+    return this.#core.queues.get(queueId)?.synced?.isPaused === true;
   }
 
   /**

@@ -28,12 +28,22 @@ const QUEUE_UNIT_VERSION = 1;
 const FIFO_QUEUE_UNIT_VERSION = 2;
 /** Added to either version if the unit ends with the time of the last purge. */
 const PURGED_VERSIONS = 2;
+/** Added to any of those versions if the unit ends with the progress of a queue in a data group. */
+const SYNCED_VERSIONS = 4;
 const TABLE_ENTRY_BYTES = 64;
 /** The estimated memory of the longest failure reason. */
 const FAILURE_ENTRY_BYTES = 384;
 
 /** A page of a queue's messages. */
 export type QueuePage = Page<QueueState>;
+
+/** What a queue in a data group has last received from group 0. */
+interface Synced {
+  readonly version: number;
+  /** The number of purges that have been applied. */
+  readonly purges: number;
+  readonly isPaused: boolean;
+}
 
 /** The replicated state of one queue. Its pages are separate checkpoint units. */
 export class QueueState implements Unit {
@@ -48,6 +58,8 @@ export class QueueState implements Unit {
   modifiedAtMs = 0;
   /** The cluster time of the last purge that specified an interval. */
   purgedAtMs: number | undefined = undefined;
+  /** Set for a queue in a data group. */
+  synced: Synced | undefined = undefined;
   /** The sequence number of the next message. */
   nextSequence = 1;
   /** The fencing token of the next lease. */
@@ -127,7 +139,8 @@ export class QueueState implements Unit {
 
   encode(writer: ByteWriter): void {
     const version = this.fifo === undefined ? QUEUE_UNIT_VERSION : FIFO_QUEUE_UNIT_VERSION;
-    writer.u8(this.purgedAtMs === undefined ? version : version + PURGED_VERSIONS);
+    const purged = this.purgedAtMs === undefined ? 0 : PURGED_VERSIONS;
+    writer.u8(version + purged + (this.synced === undefined ? 0 : SYNCED_VERSIONS));
     writer.text(this.name);
     writer.u32(this.placement);
     encodeAttributes(writer, this.attributes);
@@ -150,6 +163,10 @@ export class QueueState implements Unit {
     }
     if (this.fifo !== undefined) writer.u48(this.fifo.nextTicket);
     if (this.purgedAtMs !== undefined) writer.u48(this.purgedAtMs);
+    if (this.synced === undefined) return;
+    writer.u48(this.synced.version);
+    writer.u48(this.synced.purges);
+    writer.u8(this.synced.isPaused ? 1 : 0);
   }
 }
 
@@ -159,7 +176,9 @@ export function decodeQueue(
   reader: ByteReader,
   deps: UnitDeps,
 ): QueueState | undefined {
-  const written = reader.u8();
+  const first = reader.u8();
+  const isSynced = first > SYNCED_VERSIONS;
+  const written = isSynced ? first - SYNCED_VERSIONS : first;
   const isPurged = written > PURGED_VERSIONS;
   const version = isPurged ? written - PURGED_VERSIONS : written;
   if (version !== QUEUE_UNIT_VERSION && version !== FIFO_QUEUE_UNIT_VERSION) return undefined;
@@ -196,9 +215,18 @@ export function decodeQueue(
     if (queue.fifo.nextTicket === 0) return undefined;
   }
   if (isPurged) queue.purgedAtMs = reader.u48();
+  if (isSynced) queue.synced = decodeSynced(reader);
   if (queue.nextSequence === 0 || queue.nextToken === 0 || queue.outboxFirst === 0)
     return undefined;
   return reader.ok && reader.remaining === 0 ? queue : undefined;
+}
+
+function decodeSynced(reader: ByteReader): Synced {
+  const version = reader.u48();
+  const purges = reader.u48();
+  const paused = reader.u8();
+  if (version === 0 || paused > 1) reader.fail();
+  return { version, purges, isPaused: paused === 1 };
 }
 
 /** Assigns the queue's next sequence number. */

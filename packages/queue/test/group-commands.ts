@@ -1,6 +1,10 @@
 /** One encoded sample of each command that only clusters with data groups use. */
 import { ByteWriter } from "@kqueuey/base";
+import type { QueueDefinition } from "../src/catalogue/remote-queue.ts";
+import { DEFAULT_ATTRIBUTES } from "../src/commands/attributes.ts";
 import { encodeSetLayout } from "../src/commands/command-encoders.ts";
+import { encodeConfirmSync, encodeSyncQueue } from "../src/commands/sync-commands.ts";
+import { queueId } from "../src/ids.ts";
 
 /** Returns the bytes that `write` produces. */
 export function encoded(write: (writer: ByteWriter) => void): Uint8Array {
@@ -14,5 +18,32 @@ export function setLayout(version: number, ...bytes: readonly number[]): Uint8Ar
   return encoded((writer) => encodeSetLayout(writer, { version, bytes: Uint8Array.from(bytes) }));
 }
 
+/** Encodes a `syncQueue` whose definition has the given fields, or a deletion. */
+export function syncQueue(
+  id: number,
+  version: number,
+  fields: Partial<QueueDefinition> | "deleted",
+  createdBelow = 0,
+): Uint8Array {
+  const texts = { extra: new Map(), tags: new Map() };
+  const times = { createdAtMs: 1, modifiedAtMs: 1, pausedAtMs: undefined };
+  const defaults = { attributes: DEFAULT_ATTRIBUTES, purges: 0, ...texts, ...times };
+  const queue =
+    fields === "deleted"
+      ? undefined
+      : { name: `q${id}`, placement: 1, definition: { ...defaults, ...fields } };
+  const command = { queueId: queueId(id), version, createdBelow, queue };
+  return encoded((writer) => encodeSyncQueue(writer, command));
+}
+
+/** Encodes a `confirmSync`. */
+export function confirmSync(id: number, version: number): Uint8Array {
+  return encoded((writer) => encodeConfirmSync(writer, { queueId: queueId(id), version }));
+}
+
 /** The samples. */
-export const GROUP_COMMANDS: readonly Uint8Array[] = [setLayout(1, 7, 8, 9)];
+export const GROUP_COMMANDS: readonly Uint8Array[] = [
+  setLayout(1, 7, 8, 9),
+  syncQueue(1, 1, {}),
+  confirmSync(1, 1),
+];

@@ -438,6 +438,7 @@ export class NodeEngine {
       nowMs: () => this.#nowMs,
       wallMs: () => this.#wallMs,
       later: (task) => this.#later(task),
+      call: (group, request, done) => this.call(group, request, done),
       isStorageFull: () => this.isStorageFull,
       roleChanged: (group, state) => {
         this.#events.roleChanged(group, state);

@@ -35,6 +35,7 @@ export interface ReplicaSetDeps {
   wallMs(): WallTimeMs;
   /** Schedules a task for the engine's next run. */
   later(task: () => void): void;
+  readonly call: ReplicaDeps["call"];
   isStorageFull(): boolean;
   roleChanged(group: GroupId, state: SoftState): void;
   /** Reports that a replica was opened, or that a snapshot replaced its state. */
@@ -110,6 +111,7 @@ export class ReplicaSet {
       }),
       understands: (peer, feature) => node.understands(peer, feature),
       later: (task) => node.later(task),
+      call: node.call,
       saveAnchor: (anchor, done) => writeAnchor(ports, { group, anchor }, done),
       slowDisk: () => this.#slowDisk.warn(node.nowMs(), events),
       isStorageFull: () => node.isStorageFull(),

@@ -260,6 +260,7 @@ export class ReplicaHarness {
       sendHash: (index) => this.log.push(`hash of ${index}`),
       sendDedup: (to, { kind }) => this.log.push(`dedup ${kind} to ${to}`),
       later,
+      call: (group, { kind }) => this.log.push(`${kind} for group ${group}`),
       saveAnchor: (_anchor, done) => {
         this.log.push("anchor");
         done(true);

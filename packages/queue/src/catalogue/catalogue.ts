@@ -5,6 +5,8 @@
  *
  *     reserve --> reserved (then: create in the queue's group) --confirm--> active
  *     reserved or active --markDeleting--> deleting (then: delete in the queue's group) --forget--> (none)
+ *
+ * For a queue in a data group, the confirmation of that group takes the place of `confirm` and `forget`.
  */
 import type { ByteReader, ByteWriter, GroupId } from "@kqueuey/base";
 import { groupId } from "@kqueuey/base";
@@ -21,11 +23,15 @@ import type { CatalogueState } from "../commands/outcome.ts";
 import type { QueueId } from "../ids.ts";
 import { sortedEntries } from "../snapshot/sorted-entries.ts";
 import { TrackedUnit, UNIT_KIND, type Unit, type UnitTracker, unitKey } from "../snapshot/units.ts";
+import { RemoteIndex } from "./remote-index.ts";
+import { decodeRemoteQueue, encodeRemoteQueue, type RemoteQueue } from "./remote-queue.ts";
 import { SETTING_PREFIX } from "./setting-prefix.ts";
 
 /** The smallest string that sorts after every name with `SETTING_PREFIX`. */
 const AFTER_SETTINGS = "0";
 const CATALOGUE_UNIT_VERSION = 1;
+/** The unit version of a record that also stores a remote queue. */
+const REMOTE_UNIT_VERSION = 2;
 const STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
 
 /** The settings with which a reserved queue is to be created. */
@@ -56,6 +62,8 @@ export class CatalogueRecord extends TrackedUnit implements CatalogueEntry {
   readonly key: number;
   state: CatalogueState = "reserved";
   creation: Creation | undefined = undefined;
+  /** Set for a queue in a data group, once `createQueue` has been applied. */
+  remote: RemoteQueue | undefined = undefined;
 
   constructor(fields: { name: string; queueId: QueueId; group: GroupId; placement: number }) {
     super();
@@ -67,12 +75,13 @@ export class CatalogueRecord extends TrackedUnit implements CatalogueEntry {
   }
 
   encode(writer: ByteWriter): void {
-    writer.u8(CATALOGUE_UNIT_VERSION);
+    writer.u8(this.remote === undefined ? CATALOGUE_UNIT_VERSION : REMOTE_UNIT_VERSION);
     writer.text(this.name);
     writer.u16(this.group);
     writer.u32(this.placement);
     writer.u8(STATES.indexOf(this.state));
     writer.u8(this.creation === undefined ? 0 : 1);
+    if (this.remote !== undefined) encodeRemoteQueue(writer, this.remote);
     if (this.creation === undefined) return;
     encodeAttributes(writer, this.creation.attributes);
     encodeTexts(writer, this.creation.extra);
@@ -89,6 +98,7 @@ export class Catalogue {
   #names: string[] = [];
   /** The entries that are reserved or being deleted. */
   readonly #unfinished = new Map<number, CatalogueRecord>();
+  readonly remotes: RemoteIndex = new RemoteIndex();
   nextQueueId = 1;
 
   constructor(units: UnitTracker) {
@@ -127,6 +137,23 @@ export class Catalogue {
     else this.#unfinished.set(record.queueId, record);
   }
 
+  /** Stores the new state of a remote queue. */
+  setRemote(record: CatalogueRecord, remote: RemoteQueue): void {
+    this.#units.touch(record);
+    record.remote = remote;
+    this.remotes.update(record);
+  }
+
+  /** Returns the lowest id that a queue of `group` can have if its creation is not confirmed yet. */
+  lowestReservedId(group: GroupId): number {
+    let lowest = this.nextQueueId;
+    for (const record of this.#unfinished.values()) {
+      if (record.group === group && record.state === "reserved")
+        lowest = Math.min(lowest, record.queueId);
+    }
+    return lowest;
+  }
+
   /** Removes an entry, which frees its name. */
   remove(record: CatalogueRecord): void {
     this.#byId.delete(record.queueId);
@@ -134,6 +161,7 @@ export class Catalogue {
     this.#unfinished.delete(record.queueId);
     const index = this.#lowerBound(record.name);
     this.#names.splice(index, 1);
+    this.remotes.remove(record);
     this.#units.remove(record);
   }
 
@@ -159,9 +187,10 @@ export class Catalogue {
     return found;
   }
 
-  /** Lists the entries whose creation or deletion is incomplete, sorted by id. */
+  /** Lists the entries whose creation or deletion is incomplete, sorted by id, except those that wait for a data group. */
   unfinished(limit: number): CatalogueEntry[] {
     return sortedEntries(this.#unfinished)
+      .filter(([, record]) => record.remote === undefined)
       .slice(0, limit)
       .map(([, record]) => record);
   }
@@ -172,7 +201,8 @@ export class Catalogue {
 
   /** Loads an entry from its checkpoint unit. Returns false if the unit is malformed or a duplicate. */
   load(queueId: QueueId, reader: ByteReader): boolean {
-    if (reader.u8() !== CATALOGUE_UNIT_VERSION) return false;
+    const version = reader.u8();
+    if (version !== CATALOGUE_UNIT_VERSION && version !== REMOTE_UNIT_VERSION) return false;
     const name = reader.text();
     const group = groupId(reader.u16());
     const record = new CatalogueRecord({ name, queueId, group, placement: reader.u32() });
@@ -180,6 +210,7 @@ export class Catalogue {
     const hasCreation = reader.u8();
     if (state === undefined || this.#byName.has(name) || this.#byId.has(queueId)) return false;
     record.state = state;
+    if (version === REMOTE_UNIT_VERSION) record.remote = decodeRemoteQueue(reader);
     if (hasCreation === 1) {
       const attributes = { ...DEFAULT_ATTRIBUTES, ...decodeAttributes(reader) };
       const extra = textsWithoutRemovals(decodeTexts(reader));
@@ -197,6 +228,7 @@ export class Catalogue {
   #add(record: CatalogueRecord): void {
     this.#byId.set(record.queueId, record);
     this.#byName.set(record.name, record);
+    this.remotes.add(record);
     this.#names.splice(this.#lowerBound(record.name), 0, record.name);
     if (record.state !== "active") this.#unfinished.set(record.queueId, record);
   }

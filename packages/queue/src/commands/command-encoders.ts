@@ -36,6 +36,7 @@ import {
   COMMAND_HEADER_BYTES,
   EXTEND_REVIVES,
   NO_REQUEST_ID,
+  PAUSE_FLAG,
   QUEUE_DEFAULT,
   RECEIVE_BOUNDED,
   REQUEST_HASH,
@@ -45,7 +46,13 @@ import {
 import { durationWord } from "./duration.ts";
 import { RECEIPT_PART_BYTES } from "./receipt.ts";
 
-function begin(writer: ByteWriter, kind: number, requestId: RequestId, queueId: number): number {
+/** Appends the start of a command, and returns its offset for `end`. */
+export function begin(
+  writer: ByteWriter,
+  kind: number,
+  requestId: RequestId,
+  queueId: number,
+): number {
   const start = writer.length;
   writer.u8(kind);
   writer.u32(0);
@@ -68,7 +75,8 @@ function begin(writer: ByteWriter, kind: number, requestId: RequestId, queueId: 
   return start;
 }
 
-function end(writer: ByteWriter, start: number): void {
+/** Completes the command at `start` by filling in its length. */
+export function end(writer: ByteWriter, start: number): void {
   writer.setU32(start + 1, writer.length - start - COMMAND_HEADER_BYTES);
 }
 
@@ -268,7 +276,9 @@ export function encodeSetQueue(writer: ByteWriter, command: SetQueueCommand): vo
   encodeAttributes(writer, command.attributes);
   encodeTexts(writer, command.extra);
   encodeTexts(writer, command.tags);
-  if (command.expected !== undefined) encodeTexts(writer, command.expected);
+  const { expected, isPaused } = command;
+  if (expected !== undefined || isPaused !== undefined) encodeTexts(writer, expected ?? new Map());
+  if (isPaused !== undefined) writer.u8(isPaused ? PAUSE_FLAG.pause : PAUSE_FLAG.resume);
   end(writer, start);
 }
 
@@ -296,6 +306,9 @@ export function encodeReserveQueue(writer: ByteWriter, command: ReserveQueueComm
   encodeAttributes(writer, command.attributes);
   encodeTexts(writer, command.extra);
   encodeTexts(writer, command.tags);
+  const { candidates = [] } = command;
+  if (candidates.length > 0) writer.u16(candidates.length);
+  for (const group of candidates) writer.u16(group);
   end(writer, start);
 }
 

@@ -25,6 +25,7 @@ import {
   type CommandKind,
   DEAD_LETTER_NOW,
   EXTEND_REVIVES,
+  PAUSE_FLAG,
   QUEUE_DEFAULT,
   RECEIVE_BOUNDED,
   REQUEST_HASH,
@@ -32,6 +33,7 @@ import {
   REQUEST_SESSION,
 } from "./command.ts";
 import { durationMs } from "./duration.ts";
+import { decodeSyncQueue } from "./sync-commands.ts";
 
 /** The summary of a valid command that a leader needs, or the reason why the bytes are invalid. */
 export type ValidateResult =
@@ -133,19 +135,11 @@ function walkFields(kind: CommandKind, reader: ByteReader): number {
     case "setLayout":
       return walkLayout(reader);
     case "createQueue":
-      reader.skip(4);
-      walkNewQueue(reader);
-      return 1;
     case "reserveQueue":
-      reader.skip(2);
-      walkNewQueue(reader);
-      return 1;
     case "setQueue":
-      decodeAttributes(reader);
-      decodeTexts(reader);
-      decodeTexts(reader);
-      // A conditional update ends with a third text map, which holds the expected values.
-      if (reader.remaining > 0) decodeTexts(reader);
+    case "syncQueue":
+    case "confirmSync":
+      walkQueueChange(kind, reader);
       return 1;
     case "initCluster":
       reader.skip(32);
@@ -287,6 +281,46 @@ function walkRecord(reader: ByteReader): void {
   const restMax = BODY_RECORD_BYTES_MAX - BODY_RECORD_PREFIX_BYTES;
   if (rest < BODY_RECORD_REST_MIN || rest > restMax) reader.fail();
   reader.skip(rest);
+}
+
+function walkQueueChange(
+  kind: "createQueue" | "reserveQueue" | "setQueue" | "syncQueue" | "confirmSync",
+  reader: ByteReader,
+): void {
+  switch (kind) {
+    case "createQueue":
+      reader.skip(4);
+      walkNewQueue(reader);
+      return;
+    case "reserveQueue":
+      reader.skip(2);
+      walkNewQueue(reader);
+      if (reader.remaining > 0) walkCandidates(reader);
+      return;
+    case "setQueue":
+      decodeAttributes(reader);
+      decodeTexts(reader);
+      decodeTexts(reader);
+      // A conditional update has a third text map, which holds the expected values. A pause flag may follow it.
+      if (reader.remaining > 0) decodeTexts(reader);
+      if (reader.remaining > 0) walkPauseFlag(reader);
+      return;
+    case "syncQueue":
+      decodeSyncQueue(reader);
+      return;
+    case "confirmSync":
+      if (reader.u48() === 0) reader.fail();
+      return;
+  }
+}
+
+function walkPauseFlag(reader: ByteReader): void {
+  const flag = reader.u8();
+  if (flag !== PAUSE_FLAG.pause && flag !== PAUSE_FLAG.resume) reader.fail();
+}
+
+function walkCandidates(reader: ByteReader): void {
+  for (let left = walkCount(reader); left > 0; left--) if (reader.u16() === 0) reader.fail();
 }
 
 function walkNewQueue(reader: ByteReader): void {

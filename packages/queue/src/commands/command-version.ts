@@ -22,7 +22,7 @@ const QUEUE_ID_BYTES = 6;
  * - 2: FIFO queues, message groups, fairness, move tasks, receives with an in-flight limit, extensions that revive an
  *   expired lease, conditional updates, and purges with a minimum interval.
  * - 3: `fail` commands.
- * - 4: the commands for data groups.
+ * - 4: the commands for data groups, reservations with candidate groups, and pauses.
  * - The feature level plus 1: `raiseLevel`.
  * - 1: everything else.
  */
@@ -46,15 +46,10 @@ export function commandVersion(command: Uint8Array): number {
       return command.length > record + (bodyRecordLength(command, record) ?? 0) ? 2 : 1;
     }
     case COMMAND.createQueue:
-    case COMMAND.reserveQueue: {
-      const reader = new ByteReader(command, fields + (kind === COMMAND.createQueue ? 4 : 2));
-      reader.text();
-      return hasKindAttributes(reader) ? 2 : 1;
-    }
+    case COMMAND.reserveQueue:
+      return creationVersion(command, fields + (kind === COMMAND.createQueue ? 4 : 2));
     case COMMAND.setQueue:
-      return hasKindAttributes(new ByteReader(command, fields)) || hasCondition(command, fields)
-        ? 2
-        : 1;
+      return updateVersion(command, fields);
     case COMMAND.purgeQueue:
       return command.length > fields ? 2 : 1;
     default:
@@ -62,11 +57,27 @@ export function commandVersion(command: Uint8Array): number {
   }
 }
 
-/** Whether a `setQueue` command ends with the expected texts of a conditional update. */
-function hasCondition(command: Uint8Array, fields: number): boolean {
+/** `name` is the offset of the name in a `createQueue` or `reserveQueue`. Candidate groups follow the tags. */
+function creationVersion(command: Uint8Array, name: number): number {
+  const reader = new ByteReader(command, name);
+  reader.text();
+  const hasKind = hasKindAttributes(new ByteReader(command, reader.position));
+  skipSettings(reader);
+  if (reader.remaining > 0) return 4;
+  return hasKind ? 2 : 1;
+}
+
+/** The expected texts of a conditional update follow the tags, and a pause flag follows those. */
+function updateVersion(command: Uint8Array, fields: number): number {
   const reader = new ByteReader(command, fields);
+  skipSettings(reader);
+  if (reader.remaining === 0) return hasKindAttributes(new ByteReader(command, fields)) ? 2 : 1;
+  decodeTexts(reader);
+  return reader.remaining > 0 ? 4 : 2;
+}
+
+function skipSettings(reader: ByteReader): void {
   decodeAttributes(reader);
   decodeTexts(reader);
   decodeTexts(reader);
-  return reader.remaining > 0;
 }

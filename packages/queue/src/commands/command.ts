@@ -41,6 +41,8 @@ export const COMMAND = {
   fail: 23,
   raiseLevel: 24,
   setLayout: 25,
+  syncQueue: 26,
+  confirmSync: 27,
 } as const;
 
 /** The name of a command. */
@@ -57,6 +59,8 @@ export const EXTEND_REVIVES = 0x8000_0000;
 export const DEAD_LETTER_NOW = 0xffff_ffff;
 /** A flag in the limit of a receive: a u32 limit on in-flight messages follows. */
 export const RECEIVE_BOUNDED = 0x8000;
+/** The values of the optional last byte of a `setQueue`. */
+export const PAUSE_FLAG = { pause: 1, resume: 2 } as const;
 /** The size of the kind and length fields, which precede the request id. */
 export const COMMAND_HEADER_BYTES = 5;
 /** The request id tag for a command without an id. */
@@ -193,6 +197,8 @@ export interface SetQueueCommand extends QueueCommand {
   readonly tags: TextChanges;
   /** Makes the update conditional on these values of `extra`. An undefined value requires the entry to be absent. */
   readonly expected?: TextChanges | undefined;
+  /** Pauses or resumes a queue that is in a data group. The update is rejected if the queue is already in that state. */
+  readonly isPaused?: boolean | undefined;
 }
 
 /** Deletes all messages of a queue. */
@@ -208,8 +214,10 @@ export interface PurgeQueueCommand extends QueueCommand {
 export interface ReserveQueueCommand {
   readonly requestId: RequestId;
   readonly name: string;
-  /** The Raft group that will hold the queue. */
+  /** The Raft group that will hold the queue, unless there are candidates. */
   readonly group: GroupId;
+  /** The data groups that may hold the queue. The one with the fewest queues is chosen. */
+  readonly candidates?: readonly GroupId[] | undefined;
   readonly attributes: QueueAttributes;
   readonly extra: Texts;
   readonly tags: Texts;

@@ -98,6 +98,8 @@ function outcomeOf(
     case "dropOutbox":
     case "raiseLevel":
     case "setLayout":
+    case "syncQueue":
+    case "confirmSync":
       return { kind: "done", changed: reader.u8() === 1, replayed: true };
   }
 }

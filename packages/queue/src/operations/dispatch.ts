@@ -17,9 +17,11 @@ import {
   applySet,
 } from "./queues.ts";
 import { applyReceive } from "./receive.ts";
+import { applyConfirmSync, applyToRemoteQueue } from "./remote-admin.ts";
 import { applySend } from "./send.ts";
 import { applySendFifo } from "./send-fifo.ts";
 import { applySettle } from "./settle.ts";
+import { applySyncQueue } from "./sync-queue.ts";
 
 /** Executes the validated command at which `call` is positioned. */
 export function dispatch(core: Core, call: Call): void {
@@ -41,25 +43,23 @@ export function dispatch(core: Core, call: Call): void {
     case "fail":
       applySettle(core, call, call.kind);
       return;
-    case "createQueue":
-      applyCreate(core, call);
-      return;
-    case "setQueue":
-      applySet(core, call);
-      return;
-    case "deleteQueue":
-      applyDelete(core, call);
-      return;
-    case "purgeQueue":
-      applyPurge(core, call);
-      return;
     case "reserveQueue":
       applyReserve(core, call);
       return;
+    case "createQueue":
+    case "setQueue":
+    case "deleteQueue":
+    case "purgeQueue":
     case "confirmQueue":
     case "markDeleting":
     case "forgetQueue":
-      applyCatalogueStep(core, call);
+      if (!applyToRemoteQueue(core, call)) applyToLocalQueue(core, call);
+      return;
+    case "syncQueue":
+      applySyncQueue(core, call);
+      return;
+    case "confirmSync":
+      applyConfirmSync(core, call);
       return;
     case "openSession":
       applyOpenSession(core, call);
@@ -86,4 +86,12 @@ export function dispatch(core: Core, call: Call): void {
       applyCancelMove(core, call);
       return;
   }
+}
+
+function applyToLocalQueue(core: Core, call: Call): void {
+  if (call.kind === "createQueue") applyCreate(core, call);
+  else if (call.kind === "setQueue") applySet(core, call);
+  else if (call.kind === "deleteQueue") applyDelete(core, call);
+  else if (call.kind === "purgeQueue") applyPurge(core, call);
+  else applyCatalogueStep(core, call);
 }

@@ -25,10 +25,10 @@ export interface QueueView extends FairnessView {
   readonly outbox: number;
 }
 
-/** Describes a queue. Returns undefined if it does not exist. */
+/** Describes a queue, or returns undefined if it does not exist. Group 0 counts no messages for a remote queue. */
 export function viewQueue(core: Core, queueId: QueueId): QueueView | undefined {
   const queue = core.queues.get(queueId);
-  if (queue === undefined) return undefined;
+  if (queue === undefined) return viewRemoteQueue(core, queueId);
   return {
     id: queue.id,
     name: queue.name,
@@ -44,4 +44,15 @@ export function viewQueue(core: Core, queueId: QueueId): QueueView | undefined {
     outbox: queue.outbox,
     ...viewFairness(queue),
   };
+}
+
+function viewRemoteQueue({ catalogue }: Core, id: QueueId): QueueView | undefined {
+  const record = catalogue.byId(id);
+  if (record?.remote === undefined || record.state === "deleting") return undefined;
+  const { name, placement } = record;
+  const { attributes, extra, tags, createdAtMs, modifiedAtMs } = record.remote.definition;
+  const counts = { available: 0, inFlight: 0, delayed: 0, outbox: 0 };
+  const fairness = { noisyGroups: 0, availableQuiet: 0 };
+  const times = { createdAtMs, modifiedAtMs };
+  return { id, name, placement, attributes, extra, tags, ...times, ...counts, ...fairness };
 }

@@ -4,7 +4,12 @@
  */
 import { ByteReader, type GroupId, groupId } from "@kqueuey/base";
 import type { CatalogueRecord, Creation } from "../catalogue/catalogue.ts";
-import type { QueueAttributes, TextChanges } from "../commands/attributes.ts";
+import type {
+  QueueAttributeChanges,
+  QueueAttributes,
+  TextChanges,
+  Texts,
+} from "../commands/attributes.ts";
 import {
   changeAttributes,
   changeTexts,
@@ -34,19 +39,21 @@ import { QueueState } from "../queue.ts";
 import { type Call, finish, queueOf, reject } from "./call.ts";
 import { appendMovedMessage } from "./dead-letter.ts";
 
-function hashQueueCommand(core: Core, call: Call, id: number): void {
+/** Adds an administrative command to the chain hash. */
+export function hashQueueCommand(core: Core, call: Call, id: number): void {
   core.chain.mix(STEP.queue);
   core.chain.mix(call.kind.length * 256 + call.kind.charCodeAt(0));
   core.chain.number(id);
 }
 
 /** Decodes the name and settings that `createQueue` and `reserveQueue` have in common. */
-function readCreation(call: Call): { name: string; creation: Creation } {
+export function readCreation(call: Call): { name: string; creation: Creation } {
   const reader = new ByteReader(call.data, call.at);
   const name = reader.text();
   const attributes: QueueAttributes = { ...DEFAULT_ATTRIBUTES, ...decodeAttributes(reader) };
   const extra = changeTexts(new Map(), decodeTexts(reader)) ?? new Map<string, string>();
   const tags = changeTexts(new Map(), decodeTexts(reader)) ?? new Map<string, string>();
+  call.at = reader.position;
   return { name, creation: { attributes, extra, tags } };
 }
 
@@ -62,7 +69,17 @@ export function applyCreate(core: Core, call: Call): void {
     return;
   }
   const placement = call.u32();
-  const { name, creation } = readCreation(call);
+  addNewQueue(core, id, { placement, ...readCreation(call) });
+  hashQueueCommand(core, call, id);
+  finish(call, true);
+}
+
+/** Adds an empty queue to this Raft group. */
+export function addNewQueue(
+  core: Core,
+  id: QueueId,
+  { name, placement, creation }: { name: string; placement: number; creation: Creation },
+): QueueState {
   const queue = new QueueState(id);
   queue.name = name;
   queue.placement = placement;
@@ -74,43 +91,67 @@ export function applyCreate(core: Core, call: Call): void {
   if (queue.attributes.fifo !== undefined) queue.fifo = new FifoState(core, id);
   core.addQueue(queue);
   core.units.add(queue);
-  hashQueueCommand(core, call, id);
-  finish(call, true);
+  return queue;
 }
 
 /** Applies `setQueue`. */
 export function applySet(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
-  const reader = new ByteReader(call.data, call.at);
-  const changes = decodeAttributes(reader);
-  const extra = changeTexts(queue.extra, decodeTexts(reader));
-  const tags = changeTexts(queue.tags, decodeTexts(reader));
-  call.at = reader.position;
-  const expected = call.hasMore ? decodeTexts(reader) : undefined;
-  if (expected !== undefined && !hasTexts(queue, expected)) {
-    reject(core, call, "not-as-expected");
-    return;
-  }
-  if (extra === undefined || tags === undefined) {
-    reject(core, call, "limit-reached");
+  const changes = readUpdate(core, call, queue);
+  if (changes === undefined) return;
+  // The pause of a queue in group 0 is a cluster setting, and not a flag of this command.
+  if (call.hasMore) {
+    reject(core, call, "wrong-group");
     return;
   }
   core.touch(queue);
-  core.queueChanges += 1;
-  const delayBefore = queue.attributes.delayMs;
-  queue.attributes = changeAttributes(queue.attributes, changes);
-  if (queue.fifo !== undefined) changeDelays(core, queue, queue.attributes.delayMs - delayBefore);
-  queue.extra = extra;
-  queue.tags = tags;
+  setAttributes(core, queue, changeAttributes(queue.attributes, changes.attributes));
+  queue.extra = changes.extra;
+  queue.tags = changes.tags;
   queue.modifiedAtMs = core.wall;
-  if (queue.stored > 0) trackEnqueueSecond(core, queue, queue.oldestSecond);
   hashQueueCommand(core, call, queue.id);
   finish(call, true);
 }
 
+/**
+ * Reads a `setQueue` up to its pause flag, and returns the attribute changes and the resulting text maps. If the update
+ * is not possible, rejects the command and returns undefined.
+ */
+export function readUpdate(
+  core: Core,
+  call: Call,
+  queue: Creation,
+): { attributes: QueueAttributeChanges; extra: Texts; tags: Texts } | undefined {
+  const reader = new ByteReader(call.data, call.at);
+  const attributes = decodeAttributes(reader);
+  const extra = changeTexts(queue.extra, decodeTexts(reader));
+  const tags = changeTexts(queue.tags, decodeTexts(reader));
+  call.at = reader.position;
+  const expected = call.hasMore ? decodeTexts(reader) : undefined;
+  call.at = reader.position;
+  if (expected !== undefined && !hasTexts(queue, expected)) {
+    reject(core, call, "not-as-expected");
+    return undefined;
+  }
+  if (extra === undefined || tags === undefined) {
+    reject(core, call, "limit-reached");
+    return undefined;
+  }
+  return { attributes, extra, tags };
+}
+
+/** Replaces the attributes of a queue that the caller has touched, and applies them to the stored messages. */
+export function setAttributes(core: Core, queue: QueueState, attributes: QueueAttributes): void {
+  core.queueChanges += 1;
+  const delayBefore = queue.attributes.delayMs;
+  queue.attributes = attributes;
+  if (queue.fifo !== undefined) changeDelays(core, queue, queue.attributes.delayMs - delayBefore);
+  if (queue.stored > 0) trackEnqueueSecond(core, queue, queue.oldestSecond);
+}
+
 /** Whether the queue's extra attributes have the expected values. An undefined value must be absent. */
-function hasTexts(queue: QueueState, expected: TextChanges): boolean {
+function hasTexts(queue: Creation, expected: TextChanges): boolean {
   for (const [name, text] of expected) if (queue.extra.get(name) !== text) return false;
   return true;
 }
@@ -122,14 +163,19 @@ export function applyDelete(core: Core, call: Call): void {
     finish(call, false);
     return;
   }
+  deleteQueue(core, queue);
+  hashQueueCommand(core, call, queue.id);
+  finish(call, true);
+}
+
+/** Removes a queue and its messages from this Raft group. */
+export function deleteQueue(core: Core, queue: QueueState): void {
   core.touch(queue);
   removeAllMessages(core, queue);
   queue.deleted = true;
   core.wake(queue);
   core.removeQueue(queue);
   core.units.remove(queue);
-  hashQueueCommand(core, call, queue.id);
-  finish(call, true);
 }
 
 /** Applies `purgeQueue`. */
@@ -152,7 +198,7 @@ export function applyPurge(core: Core, call: Call): void {
 }
 
 /** Removes all messages from the queue immediately. Their memory is freed incrementally by later sweeps. */
-function removeAllMessages(core: Core, queue: QueueState): void {
+export function removeAllMessages(core: Core, queue: QueueState): void {
   for (const page of queue.pages.takeAll()) {
     page.purged = true;
     core.units.remove(page);
@@ -185,12 +231,31 @@ export function applyReserve(core: Core, call: Call): void {
     reject(core, call, "wrong-group");
     return;
   }
-  const group = groupId(call.u16());
+  const named = groupId(call.u16());
   const { name, creation } = readCreation(call);
+  const group = chooseGroup(core, call, creation) ?? named;
   const existing = core.catalogue.byName(name);
   const record = existing ?? core.catalogue.reserve({ name, group, creation });
   hashQueueCommand(core, call, record.queueId);
   completeReserve(call, record, existing === undefined);
+}
+
+/**
+ * Reads the candidate groups, if there are any, and returns the one with the fewest queues. A tie goes to the group of
+ * the dead-letter queue, where dead-lettering takes a single step, and otherwise to the earlier candidate.
+ */
+function chooseGroup(core: Core, call: Call, { attributes }: Creation): GroupId | undefined {
+  let best: GroupId | undefined;
+  let fewest = Number.POSITIVE_INFINITY;
+  for (let left = call.hasMore ? call.u16() : 0; left > 0; left--) {
+    const group = groupId(call.u16());
+    const count = core.catalogue.remotes.counts.get(group) ?? 0;
+    if (count < fewest || (count === fewest && group === attributes.deadLetter?.group)) {
+      best = group;
+      fewest = count;
+    }
+  }
+  return best;
 }
 
 function completeReserve(call: Call, record: CatalogueRecord, created: boolean): void {

@@ -10,8 +10,8 @@ test("entries and units above the supported version are reported as newer", () =
   // Update these when a unit gets a version that older builds cannot read.
   const newest = {
     header: 4,
-    queue: 4,
-    catalogue: 1,
+    queue: 8,
+    catalogue: 2,
     page: 3,
     requests: 1,
     session: 1,

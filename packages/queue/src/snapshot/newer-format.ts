@@ -12,8 +12,8 @@ import { UNIT_KIND } from "./units.ts";
  */
 const UNIT_VERSIONS_MAX: ReadonlyMap<number, number> = new Map([
   [UNIT_KIND.header, 4],
-  [UNIT_KIND.queue, 4],
-  [UNIT_KIND.catalogue, 1],
+  [UNIT_KIND.queue, 8],
+  [UNIT_KIND.catalogue, 2],
   [UNIT_KIND.page, 3],
   [UNIT_KIND.requests, 1],
   [UNIT_KIND.session, 1],

@@ -92,7 +92,8 @@ export class HeaderUnit extends TrackedUnit {
 }
 
 function headerVersionOf(core: Core): number {
-  if (core.level >= GROUPS_LEVEL || core.layout !== undefined) return GROUPS_HEADER_VERSION;
+  if (core.level >= GROUPS_LEVEL || core.layout !== undefined || core.createdBelow > 0)
+    return GROUPS_HEADER_VERSION;
   if (core.restoredFrom !== undefined) return RESTORED_HEADER_VERSION;
   return core.level === 1 ? HEADER_VERSION : LEVELLED_HEADER_VERSION;
 }

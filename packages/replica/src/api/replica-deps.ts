@@ -2,7 +2,7 @@
  * The limits of a replica (one node's copy of a Raft group), and the callbacks through which it sends messages, reads
  * bodies and notifies the node engine.
  */
-import type { ClusterTimeMs, LogIndex, NewerFormat, NodeId } from "@kqueuey/base";
+import type { ClusterTimeMs, GroupId, LogIndex, NewerFormat, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { Entry, RaftMessage, SoftState } from "@kqueuey/raft";
 import type { CheckpointMeta } from "@kqueuey/storage";
@@ -11,6 +11,7 @@ import type { DedupSyncDeps } from "../dedup/dedup-sync.ts";
 import type { PausedQueues } from "../receives/paused-queues.ts";
 import type { BudgetedRead } from "../receives/response-budget.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
+import type { EngineReply, EngineRequest } from "./engine-request.ts";
 
 /** The limits of one replica. */
 export interface ReplicaLimits {
@@ -45,6 +46,8 @@ export interface ReplicaDeps extends DedupSyncDeps {
    * Schedules `task` for the engine's next run. I/O completions use it so that they never run replica code directly.
    */
   later(task: () => void): void;
+  /** Sends a request to the leader of any group. `done` is called once, possibly synchronously. */
+  call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
   /** Replaces the stored clock anchor (see clock-anchor.ts). `done` receives true if the write is durable. */
   saveAnchor(anchor: ClockAnchor, done: (ok: boolean) => void): void;
   /** Reports that a write is taking longer than `slowSyncMs`. */

@@ -98,6 +98,7 @@ class Bench {
           waitingFor: () => 0,
           lastReceiveMs: () => undefined,
         },
+        reconciler: { reply: (ticket, _queue, reply) => ticket.reply(reply) },
         role: () => this.role,
         isReady: () => this.isReady,
         machine: () => this.log.machine,

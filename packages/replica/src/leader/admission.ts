@@ -7,6 +7,7 @@ import { assert } from "@kqueuey/base";
 import type { CommandKind, QueueId, QueueMachine } from "@kqueuey/queue";
 import {
   COMMAND,
+  commandVersion,
   GROUPS_LEVEL,
   leasesOf,
   requestIdBytes,
@@ -18,6 +19,8 @@ import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { Inspector, type InspectorDeps } from "../inspect/inspector.ts";
+import { ADMINISTRATIVE } from "../metadata/queue-routing.ts";
+import type { Reconciler } from "../metadata/reconciler.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { violatesPrecondition } from "./attribute-precondition.ts";
 import type { PendingReads } from "./pending-reads.ts";
@@ -29,6 +32,7 @@ export interface RequestAdmissionDeps {
   readonly receives: Pick<ReceiveHandler, "submit" | "expectSend" | "mayUndo"> &
     InspectorDeps["receives"];
   readonly reads: Pick<PendingReads, "add" | "remove">;
+  readonly reconciler: Pick<Reconciler, "reply">;
   role(): SoftState;
   /** Returns true once the leader has applied all earlier terms and synchronized its clock. */
   isReady(): boolean;
@@ -151,7 +155,7 @@ export class RequestAdmission {
       .machine()
       .archivedOutcome(command, { kind: valid.kind, queueId });
     if (earlierOutcome !== undefined) {
-      ticket.reply({ kind: "outcome", outcome: earlierOutcome });
+      this.#replyWithOutcome(ticket, valid, earlierOutcome);
       return;
     }
     // A node sends the command that undoes undelivered leases only once, so that command is exempt from throttling.
@@ -177,7 +181,7 @@ export class RequestAdmission {
       settled: (outcome) => {
         if (stores) this.#sendsInFlight -= 1;
         assert(outcome.kind !== "granted", "only a receive can result in a grant");
-        ticket.reply({ kind: "outcome", outcome });
+        this.#replyWithOutcome(ticket, valid, outcome);
       },
       lost: () => {
         if (stores) this.#sendsInFlight -= 1;
@@ -192,10 +196,24 @@ export class RequestAdmission {
     );
   }
 
+  /** The reply to a change of a queue waits until the queue's data group has that change. */
+  #replyWithOutcome(
+    ticket: Ticket,
+    { kind, queueId }: { readonly kind: CommandKind; readonly queueId: QueueId | 0 },
+    outcome: Extract<EngineReply, { kind: "outcome" }>["outcome"],
+  ): void {
+    const reply: EngineReply = { kind: "outcome", outcome };
+    if (queueId !== 0 && ADMINISTRATIVE.has(kind))
+      this.#deps.reconciler.reply(ticket, queueId, reply);
+    else ticket.reply(reply);
+  }
+
   /** Returns true if every member supports this kind of command. */
   #isSupportedByAll(kind: CommandKind, command: Uint8Array): boolean {
     if (kind === "raiseLevel") return (command.at(-1) ?? 0) <= this.#deps.supportedLevel();
-    if (COMMAND[kind] >= COMMAND.setLayout) return this.#deps.machine().level >= GROUPS_LEVEL;
+    const needsGroups = ADMINISTRATIVE.has(kind) && commandVersion(command) > GROUPS_LEVEL;
+    if (needsGroups || COMMAND[kind] >= COMMAND.setLayout)
+      return this.#deps.machine().level >= GROUPS_LEVEL;
     return kind !== "fail" || this.#deps.machine().level >= LEVEL_OF_FAIL;
   }
 

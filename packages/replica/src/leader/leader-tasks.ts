@@ -16,6 +16,7 @@ import {
   encodeForgetQueue,
   encodeInitCluster,
   encodeRaiseLevel,
+  GROUPS_LEVEL,
   NO_REQUEST_ID,
 } from "@kqueuey/queue";
 import type { PendingCommand } from "./proposals.ts";
@@ -134,7 +135,8 @@ export class LeaderTasks {
       seen.add(entry.queueId);
       const since = this.#unfinishedSince.get(entry.queueId) ?? nowMs;
       this.#unfinishedSince.set(entry.queueId, since);
-      if (nowMs - since < UNFINISHED_AFTER_MS || entry.group !== this.#deps.group) continue;
+      if (nowMs - since < UNFINISHED_AFTER_MS) continue;
+      if (entry.group !== this.#deps.group && machine.level < GROUPS_LEVEL) continue;
       this.#unfinishedSince.set(entry.queueId, nowMs);
       this.#resume(entry);
     }
@@ -142,7 +144,10 @@ export class LeaderTasks {
       if (!seen.has(id)) this.#unfinishedSince.delete(id);
   }
 
-  /** Completes a creation or deletion: first in the queue's group and, once that is applied, in the catalogue. */
+  /**
+   * Completes a creation or deletion: first that of the queue and, once that is applied, that of its name. For a queue
+   * in a data group the first command is enough, because the reconciler then takes over.
+   */
   #resume(entry: CatalogueEntry): void {
     const { creation, name, placement, queueId } = entry;
     const target = { requestId: NO_REQUEST_ID, queueId };
@@ -157,7 +162,9 @@ export class LeaderTasks {
       encodeConfirmQueue(second, target);
     }
     this.#deps.propose(first.take(), 1, {
-      settled: () => this.#deps.propose(second.take(), 1, undefined),
+      settled: () => {
+        if (entry.group === this.#deps.group) this.#deps.propose(second.take(), 1, undefined);
+      },
       lost: () => undefined,
     });
   }

@@ -13,6 +13,7 @@ import type { DedupWindow } from "../dedup/dedup-window.ts";
 import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
 import type { WriteMonitor } from "../health/write-monitor.ts";
+import { Reconciler } from "../metadata/reconciler.ts";
 import { ReceiveHandler, type ReceiveRegistry } from "../receives/receive-handler.ts";
 import type { HeldLeases, LostBodies } from "../repair/lost-bodies.ts";
 import { highestLevel } from "../wire/features.ts";
@@ -27,7 +28,7 @@ export interface LeadershipDeps {
   readonly limits: ReplicaLimits;
   readonly node: Pick<
     ReplicaDeps,
-    "readResponseBodies" | "paused" | "released" | "later" | "randomBytes"
+    "readResponseBodies" | "paused" | "released" | "later" | "call" | "randomBytes"
   >;
   readonly raft: Raft;
   readonly applier: Pick<Applier, "machine" | "lastTerm">;
@@ -59,6 +60,7 @@ export class Leadership {
   readonly admission: RequestAdmission;
   readonly #deps: LeadershipDeps;
   readonly #tasks: LeaderTasks;
+  readonly #reconciler: Reconciler;
   readonly #loggedBoots = new LoggedBoots();
   /**
    * True if the last tick found that a member has restarted and that its new boot number must be written to the log.
@@ -84,6 +86,7 @@ export class Leadership {
       later: (task) => node.later(task),
       failed: (failure) => deps.storeFailed(failure),
     });
+    this.#reconciler = new Reconciler({ machine, propose, call: node.call, later: node.later });
     this.admission = new RequestAdmission(limits, {
       machine,
       propose,
@@ -91,6 +94,7 @@ export class Leadership {
       raft: deps.raft,
       receives: this.receives,
       reads: this.reads,
+      reconciler: this.#reconciler,
       role: () => deps.role(),
       isReady: () => this.#isReady,
       proposedBytes: () => this.proposals.bytes,
@@ -127,6 +131,7 @@ export class Leadership {
     }
     const clusterNow = clock.now(nowMs);
     this.receives.wake(nowMs);
+    this.#reconciler.run(nowMs);
     const wantsTimeEntry = this.#tasks.run(nowMs, clusterNow, this.proposals.inFlight);
     if (!this.proposals.hasOpen && !wantsTimeEntry && !this.#hasUnloggedBoot) return;
     // While a write is in flight, keep batching commands for the next write.
@@ -147,6 +152,7 @@ export class Leadership {
     this.proposals.loseAll();
     this.reads.loseAll();
     this.admission.loseAll(leader);
+    this.#reconciler.loseAll(leader);
     this.receives.loseAll(leader);
   }
 

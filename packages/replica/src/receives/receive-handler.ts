@@ -157,7 +157,7 @@ export class ReceiveHandler {
     const receive: Receive = { ticket, command, maxMessages, requestKey, untilMs, waiter };
     // A short poll does not wait for a send that is still being written.
     const incoming = request.waitMs > 0 ? this.#waiters.incoming(queue) : 0;
-    const isUnclaimed = !this.#deps.paused.has(queue) && !this.#isDueToWaiters(queue);
+    const isUnclaimed = !this.#isPaused(queue) && !this.#isDueToWaiters(queue);
     const available = isUnclaimed ? machine.receivable(queue) + incoming : 0;
     const isKnown = machine.isKnownRequest(command);
     const before = isKnown ? machine.grantOfRequest(command) : undefined;
@@ -252,7 +252,7 @@ export class ReceiveHandler {
         for (const waiter of this.#waiters.takeAllOf(queue))
           this.#reply(waiter, rejected("queue-deleted"));
       }
-      while (!this.#deps.paused.has(queue)) {
+      while (!this.#isPaused(queue)) {
         const available = machine.receivable(queue) + this.#waiters.incoming(queue);
         const waiter = this.#waiters.dispatch(queue, available);
         if (waiter === undefined) break;
@@ -264,6 +264,10 @@ export class ReceiveHandler {
 
   #takeResumed(): void {
     for (const queue of this.#deps.paused.takeResumed()) this.#woken.add(queue);
+  }
+
+  #isPaused(queue: QueueId): boolean {
+    return this.#deps.paused.has(queue) || this.#deps.machine().isPaused(queue);
   }
 
   /**

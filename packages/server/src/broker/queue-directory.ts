@@ -38,9 +38,9 @@ export class QueueDirectory {
     return reply.entry;
   }
 
-  /** Returns the queue's attributes from the local replica. */
-  localAttributes({ group, queueId }: QueueLocation): QueueAttributes | undefined {
-    return this.#engine.replica(group)?.machine.attributes(queueId);
+  /** Returns the queue's attributes from the local replica of group 0, which has those of every queue. */
+  localAttributes({ queueId }: QueueLocation): QueueAttributes | undefined {
+    return this.#engine.replica(CATALOGUE)?.machine.attributes(queueId);
   }
 
   /** Returns the queue's attributes from the leader. */
@@ -54,7 +54,7 @@ export class QueueDirectory {
     return view.attributes;
   }
 
-  /** Returns the leader's view of the queue, or undefined if it was deleted. */
+  /** Returns the view of the queue at the leader of its group, or undefined if it was deleted. */
   async viewAtLeader(
     { group, queueId }: QueueLocation,
     signal: CallSignal | undefined,
@@ -65,6 +65,17 @@ export class QueueDirectory {
     return reply.view;
   }
 
+  /**
+   * Returns the view of the queue at the leader of group 0, or undefined if it was deleted. It does not depend on the
+   * queue's own group, and its message counts are therefore meaningless.
+   */
+  definitionAtLeader(
+    { queueId }: Pick<QueueLocation, "queueId">,
+    signal: CallSignal | undefined,
+  ): Promise<QueueView | undefined> {
+    return this.viewAtLeader({ group: CATALOGUE, queueId }, signal);
+  }
+
   /** Returns the name of a queue from the leader, or undefined if it was deleted. */
   async nameAtLeader(
     location: QueueLocation,
@@ -72,7 +83,7 @@ export class QueueDirectory {
   ): Promise<string | undefined> {
     // On the leader, the local replica is at least as recent as the response that contained the id.
     if (this.#engine.replica(CATALOGUE)?.isLeader === true) return this.nameOf(location.queueId);
-    return (await this.viewAtLeader(location, signal))?.name;
+    return (await this.definitionAtLeader(location, signal))?.name;
   }
 
   /** Returns the name of a queue from the local replica. */

@@ -1,6 +1,6 @@
 /**
- * Looks up the access policy of a queue in this node's replica and caches it in compiled form, so that a policy is
- * parsed again only when it changes.
+ * Looks up the access policy of a queue in this node's replica of group 0 and caches it in compiled form, so that a
+ * policy is parsed again only when it changes.
  */
 import type { NodeEngine } from "@kqueuey/replica";
 import { CATALOGUE } from "../../broker/queue-directory.ts";
@@ -27,8 +27,8 @@ export class QueuePolicies {
 
   /** The policy of `queue`, or undefined if the queue has none or does not exist. */
   readonly of = (queue: string): PolicyEvaluator | undefined => {
-    const entry = this.#engine.replica(CATALOGUE)?.machine.findQueue(queue);
-    const machine = entry && this.#engine.replica(entry.group)?.machine;
+    const machine = this.#engine.replica(CATALOGUE)?.machine;
+    const entry = machine?.findQueue(queue);
     const text = entry && machine?.extraAttribute(entry.queueId, "Policy");
     if (text === undefined) return undefined;
     const cached = this.#cache.get(queue);

@@ -1,6 +1,7 @@
 /**
  * Creates, describes, updates, purges and deletes queues. Creation and deletion take several commands, because they
- * change both the catalogue (the map from names to queue ids) and the queue's own Raft group.
+ * change both the catalogue (the map from names to queue ids) and the queue itself. Every command goes to group 0,
+ * which replies once the queue's data group has the change.
  */
 
 import { ByteWriter } from "@kqueuey/base";
@@ -8,6 +9,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type {
   QueueAttributes as EngineAttributes,
   QueueAttributeChanges as EngineChanges,
+  QueueId,
   QueueView,
   TextChanges,
 } from "@kqueuey/queue";
@@ -22,7 +24,9 @@ import {
   encodeReserveQueue,
   encodeSetQueue,
   queueId as queueIdOf,
+  SETTING_PREFIX,
 } from "@kqueuey/queue";
+import { candidateGroups } from "@kqueuey/replica";
 import type { Broker, CallContext, QueueAttributeChanges, QueueDescription } from "../broker.ts";
 import type { CallSignal } from "../call-signal.ts";
 import {
@@ -48,6 +52,14 @@ type SetOptions = Parameters<Broker["setQueueAttributes"]>[2];
  * it.
  */
 const SELF_QUEUE_ID = queueIdOf(2 ** 48 - 1);
+
+/** The steps of a creation or deletion that have no arguments, by the action from which their request id is derived. */
+const STEPS = {
+  confirm: encodeConfirmQueue,
+  mark: encodeMarkDeleting,
+  delete: encodeDeleteQueue,
+  forget: encodeForgetQueue,
+} as const;
 
 /** Implements the broker's queue administration calls. */
 export class QueueAdmin {
@@ -77,7 +89,8 @@ export class QueueAdmin {
     const tags = new Map(Object.entries(options.tags));
     const catalogue = { group: CATALOGUE, queue: name };
     const reserving = new ByteWriter();
-    const reserve = { name, group: CATALOGUE, attributes, extra, tags };
+    const candidates = name.startsWith(SETTING_PREFIX) ? [] : candidateGroups(this.#calls.engine);
+    const reserve = { name, group: CATALOGUE, candidates, attributes, extra, tags };
     encodeReserveQueue(reserving, {
       requestId: ids.make(context, "reserve", name, (crc) => contentOfValues(options, crc)),
       ...reserve,
@@ -91,7 +104,7 @@ export class QueueAdmin {
     const { queueId, group, placement } = reserved;
     const location = { queueId, group };
     const check = async (): Promise<void> => {
-      const view = await this.#calls.directory.viewAtLeader(location, context.signal);
+      const view = await this.#calls.directory.definitionAtLeader(location, context.signal);
       if (view === undefined) throw queueNotFound(name);
       const { deadLetter } = view.attributes;
       const found = { ...view, attributes: resolveSelfReference(view.attributes, location) };
@@ -116,10 +129,9 @@ export class QueueAdmin {
     };
     const own = resolveSelfReference(attributes, location);
     encodeCreateQueue(creating, { ...header, name, attributes: own, extra, tags });
-    const made = await this.#calls.command(context, { group, queue: name }, creating.take());
-    const confirming = new ByteWriter();
-    encodeConfirmQueue(confirming, { requestId: ids.make(context, "confirm", name), queueId });
-    await this.#calls.command(context, catalogue, confirming.take());
+    const made = await this.#calls.command(context, catalogue, creating.take());
+    // The confirmation of a data group has already activated the name.
+    if (group === CATALOGUE) await this.#step(context, { name, queueId }, "confirm");
     // With two concurrent creates, the caller that reserved the name first may still find that the other one created
     // the queue.
     const isOurs = made.kind === "done" && made.changed;
@@ -143,7 +155,7 @@ export class QueueAdmin {
       extra.set(key, text === "" ? undefined : text);
     }
     const tags = new Map(Object.entries(options.tags ?? {}));
-    const set = this.#calls.onQueue(context, name, async ({ group, queueId }) => {
+    const set = this.#calls.onQueue(context, name, async ({ queueId }) => {
       const writer = new ByteWriter();
       const header = {
         requestId: this.#calls.ids.make(context, "set", name, (crc) =>
@@ -152,7 +164,7 @@ export class QueueAdmin {
         queueId,
       };
       encodeSetQueue(writer, { ...header, attributes, extra, tags });
-      await this.#calls.command(context, { group, queue: name }, writer.take());
+      await this.#calls.command(context, { group: CATALOGUE, queue: name }, writer.take());
     });
     await set.catch(ifAppliedToDeletedQueue(undefined));
   }
@@ -164,44 +176,35 @@ export class QueueAdmin {
   ): Promise<boolean> {
     const text = (value: string): TextChanges =>
       new Map([[change.name, value === "" ? undefined : value]]);
-    const replaced = this.#calls.onQueue(context, name, async ({ group, queueId }) => {
+    const replaced = this.#calls.onQueue(context, name, async ({ queueId }) => {
       const writer = new ByteWriter();
       const requestId = this.#calls.ids.make(context, "replace", name, (crc) =>
         contentOfValues(change, crc),
       );
       const header = { requestId, queueId, attributes: {}, tags: new Map() };
       encodeSetQueue(writer, { ...header, extra: text(change.to), expected: text(change.from) });
-      const request = { group, queue: name, command: writer.take() };
+      const request = { group: CATALOGUE, queue: name, command: writer.take() };
       return (await this.#calls.commandUnless("not-as-expected", context, request)) !== undefined;
     });
     return replaced.catch(ifAppliedToDeletedQueue(true));
   }
 
   purge(context: CallContext, name: string, intervalMs: number | undefined): Promise<boolean> {
-    const purged = this.#calls.onQueue(context, name, async ({ group, queueId }) => {
+    const purged = this.#calls.onQueue(context, name, async ({ queueId }) => {
       const writer = new ByteWriter();
       const requestId = this.#calls.ids.make(context, "purge", name);
       encodePurgeQueue(writer, { requestId, queueId, intervalMs });
-      const request = { group, queue: name, command: writer.take() };
+      const request = { group: CATALOGUE, queue: name, command: writer.take() };
       return (await this.#calls.commandUnless("purged-recently", context, request)) !== undefined;
     });
     return purged.catch(ifAppliedToDeletedQueue(true));
   }
 
   async delete(context: CallContext, name: string): Promise<void> {
-    const step = async (
-      { group, queueId }: QueueLocation,
-      action: string,
-      encode: typeof encodeDeleteQueue,
-    ): Promise<void> => {
-      const writer = new ByteWriter();
-      encode(writer, { requestId: this.#calls.ids.make(context, action, name), queueId });
-      await this.#calls.command(context, { group, queue: name }, writer.take());
-    };
     // If the name now refers to a different queue, only the first step is retried on that queue. The later steps must
     // act on the queue that the first step marked.
     const marked = this.#calls.onQueue(context, name, async (found) => {
-      await step({ ...found, group: CATALOGUE }, "mark", encodeMarkDeleting);
+      await this.#step(context, { name, queueId: found.queueId }, "mark");
       return found;
     });
     const location = await marked.catch((error: unknown) => {
@@ -211,10 +214,30 @@ export class QueueAdmin {
       throw error;
     });
     // An earlier attempt of this call deleted the queue. If it stopped halfway, the leader completes the deletion.
-    if (location === undefined) return;
-    await step(location, "delete", encodeDeleteQueue);
-    await step({ ...location, group: CATALOGUE }, "forget", encodeForgetQueue);
-    await this.#pauses?.forget(location.queueId);
+    if (location === undefined) return this.#awaitDeletion(context, name);
+    const { group, queueId } = location;
+    // The confirmation of a data group has already freed the name.
+    if (group !== CATALOGUE) return;
+    await this.#step(context, { name, queueId }, "delete");
+    await this.#step(context, { name, queueId }, "forget");
+    await this.#pauses?.forget(queueId);
+  }
+
+  /** Repeats the first step of a deletion that a data group has not confirmed yet, because its reply waits for that. */
+  async #awaitDeletion(context: CallContext, name: string): Promise<void> {
+    const entry = this.#calls.engine.replica(CATALOGUE)?.machine.findQueue(name);
+    if (entry?.state !== "deleting" || entry.group === CATALOGUE) return;
+    await this.#step(context, entry, "mark").catch(ifAppliedToDeletedQueue(undefined));
+  }
+
+  async #step(
+    context: CallContext,
+    { name, queueId }: { readonly name: string; readonly queueId: QueueId },
+    action: keyof typeof STEPS,
+  ): Promise<void> {
+    const writer = new ByteWriter();
+    STEPS[action](writer, { requestId: this.#calls.ids.make(context, action, name), queueId });
+    await this.#calls.command(context, { group: CATALOGUE, queue: name }, writer.take());
   }
 
   /** Converts API attribute changes to the engine's form. `created` is the name of the queue being created, if any. */
@@ -261,12 +284,12 @@ export class QueueAdmin {
   ): Promise<void> {
     if (deadLetter === undefined || deadLetter.queueId === SELF_QUEUE_ID) return;
     const { directory } = this.#calls;
-    const target = await directory.viewAtLeader(deadLetter, signal);
+    const target = await directory.definitionAtLeader(deadLetter, signal);
     if (target === undefined || target.name === source) return;
     if (allowsSource(target.extra.get("RedriveAllowPolicy"), source)) return;
     // The policy does not affect existing sources, whose applications may repeat their configuration at every start.
     const existing = directory.findLocal(source);
-    const current = existing && (await directory.viewAtLeader(existing, signal));
+    const current = existing && (await directory.definitionAtLeader(existing, signal));
     if (current?.attributes.deadLetter?.queueId === target.id) return;
     const text = `the RedriveAllowPolicy of queue ${target.name} does not accept dead letters from ${source}: change that policy, or use another dead-letter queue`;
     throw new KQueueyError("INVALID_ATTRIBUTE", text);

@@ -1,14 +1,21 @@
 /**
- * Pauses and resumes queues. A pause is a replicated setting keyed by queue id, so a recreated queue with the same name
- * is not paused. Every node passes the paused set to its engine, and the leader withholds messages from receives.
+ * Pauses and resumes queues. A pause belongs to a queue id, so a recreated queue with the same name is not paused. The
+ * leader of the queue's group withholds messages from receives.
+ *
+ * For a queue in group 0, a pause is a replicated setting, and every node passes the paused set to its engine. For a
+ * queue in a data group, it is part of the queue's definition, which that group stores in its own log.
  */
+import { ByteWriter } from "@kqueuey/base";
 import type { QueueId } from "@kqueuey/queue";
-import { queueId } from "@kqueuey/queue";
+import { encodeSetQueue, queueId } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
+import { ifAppliedToDeletedQueue } from "../engine-call.ts";
 import type { QueueCalls } from "../queue-calls.ts";
+import { CATALOGUE } from "../queue-directory.ts";
 import type { ClusterSettings } from "../settings/cluster-settings.ts";
 import { requireSettingsLevel } from "../settings/feature-level.ts";
+import { awaitLocalApply } from "../settings/local-apply.ts";
 
 const PREFIX = "paused/";
 
@@ -34,18 +41,21 @@ export class QueuePauses {
 
   /** Returns the wall-clock time at which the queue was paused, or undefined if it is not paused. */
   pausedAtMs(queue: QueueId): number | undefined {
-    return this.#paused.get(queue);
+    return this.#paused.get(queue) ?? this.#pausedInDataGroups?.get(queue);
   }
 
   /** The names of the paused queues, sorted. */
   get names(): readonly string[] {
     const { directory } = this.#calls;
-    return [...this.#paused.keys()].flatMap((id) => directory.nameOf(id) ?? []).sort();
+    const ids = [...this.#paused.keys(), ...(this.#pausedInDataGroups?.keys() ?? [])];
+    return ids.flatMap((id) => directory.nameOf(id) ?? []).sort();
   }
 
   /** Pauses or resumes the queue. Returns false if it was already in that state. */
   set(context: CallContext, queue: string, isPaused: boolean): Promise<boolean> {
     return this.#calls.onQueue(context, queue, async (location) => {
+      if (location.group !== CATALOGUE)
+        return this.#setInDataGroup(context, { name: queue, id: location.queueId }, isPaused);
       // The local replica may be stale and still list a queue that was deleted.
       await this.#calls.confirmLocation(context, queue, location);
       if (isPaused) await requireSettingsLevel(this.#engine, "pausing a queue");
@@ -63,6 +73,30 @@ export class QueuePauses {
   async forget(queue: QueueId): Promise<void> {
     if (!this.#paused.has(queue)) return;
     await this.#settings.delete(`${PREFIX}${queue}`).catch(() => false);
+  }
+
+  async #setInDataGroup(
+    context: CallContext,
+    { name, id }: { readonly name: string; readonly id: QueueId },
+    isPaused: boolean,
+  ): Promise<boolean> {
+    const writer = new ByteWriter();
+    const requestId = this.#calls.ids.make(context, isPaused ? "pause" : "resume", name);
+    const unchanged = { attributes: {}, extra: new Map(), tags: new Map() };
+    encodeSetQueue(writer, { requestId, queueId: id, isPaused, ...unchanged });
+    const request = { group: CATALOGUE, queue: name, command: writer.take() };
+    const outcome = await this.#calls
+      .commandUnless("not-as-expected", context, request)
+      .catch(ifAppliedToDeletedQueue("deleted" as const));
+    if (outcome === "deleted") return true;
+    // The next call on this node must see the change. A replayed outcome may have been superseded long ago.
+    if (outcome?.kind !== "done" || !outcome.replayed)
+      await awaitLocalApply(this.#settings, () => (this.pausedAtMs(id) !== undefined) === isPaused);
+    return outcome !== undefined;
+  }
+
+  get #pausedInDataGroups(): ReadonlyMap<QueueId, number> | undefined {
+    return this.#engine.replica(CATALOGUE)?.machine.remoteQueues.paused;
   }
 
   #read(): void {

@@ -17,13 +17,9 @@ import {
   SETTING_VALUE_BYTES_MAX,
   type Setting,
 } from "./cluster-settings.ts";
+import { awaitLocalApply } from "./local-apply.ts";
 
 const NAME = /^[A-Za-z0-9/._-]+$/;
-/**
- * How long a committed write waits for the local replica to apply it. A partitioned node may never apply it, so the
- * write succeeds after this time regardless.
- */
-const LOCAL_APPLY_TIMEOUT_MS = 5_000;
 
 /** Reads settings from the local replica and writes them through the leader. */
 export class ReplicatedSettings implements ClusterSettings {
@@ -54,7 +50,7 @@ export class ReplicatedSettings implements ClusterSettings {
     validate(name, value);
     const isSet =
       only === undefined ? await this.#set(name, value) : await this.#replace(name, value, only);
-    if (isSet) await this.#awaitLocalApply(() => this.get(name) === value);
+    if (isSet) await awaitLocalApply(this, () => this.get(name) === value);
     return isSet;
   }
 
@@ -66,7 +62,7 @@ export class ReplicatedSettings implements ClusterSettings {
       if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return false;
       throw error;
     }
-    await this.#awaitLocalApply(() => this.get(name) === undefined);
+    await awaitLocalApply(this, () => this.get(name) === undefined);
     return true;
   }
 
@@ -77,6 +73,7 @@ export class ReplicatedSettings implements ClusterSettings {
 
   /** Must be called after each applied entry. Listeners are notified later, never during the apply. */
   applied(machine: QueueMachine): void {
+    if (machine !== this.#machine) return; // The entry belongs to a data group.
     const { queueChanges: changes } = machine;
     if (this.#seen?.machine === machine && this.#seen.changes === changes) return;
     this.#seen = { machine, changes };
@@ -123,22 +120,6 @@ export class ReplicatedSettings implements ClusterSettings {
       if (KQueueyError.is(error) && error.code === "QUEUE_EXISTS") return false;
       throw error;
     }
-  }
-
-  /** Waits until the local replica has applied a change that the leader committed. */
-  #awaitLocalApply(isApplied: () => boolean): Promise<void> {
-    if (isApplied()) return Promise.resolve();
-    return new Promise((resolve) => {
-      const end = (): void => {
-        clearTimeout(timer);
-        stop();
-        resolve();
-      };
-      const timer = setTimeout(end, LOCAL_APPLY_TIMEOUT_MS);
-      const stop = this.onChange(() => {
-        if (isApplied()) end();
-      });
-    });
   }
 }
 

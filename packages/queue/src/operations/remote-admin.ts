@@ -1,0 +1,125 @@
+/**
+ * Applies the administrative commands in group 0 for remote queues, whose messages are in a data group. Each change
+ * raises the queue's version, and the data group applies it later (see sync-queue.ts). A name becomes active, or free
+ * again, only when the data group has confirmed the creation or deletion.
+ */
+import type { CatalogueRecord } from "../catalogue/catalogue.ts";
+import type { RemoteQueue } from "../catalogue/remote-queue.ts";
+import { changeAttributes } from "../commands/attributes.ts";
+import { PAUSE_FLAG } from "../commands/command.ts";
+import type { Core } from "../core.ts";
+import type { QueueId } from "../ids.ts";
+import { GROUPS_LEVEL } from "../limits.ts";
+import { type Call, finish, reject } from "./call.ts";
+import { hashQueueCommand, readCreation, readUpdate } from "./queues.ts";
+
+/** Applies an administrative command if it addresses a remote queue. Returns false, having read nothing, otherwise. */
+export function applyToRemoteQueue(core: Core, call: Call): boolean {
+  const record = core.catalogue.byId(call.queueId as QueueId);
+  if (record === undefined || record.group === core.group || core.level < GROUPS_LEVEL)
+    return false;
+  const { kind } = call;
+  const { remote, state } = record;
+  if (kind === "createQueue") create(core, call, record);
+  else if (kind === "markDeleting" || kind === "deleteQueue") markDeleting(core, call, record);
+  else if (kind === "confirmQueue" && state === "active") finish(call, false);
+  else if (kind === "confirmQueue" || kind === "forgetQueue") reject(core, call, "wrong-state");
+  else if (remote === undefined || state === "deleting") reject(core, call, "queue-not-found");
+  else if (kind === "setQueue") update(core, call, record, remote);
+  else purge(core, call, record, remote);
+  return true;
+}
+
+/** Applies `confirmSync`. It is idempotent. */
+export function applyConfirmSync(core: Core, call: Call): void {
+  const confirmed = call.u48();
+  const record = core.catalogue.byId(call.queueId as QueueId);
+  const remote = record?.remote;
+  if (record === undefined || remote === undefined || confirmed <= remote.confirmed) {
+    finish(call, false);
+    return;
+  }
+  if (confirmed > remote.version) {
+    reject(core, call, "wrong-state");
+    return;
+  }
+  if (record.state === "reserved") core.catalogue.setState(record, "active");
+  store(core, call, record, { ...remote, confirmed });
+  if (record.state === "deleting" && confirmed === remote.version) forget(core, record);
+}
+
+function create(core: Core, call: Call, record: CatalogueRecord): void {
+  if (record.state === "deleting") {
+    reject(core, call, "queue-deleted");
+    return;
+  }
+  if (record.remote !== undefined) {
+    finish(call, false);
+    return;
+  }
+  // The placement is already in the catalogue record.
+  call.u32();
+  const { creation } = readCreation(call);
+  const times = { createdAtMs: core.wall, modifiedAtMs: core.wall, pausedAtMs: undefined };
+  const definition = { purges: 0, ...creation, ...times };
+  store(core, call, record, { definition, version: 1, confirmed: 0, purgedAtMs: undefined });
+}
+
+function update(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQueue): void {
+  const { definition: before } = remote;
+  const changes = readUpdate(core, call, before);
+  if (changes === undefined) return;
+  const isPaused = call.hasMore ? call.u8() === PAUSE_FLAG.pause : undefined;
+  if (isPaused === (before.pausedAtMs !== undefined)) {
+    reject(core, call, "not-as-expected");
+    return;
+  }
+  const { extra, tags } = changes;
+  const attributes = changeAttributes(before.attributes, changes.attributes);
+  const time =
+    isPaused === undefined
+      ? { modifiedAtMs: core.wall }
+      : { pausedAtMs: isPaused ? core.wall : undefined };
+  const definition = { ...before, attributes, extra, tags, ...time };
+  store(core, call, record, { ...remote, definition, version: remote.version + 1 });
+}
+
+function purge(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQueue): void {
+  const intervalMs = call.hasMore ? call.u32() : undefined;
+  const sinceMs = core.now - (remote.purgedAtMs ?? Number.NEGATIVE_INFINITY);
+  if (intervalMs !== undefined && sinceMs < intervalMs) {
+    reject(core, call, "purged-recently");
+    return;
+  }
+  const purgedAtMs = intervalMs === undefined ? remote.purgedAtMs : core.now;
+  const definition = { ...remote.definition, purges: remote.definition.purges + 1 };
+  store(core, call, record, { ...remote, definition, purgedAtMs, version: remote.version + 1 });
+}
+
+function markDeleting(core: Core, call: Call, record: CatalogueRecord): void {
+  const { remote } = record;
+  if (record.state === "deleting") {
+    finish(call, false);
+  } else if (remote === undefined) {
+    // The name was only reserved, so the data group has never heard of the queue.
+    forget(core, record);
+    hashQueueCommand(core, call, record.queueId);
+    finish(call, true);
+  } else {
+    core.catalogue.setState(record, "deleting");
+    store(core, call, record, { ...remote, version: remote.version + 1 });
+  }
+}
+
+function store(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQueue): void {
+  core.catalogue.setRemote(record, remote);
+  core.queueChanges += 1;
+  hashQueueCommand(core, call, record.queueId);
+  finish(call, true);
+}
+
+function forget(core: Core, record: CatalogueRecord): void {
+  core.catalogue.remove(record);
+  core.rememberDeleted(record.queueId);
+  core.queueChanges += 1;
+}

@@ -1,0 +1,138 @@
+/**
+ * The reconciler runs at the leader of group 0. It copies each change of a queue to the queue's data group, records the
+ * confirmation in group 0, and only then lets the caller have its reply. A send after the reply to a purge therefore
+ * follows the purge in the data group's log. See docs/internals/groups/queues.md.
+ *
+ * All progress is in the two logs, so the next leader continues where this one stops. Each data group has its own limit
+ * on commands in flight, so a group without a quorum delays only its own queues.
+ */
+import { ByteWriter, type GroupId, type MonotonicMs, type NodeId } from "@kqueuey/base";
+import type { QueueId, QueueMachine } from "@kqueuey/queue";
+import { encodeConfirmSync, encodeSyncQueue } from "@kqueuey/queue";
+import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import type { Ticket } from "../api/ticket.ts";
+import type { PendingCommand } from "../leader/proposals.ts";
+
+/** The maximum number of queues of one data group that are being copied at a time. */
+export const SYNCS_PER_GROUP_MAX = 16;
+/** The pause after a data group has failed or rejected a command. */
+export const SYNC_RETRY_MS = 50;
+/** How often held replies are checked for callers that have gone. */
+const PRUNE_EVERY_MS = 1_000;
+
+/** The collaborators of {@link Reconciler}. */
+export interface ReconcilerDeps {
+  machine(): QueueMachine;
+  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
+  /** Sends a request to the leader of a data group. */
+  call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
+  later(task: () => void): void;
+}
+
+/** A reply that waits until the queue's data group has `version`. */
+interface HeldReply {
+  readonly ticket: Ticket;
+  readonly reply: EngineReply;
+  readonly queueId: QueueId;
+  readonly version: number;
+}
+
+/** The work in progress for one data group. */
+interface GroupProgress {
+  /** The queues whose `syncQueue` or `confirmSync` is in flight. */
+  readonly busy: Set<QueueId>;
+  retryAtMs: number;
+}
+
+/** The reconciler of one period of leadership. In a data group it has nothing to do. */
+export class Reconciler {
+  readonly #deps: ReconcilerDeps;
+  readonly #groups = new Map<GroupId, GroupProgress>();
+  #held: HeldReply[] = [];
+  /** The machine's change counter when the held replies were last checked. */
+  #checkedChanges = 0;
+  #pruneAtMs = 0;
+  #nowMs = 0;
+  #isStopped = false;
+
+  constructor(deps: ReconcilerDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Replies to a command for a queue as soon as the queue's data group has every change up to now. This includes retries
+   * and rejections, whose outcome may describe a change that is still unconfirmed.
+   */
+  reply(ticket: Ticket, queueId: QueueId, reply: EngineReply): void {
+    const version = this.#deps.machine().remoteQueues.get(queueId)?.version ?? 0;
+    if (this.#isConfirmed(queueId, version)) ticket.reply(reply);
+    else this.#held.push({ ticket, reply, queueId, version });
+  }
+
+  /** Releases the replies that are confirmed, and starts copying the changes that are not. */
+  run(nowMs: MonotonicMs): void {
+    this.#nowMs = nowMs;
+    if (this.#held.length > 0) this.#release();
+    const { unconfirmed } = this.#deps.machine().remoteQueues;
+    if (unconfirmed.size === 0) return;
+    for (const [group, queues] of unconfirmed) {
+      const progress = this.#groups.get(group) ?? { busy: new Set<QueueId>(), retryAtMs: 0 };
+      this.#groups.set(group, progress);
+      if (nowMs < progress.retryAtMs) continue;
+      for (const queueId of queues) {
+        if (progress.busy.size >= SYNCS_PER_GROUP_MAX) break;
+        if (!progress.busy.has(queueId)) this.#sync(group, queueId, progress);
+      }
+    }
+  }
+
+  /** Redirects the waiting callers after a step-down. Their retries wait at the next leader. */
+  loseAll(leader: NodeId | 0): void {
+    this.#isStopped = true;
+    for (const { ticket } of this.#held.splice(0)) ticket.reply({ kind: "not-leader", leader });
+  }
+
+  /** A queue without a record is either in this group or completely deleted. */
+  #isConfirmed(queueId: QueueId, version: number): boolean {
+    const remote = this.#deps.machine().remoteQueues.get(queueId);
+    return remote === undefined || remote.confirmed >= version;
+  }
+
+  #release(): void {
+    const { queueChanges } = this.#deps.machine();
+    if (queueChanges === this.#checkedChanges && this.#nowMs < this.#pruneAtMs) return;
+    this.#checkedChanges = queueChanges;
+    this.#pruneAtMs = this.#nowMs + PRUNE_EVERY_MS;
+    for (const held of this.#held.splice(0)) {
+      if (this.#isConfirmed(held.queueId, held.version)) held.ticket.reply(held.reply);
+      else if (!held.ticket.cancelled) this.#held.push(held);
+    }
+  }
+
+  #sync(group: GroupId, queueId: QueueId, progress: GroupProgress): void {
+    const sync = this.#deps.machine().remoteQueues.syncCommand(queueId);
+    if (sync === undefined) return;
+    const writer = new ByteWriter();
+    encodeSyncQueue(writer, sync);
+    progress.busy.add(queueId);
+    const pause = (): void => {
+      progress.busy.delete(queueId);
+      progress.retryAtMs = this.#nowMs + SYNC_RETRY_MS;
+    };
+    const onReply = (reply: EngineReply): void => {
+      if (this.#isStopped) return;
+      if (reply.kind !== "outcome" || reply.outcome.kind !== "done") {
+        pause();
+        return;
+      }
+      const confirmation = new ByteWriter();
+      encodeConfirmSync(confirmation, sync);
+      const settled = (): void => void progress.busy.delete(queueId);
+      this.#deps.propose(confirmation.take(), 1, { settled, lost: pause });
+    };
+    // The reply may arrive while another replica of this node is running, so it is handled in the next run.
+    this.#deps.call(group, { kind: "command", command: writer.take() }, (reply) =>
+      this.#deps.later(() => onReply(reply)),
+    );
+  }
+}
