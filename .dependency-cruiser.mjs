@@ -43,7 +43,7 @@ function folderOrder(name, folders, { typesExempt }) {
 const FOLDERS = {
   server: "host config transport broker observe members backup http auth api lifecycle",
   replica:
-    "api wire placement inspect clock dedup membership health repair snapshot receives courier metadata leader startup apply routing offline",
+    "api wire placement inspect clock dedup membership health repair snapshot receives courier metadata leader startup apply routing backup offline",
   client: "api async validation rpc admin cluster producer consumer leases worker",
 };
 

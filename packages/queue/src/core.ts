@@ -3,6 +3,7 @@ import type { GroupId } from "@kqueuey/base";
 import { Catalogue } from "./catalogue/catalogue.ts";
 import type { StoredLayout } from "./commands/command.ts";
 import type { MatchVector } from "./commands/entry.ts";
+import type { EndedHold } from "./commands/hold-commands.ts";
 import { RequestLedger } from "./dedup/request-ledger.ts";
 import type { QueueId } from "./ids.ts";
 import { DELETED_QUEUES_MAX } from "./limits.ts";
@@ -80,6 +81,8 @@ export class Core {
   restoredFrom: string | undefined = undefined;
   /** The index of the entry that completed a restore, if this process applied it, or 0. Not replicated. */
   restoreCompletedIndex = 0;
+  /** The last backup hold whose end this process applied. Not replicated. */
+  endedHold: EndedHold | undefined = undefined;
   matchVector: MatchVector | undefined = undefined;
   /** The last cluster second for which retention was fully enforced. */
   retentionSecond = -1;

@@ -103,6 +103,12 @@ export type { EntryHeader, EntryStamp, Match, MatchVector } from "./commands/ent
 export { EntryBuilder, readEntryHeader, readMatchVector } from "./commands/entry.ts";
 export { bodyRecordCrc, bodyRecordsOf } from "./commands/entry-records.ts";
 export {
+  attemptOfEndHold,
+  endHoldCommand,
+  holdCommand,
+  readHold,
+} from "./commands/hold-commands.ts";
+export {
   MESSAGE_ID_BYTES,
   messageId,
   messageIdRun,

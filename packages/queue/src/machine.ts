@@ -20,6 +20,7 @@ import type { StoredLayout } from "./commands/command.ts";
 import { type CommandKind, REQUEST_HASH, requestIdBytes } from "./commands/command.ts";
 import type { MatchVector } from "./commands/entry.ts";
 import { isKnownVersion, readEntryHeader, readMatchVector } from "./commands/entry.ts";
+import type { EndedHold } from "./commands/hold-commands.ts";
 import type { GrantedOutcome, Outcome, OutcomeSink } from "./commands/outcome.ts";
 import { Core, STEP } from "./core.ts";
 import type { ArchivedGeneration } from "./dedup/archived-generation.ts";
@@ -163,6 +164,11 @@ export class QueueMachine {
   /** The index of the entry that completed a restore, or 0 if this machine has not applied such an entry. */
   get restoreCompletedIndex(): number {
     return this.#core.restoreCompletedIndex;
+  }
+
+  /** The last backup hold that ended without anything being logged during it, if this machine applied its end. */
+  get endedHold(): EndedHold | undefined {
+    return this.#core.endedHold;
   }
 
   /** The cluster's feature level, initially 1: every node can read the formats of this level. */
@@ -492,6 +498,11 @@ export class QueueMachine {
    */
   markRestored(backupId: string): void {
     this.#core.restoredFrom = backupId;
+  }
+
+  /** After restoring a backup, replaces the layout with that of the new nodes. Every replica must do the same. */
+  replaceLayout(layout: StoredLayout): void {
+    this.#core.layout = layout;
   }
 
   /**

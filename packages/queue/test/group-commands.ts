@@ -1,8 +1,9 @@
 /** One encoded sample of each command that only clusters with data groups use. */
-import { ByteWriter } from "@kqueuey/base";
+import { ByteWriter, logIndex } from "@kqueuey/base";
 import type { QueueDefinition } from "../src/catalogue/remote-queue.ts";
 import { DEFAULT_ATTRIBUTES } from "../src/commands/attributes.ts";
 import { encodeSetLayout } from "../src/commands/command-encoders.ts";
+import { endHoldCommand, holdCommand } from "../src/commands/hold-commands.ts";
 import { encodeConfirmSync, encodeSyncQueue } from "../src/commands/sync-commands.ts";
 import { queueId } from "../src/ids.ts";
 
@@ -46,4 +47,6 @@ export const GROUP_COMMANDS: readonly Uint8Array[] = [
   setLayout(1, 7, 8, 9),
   syncQueue(1, 1, {}),
   confirmSync(1, 1),
+  holdCommand(5, 250),
+  endHoldCommand(5, logIndex(9)),
 ];

@@ -23,6 +23,8 @@ export { QUEUE_STATS_SORTS, type QueueStatsSortKey } from "./api/inspect-query.t
 export type { NodeConfig, NodeEvents } from "./api/node-config.ts";
 export type { Channel, EnginePorts, Net, Urgency } from "./api/ports.ts";
 export type { ReplicaLimits } from "./api/replica-deps.ts";
+export type { Instant } from "./backup/backup-coordinator.ts";
+export { type GroupSnapshot, groupSnapshotOf } from "./backup/group-snapshot.ts";
 export { encodeGeneration, generationPath } from "./dedup/dedup-store.ts";
 export type { NodeReport } from "./health/peer-status.ts";
 export { receivePrecondition, sendPrecondition } from "./leader/attribute-precondition.ts";

@@ -18,6 +18,7 @@ import type { EngineReply, Failure, TracedRequest } from "./api/engine-request.t
 import { failure } from "./api/engine-request.ts";
 import type { NodeConfig, NodeEvents } from "./api/node-config.ts";
 import type { Channel, EnginePorts } from "./api/ports.ts";
+import { BackupCoordinator } from "./backup/backup-coordinator.ts";
 import { type NodeReport, PeerStatusTracker, STATUS_EVERY_MS } from "./health/peer-status.ts";
 import { ReadinessLog, whyUnready } from "./health/readiness.ts";
 import { StatusReporter } from "./health/status-reporter.ts";
@@ -51,6 +52,8 @@ export class NodeEngine {
   readonly paused: PausedQueues = new PausedQueues();
   /** The leaders of the data groups, and each node's report on its replicas. */
   readonly groups: GroupTable = new GroupTable();
+  /** Captures all groups at one instant, for a backup. */
+  readonly backups: BackupCoordinator;
   readonly #config: NodeConfig;
   readonly #ports: EnginePorts;
   readonly #events: NodeEvents;
@@ -127,6 +130,7 @@ export class NodeEngine {
       later: (task) => this.#later(task),
       log: events.log,
     });
+    this.backups = this.#createBackupCoordinator();
     this.#startup = this.#createStartup();
     this.#placement = new PlacementController(config, this);
   }
@@ -172,6 +176,7 @@ export class NodeEngine {
       this.groups.forget(peer);
       for (const replica of this.#replicas.values()) replica.peerDown(peer, this.#nowMs);
       this.#router.peerDown(peer);
+      this.backups.peerDown(peer);
     });
   }
 
@@ -381,6 +386,7 @@ export class NodeEngine {
     this.#nextTickMs = this.#nowMs + TICK_EVERY_MS;
     this.#lineage.refresh();
     this.#repair.tick(this.#nowMs);
+    this.backups.tick(this.#nowMs);
     this.#addressBook.addLogMembers();
     const { storage } = this.#startup;
     storage?.requireFormat(this.#replicas.get(groupId(0))?.machine.level ?? 1);
@@ -504,10 +510,22 @@ export class NodeEngine {
       addressBook: this.#addressBook,
       repair: () => this.#repair,
       replica: (group) => this.#replicas.get(group),
+      onBackupMessage: (from, group, message) => this.backups.onFrame(from, group, message),
       greeted: (from, frame) => this.#startup.greeted(from, frame),
       groupsReported: (from, frame) => this.#groupReporter.onReport(from, frame),
       statusReceived: () => this.#reportLostEntries(),
       reportUnknownKind: (from, of, kind) => this.#reportUnknownKind(from, of, kind),
+    });
+  }
+
+  #createBackupCoordinator(): BackupCoordinator {
+    return new BackupCoordinator({
+      id: this.#config.id,
+      ports: this.#ports,
+      node: this,
+      later: (task) => this.#later(task),
+      nowMs: () => this.#nowMs,
+      wallMs: () => this.#wallMs,
     });
   }
 

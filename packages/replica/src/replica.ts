@@ -48,7 +48,8 @@ import {
 import { Leadership } from "./leader/leadership.ts";
 import { ReceiveRegistry } from "./receives/receive-handler.ts";
 import { LostBodies } from "./repair/lost-bodies.ts";
-import { CheckpointScheduler } from "./snapshot/checkpoint-scheduler.ts";
+import { CheckpointScheduler, type MaintenanceContext } from "./snapshot/checkpoint-scheduler.ts";
+import { HoldSnapshot } from "./snapshot/hold-snapshot.ts";
 import { IncomingSnapshot } from "./snapshot/incoming-snapshot.ts";
 import { OutgoingSnapshots } from "./snapshot/outgoing-snapshots.ts";
 import type { RecoveredReplica } from "./startup/open-replica.ts";
@@ -73,6 +74,8 @@ export class Replica {
   readonly group: GroupId;
   /** Exchanges archived deduplication records with the other replicas. */
   readonly dedupSync: DedupSync;
+  /** Takes this replica's snapshot for a backup of several groups. */
+  readonly holdSnapshot: HoldSnapshot;
   readonly #limits: ReplicaLimits;
   readonly #deps: ReplicaDeps;
   readonly #store: GroupStore;
@@ -147,6 +150,12 @@ export class Replica {
       failed,
     });
     this.#snapshotReceiver = this.#createSnapshotReceiver();
+    this.holdSnapshot = new HoldSnapshot({
+      store: recovered.store,
+      machine: () => this.machine,
+      checkpoint: (done) => this.#checkpoints.checkpoint(this.#maintenanceContext(done)),
+      later,
+    });
   }
 
   #createApplier(
@@ -361,6 +370,7 @@ export class Replica {
     this.#clock.raiseFloor(machine.now);
     this.#consistency.reset();
     this.dedupSync.restart();
+    this.holdSnapshot.abort();
     this.#deps.checkpointing(false);
     this.#raft.snapshotInstalled();
     this.#snapshotReceiver.loaded();
@@ -383,16 +393,8 @@ export class Replica {
       this.#fullDisks.entriesSubmitted();
       const applied = this.#applySome();
       if (!had && !applied) {
-        if (!this.#applier.isInstalling && this.#checkpoints.isDue(nowMs)) {
-          this.#checkpoints.run(nowMs, {
-            machine: this.machine,
-            appliedTerm: this.#applier.lastTerm,
-            isLeader: this.isLeader,
-            fullPeers: this.#deps.fullPeers,
-            began: () => this.#deps.checkpointing(true),
-            done: (result) => this.#deps.later(() => this.#checkpointed(result)),
-          });
-        }
+        if (!this.#applier.isInstalling && this.#checkpoints.isDue(nowMs))
+          this.#checkpoints.run(nowMs, this.#maintenanceContext());
         return false;
       }
     }
@@ -481,6 +483,7 @@ export class Replica {
   #applySome(): boolean {
     const last = this.#applier.run();
     if (last === undefined) return false;
+    this.holdSnapshot.onApplied();
     this.#leadership?.reads.serveUpTo(last);
     for (const queue of this.machine.drainWoken()) this.#leadership?.receives.markWoken(queue);
     return true;
@@ -504,9 +507,21 @@ export class Replica {
     this.#raft.snapshotAborted();
   }
 
-  #checkpointed(result: StoreFailure | undefined): void {
-    this.#deps.checkpointing(false);
-    if (result !== undefined) this.#storeFailed(result);
+  #maintenanceContext(done?: MaintenanceContext["done"]): MaintenanceContext {
+    return {
+      machine: this.machine,
+      appliedTerm: this.#applier.lastTerm,
+      isLeader: this.isLeader,
+      fullPeers: this.#deps.fullPeers,
+      isSuspended: this.holdSnapshot.isPending,
+      began: () => this.#deps.checkpointing(true),
+      done: (result) =>
+        this.#deps.later(() => {
+          this.#deps.checkpointing(false);
+          if (result !== undefined) this.#storeFailed(result);
+          done?.(result);
+        }),
+    };
   }
 
   #storeFailed(what: StoreFailure): void {

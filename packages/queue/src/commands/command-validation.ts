@@ -2,6 +2,7 @@
  * Validates encoded commands without decoding them into objects. A command is validated before it enters the Raft log
  * and again before it is applied.
  */
+
 import { ByteReader, decodeUtf8 } from "@kqueuey/base";
 import { KEY_BYTES } from "../dedup/key-index.ts";
 import type { QueueId } from "../ids.ts";
@@ -33,6 +34,7 @@ import {
   REQUEST_SESSION,
 } from "./command.ts";
 import { durationMs } from "./duration.ts";
+import { END_HOLD_BYTES, HOLD_BYTES } from "./hold-commands.ts";
 import { decodeSyncQueue } from "./sync-commands.ts";
 
 /** The summary of a valid command that a leader needs, or the reason why the bytes are invalid. */
@@ -52,6 +54,8 @@ export type ValidateResult =
 const WITHOUT_QUEUE: ReadonlySet<CommandKind> = new Set([
   "reserveQueue",
   "openSession",
+  "hold",
+  "endHold",
   "initCluster",
   "raiseLevel",
   "setLayout",
@@ -127,6 +131,10 @@ function walkFields(kind: CommandKind, reader: ByteReader): number {
     case "release":
     case "fail":
       return walkLeases(kind, reader);
+    case "hold":
+    case "endHold":
+      reader.skip(kind === "hold" ? HOLD_BYTES : END_HOLD_BYTES);
+      return 1;
     case "raiseLevel": {
       const level = reader.u8();
       if (level < 2 || level > LEVEL_MAX) reader.fail();

@@ -43,6 +43,8 @@ export const COMMAND = {
   setLayout: 25,
   syncQueue: 26,
   confirmSync: 27,
+  hold: 32,
+  endHold: 33,
 } as const;
 
 /** The name of a command. */

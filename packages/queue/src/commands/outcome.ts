@@ -2,7 +2,7 @@
  * The results of commands. Outcomes are plain values that would be equal on every replica, but a replica only builds
  * them when a caller is waiting.
  */
-import type { ClusterTimeMs, DurationMs, GroupId } from "@kqueuey/base";
+import type { ClusterTimeMs, DurationMs, GroupId, LogIndex } from "@kqueuey/base";
 import type { QueueId, Sequence, SessionId } from "../ids.ts";
 
 /** Why a command was rejected. A rejected command changes nothing. */
@@ -152,6 +152,13 @@ export interface ReservedOutcome {
 /** The progress of a catalogue entry through the two-step creation and deletion of its queue. */
 export type CatalogueState = "reserved" | "active" | "deleting";
 
+/** The outcome of `hold`. */
+interface HeldOutcome {
+  readonly kind: "held";
+  /** The entry that contains the command. */
+  readonly index: LogIndex;
+}
+
 /** The outcome of `openSession`. */
 export interface SessionOutcome {
   readonly kind: "session";
@@ -185,6 +192,7 @@ export type Outcome =
   | DoneOutcome
   | ReservedOutcome
   | SessionOutcome
+  | HeldOutcome
   | AcceptedOutcome
   | MoveOutcome;
 

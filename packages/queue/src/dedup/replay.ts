@@ -95,6 +95,8 @@ function outcomeOf(
     case "markDeleting":
     case "forgetQueue":
     case "initCluster":
+    case "hold":
+    case "endHold":
     case "dropOutbox":
     case "raiseLevel":
     case "setLayout":

@@ -57,7 +57,8 @@ export function completeRestore(core: Core, backupId: string, wallMs: number): v
     queue.nextToken = advanced(queue.nextToken, TOKENS, times);
     queue.nextSequence = advanced(queue.nextSequence, SEQUENCES, times);
   }
-  storeLineage(core, `${backupId}/${wallMs}`);
+  // Only group 0 may assign queue ids, which a setting needs, and nodes compare only its lineage.
+  if (core.group === 0) storeLineage(core, `${backupId}/${wallMs}`);
   core.chain.number(wallMs);
   core.restoredFrom = undefined;
   core.restoreCompletedIndex = core.appliedIndex;

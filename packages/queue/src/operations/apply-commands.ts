@@ -17,6 +17,7 @@ export function applyCommands(
   let at = ENTRY_HEADER_BYTES;
   let broken = false;
   let operations = 0;
+  call.isOnlyCommand = count === 1;
   for (let ordinal = 0; ordinal < count; ordinal++) {
     const command = broken ? undefined : validateCommand(call.data, at);
     if (command?.ok) {

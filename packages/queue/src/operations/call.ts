@@ -36,6 +36,8 @@ export class Call {
   needsOutcome = false;
   /** Whether the entry lacks `FLAG_WIDE_WINDOW`, so that the smaller limit on stored request ids applies. */
   hasNarrowWindow = false;
+  /** Whether the entry has no other command. */
+  isOnlyCommand = false;
   kind: CommandKind = "send";
   queueId: QueueId | 0 = 0;
   /** The request id including its tag, or undefined if the command has none. */

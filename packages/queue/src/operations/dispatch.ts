@@ -2,6 +2,7 @@
 import type { Core } from "../core.ts";
 import { applyCancelMove, applyStartMove } from "../moves/move.ts";
 import type { Call } from "./call.ts";
+import { applyEndHold, applyHold } from "./hold.ts";
 import { applySetLayout } from "./layout.ts";
 import {
   applyAccept,
@@ -60,6 +61,12 @@ export function dispatch(core: Core, call: Call): void {
       return;
     case "confirmSync":
       applyConfirmSync(core, call);
+      return;
+    case "hold":
+      applyHold(call);
+      return;
+    case "endHold":
+      applyEndHold(core, call);
       return;
     case "openSession":
       applyOpenSession(core, call);

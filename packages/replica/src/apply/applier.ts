@@ -125,6 +125,8 @@ export class Applier {
       if (entry === undefined || !this.#isReadable(entry)) break;
       this.#apply(entry);
       last = entry.index;
+      // A backup may need a snapshot of exactly this state.
+      if (this.#machine.endedHold?.index === last) break;
     }
     if (last === undefined) return undefined;
     this.#machine.drainAddedBodies((entry, count) => this.#store.bodiesAdded(entry, count));

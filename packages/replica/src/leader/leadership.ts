@@ -18,6 +18,7 @@ import { ReceiveHandler, type ReceiveRegistry } from "../receives/receive-handle
 import type { HeldLeases, LostBodies } from "../repair/lost-bodies.ts";
 import { highestLevel } from "../wire/features.ts";
 import { RequestAdmission } from "./admission.ts";
+import { Hold } from "./hold.ts";
 import { LeaderTasks, type NewClusterPeriod, type UnfinishedCheckTimer } from "./leader-tasks.ts";
 import { PendingReads } from "./pending-reads.ts";
 import { type PendingCommand, Proposals } from "./proposals.ts";
@@ -61,6 +62,13 @@ export class Leadership {
   readonly #deps: LeadershipDeps;
   readonly #tasks: LeaderTasks;
   readonly #reconciler: Reconciler;
+  readonly #hold = new Hold({
+    add: (command, operations, pending) => this.#add(command, operations, pending),
+    flush: () => {
+      if (this.proposals.hasOpen) this.#flush();
+    },
+    nowMs: () => this.#deps.nowMs(),
+  });
   readonly #loggedBoots = new LoggedBoots();
   /**
    * True if the last tick found that a member has restarted and that its new boot number must be written to the log.
@@ -97,7 +105,7 @@ export class Leadership {
       reconciler: this.#reconciler,
       role: () => deps.role(),
       isReady: () => this.#isReady,
-      proposedBytes: () => this.proposals.bytes,
+      proposedBytes: () => this.proposals.bytes + this.#hold.queuedBytes,
       isStorageFull: () => !deps.fullDisks.acceptsSends,
     });
     this.#tasks = new LeaderTasks({
@@ -116,6 +124,7 @@ export class Leadership {
     const { lost, raft } = this.#deps;
     this.receives.tick(nowMs);
     lost.tick(nowMs);
+    this.#hold.tick(nowMs);
     this.#hasUnloggedBoot = this.#loggedBoots.hasUnloggedBoot(
       raft.matchVector(),
       raft.recordedMatches(),
@@ -133,13 +142,19 @@ export class Leadership {
     this.receives.wake(nowMs);
     this.#reconciler.run(nowMs);
     const wantsTimeEntry = this.#tasks.run(nowMs, clusterNow, this.proposals.inFlight);
+    if (this.#hold.isActive) return;
     if (!this.proposals.hasOpen && !wantsTimeEntry && !this.#hasUnloggedBoot) return;
     // While a write is in flight, keep batching commands for the next write.
     if (writes.isIdle || this.proposals.isFull) this.#flush();
   }
 
-  /** Adds a validated command to the entry that is being batched. If that entry is full, it is proposed first. */
+  /** Adds a validated command to the log, or queues it during a backup's hold. */
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void {
+    this.#hold.propose(command, operations, pending);
+  }
+
+  /** Adds a command to the entry that is being batched. If that entry is full, it is proposed first. */
+  #add(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void {
     if (this.proposals.isFull) this.#flush();
     if (this.proposals.add(command, operations, pending)) return;
     this.#flush();
@@ -150,6 +165,7 @@ export class Leadership {
   /** Redirects every request in progress to `leader` (0 if unknown). This object must not be used afterwards. */
   stepDown(leader: NodeId | 0): void {
     this.proposals.loseAll();
+    this.#hold.loseAll();
     this.reads.loseAll();
     this.admission.loseAll(leader);
     this.#reconciler.loseAll(leader);

@@ -38,6 +38,7 @@ describe("FrameDispatcher", () => {
     [{ kind: "greet", state: "fresh", term: term(0) }, ["greeted", PEER, "fresh"]],
     [{ kind: "hash", group: GROUP, index: logIndex(9), hash: "ab" }, ["hash", GROUP, PEER, "ab"]],
     [{ kind: "dedup", group: GROUP, message: LATER }, ["dedup", GROUP, PEER, LATER]],
+    [{ kind: "backup", group: GROUP, message: LATER }, ["backup", GROUP, PEER, LATER]],
     [{ kind: "conditions", names: ["slow"] }, ["conditions", PEER, ["slow"]]],
     [
       {
@@ -156,6 +157,7 @@ function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
         dedupSync: { onMessage: (from, message) => record("dedup", group, from, message) },
       };
     },
+    onBackupMessage: (from, group, message) => record("backup", group, from, message),
     greeted: (from, { state }) => record("greeted", from, state),
     groupsReported: (from, { report }) => record("groups", from, report.boot),
     statusReceived: () => record("statusReceived"),

@@ -27,6 +27,7 @@ export interface FrameDispatcherDeps {
   readonly addressBook: Pick<AddressBook, "recordAddresses">;
   repair(): Pick<PeerRepair, "onMessage" | "peerAvailable">;
   replica(group: GroupId): GroupHandlers | undefined;
+  onBackupMessage(from: NodeId, group: GroupId, message: Uint8Array): void;
   greeted(from: NodeId, frame: Extract<Frame, { kind: "greet" }>): void;
   groupsReported(from: NodeId, frame: Extract<Frame, { kind: "groups" }>): void;
   /** Called after a peer reported its status. */
@@ -82,6 +83,9 @@ export class FrameDispatcher {
       }
       case "dedup":
         replica(frame.group)?.dedupSync.onMessage(from, frame.message);
+        return;
+      case "backup":
+        this.#deps.onBackupMessage(from, frame.group, frame.message);
         return;
       case "hash":
         replica(frame.group)?.onHash(from, frame);

@@ -31,6 +31,8 @@ export interface MaintenanceContext {
   readonly isLeader: boolean;
   /** The peers whose disks are full. */
   readonly fullPeers: ReadonlySet<NodeId>;
+  /** True while a backup needs the next checkpoint to be its own (see hold-snapshot.ts). */
+  readonly isSuspended?: boolean;
   readonly began: () => void;
   /** Reports the end of a checkpoint, with undefined on success. It is called from an I/O completion. */
   readonly done: (result: StoreFailure | undefined) => void;
@@ -94,7 +96,7 @@ export class CheckpointScheduler {
     this.#compactLog(context, nowMs);
     this.#dedupStore.persist(context.machine);
     const stats = this.#store.stats();
-    if (stats.checkpointRunning) return;
+    if (stats.checkpointRunning || context.isSuspended === true) return;
     const isRequested = this.#serveSnapshotRequests(context.machine.appliedIndex);
     // The leader checkpoints later than its followers, so that they have finished and can take over during its
     // checkpoint.
@@ -109,21 +111,23 @@ export class CheckpointScheduler {
       context.machine.restoreCompletedIndex > checkpointed ||
       (isNew && stats.uncheckpointedBytes >= due) ||
       this.#store.isCheckpointWorthwhile(applied);
-    if (isDue && this.#checkpoint(context)) context.began();
+    if (isDue) this.checkpoint(context);
   }
 
-  /** Starts a checkpoint of the current state. */
-  #checkpoint(context: Pick<MaintenanceContext, "machine" | "appliedTerm" | "done">): boolean {
+  /** Starts a checkpoint of the current state. Returns false if the store cannot start one now. */
+  checkpoint(context: MaintenanceContext): boolean {
     const index = context.machine.appliedIndex;
     const membership = encodeGroupMeta({
       membership: this.#raft.membershipAt(index),
       recorded: this.#raft.recordedMatches(),
     });
-    return this.#store.checkpoint(
+    const isStarted = this.#store.checkpoint(
       context.machine,
       { index, term: context.appliedTerm, membership },
       (result) => context.done(result.ok ? undefined : result.failure),
     );
+    if (isStarted) context.began();
+    return isStarted;
   }
 
   /**

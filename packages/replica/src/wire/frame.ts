@@ -21,6 +21,7 @@
  *     traced      u8 13 · text call id · as request      needs the feature `call-ids`
  *     groups      u8 14 · u8 is current · u32 probe · u53 echoed boot · u32 echoed probe · report
  *                   needs the feature `level-3`; see group-report.ts and routing/metadata-lag.ts
+ *     backup      u8 15 · u16 group · backup message     needs the feature `level-3`; on the bulk channel
  *
  * Kinds 64 and 65 are reserved for the server's peer-relay.ts, which takes them before they reach the engine.
  *
@@ -81,7 +82,7 @@ export type Frame =
   | { readonly kind: "greet"; readonly state: DirectoryState; readonly term: Term }
   | { readonly kind: "snapshot"; readonly group: GroupId; readonly message: Uint8Array }
   | {
-      readonly kind: "repair" | "dedup";
+      readonly kind: "repair" | "dedup" | "backup";
       readonly group: GroupId;
       readonly message: Uint8Array;
     }
@@ -136,7 +137,8 @@ const REPAIR = 11;
 const DEDUP = 12;
 const TRACED_REQUEST = 13;
 const GROUPS = 14;
-const CARRIERS = { snapshot: SNAPSHOT, repair: REPAIR, dedup: DEDUP } as const;
+const BACKUP = 15;
+const CARRIERS = { snapshot: SNAPSHOT, repair: REPAIR, dedup: DEDUP, backup: BACKUP } as const;
 const FROM_LEADER = 1;
 const ESTIMATED = 2;
 /**
@@ -209,6 +211,7 @@ export function controlFrame(frame: Exclude<Frame, { kind: "raft" }>): Uint8Arra
     case "snapshot":
     case "repair":
     case "dedup":
+    case "backup":
       head.u8(CARRIERS[frame.kind]);
       head.u16(frame.group);
       return [head.take(), frame.message];
@@ -292,6 +295,8 @@ export function decodeFrame(bytes: Uint8Array): Frame | undefined {
       return decodeCarrier(reader, "repair");
     case DEDUP:
       return decodeCarrier(reader, "dedup");
+    case BACKUP:
+      return decodeCarrier(reader, "backup");
     case HASH: {
       const group = reader.u16();
       const index = reader.u53();
@@ -335,7 +340,7 @@ export function isReplicationFrame(bytes: Uint8Array | undefined): boolean {
 /** Returns the frame's kind if it is from a newer version. */
 export function newerFrameKind(bytes: Uint8Array): number | undefined {
   const kind = new ByteReader(bytes).u8();
-  return kind > GROUPS ? kind : undefined;
+  return kind > BACKUP ? kind : undefined;
 }
 
 function decodeRequestOf(reader: ByteReader, callId?: string): Frame | undefined {

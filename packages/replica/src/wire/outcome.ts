@@ -3,7 +3,7 @@
  * its own format, in grant.ts.
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
-import { groupId } from "@kqueuey/base";
+import { groupId, logIndex } from "@kqueuey/base";
 import type {
   CatalogueState,
   GrantedOutcome,
@@ -23,6 +23,7 @@ const RESERVED = 5;
 const SESSION = 6;
 const ACCEPTED = 7;
 const MOVE = 8;
+const HELD = 16;
 /** A flag of a `sent` outcome: the sequence number of each message follows. */
 const HAS_SEQUENCES = 2;
 /**
@@ -79,6 +80,10 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
       writer.u8(outcome.created ? 1 : 0);
       writer.u8(outcome.replayed ? 1 : 0);
       return;
+    case "held":
+      writer.u8(HELD);
+      writer.u48(outcome.index);
+      return;
     case "session":
       writer.u8(SESSION);
       writer.u48(outcome.sessionId);
@@ -131,6 +136,8 @@ export function decodeOutcome(reader: ByteReader): Plain | undefined {
       return { kind: "done", changed: reader.u8() === 1, replayed: reader.u8() === 1 };
     case RESERVED:
       return decodeReserved(reader);
+    case HELD:
+      return { kind: "held", index: logIndex(reader.u48()) };
     case SESSION: {
       const id = reader.u48();
       if (!reader.ok || id === 0) return undefined;

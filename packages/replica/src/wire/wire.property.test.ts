@@ -18,6 +18,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectResult } from "../api/inspect-query.ts";
+import { type BackupMessage, decodeBackupMessage, encodeBackupMessage } from "./backup-message.ts";
 import { type DedupMessage, decodeDedupMessage, encodeDedupMessage } from "./dedup-message.ts";
 import { controlFrame, decodeFrame, type Frame, raftFrame } from "./frame.ts";
 import { decodeGroupMeta } from "./group-meta.ts";
@@ -349,6 +350,21 @@ describe("the wire formats", () => {
     }
   });
 
+  test("backup messages survive a round trip", () => {
+    const attempt = 2 ** 47;
+    const sizes = { chunkCount: 3, bytes: 2 ** 40, keyCount: 4, keyBytes: 5 };
+    const offer = { index: logIndex(9), manifest: Uint8Array.of(1, 2), ...sizes };
+    const messages: BackupMessage[] = [
+      ...(["prepare", "poll", "renew", "release"] as const).map((kind) => ({ kind, attempt })),
+      { kind: "read", attempt, part: 7 },
+      { kind: "status", attempt, state: "busy" },
+      { kind: "offer", attempt, offer },
+      { kind: "data", attempt, part: 7, bytes: Uint8Array.of(3) },
+    ];
+    for (const message of messages)
+      expect(decodeBackupMessage(encodeBackupMessage(message))).toEqual(message);
+  });
+
   test("no decoder throws on arbitrary bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (garbage) => {
@@ -357,6 +373,7 @@ describe("the wire formats", () => {
         decodeReply(new ByteReader(garbage));
         decodeSnapshotMessage(garbage);
         decodeDedupMessage(garbage);
+        decodeBackupMessage(garbage);
         decodeGroupMeta(garbage);
       }),
       { numRuns: 2_000 },

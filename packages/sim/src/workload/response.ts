@@ -73,6 +73,7 @@ function responseOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): ClientRes
     case "move":
       return { kind: "task", moved: outcome.moved };
     case "session":
+    case "held":
     case "accepted":
       return { kind: "done", changed: true };
   }

@@ -1,0 +1,89 @@
+/**
+ * The leader's part of a backup's hold. Once it has proposed a `hold`, the leader queues all other commands until the
+ * matching `endHold` arrives or the hold expires. The backup's correctness does not depend on this class, because the
+ * state machine rejects an `endHold` that does not directly follow its hold.
+ */
+import type { MonotonicMs } from "@kqueuey/base";
+import { attemptOfEndHold, COMMAND, readHold } from "@kqueuey/queue";
+import type { PendingCommand } from "./proposals.ts";
+
+/** The leader's operations on the entry that is being batched. */
+export interface HoldDeps {
+  add(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
+  /** Proposes the entry, unless it has no commands. */
+  flush(): void;
+  nowMs(): MonotonicMs;
+}
+
+interface QueuedCommand {
+  readonly command: Uint8Array;
+  readonly operations: number;
+  readonly pending: PendingCommand | undefined;
+}
+
+/** Passes commands on to the log, except during a hold. */
+export class Hold {
+  readonly #deps: HoldDeps;
+  #active: { readonly attempt: number; readonly untilMs: number } | undefined;
+  #queued: QueuedCommand[] = [];
+  #queuedBytes = 0;
+
+  constructor(deps: HoldDeps) {
+    this.#deps = deps;
+  }
+
+  /** True while the leader must not propose an entry. */
+  get isActive(): boolean {
+    return this.#active !== undefined;
+  }
+
+  /** The size of the queued commands, which counts towards the leader's limit on commands in flight. */
+  get queuedBytes(): number {
+    return this.#queuedBytes;
+  }
+
+  /** Adds a validated command to the log, or queues a copy of it during a hold. */
+  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void {
+    const deps = this.#deps;
+    const active = this.#active;
+    const kind = command[0];
+    if (kind === COMMAND.endHold && (!active || active.attempt === attemptOfEndHold(command))) {
+      deps.flush();
+      deps.add(command, operations, pending);
+      deps.flush();
+      this.#end();
+    } else if (active !== undefined) {
+      this.#queued.push({ command: new Uint8Array(command), operations, pending });
+      this.#queuedBytes += command.length;
+    } else {
+      deps.add(command, operations, pending);
+      if (kind !== COMMAND.hold) return;
+      const { attempt, patienceMs } = readHold(command);
+      this.#active = { attempt, untilMs: deps.nowMs() + patienceMs };
+      deps.flush();
+    }
+  }
+
+  /** Ends a hold that has expired. */
+  tick(nowMs: MonotonicMs): void {
+    if (this.#active !== undefined && nowMs >= this.#active.untilMs) this.#end();
+  }
+
+  /** Fails the queued commands after a step-down. */
+  loseAll(): void {
+    for (const { pending } of this.#takeQueued()) pending?.lost();
+  }
+
+  #end(): void {
+    for (const { command, operations, pending } of this.#takeQueued())
+      this.propose(command, operations, pending);
+  }
+
+  #takeQueued(): readonly QueuedCommand[] {
+    const queued = this.#queued;
+    this.#active = undefined;
+    this.#queued = [];
+    this.#queuedBytes = 0;
+    return queued;
+  }
+}
