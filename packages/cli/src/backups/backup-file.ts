@@ -126,12 +126,14 @@ export async function verifyBackupStream(
   const reader = new BackupReader(source);
   const head = await reader.head();
   let bytes = 0;
-  for await (const chunk of reader.chunks(head)) {
-    bytes += chunk.bytes.length;
-    progress.show(bytes, head.bytes);
+  for (const snapshot of head.snapshots) {
+    for await (const chunk of reader.chunks(snapshot)) {
+      bytes += chunk.bytes.length;
+      progress.show(bytes, head.bytes);
+    }
+    const keys = reader.keys();
+    while ((await keys.next()).done !== true);
   }
-  const keys = reader.keys();
-  while ((await keys.next()).done !== true);
   return head;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Verifies the data directory of a stopped node: its checkpoint, the log after the checkpoint, and every message body.
- * The verifier opens the directory exactly as a starting node does, so it finds the same problems. Opening involves
- * writes, so the host must supply a disk that does not pass writes on to the directory.
+ * Verifies the data directory of a stopped node: for each group, its checkpoint, the log after the checkpoint, and every
+ * message body. The verifier opens the directory exactly as a starting node does, so it finds the same problems.
+ * Opening involves writes, so the host must supply a disk that does not pass writes on to the directory.
  */
 import { groupId, logIndex, type MonotonicMs, must, nodeId } from "@kqueuey/base";
 import {
@@ -45,7 +45,8 @@ export type VerifyResult =
       readonly kind: "read";
       readonly node: number;
       readonly queues: readonly VerifiedQueue[];
-      readonly salvage: Salvage;
+      /** Undefined if the cluster has data groups, because group 0 alone is only a part of its data. */
+      readonly salvage: Salvage | undefined;
     }
   /** The directory could not be opened. */
   | { readonly kind: "refused"; readonly rejection: OpenRejection }
@@ -58,10 +59,14 @@ export class DirectoryVerifier {
   readonly #done: (found: VerifyResult) => void;
   readonly #progress: (part: number) => void;
   #storage: NodeStorage | undefined;
+  readonly #queues: VerifiedQueue[] = [];
+  #salvage: Salvage | undefined;
+  /** The number of groups that have been verified. */
+  #verified = 0;
   #nodeId = 0;
   #isDone = false;
 
-  /** `done` is called once. `progress` receives the verified fraction of the log, from 0 to 1. */
+  /** `done` is called once. `progress` receives the verified fraction of the logs, from 0 to 1. */
   constructor(
     ports: StoragePorts,
     progress: (part: number) => void,
@@ -106,16 +111,26 @@ export class DirectoryVerifier {
         return;
       }
       this.#storage = opened.storage;
-      const store = opened.storage.group(GROUP);
-      const corruption = opened.storage.corruption ?? store.recovered.corruption;
-      if (corruption !== undefined) this.#fail(corruption);
-      else {
-        loadMachine(store, (loaded) => {
-          if ("machine" in loaded) this.#apply(store, loaded.machine);
-          else this.#fail(loaded);
-        });
-      }
+      this.#verifyNextGroup(opened.storage);
     });
+  }
+
+  #verifyNextGroup(storage: NodeStorage): void {
+    const group = storage.groups[this.#verified];
+    if (group === undefined) {
+      const salvage = this.#salvage;
+      this.#end({ kind: "read", node: this.#nodeId, queues: this.#queues, salvage });
+      return;
+    }
+    const store = storage.group(group);
+    const corruption = storage.corruption ?? store.recovered.corruption;
+    if (corruption !== undefined) this.#fail(corruption);
+    else {
+      loadMachine(store, (loaded) => {
+        if ("machine" in loaded) this.#apply(store, loaded.machine);
+        else this.#fail(loaded);
+      });
+    }
   }
 
   /** Applies all log entries after the checkpoint. */
@@ -151,7 +166,10 @@ export class DirectoryVerifier {
   /** Reads and verifies every message body. */
   #verifyBodies(store: GroupStore, machine: QueueMachine): void {
     const damaged: CorruptCounts = new Map();
-    const batches = bodyBatches(machine, store.recovered.last.index, this.#progress);
+    const { groups } = must(this.#storage, "the storage is open");
+    const batches = bodyBatches(machine, store.recovered.last.index, (part) =>
+      this.#progress((this.#verified + part) / groups.length),
+    );
     // A cached read completes synchronously and re-enters this function. Let the loop continue, to avoid recursion.
     let isReading = false;
     let isLooping = false;
@@ -162,7 +180,7 @@ export class DirectoryVerifier {
       while (!isReading && !this.#isDone) {
         const next = batches.next();
         if (next.done === true) {
-          this.#finish(store, machine, damaged);
+          this.#finishGroup(store, machine, damaged);
           return;
         }
         const { queueId } = next.value;
@@ -184,17 +202,21 @@ export class DirectoryVerifier {
     });
   }
 
-  #finish(store: GroupStore, machine: QueueMachine, damaged: CorruptCounts): void {
+  #finishGroup(store: GroupStore, machine: QueueMachine, damaged: CorruptCounts): void {
     const storage = must(this.#storage, "the storage is open");
     const queues = machine.queueIds().map((id): VerifiedQueue => {
       const queue = must(machine.describe(id), "an existing queue");
       const messages = queue.available + queue.inFlight + queue.delayed + queue.outbox;
       return { name: queue.name, messages, damaged: damaged.get(id) ?? 0 };
     });
-    const own = queues.filter(({ name }) => !name.startsWith(SETTING_PREFIX));
-    const source = { storage, store, machine, nodeId: nodeId(this.#nodeId) };
-    const salvage = new Salvage(source, this.#ports);
-    this.#end({ kind: "read", node: this.#nodeId, queues: own, salvage });
+    for (const queue of queues)
+      if (!queue.name.startsWith(SETTING_PREFIX)) this.#queues.push(queue);
+    if (storage.groups.length === 1 && machine.layout === undefined) {
+      const source = { storage, store, machine, nodeId: nodeId(this.#nodeId) };
+      this.#salvage = new Salvage(source, this.#ports);
+    }
+    this.#verified += 1;
+    this.#verifyNextGroup(storage);
   }
 
   #fail(failure: StoreFailure): void {

@@ -17,46 +17,16 @@ export const KEYS_HEAD_BYTES = 8;
 /** The maximum accepted frame size. A chunk of records has at most 64 KiB. */
 export const KEYS_BYTES_MAX: number = 128 * 1_024;
 const TIMES_BYTES = 12;
-const END = new Uint8Array(KEYS_HEAD_BYTES);
+/** The frame that follows a snapshot's last keys. */
+export const KEYS_END: Uint8Array = new Uint8Array(KEYS_HEAD_BYTES);
 
-/**
- * Returns the archived generations of deduplication keys that ended by cluster time `knownAt`. Later keys may belong to
- * messages that the backup lacks.
- */
-export function keysKnownAt(
-  generations: Iterable<ArchivedGeneration>,
-  knownAt: number,
-): readonly ArchivedGeneration[] {
-  return [...generations].filter(({ of, endedAt }) => of === "keys" && endedAt <= knownAt);
-}
-
-/** Returns the total size of the frames that `encodeKeys` yields. */
-export function bytesOfKeys(generations: readonly ArchivedGeneration[]): number {
-  const headBytes = KEYS_HEAD_BYTES + TIMES_BYTES;
-  const sizes = generations.flatMap(({ chunks }) =>
-    chunks.map((chunk) => headBytes + chunk.length),
-  );
-  return sizes.reduce((sum, size) => sum + size, KEYS_HEAD_BYTES);
-}
-
-/** Yields one frame at a time, because a day's keys can take hundreds of megabytes. */
-export function* encodeKeys(
-  generations: readonly ArchivedGeneration[],
-): Generator<Uint8Array, void> {
-  for (const { startedAt, endedAt, chunks } of generations) {
-    for (const chunk of chunks) {
-      const body = new ByteWriter(TIMES_BYTES + chunk.length);
-      body.u48(startedAt);
-      body.u48(endedAt);
-      body.raw(chunk);
-      const frame = new ByteWriter(KEYS_HEAD_BYTES + body.length);
-      frame.u32(body.length);
-      frame.u32(nodeCrc32(body.view()));
-      frame.raw(body.view());
-      yield frame.take();
-    }
-  }
-  yield END;
+/** Encodes the frame for one of the parts with keys that a `GroupSnapshot` provides. */
+export function encodeKeyFrame(part: Uint8Array): Uint8Array {
+  const frame = new ByteWriter(KEYS_HEAD_BYTES + part.length);
+  frame.u32(part.length);
+  frame.u32(nodeCrc32(part));
+  frame.raw(part);
+  return frame.take();
 }
 
 /** Returns the number of bytes that follow a frame's header, or 0 for the terminator. */

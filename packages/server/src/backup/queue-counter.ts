@@ -1,4 +1,5 @@
 /** Counts the queues and messages in a backup, for its summary. */
+import type { GroupId } from "@kqueuey/base";
 import { hasQueueCounts, type QueueCounts, readQueueCounts, SETTING_PREFIX } from "@kqueuey/queue";
 import { type SnapshotChunkLocation, UnitExtractor } from "@kqueuey/storage";
 import { nodeCrc32 } from "../host/crc32.ts";
@@ -13,8 +14,8 @@ export class QueueCounter {
     if (counts !== undefined && !counts.name.startsWith(SETTING_PREFIX)) this.queues.push(counts);
   });
 
-  add(location: SnapshotChunkLocation, bytes: Uint8Array): void {
-    this.#units.feed(location, bytes);
+  add(group: GroupId, location: SnapshotChunkLocation, bytes: Uint8Array): void {
+    this.#units.feed(location, bytes, group);
   }
 
   get messages(): number {

@@ -4,8 +4,10 @@
  */
 import { RecentMap } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
+import type { SnapshotChunkList } from "@kqueuey/storage";
 import { BackupReader, encodeChunkLength } from "./backup-file.ts";
 import type { BackupStore } from "./backup-store.ts";
+import { keysLength } from "./dedup-frames.ts";
 import {
   type BackupSummary,
   type ChunkFile,
@@ -82,7 +84,7 @@ async function indexOf(store: BackupStore, { id }: BackupSummary): Promise<numbe
   }
 }
 
-/** Streams a backup in version 1 of the single-file format. */
+/** Streams a backup in the single-file format. */
 export async function* readBackup(
   store: BackupStore,
   id: string,
@@ -93,25 +95,37 @@ export async function* readBackup(
   const first = await state.next();
   if (first.done === true) throw corruptError(store, `the metadata of backup ${id}`);
   yield first.value;
-  const { list } = await new BackupReader(only(first.value)).head();
-  let number = 0;
-  let open: Uint8Array[] = [];
-  let missing = list.count === 0 ? 0 : list.locate(0).length;
-  for await (const part of state) {
-    let rest = part;
-    // The deduplication key frames follow the snapshot chunks unchanged.
-    if (number === list.count) yield rest;
-    while (rest.length > 0 && number < list.count) {
+  const { snapshots } = await new BackupReader(only(first.value)).head();
+  for (const { list } of snapshots) {
+    yield* chunksOf(state, list);
+    // The deduplication key frames follow the snapshot's chunks unchanged, each as one part.
+    for (let frame = await state.next(); frame.done !== true; frame = await state.next()) {
+      yield frame.value;
+      if (keysLength(frame.value) === 0) break;
+    }
+  }
+}
+
+/** Regroups parts into the chunks of one snapshot. No part extends beyond the end of a snapshot. */
+async function* chunksOf(
+  parts: AsyncIterator<Uint8Array, void>,
+  list: SnapshotChunkList,
+): AsyncGenerator<Uint8Array, void> {
+  let rest: Uint8Array = new Uint8Array(0);
+  for (let number = 0; number < list.count; number++) {
+    let missing = list.locate(number).length;
+    yield encodeChunkLength(missing);
+    while (missing > 0) {
+      if (rest.length === 0) {
+        const next = await parts.next();
+        // The reader of the stream reports that the backup is truncated.
+        if (next.done === true) return;
+        rest = next.value;
+      }
       const taken = rest.subarray(0, missing);
-      open.push(taken);
       missing -= taken.length;
       rest = rest.subarray(taken.length);
-      if (missing > 0) continue;
-      yield encodeChunkLength(list.locate(number).length);
-      yield* open;
-      open = [];
-      number += 1;
-      if (number < list.count) missing = list.locate(number).length;
+      yield taken;
     }
   }
 }

@@ -7,7 +7,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
-import { type BackupHead, BackupReader, encodeBackupHead } from "./backup-file.ts";
+import { type BackupHead, BackupReader } from "./backup-file.ts";
 import type { BackupStore } from "./backup-store.ts";
 import { ChunkWriter } from "./chunk-writer.ts";
 import { Chunker } from "./chunker.ts";
@@ -124,17 +124,19 @@ async function writeChunks(
   const counter = new QueueCounter();
   try {
     const head = await reader.head();
-    await pieces.add(encodeBackupHead(head.manifest, head.madeAtMs));
+    await pieces.add(head.encoded);
     let bytes = 0;
-    for await (const chunk of reader.chunks(head)) {
-      const location = head.list.locate(chunk.number);
-      counter.add(location, chunk.bytes);
-      await chunker.add(location, chunk.bytes);
-      bytes += chunk.bytes.length;
-      plan.progress(bytes, head.bytes);
-      throwIfAborted(plan.signal);
+    for (const snapshot of head.snapshots) {
+      for await (const chunk of reader.chunks(snapshot)) {
+        const location = snapshot.list.locate(chunk.number);
+        counter.add(snapshot.group, location, chunk.bytes);
+        await chunker.add(location, chunk.bytes);
+        bytes += chunk.bytes.length;
+        plan.progress(bytes, head.bytes);
+        throwIfAborted(plan.signal);
+      }
+      for await (const frame of reader.keys()) await pieces.add(frame);
     }
-    for await (const frame of reader.keys()) await pieces.add(frame);
     const recipe = await pieces.finish();
     for (const digest of pieces.corruptChunks) plan.onCorruptChunk?.(digest);
     return { head, node: stream.node, counter, recipe };

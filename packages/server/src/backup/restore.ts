@@ -1,9 +1,14 @@
 /** Restores a backup into the data directory of one node of a new cluster. */
 import { createHash } from "node:crypto";
-import { groupId, nodeId } from "@kqueuey/base";
+import { type GroupId, nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { DirectoryRestorer, encodeGeneration, generationPath } from "@kqueuey/replica";
-import { type StoreFailure, writeWholeFile } from "@kqueuey/storage";
+import {
+  DirectoryRestorer,
+  type DirectoryRestorerOptions,
+  encodeGeneration,
+  generationPath,
+} from "@kqueuey/replica";
+import { type Disk, type StoreDone, type StoreFailure, writeWholeFile } from "@kqueuey/storage";
 import { clusterIdBytes } from "../config/cluster-id.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { nodeClock } from "../host/clock.ts";
@@ -13,12 +18,18 @@ import { NodeDisk } from "../host/disk.ts";
 import { nodeRandom } from "../host/random.ts";
 import { StagedDirectory } from "../host/staged-directory.ts";
 import { markRestored } from "../members/after-restore.ts";
-import { type BackupHead, BackupReader } from "./backup-file.ts";
+import { type BackupChunk, type BackupHead, BackupReader } from "./backup-file.ts";
 import { KeyFrameCollector } from "./dedup-frames.ts";
 
 const TICK_MS = 5;
 
 type RestoreConfig = Pick<ServerConfig, "clusterId" | "nodeId" | "peers" | "storageDirectory">;
+
+/** The disk of a node of the new cluster, and the node's identity. */
+export interface RestoreTarget
+  extends Pick<DirectoryRestorerOptions, "clusterId" | "members" | "nodeId"> {
+  readonly disk: Disk;
+}
 
 /**
  * Restores a backup. `progress` receives the number of bytes restored so far. On failure it throws a KQueueyError and
@@ -37,7 +48,14 @@ export async function restoreBackup(
     const why = "the restore target must be an empty directory";
     const staged = new StagedDirectory(storageDirectory, why);
     try {
-      const head = await fill(source, { ...config, storageDirectory: staged.path }, progress);
+      const target = {
+        disk: new NodeDisk(staged.path),
+        clusterId: clusterIdBytes(config),
+        nodeId: nodeId(config.nodeId),
+        members: config.peers.map(({ id }) => nodeId(id)),
+      };
+      const head = await restoreOnto(target, source, progress);
+      markRestored(staged.path);
       staged.finish();
       return head;
     } catch (error) {
@@ -49,21 +67,22 @@ export async function restoreBackup(
   }
 }
 
-async function fill(
+/** Writes the files of one node to its empty disk. */
+export async function restoreOnto(
+  { disk, ...identity }: RestoreTarget,
   source: AsyncIterable<Uint8Array>,
-  config: RestoreConfig,
   progress: (bytes: number, head: BackupHead) => void,
 ): Promise<BackupHead> {
-  const { storageDirectory, peers } = config;
   const reader = new BackupReader(source);
   const head = await reader.head();
-  const disk = new NodeDisk(storageDirectory);
+  const { replicas } = head;
+  const [first, ...others] = head.snapshots;
+  const manifests = new Map(others.map(({ group, manifest }) => [group, manifest]));
   const restoration = new DirectoryRestorer(
     {
-      clusterId: clusterIdBytes(config),
-      nodeId: nodeId(config.nodeId),
-      members: peers.map(({ id }) => nodeId(id)),
-      manifest: head.manifest,
+      ...identity,
+      manifest: first.manifest,
+      ...(replicas !== undefined && { dataGroups: { manifests, replicas } }),
       madeAtMs: head.madeAtMs,
     },
     {
@@ -76,30 +95,52 @@ async function fill(
   const ticking = setInterval(() => restoration.tick(nodeClock.monotonicMs()), TICK_MS);
   try {
     await settled((done) => restoration.begin(done));
-    let bytes = 0;
-    for await (const chunk of reader.chunks(head)) {
-      await new Promise<void>((resolve, reject) => {
-        restoration.accept(chunk.number, chunk.bytes, (result) => {
-          if (result.ok && result.value.accepted) resolve();
-          else reject(failed(result.ok ? "a chunk was rejected" : result.failure.message));
-        });
-      });
-      bytes += chunk.bytes.length;
-      progress(bytes, head);
-    }
-    const keys = new KeyFrameCollector();
-    for await (const frame of reader.keys()) keys.add(frame);
+    const keys = await copySnapshots({ reader, head }, restoration, progress);
     await settled((done) => restoration.finish(done));
-    for (const generation of keys.generations) {
-      const bytes = Buffer.concat(encodeGeneration(generation, nodeCrc32));
-      const path = generationPath(groupId(0), generation);
-      await settled((done) => writeWholeFile(disk, { path, bytes }, done));
+    for (const [group, { generations }] of keys) {
+      for (const generation of generations) {
+        const bytes = Buffer.concat(encodeGeneration(generation, nodeCrc32));
+        const path = generationPath(group, generation);
+        await settled((done) => writeWholeFile(disk, { path, bytes }, done));
+      }
     }
-    markRestored(storageDirectory);
     return head;
   } finally {
     clearInterval(ticking);
   }
+}
+
+/**
+ * Passes the snapshots of this node's groups to the restorer, and returns their deduplication keys. The other groups'
+ * snapshots are verified too, so a corrupt backup fails on every node.
+ */
+async function copySnapshots(
+  { reader, head }: { readonly reader: BackupReader; readonly head: BackupHead },
+  restoration: DirectoryRestorer,
+  progress: (bytes: number, head: BackupHead) => void,
+): Promise<ReadonlyMap<GroupId, KeyFrameCollector>> {
+  const keys = new Map(restoration.groups.map((group) => [group, new KeyFrameCollector()]));
+  let bytes = 0;
+  for (const snapshot of head.snapshots) {
+    const { group } = snapshot;
+    for await (const chunk of reader.chunks(snapshot)) {
+      if (keys.has(group)) await accept(restoration, group, chunk);
+      bytes += chunk.bytes.length;
+      progress(bytes, head);
+    }
+    for await (const frame of reader.keys()) keys.get(group)?.add(frame);
+  }
+  return keys;
+}
+
+function accept(restoration: DirectoryRestorer, group: GroupId, chunk: BackupChunk): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const done: StoreDone<{ readonly accepted: boolean }> = (result) => {
+      if (result.ok && result.value.accepted) resolve();
+      else reject(failed(result.ok ? "a chunk was rejected" : result.failure.message));
+    };
+    restoration.accept(chunk.number, chunk.bytes, done, group);
+  });
 }
 
 function settled(step: (done: (failure: StoreFailure | undefined) => void) => void): Promise<void> {

@@ -118,7 +118,7 @@ async function expectRestorable(store: BackupStore, id: string): Promise<void> {
   const reader = new BackupReader(readBackup(store, id));
   const head = await reader.head();
   let bytes = 0;
-  for await (const chunk of reader.chunks(head)) bytes += chunk.bytes.length;
+  for await (const chunk of reader.chunks(head.snapshots[0])) bytes += chunk.bytes.length;
   expect(bytes).toBe(head.bytes);
 }
 

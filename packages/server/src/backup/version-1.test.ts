@@ -5,9 +5,13 @@
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
+import { buffer } from "node:stream/consumers";
+import { clusterTime, groupId, logIndex, term } from "@kqueuey/base";
+import { groupSnapshotOf } from "@kqueuey/replica";
+import type { SnapshotSender } from "@kqueuey/storage";
 import { expect, onTestFinished, test } from "vitest";
-import { bytesOfKeys, encodeKeys, keysKnownAt } from "./dedup-frames.ts";
 import { checkDirectory } from "./directory-check.ts";
+import { encodeBackup } from "./live-backup.ts";
 import { readBackup } from "./repository-reader.ts";
 import { backUpTo } from "./repository-writer.ts";
 import { restoreBackup } from "./restore.ts";
@@ -22,9 +26,27 @@ const GENERATIONS = [1, 2, 3].map((hour) => ({
   endedAt: hour * HOUR_MS + 60_000,
   chunks: [Buffer.alloc(40_000, hour), Buffer.alloc(500, 7)],
 }));
+const NO_BYTES = new Uint8Array(0);
+const NO_CHUNKS: SnapshotSender = {
+  meta: { index: logIndex(1), term: term(1), membership: NO_BYTES, hardState: undefined },
+  id: NO_BYTES,
+  manifest: NO_BYTES,
+  chunkCount: 0,
+  bytes: 0,
+  readChunk: () => undefined,
+  release: () => undefined,
+};
 /** The deduplication keys known when the backup started, which the current version appends to it. */
-const KNOWN = keysKnownAt(GENERATIONS, 3 * HOUR_MS);
-const WITH_KEYS = Buffer.concat([BACKUP, ...encodeKeys(KNOWN)]);
+const KNOWN = groupSnapshotOf(
+  groupId(0),
+  { sender: NO_CHUNKS, time: clusterTime(3 * HOUR_MS) },
+  GENERATIONS,
+);
+const ENCODED = encodeBackup(
+  { schedule: (task) => task() },
+  { head: BACKUP, snapshots: [KNOWN], withKeys: true },
+);
+const WITH_KEYS = await buffer(ENCODED.stream());
 
 async function* slices(bytes: Uint8Array): AsyncGenerator<Uint8Array, void> {
   for (let at = 0; at < bytes.length; at += 1_000) yield bytes.subarray(at, at + 1_000);
@@ -39,8 +61,8 @@ function emptyFolder(): string {
 const IDENTITY = { clusterId: "new", nodeId: 1, peers: [] };
 const PEERS = [{ id: 1, peerAddress: { host: "127.0.0.1", port: 1 }, clientUrl: undefined }];
 
-test("bytesOfKeys predicts the encoded size of the deduplication keys", () => {
-  expect(bytesOfKeys(KNOWN)).toBe(WITH_KEYS.length - BACKUP.length);
+test("the announced length of a backup includes its deduplication keys", () => {
+  expect(ENCODED.length).toBe(WITH_KEYS.length);
 });
 
 test("restoring a version 1 backup recreates all queues, messages and deduplication keys", async () => {

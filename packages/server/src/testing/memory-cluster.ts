@@ -34,6 +34,8 @@ export interface MemoryClusterOptions {
   readonly placement?: NodeConfig["placement"];
   /** The wall-clock time when the constructor returns. It is later if the first election had a split vote. */
   readonly startMs?: number;
+  /** The disks from which the nodes start, in the order of their ids. They are empty by default. */
+  readonly disks?: readonly MemoryNode["disk"][];
   /** The seed of all random decisions. Defaults to 1. */
   readonly seed?: number;
   /** The client URL of each node. Defaults to "". */
@@ -239,7 +241,7 @@ export class MemoryCluster {
     return this.nodes.every(({ engine }) => {
       const active = engine.layout?.groups.filter(({ state }) => state === "active") ?? [];
       return (
-        active.length === this.nodes.length && active.every(({ id }) => engine.leaderOf(id) > 0)
+        active.length >= this.nodes.length && active.every(({ id }) => engine.leaderOf(id) > 0)
       );
     });
   }
@@ -302,6 +304,7 @@ export class MemoryCluster {
         ...(options.groups === true && { features: FEATURES_WITH_GROUPS }),
         ...(requestTimeoutMs !== undefined && { requestTimeoutMs }),
       }),
+      disk: options.disks?.[number - 1],
       random: this.#random,
       events: {
         fatal: fail,

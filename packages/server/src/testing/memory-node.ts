@@ -51,6 +51,8 @@ export function sha256(bytes: Uint8Array): Uint8Array {
 /** What the cluster provides to a node. */
 export interface MemoryNodeDeps {
   readonly config: NodeConfig;
+  /** Defaults to an empty disk. */
+  readonly disk?: MemoryDisk | undefined;
   readonly random: Prng;
   readonly events: NodeEvents;
   readonly broker: Omit<EngineBrokerDeps, "settings">;
@@ -67,13 +69,14 @@ interface NodeProcess {
 
 /** A node that can crash and restart, and whose broker calls a test can replace or make fail. */
 export class MemoryNode {
-  readonly disk: MemoryDisk = new MemoryDisk();
+  readonly disk: MemoryDisk;
   readonly #deps: MemoryNodeDeps;
   #process: NodeProcess | undefined;
   #failure: KQueueyError | undefined;
 
   constructor(deps: MemoryNodeDeps) {
     this.#deps = deps;
+    this.disk = deps.disk ?? new MemoryDisk();
     this.start();
   }
 

@@ -2,7 +2,7 @@
  * Extracts selected units (keyed pieces of the state machine's state) from a snapshot while its chunks stream past in
  * order. A backup uses this to count queues and messages without storing the snapshot.
  */
-import { type Crc32, groupId } from "@kqueuey/base";
+import { type Crc32, type GroupId, groupId } from "@kqueuey/base";
 import { decodeManifest } from "../checkpoint/manifest.ts";
 import { checkUnitRecord } from "../checkpoint/page-format.ts";
 import type { UnitLocation } from "../checkpoint/unit-table.ts";
@@ -34,12 +34,16 @@ export class UnitExtractor {
     this.#take = take;
   }
 
-  /** Processes the next chunk. Corrupt units are skipped. */
-  feed({ file, position, length }: SnapshotChunkLocation, bytes: Uint8Array): void {
+  /** Processes the next chunk of a group's snapshot. Snapshots may follow each other. Corrupt units are skipped. */
+  feed(
+    { file, position, length }: SnapshotChunkLocation,
+    bytes: Uint8Array,
+    group: GroupId = groupId(0),
+  ): void {
     if (file.kind === "manifest") {
       if (position === 0) this.#manifest = new Uint8Array(file.length);
       this.#manifest.set(bytes, position);
-      if (position + length === file.length) this.#readManifest();
+      if (position + length === file.length) this.#readManifest(group);
     }
     if (file.kind !== "pages") return;
     const rest = (this.#wanted.get(file.number) ?? []).filter((unit) => {
@@ -56,8 +60,8 @@ export class UnitExtractor {
     this.#wanted.set(file.number, rest);
   }
 
-  #readManifest(): void {
-    const manifest = decodeManifest(this.#manifest, groupId(0), this.#crc32);
+  #readManifest(group: GroupId): void {
+    const manifest = decodeManifest(this.#manifest, group, this.#crc32);
     this.#manifest = new Uint8Array(0);
     if ("problem" in manifest) return;
     const table = manifest.machineUnits;

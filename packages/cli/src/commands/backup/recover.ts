@@ -72,7 +72,12 @@ async function readOrThrow(context: CliContext, directory: string) {
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
   const result = await readDataDirectory(context, directory, "read");
-  if (result.kind === "read") return result;
+  if (result.kind === "read") {
+    const { salvage } = result;
+    if (salvage !== undefined) return { ...result, salvage };
+    const text = `${directory} belongs to a cluster with data groups, which recover cannot export: bring back a majority of each group's nodes, or restore the latest backup`;
+    throw new KQueueyError("UNSUPPORTED", text);
+  }
   const problem =
     result.kind === "refused" ? rejectionText(result.rejection) : result.failure.message;
   const text = `${directory} cannot be read: ${problem}; use another node's directory or the latest backup`;

@@ -4,18 +4,17 @@
  * `GET /backup?from=INDEX` streams a backup file with this node's state, which includes at least all Raft log entries
  * up to `from`. With `&keys=1` the file also contains the deduplication keys. Prefer a follower, which has less other
  * work. A node serves one backup at a time, because a second snapshot would replace the one that is still being read;
- * further callers get a 429 and can wait or try another node.
+ * further callers get a 429 and can wait or try another node. In a cluster with data groups, the file contains all
+ * groups, including those of which this node has no replica.
  *
  * `POST /backup` records in the cluster where a completed backup is stored.
  */
-import { logIndex } from "@kqueuey/base";
 import { ERRORS, errorMessage, KQueueyError } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
-import type { SnapshotSender, StoreDone, StoreResult } from "@kqueuey/storage";
-import { encodeBackupHead, encodeChunkLength } from "../../backup/backup-file.ts";
-import { bytesOfKeys, encodeKeys, keysKnownAt } from "../../backup/dedup-frames.ts";
+import { openLiveBackup } from "../../backup/live-backup.ts";
 import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
+import { requireSettingsLevel } from "../../broker/settings/feature-level.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
 import type { HostClock } from "../../host/clock.ts";
 import type { PlainHandler, PlainResponse } from "../../http/exchange.ts";
@@ -29,8 +28,6 @@ const STALL_MS_MAX = 600_000;
  */
 const CATCH_UP_MS_MAX = 240_000;
 const POLL_INTERVAL_MS = 20;
-/** A snapshot is released after a minute without reads, so it is read at this interval to keep it alive. */
-const KEEP_ALIVE_INTERVAL_MS = 20_000;
 /** Rate limit for the download. Without it, a client on the same machine would take all of the node's CPU time. */
 const BYTES_PER_SECOND = 32 * 1_048_576;
 
@@ -59,7 +56,7 @@ export function createBackupHandler(
       return;
     }
     if (isBusy) {
-      response.writeHead(429, { ...TEXT, "retry-after": "5" });
+      response.writeHead(429, BUSY);
       response.end("this node is already serving a backup: retry later or use another node\n");
       return;
     }
@@ -71,7 +68,9 @@ export function createBackupHandler(
           response.destroy();
           return;
         }
-        response.writeHead(503, TEXT);
+        // A replica that this backup needs may be serving the backup of another node.
+        const isThrottled = KQueueyError.is(error) && error.code === "THROTTLED";
+        response.writeHead(isThrottled ? 429 : 503, isThrottled ? BUSY : TEXT);
         response.end(`${errorMessage(error)}\n`);
       })
       .finally(() => {
@@ -81,14 +80,12 @@ export function createBackupHandler(
 }
 
 const TEXT = { "content-type": "text/plain; charset=utf-8" };
+const BUSY = { ...TEXT, "retry-after": "5" };
 
 interface BackupRecordDeps {
   readonly engine: NodeEngine;
   readonly settings: ClusterSettings;
 }
-
-/** The cluster feature level needed to record backups. Nodes of older versions would list the record as a queue. */
-const BACKUP_RECORD_LEVEL = 2;
 
 /** Creates a plain handler for `POST /backup` alone. */
 export function createBackupRecordHandler(deps: BackupRecordDeps): PlainHandler {
@@ -100,13 +97,15 @@ async function handleRecordRequest(
   parameters: URLSearchParams,
 ): Promise<PlainResponse> {
   try {
-    if ((engine.replica(CATALOGUE)?.machine.level ?? 1) < BACKUP_RECORD_LEVEL) {
+    await requireSettingsLevel(engine, "recording a backup").catch((error: unknown) => {
+      if (!KQueueyError.is(error) || error.code !== "UNSAFE") throw error;
+      // Nodes of older versions would list the record as a queue.
       const advice = "update all nodes, then run kqueuey cluster upgrade";
       throw new KQueueyError(
         "UNSUPPORTED",
         `the cluster's feature level is too low to record backups: ${advice}`,
       );
-    }
+    });
     await recordBackup(settings, parameters);
     return { status: 204, headers: {}, body: "" };
   } catch (error) {
@@ -122,44 +121,18 @@ async function writeBackup(
   response: NodeResponse,
 ): Promise<void> {
   await waitUntilApplied(engine, clock, from, response);
-  const replica = engine.replica(CATALOGUE);
-  if (replica === undefined)
-    throw new Error("this node is still starting: retry later or use another node");
-  const createdAtMs = clock.nowMs();
-  let snapshotTime = 0;
-  const snapshot = await runInEngine<SnapshotSender>(engine, (done) => {
-    const { appliedIndex, now } = replica.machine;
-    snapshotTime = now;
-    replica.snapshot(done, logIndex(Math.max(from, appliedIndex)));
-  });
-  const keys = withKeys
-    ? keysKnownAt(replica.machine.archivedGenerations(), snapshotTime)
-    : undefined;
-  const read = (number: number): Promise<Uint8Array> =>
-    runInEngine<Uint8Array>(engine, (done) => snapshot.readChunk(number, done));
-  const keepAlive = setInterval(() => void read(0).catch(() => undefined), KEEP_ALIVE_INTERVAL_MS);
+  const backup = await openLiveBackup(engine, { withKeys, nowMs: () => clock.nowMs() });
   try {
-    const head = encodeBackupHead(snapshot.manifest, createdAtMs);
-    const length =
-      head.length + snapshot.bytes + 4 * snapshot.chunkCount + (keys ? bytesOfKeys(keys) : 0);
     const type = "application/octet-stream";
-    response.writeHead(200, { "content-type": type, "content-length": length });
-    await write(response, head);
+    response.writeHead(200, { "content-type": type, "content-length": backup.length });
     const pacer = new DownloadPacer(clock);
-    for (let number = 0; number < snapshot.chunkCount; number++) {
-      const chunk = await read(number);
-      await write(response, encodeChunkLength(chunk.length));
-      await write(response, chunk);
-      await pacer.after(chunk.length);
-    }
-    for (const frame of keys ? encodeKeys(keys) : []) {
-      await write(response, frame);
-      await pacer.after(frame.length);
+    for await (const bytes of backup.stream()) {
+      await write(response, bytes);
+      await pacer.after(bytes.length);
     }
     response.end();
   } finally {
-    clearInterval(keepAlive);
-    engine.schedule(() => snapshot.release());
+    backup.release();
   }
 }
 
@@ -206,17 +179,6 @@ class DownloadPacer {
     const waitMs = this.#aheadMs;
     if (waitMs >= 1) await new Promise((resolve) => setTimeout(resolve, waitMs));
   }
-}
-
-/** Runs `request` inside an engine iteration, the only place where replicas and their snapshots may be called. */
-function runInEngine<T>(engine: NodeEngine, request: (done: StoreDone<T>) => void): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const done = (result: StoreResult<T>): void => {
-      if (result.ok) resolve(result.value);
-      else reject(new Error(result.failure.message));
-    };
-    engine.schedule(() => request(done));
-  });
 }
 
 /** Writes with backpressure: resolves once the bytes are flushed, because the client may be slower than the disk. */
