@@ -318,6 +318,13 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return finishSnapshot(env, nodeOf(env, command), false);
   },
 
+  /** prefer all order=(3,1): sets the failover order of the nodes. */
+  prefer(env, command) {
+    const order = (command.values.get("order")?.match(/\d+/g) ?? []).map(Number).map(nodeId);
+    for (const node of nodesOf(env, command)) node.raft?.setFailoverOrder(order);
+    return undefined;
+  },
+
   /** disconnect n2 peer=1: closes n2's connection to n1. */
   disconnect(env, command) {
     const peer = nodeId(Number(command.values.get("peer")));

@@ -132,7 +132,7 @@ export class NodeEngine {
     });
     this.backups = this.#createBackupCoordinator();
     this.#startup = this.#createStartup();
-    this.#placement = new PlacementController(config, this);
+    this.#placement = new PlacementController(config, this, events);
   }
 
   // --- inputs -----------------------------------------------------------------------------------

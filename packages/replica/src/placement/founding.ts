@@ -14,7 +14,7 @@ import { countLeaders, countReplicas, groupSize } from "./load.ts";
 import type { FoundStep, RecordStep } from "./steps.ts";
 
 /** Founding waits this long for a node that is down. It then continues without that node. */
-export const FOUNDING_WAIT_MS = 10_000;
+const FOUNDING_WAIT_MS = 10_000;
 /** The layout stores the next id in 16 bits. */
 const GROUP_ID_MAX = 0xfffe;
 
@@ -61,6 +61,8 @@ export function nextFounding(layout: Layout, view: ClusterView): FoundStep | und
     if (next === undefined) return undefined;
     nodes.push(next.id);
   }
+  // The followers continue from the founder's id, so that the lowest ids are not the first choice after every failure.
+  nodes.sort((one, other) => Number(one < founder.id) - Number(other < founder.id) || one - other);
   const group = groupId(layout.nextGroup);
   return { kind: "found", group, founder: { node: founder.id, boot: founder.boot }, nodes };
 }

@@ -31,10 +31,9 @@ export interface GroupMetadata {
 /** The part of a data group's replica that its leader's duties use. */
 export interface LedReplica extends Pick<Replica, "submit"> {
   readonly machine: Pick<Replica["machine"], "secret" | "level" | "layout" | "appliedIndex">;
-  readonly raft: Pick<
-    Replica["raft"],
-    "status" | "lastIndex" | "changeMembership" | "transferLeadership"
-  >;
+  readonly raft: Pick<Replica["raft"], "lastIndex" | "changeMembership" | "transferLeadership"> & {
+    status(): Pick<RaftStatus, "id" | "commit" | "membership" | "peers">;
+  };
 }
 
 /** The duties of one period of leadership. */

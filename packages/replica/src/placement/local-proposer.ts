@@ -1,9 +1,10 @@
 /** Submits background commands to a replica on this node, one at a time. */
 import { ByteWriter } from "@kqueuey/base";
+import type { EngineReply } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { Replica } from "../replica.ts";
 
-/** Submits one command at a time. It ignores the outcome, because its caller rereads the state and tries again. */
+/** Submits one command at a time. It reports no failure, because its caller rereads the state and tries again. */
 export class LocalProposer {
   #isBusy = false;
 
@@ -13,12 +14,17 @@ export class LocalProposer {
   }
 
   /** Submits the command that `encode` writes. It is never forwarded to another node. */
-  submit(replica: Pick<Replica, "submit">, encode: (writer: ByteWriter) => void): void {
+  submit(
+    replica: Pick<Replica, "submit">,
+    encode: (writer: ByteWriter) => void,
+    applied?: () => void,
+  ): void {
     const writer = new ByteWriter();
     encode(writer);
     this.#isBusy = true;
-    const reply = (): void => {
+    const reply = (result: EngineReply): void => {
       this.#isBusy = false;
+      if (result.kind === "outcome" && result.outcome.kind === "done") applied?.();
     };
     const ticket: Ticket = { reply, cancelled: false, origin: 0, receive: 0 };
     replica.submit(ticket, { kind: "command", command: writer.take() });

@@ -4,7 +4,7 @@
  */
 import type { GroupId, MonotonicMs, Term } from "@kqueuey/base";
 import { encodeSetLayout, GROUPS_LEVEL } from "@kqueuey/queue";
-import type { NodeConfig } from "../api/node-config.ts";
+import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
 import type { Replica } from "../replica.ts";
 import { ClusterObserver, type ClusterObserverDeps } from "./cluster-observer.ts";
 import type { ClusterView } from "./cluster-view.ts";
@@ -33,6 +33,7 @@ export interface PlacementControllerDeps extends ClusterObserverDeps, PlannerSet
 export class PlacementController {
   readonly settings: PlannerSettingsWriter;
   readonly #deps: PlacementControllerDeps;
+  readonly #events: Pick<NodeEvents, "log">;
   readonly #handOverAfterMs: number;
   readonly #observer: ClusterObserver;
   readonly #proposer = new LocalProposer();
@@ -40,7 +41,12 @@ export class PlacementController {
   #view: ClusterView | undefined;
   #nextRunMs = 0;
 
-  constructor(config: Pick<NodeConfig, "placement">, deps: PlacementControllerDeps) {
+  constructor(
+    config: Pick<NodeConfig, "placement">,
+    deps: PlacementControllerDeps,
+    events: Pick<NodeEvents, "log">,
+  ) {
+    this.#events = events;
     this.#deps = deps;
     this.settings = new PlannerSettingsWriter(deps);
     this.#handOverAfterMs = config.placement?.handOverAfterMs ?? HAND_OVER_AFTER_MS;
@@ -70,8 +76,7 @@ export class PlacementController {
     if (!metadata.isServing) return;
     if (!this.#proposer.isBusy) this.#writeLayout(metadata, layout, view);
     // The first layout must count the voters before any of them is demoted.
-    const step = layout.version > 0 ? nextVoterStep(layout, view) : undefined;
-    if (step !== undefined) metadata.raft.changeMembership([{ kind: step.kind, id: step.node }]);
+    if (layout.version > 0) this.#changeVoters(metadata, layout, view);
   }
 
   /** Returns the plan according to the latest observation, or undefined if the cluster has no data groups. */
@@ -101,11 +106,41 @@ export class PlacementController {
     }
     if (steps.length === 0 && layout.version > 0) return;
     const stored = encodeLayout({ ...next, version: layout.version + 1 });
-    this.#proposer.submit(metadata, (writer) => encodeSetLayout(writer, stored));
+    this.#proposer.submit(
+      metadata,
+      (writer) => encodeSetLayout(writer, stored),
+      () => {
+        for (const step of steps) this.#events.log("info", "placement.changed", logFields(step));
+      },
+    );
+  }
+
+  #changeVoters({ raft }: Replica, layout: Layout, view: ClusterView): void {
+    const step = nextVoterStep(layout, view);
+    if (step === undefined || !raft.changeMembership([{ kind: step.kind, id: step.node }]).ok)
+      return;
+    const fields = { step: step.kind, group: METADATA_GROUP, target: step.node };
+    this.#events.log("info", "placement.changed", fields);
   }
 }
 
 function initialLayout({ raft, isNewCluster }: Replica): Layout {
   const voters = raft.membership.membership.members.filter(({ role }) => role !== "learner");
   return firstLayout(voters.length, isNewCluster);
+}
+
+function logFields(step: LayoutStep): Readonly<Record<string, string | number>> {
+  const fields = { step: step.kind, group: step.group };
+  switch (step.kind) {
+    case "move":
+      return { ...fields, from: step.from ?? "none", to: step.to ?? "none", reason: step.reason };
+    case "found":
+      return { ...fields, nodes: step.nodes.join(",") };
+    case "prefer":
+      return { ...fields, target: step.node };
+    case "activate":
+    case "abandon":
+    case "confirm":
+      return fields;
+  }
 }

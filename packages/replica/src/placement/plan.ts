@@ -104,7 +104,7 @@ function describeStep(step: LayoutStep): PlanStep[] {
 }
 
 /** Returns the view after a change of group 0's voters. */
-export function afterVoterStep(view: ClusterView, step: VoterStep): ClusterView {
+function afterVoterStep(view: ClusterView, step: VoterStep): ClusterView {
   const nodes = new Map(view.nodes);
   const node = nodes.get(step.node);
   const role = step.kind === "promote" ? "voter" : "learner";
@@ -113,7 +113,7 @@ export function afterVoterStep(view: ClusterView, step: VoterStep): ClusterView 
 }
 
 /** Returns the view after every group that has a leader, or is being founded, has reached its placement. */
-export function afterCompletion(view: ClusterView, layout: Layout): ClusterView {
+function afterCompletion(view: ClusterView, layout: Layout): ClusterView {
   const groups = new Map(view.groups);
   for (const placement of layout.groups) {
     const { id, epoch, nodes, state } = placement;

@@ -1,8 +1,6 @@
 /** Reads and writes the replicated settings that hold each node's zone (its failure domain). */
+import { ZONES } from "@kqueuey/replica";
 import type { ClusterSettings } from "./cluster-settings.ts";
-
-/** The prefix of the setting names. The node id follows it. */
-const ZONES = "zones/";
 
 /** Returns the registered zone of a node, or "" if it has none. */
 export function zoneOf(settings: Pick<ClusterSettings, "get">, id: number): string {

@@ -1,0 +1,231 @@
+/** Tests the planner's rules on a model cluster. */
+import { groupId, nodeId } from "@kqueuey/base";
+import { describe, expect, test } from "vitest";
+import {
+  DEAD,
+  DOWN,
+  PlacementModel,
+  STALLED,
+  type Step,
+  settledModel,
+  UP,
+} from "../../test/placement-model.ts";
+import { describePlan } from "./plan.ts";
+import { firstLayout } from "./planner.ts";
+import { applyStep, type MoveStep } from "./steps.ts";
+
+function movesOf(steps: readonly Step[]): MoveStep[] {
+  return steps.filter((step) => step.kind === "move");
+}
+
+/** Returns four settled nodes in which group 1, on nodes 1, 2 and 3, has just been told to move from 3 to 4. */
+function movingModel(): PlacementModel {
+  const model = settledModel("abcd");
+  const move = { group: groupId(1), from: nodeId(3), to: nodeId(4), reason: "balance" } as const;
+  model.layout = applyStep(model.layout, { kind: "move", ...move });
+  return model;
+}
+
+describe("founding", () => {
+  test.each([
+    [1, true, 3],
+    [4, true, 3],
+    [5, true, 5],
+    [9, true, 5],
+    [1, false, 3],
+    [4, false, 4],
+    [7, false, 7],
+  ])("%i voters (new cluster: %s) get replication factor %i", (voters, isNew, replicas) => {
+    expect(firstLayout(voters, isNew).replicas).toBe(replicas);
+  });
+
+  test.each([
+    ["aaa", 3],
+    ["aaaa", 3],
+    ["abcde", 5],
+    ["abcdefg", 5],
+    ["abcabcabc", 3],
+    ["abcdefghi", 5],
+  ])("nodes in zones %s found all groups at once and need no move", (zones, replicas) => {
+    const model = new PlacementModel(zones, replicas);
+    expect(model.plan().filter(({ kind }) => kind === "found")).toHaveLength(zones.length);
+    expect(new Set(model.converge().map(({ kind }) => kind))).toEqual(new Set(["activate"]));
+    expect(new Set(model.counts(1))).toEqual(new Set([1]));
+  });
+
+  test("a group is not active until it has applied its placement, which follows the secret and the level", () => {
+    const model = new PlacementModel("a");
+    model.plan();
+    model.progress();
+    for (const [id, group] of model.groups) model.groups.set(id, { ...group, epoch: 0 });
+    expect(model.plan()).toEqual([]);
+    model.progress();
+    expect(model.plan()).toEqual([{ kind: "activate", group: 1 }]);
+  });
+
+  test("a group whose founder restarts is abandoned, and its id is not used again", () => {
+    const model = new PlacementModel("abc");
+    model.plan();
+    model.set(2, { boot: 2 });
+    expect(model.plan()).toMatchObject([
+      { kind: "abandon", group: 2 },
+      { kind: "found", group: 4, founder: { node: 2, boot: 2 } },
+    ]);
+  });
+
+  test("no group is founded with fewer replicas while a node is down", () => {
+    const model = new PlacementModel("abc");
+    model.plan();
+    model.set(3, DEAD);
+    model.converge();
+    expect(model.layout.groups).toEqual([]);
+  });
+});
+
+describe("moving replicas", () => {
+  test("a single node that grows to nine in three zones ends with three replicas and one leader on each", () => {
+    const model = settledModel("a");
+    for (const zone of "bcabcabc") model.add(zone);
+    model.converge();
+    expect(model.counts()).toEqual(new Array(9).fill(3));
+    expect(model.counts(1)).toEqual(new Array(9).fill(1));
+  });
+
+  test("a node loses its replicas only when it is dead, and one copy at a time goes to each other node", () => {
+    const model = settledModel("aaaaa");
+    model.set(5, STALLED);
+    expect(model.converge()).toEqual([]);
+    model.set(5, DEAD);
+    const targets = movesOf(model.plan()).map(({ to }) => to);
+    expect(targets.length).toBeGreaterThan(1);
+    expect(new Set(targets).size).toBe(targets.length);
+    model.converge();
+    expect(model.counts()[4]).toBe(0);
+  });
+
+  test("a dead node keeps its place while no node with free space can replace it", () => {
+    const model = settledModel("abcd");
+    model.set(4, { isFull: true });
+    model.set(3, DEAD);
+    model.converge();
+    expect(model.placement(1).nodes).toEqual([1, 2, 3]);
+  });
+
+  test("a group without a quorum keeps its placement", () => {
+    const model = settledModel("abcde");
+    model.set(1, DEAD);
+    model.set(2, DEAD);
+    model.converge();
+    expect(model.placement(1)).toMatchObject({ epoch: 1, nodes: [1, 2, 3] });
+  });
+
+  test.each([
+    ["stays down", STALLED],
+    ["runs out of space", { isFull: true }],
+  ])("a move is cancelled if its target %s", (_, state) => {
+    const model = movingModel();
+    model.set(4, state);
+    expect(model.plan()).toMatchObject([{ kind: "move", from: 4, to: 3, reason: "cancel" }]);
+    model.converge();
+    expect(model.placement(1)).toMatchObject({ nodes: [1, 2, 3], leaving: [] });
+  });
+
+  test("a removal is not confirmed by a report from before the group knew of it", () => {
+    const model = movingModel();
+    model.progress();
+    model.set(4, STALLED);
+    // The group has not added node 4 yet, but its placement still tells it to.
+    model.plan();
+    expect(model.placement(1).leaving).toEqual([4]);
+  });
+
+  test("a removal is confirmed only when the node has left, with an incarnation that covers its replica", () => {
+    const model = movingModel();
+    const isMember = (): boolean =>
+      model.groups.get(groupId(1))?.membership.members.some(({ id }) => id === 3) === true;
+    for (; isMember(); model.progress()) expect(model.plan()).toEqual([]);
+    expect(model.plan()[0]).toEqual({ kind: "confirm", group: 1, lastIncarnation: 4 });
+  });
+
+  test("a drained node keeps its replicas and leads nothing, until the drain is undone", () => {
+    const model = settledModel("abcd");
+    model.set(2, { isDrained: true });
+    expect(movesOf(model.converge())).toEqual([]);
+    expect(model.counts(1)[1]).toBe(0);
+    model.set(2, { isDrained: false });
+    model.converge();
+    expect(model.counts(1)).toEqual([1, 1, 1, 1]);
+  });
+
+  test.each(["abc", "abcd"])("a leaving node of %s is emptied", (zones) => {
+    const model = settledModel(zones);
+    model.set(1, { isLeaving: true });
+    model.converge();
+    expect(
+      model.layout.groups.flatMap(({ nodes, leaving }) => [...nodes, ...leaving]),
+    ).not.toContain(1);
+  });
+
+  test("a stopped planner finishes its move and founds groups, but starts no other move", () => {
+    const model = movingModel();
+    model.layout = { ...model.layout, isStopped: true };
+    model.add("e");
+    expect(
+      model
+        .converge()
+        .map(({ kind }) => kind)
+        .sort(),
+    ).toEqual(["activate", "confirm", "found"]);
+  });
+});
+
+describe("the voters of group 0", () => {
+  test("nine founders keep five voters, spread over the zones and including the leader", () => {
+    expect(settledModel("aaaaabbcc").voters).toEqual([1, 2, 6, 7, 8]);
+  });
+
+  test("an upgraded cluster keeps seven voters until the replication factor is lowered", () => {
+    const model = settledModel("abcdefg", 7);
+    expect(model.voters).toHaveLength(7);
+    model.layout = { ...model.layout, replicas: 3 };
+    model.converge();
+    expect(model.voters).toHaveLength(5);
+  });
+
+  test("a learner is promoted before a dead voter is demoted", () => {
+    const model = settledModel("abcdef");
+    const changes = (): Step[] => model.converge().filter((step) => !("group" in step));
+    model.set(2, DOWN);
+    expect(changes()).toEqual([]);
+    model.set(2, DEAD);
+    expect(changes()).toEqual([
+      { kind: "promote", node: 6 },
+      { kind: "demote", node: 2 },
+    ]);
+    model.set(2, UP);
+    expect(changes()).toEqual([]);
+  });
+});
+
+describe("the plan", () => {
+  test("lists the move in progress", () => {
+    const { layout, view } = movingModel();
+    expect(describePlan(layout, view).running).toEqual([
+      { kind: "move", group: 1, from: 3, to: 4 },
+    ]);
+  });
+
+  test("predicts the steps that a stopped planner takes when it is resumed", () => {
+    const model = settledModel("abc");
+    model.layout = { ...model.layout, isStopped: true };
+    for (const zone of "abc") model.add(zone);
+    model.converge();
+    const { next, running } = describePlan(model.layout, model.view);
+    model.layout = { ...model.layout, isStopped: false };
+    const taken = model.converge().filter(({ kind }) => kind !== "confirm");
+    expect(running).toEqual([]);
+    expect(next.map(({ kind }) => kind)).toEqual(taken.map(({ kind }) => kind));
+    expect(next.filter(({ kind }) => kind === "move")).toEqual(movesOf(taken));
+    expect(describePlan(model.layout, model.view).next).toEqual([]);
+  });
+});
