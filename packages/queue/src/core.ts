@@ -13,6 +13,7 @@ import { PagePool } from "./pages/page-pool.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
 import { ChainHash } from "./snapshot/chain-hash.ts";
 import { MARK, type Unit, UnitTracker } from "./snapshot/units.ts";
+import { TransferState } from "./transfer/transfer-state.ts";
 
 /** Accumulates counts of bodies per log entry. Consecutive additions for the same entry are merged into one pair. */
 export class BodyCounts {
@@ -55,12 +56,13 @@ export const STEP = {
   purge: 10,
   replay: 11,
   reject: 12,
-  accept: 13,
-  drop: 14,
+  deliver: 13,
+  leaveOutbox: 14,
   session: 15,
   redrive: 16,
   task: 17,
   layout: 18,
+  ship: 28,
 } as const;
 
 /** The state of the queues of one Raft group. Fields that are marked "not replicated" may differ between replicas. */
@@ -110,6 +112,7 @@ export class Core {
   readonly requests: RequestLedger = new RequestLedger(this.units, () => this.takeUnit());
   readonly catalogue: Catalogue = new Catalogue(this.units);
   readonly moves: MoveTaskTable = new MoveTaskTable(this.units);
+  readonly transfers: TransferState = new TransferState();
   /** Pages of purged messages whose memory has not been freed yet. Not replicated. */
   purgedPages: QueuePage[] = [];
   readonly addedBodies: BodyCounts = new BodyCounts();
@@ -153,6 +156,7 @@ export class Core {
     this.queueChanges += 1;
     this.queues.delete(queue.id);
     this.moves.remove(queue.id);
+    this.transfers.goneTargets.delete(queue.id);
     this.queueOrder.splice(this.queueOrder.indexOf(queue.id), 1);
     this.rememberDeleted(queue.id);
   }

@@ -34,11 +34,9 @@ export {
   readPlainRecord,
 } from "./commands/body-record.ts";
 export type {
-  AcceptCommand,
   CancelMoveCommand,
   CommandKind,
   CreateQueueCommand,
-  DropOutboxCommand,
   FailCommand,
   FifoMessage,
   GroupedMessage,
@@ -68,12 +66,10 @@ export {
   SENDS,
 } from "./commands/command.ts";
 export {
-  encodeAccept,
   encodeCancelMove,
   encodeConfirmQueue,
   encodeCreateQueue,
   encodeDeleteQueue,
-  encodeDropOutbox,
   encodeExtend,
   encodeFail,
   encodeForgetQueue,
@@ -116,7 +112,6 @@ export {
 } from "./commands/message-id.ts";
 export { messageIdBytes } from "./commands/message-id-inverse.ts";
 export type {
-  AcceptedOutcome,
   CatalogueState,
   DoneOutcome,
   GrantedOutcome,
@@ -148,6 +143,13 @@ export {
   RECEIPT_PART_BYTES,
 } from "./commands/receipt.ts";
 export { encodeConfirmSync, encodeSyncQueue } from "./commands/sync-commands.ts";
+export {
+  DELIVERY,
+  encodeDeliver,
+  encodeRecall,
+  encodeSettleShipment,
+  encodeShip,
+} from "./commands/transfer-commands.ts";
 export type { ArchivedGeneration } from "./dedup/archived-generation.ts";
 export { KEY_BYTES } from "./dedup/key-index.ts";
 export { asKeyHash, withContent } from "./dedup/request-hash.ts";
@@ -169,6 +171,7 @@ export {
   MOVE_TASKS_MAX,
   MOVES_RUNNING_MAX,
   SESSION_WINDOW,
+  SHIPMENT_MESSAGES_MAX,
 } from "./limits.ts";
 export { QueueMachine } from "./machine.ts";
 export {
@@ -184,7 +187,6 @@ export type { ExplainView } from "./operations/explain-view.ts";
 export type { GrantOfRequest } from "./operations/grant-view.ts";
 export { leasesOf } from "./operations/grant-view.ts";
 export type { Backlog, QueueLoad, QueueStats } from "./operations/load-view.ts";
-export type { OutboxMessage } from "./operations/outbox-view.ts";
 export type { MessageState, MessageView, PeekOrder, PeekView } from "./operations/peek-view.ts";
 export { MESSAGE_STATES, PEEK_ORDERS } from "./operations/peek-view.ts";
 export type { QueueView } from "./operations/queue-view.ts";
@@ -196,3 +198,9 @@ export {
   readQueueCounts,
 } from "./snapshot/queue-counts.ts";
 export type { CheckpointPart, CheckpointUnit } from "./snapshot/units.ts";
+export type {
+  Lane,
+  OutboxMessage,
+  QueueWhereabouts,
+  TransferView,
+} from "./transfer/transfer-view.ts";

@@ -25,6 +25,7 @@ import { STATE } from "./pages/page.ts";
 import { NO_REFERENCE, referenceTo } from "./pages/page-pool.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
 import { CheckpointLoader } from "./snapshot/snapshot.ts";
+import { setShipped } from "./transfer/outbox.ts";
 
 let store: UnitStore | undefined;
 
@@ -94,7 +95,7 @@ describe("machine invariants", () => {
     expect(findViolation(core)).toBeUndefined();
     // Returned messages re-enter the outbox without a new lease, so outbox numbers may exceed the token counter.
     const queue = queueOf(core, OUTBOX);
-    queue.outboxFirst += 100;
+    queue.nextOutboxNumber += 100;
     for (const { page, slot } of all(core, OUTBOX, "outbox"))
       page.setLease(slot, {
         token: page.token(slot) + 100,
@@ -212,15 +213,23 @@ describe("queue invariants", () => {
     ["delayed is 2, counted 1", (core) => (queueOf(core, PLAIN).delayed += 1)],
     ["outbox is 3, counted 2", (core) => (queueOf(core, OUTBOX).outbox += 1)],
     [
-      "the outbox list does not match the outbox count",
-      (core) => queueOf(core, OUTBOX).outboxSequences.push(1),
+      "the outbox lanes do not match the outbox count",
+      (core) => queueOf(core, OUTBOX).lanes?.get(9)?.remove(1),
     ],
-    ["message 77 is not in the outbox", (core) => (queueOf(core, OUTBOX).outboxSequences[0] = 77)],
+    ["message 77 is not in the outbox", (core) => queueOf(core, OUTBOX).lanes?.get(9)?.push(77)],
     [
-      "message 2 has the wrong outbox number",
-      (core) => queueOf(core, OUTBOX).outboxSequences.reverse(),
+      "message 1 has the wrong outbox number",
+      (core) => queueOf(core, OUTBOX).lanes?.get(9)?.push(1),
     ],
-    ["message 2 is not in the outbox", (core) => (queueOf(core, FIFO).outboxSequences[0] = 2)],
+    ["message 2 is not in the outbox", (core) => queueOf(core, FIFO).lanes?.get(9)?.push(2)],
+    [
+      "the count of moves in the outbox is wrong",
+      (core) => (queueOf(core, OUTBOX).outboxMoves += 1),
+    ],
+    [
+      "disagrees with the shipments in flight",
+      (core) => setShipped(core, first(core, OUTBOX, "outbox"), true),
+    ],
   ])("the queue check reports: %s", (...violation) => expectReported((core) => core, violation));
 
   it.each<[keyof typeof STATE, number]>([

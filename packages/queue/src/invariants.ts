@@ -10,6 +10,7 @@ import { COUNT_IN_TABLE } from "./pages/lease-plane.ts";
 import { FLAG_LEASE, STATE } from "./pages/page.ts";
 import { acceptsMessages, stateName } from "./pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
+import { checkTransfers } from "./transfer/transfer-invariants.ts";
 
 /** Returns a description of the first violated invariant, or undefined if all hold. */
 export function findViolation(core: Core): string | undefined {
@@ -30,8 +31,8 @@ export function findViolation(core: Core): string | undefined {
   if (core.purgedPages.length === 0 && core.wheel.size !== timed) {
     return `the timing wheel holds ${core.wheel.size} messages, but ${timed} are leased or delayed`;
   }
-  const moves = checkMoves(core);
-  if (moves !== undefined) return moves;
+  const moving = checkMoves(core) ?? checkTransfers(core);
+  if (moving !== undefined) return moving;
   const next = core.wheel.nextDeadline();
   if (next !== undefined && core.wheel.size === 0) return "the empty timing wheel has a deadline";
   return undefined;
@@ -109,17 +110,6 @@ function checkCounters(queue: QueueState, count: Count): string | undefined {
   if (count.delayed !== queue.delayed)
     return `delayed is ${queue.delayed}, counted ${count.delayed}`;
   if (count.outbox !== queue.outbox) return `outbox is ${queue.outbox}, counted ${count.outbox}`;
-  if (queue.outboxSequences.length - queue.outboxHead !== queue.outbox)
-    return "the outbox list does not match the outbox count";
-  for (let i = 0; i < queue.outbox; i++) {
-    const sequence = queue.outboxSequences[queue.outboxHead + i] ?? 0;
-    const page = queue.find(sequence);
-    const slot = sequence - (page?.firstSequence ?? 0);
-    if (page === undefined || page.state(slot) !== STATE.outbox)
-      return `message ${sequence} is not in the outbox`;
-    if (page.token(slot) !== queue.outboxFirst + i)
-      return `message ${sequence} has the wrong outbox number`;
-  }
   return undefined;
 }
 
@@ -176,7 +166,9 @@ function checkSlot(core: Core, page: QueuePage, slot: number): string | undefine
   if (page.enqueuedSecond(slot) < page.oldestSecond) return "is older than its page's lower bound";
   if (page.oldestSecond < queue.oldestSecond) return "is older than its queue's lower bound";
   if ((page.flags(slot) & FLAG_LEASE) === 0) return undefined;
-  if (page.receiveCount(slot) < 1) return "has a lease but a receive count of 0";
+  // An outbox message uses the lease words even if it was never received.
+  if (state !== STATE.outbox && page.receiveCount(slot) < 1)
+    return "has a lease but a receive count of 0";
   if (page.receivesHere(slot) < 0) return "has a lower receive count than on arrival";
   if (state !== STATE.outbox && page.token(slot) >= queue.nextToken)
     return "has a fencing token that has not been issued";

@@ -66,8 +66,10 @@ export const IDEMPOTENCY_BYTES_MAX: number = 64 * 1024 * 1024;
  * limit.
  */
 export const IDEMPOTENCY_BYTES_NARROW: number = 16 * 1024 * 1024;
-/** The maximum number of source queues in other Raft groups from which one queue accepts messages. */
-export const ACCEPT_SOURCES_MAX = 4_096;
+/** The maximum number of messages in one shipment to another Raft group. */
+export const SHIPMENT_MESSAGES_MAX = 500;
+/** A move task pauses while this many moved messages wait in its queue's outbox. */
+export const OUTBOX_MOVES_MAX = 2_048;
 /** The number of deleted queue ids that are kept, so that a late duplicate of their creation is rejected. */
 export const DELETED_QUEUES_MAX = 1_024;
 /** The number of move tasks that are kept per queue, including the running one. */

@@ -50,13 +50,13 @@ import {
   viewLoads,
   viewStats,
 } from "./operations/load-view.ts";
-import { type OutboxMessage, viewOutbox } from "./operations/outbox-view.ts";
 import { type PeekOptions, type PeekView, peek } from "./operations/peek-view.ts";
 import { type QueueView, viewQueue } from "./operations/queue-view.ts";
 import { forEachLiveBody, visitLiveBodies } from "./pages/live-bodies.ts";
 import { type MemoryView, measureMemory } from "./pages/memory.ts";
 import { CheckpointLoader, HeaderUnit } from "./snapshot/snapshot.ts";
 import type { CheckpointPart } from "./snapshot/units.ts";
+import { TransferView } from "./transfer/transfer-view.ts";
 
 /** The number of purged pages that are freed after each entry. */
 const SWEEP_PAGES_PER_ENTRY = 4;
@@ -65,6 +65,8 @@ const SWEEP_PAGES_PER_ENTRY = 4;
 export class QueueMachine {
   /** The queues whose messages are in data groups. Raft group 0 only. */
   readonly remoteQueues: RemoteQueuesView;
+  /** The outboxes, and the streams to and from other Raft groups. */
+  readonly transfers: TransferView;
   readonly #core: Core;
   readonly #call: Call = new Call();
   readonly #header: HeaderUnit;
@@ -78,6 +80,7 @@ export class QueueMachine {
     this.#core = new Core(options.group, options.sparseSlots);
     this.#header = new HeaderUnit(this.#core);
     this.remoteQueues = new RemoteQueuesView(this.#core.catalogue);
+    this.transfers = new TransferView(this.#core);
   }
 
   /**
@@ -405,20 +408,6 @@ export class QueueMachine {
     const key: Key = new Uint32Array(KEY_WORDS);
     readKey(attempt, 0, key);
     return fifo?.attempts.find(key, this.#core.now) !== undefined;
-  }
-
-  /**
-   * Returns up to `limit` messages from the front of a queue's outbox: the dead letters in transit to another Raft
-   * group.
-   */
-  outbox(queueId: QueueId, limit: number): readonly OutboxMessage[] {
-    return viewOutbox(this.#core, queueId, limit);
-  }
-
-  /** Returns the ids of the queues with a non-empty outbox, ascending. */
-  queuesWithOutbox(): readonly QueueId[] {
-    const { queueOrder, queues } = this.#core;
-    return queueOrder.filter((id) => (queues.get(id)?.outbox ?? 0) > 0);
   }
 
   /** Returns a queue's recent move tasks, newest first, or undefined if the queue does not exist. */

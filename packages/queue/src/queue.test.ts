@@ -21,8 +21,7 @@ function standard(): QueueState {
   queue.nextSequence = 2 ** 48 - 1;
   queue.nextToken = 2 ** 47;
   [queue.available, queue.inFlight, queue.delayed, queue.outbox] = [1, 20, 300, 4_000];
-  queue.outboxFirst = 2 ** 52;
-  queue.acceptedThrough.set(9, 2 ** 50).set(3, 1);
+  queue.nextOutboxNumber = 2 ** 52;
   return queue;
 }
 
@@ -60,25 +59,16 @@ describe("the checkpoint unit of a queue", () => {
     if (decoded === undefined) throw new Error("the unit was rejected");
     expect(bytesOf(decoded)).toEqual(bytes);
     const { name, placement, extra, tags, createdAtMs, modifiedAtMs, stored } = queue;
-    const { nextSequence, nextToken, outboxFirst, acceptedThrough } = queue;
+    const { nextSequence, nextToken, nextOutboxNumber } = queue;
     const texts = { name, placement, extra, tags, createdAtMs, modifiedAtMs, stored, purgedAtMs };
     expect(decoded).toMatchObject({
       ...texts,
       nextSequence,
       nextToken,
-      outboxFirst,
-      acceptedThrough,
+      nextOutboxNumber,
     });
     expect(decoded.stored).toBe(4_321);
     expect(decoded.fifo?.nextTicket).toBe(queue.fifo && 77);
-  });
-
-  it("a checkpointed queue that has accepted messages from more than 4,096 source queues is rejected", () => {
-    const queue = standard();
-    for (let source = 1; source <= 4_096; source++) queue.acceptedThrough.set(source, source);
-    expect(read(bytesOf(queue))?.acceptedThrough.size).toBe(4_096);
-    queue.acceptedThrough.set(4_097, 1);
-    expect(read(bytesOf(queue))).toBeUndefined();
   });
 
   it.each<[string, (queue: QueueState) => void]>([
@@ -97,7 +87,7 @@ describe("the checkpoint unit of a queue", () => {
     [
       "outbox number",
       (queue) => {
-        queue.outboxFirst = 0;
+        queue.nextOutboxNumber = 0;
       },
     ],
     [
@@ -149,7 +139,7 @@ describe("QueueState", () => {
     const queue = new QueueState(ID);
     queue.countsInTable.set(1, 70).set(2, 70);
     queue.failures.set(1, "a time-out");
-    queue.outboxSequences.push(1, 2, 3);
+    queue.outbox = 3;
     const tables = 16 + 2 * 64 + 384 + 3 * 8;
     expect(queue.tableBytes).toBe(tables);
     queue.fifo = new FifoState(core, ID);

@@ -14,12 +14,12 @@ import type { UnitDeps } from "./dedup/window-log.ts";
 import type { ExpiryRecord } from "./expiry-record.ts";
 import type { QueueId } from "./ids.ts";
 import { ID_END } from "./ids.ts";
-import { ACCEPT_SOURCES_MAX } from "./limits.ts";
 import type { FairState } from "./order/fair-state.ts";
 import { FifoState } from "./order/fifo-state.ts";
 import type { Page } from "./pages/page.ts";
 import { PageList } from "./pages/page-list.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "./snapshot/units.ts";
+import type { OutboxLane } from "./transfer/outbox-lane.ts";
 
 const QUEUE_UNIT_VERSION = 1;
 /**
@@ -68,16 +68,12 @@ export class QueueState implements Unit {
   inFlight = 0;
   delayed = 0;
   outbox = 0;
-  /**
-   * The outbox is the list of dead letters in transit to another Raft group, numbered consecutively. This is the number
-   * of its first message. The next message added gets `outboxFirst + outbox`.
-   */
-  outboxFirst = 1;
-  /** The sequence numbers of the outbox messages in order. The first `outboxHead` elements have been removed. */
-  outboxSequences: number[] = [];
-  outboxHead = 0;
-  /** The highest outbox number accepted from each source queue in another Raft group. */
-  readonly acceptedThrough: Map<number, number> = new Map();
+  /** The number of the next message that enters the outbox, which holds the messages in transit to other Raft groups. */
+  nextOutboxNumber = 1;
+  /** The outbox messages by target queue. Derived from the pages. */
+  lanes: Map<number, OutboxLane> | undefined = undefined;
+  /** The number of outbox messages that move tasks put there. Derived from the pages. */
+  outboxMoves = 0;
   /** Receive counts of 63 and more, by sequence number. */
   readonly countsInTable: Map<number, number> = new Map();
   /** The last failure reason of each failed message, by sequence number. */
@@ -114,10 +110,11 @@ export class QueueState implements Unit {
 
   /** The size in bytes of the queue's lookup structures. The sizes of map entries are estimates. */
   get tableBytes(): number {
-    const { length } = this.outboxSequences;
     const counts =
       this.countsInTable.size * TABLE_ENTRY_BYTES + this.failures.size * FAILURE_ENTRY_BYTES;
-    return this.pages.bytes + length * 8 + counts + (this.fifo?.bytes ?? this.fair?.bytes ?? 0);
+    return (
+      this.pages.bytes + this.outbox * 8 + counts + (this.fifo?.bytes ?? this.fair?.bytes ?? 0)
+    );
   }
 
   /** The retention period, rounded up to whole seconds. */
@@ -154,13 +151,8 @@ export class QueueState implements Unit {
     writer.u48(this.inFlight);
     writer.u48(this.delayed);
     writer.u48(this.outbox);
-    writer.u53(this.outboxFirst);
-    const sources = [...this.acceptedThrough.keys()].sort((a, b) => a - b);
-    writer.u16(sources.length);
-    for (const source of sources) {
-      writer.u48(source);
-      writer.u53(this.acceptedThrough.get(source) ?? 0);
-    }
+    writer.u53(this.nextOutboxNumber);
+    writer.u16(0); // Reserved.
     if (this.fifo !== undefined) writer.u48(this.fifo.nextTicket);
     if (this.purgedAtMs !== undefined) writer.u48(this.purgedAtMs);
     if (this.synced === undefined) return;
@@ -200,12 +192,8 @@ export function decodeQueue(
   queue.inFlight = reader.u48();
   queue.delayed = reader.u48();
   queue.outbox = reader.u48();
-  queue.outboxFirst = reader.u53();
-  const sources = reader.u16();
-  if (sources > ACCEPT_SOURCES_MAX) return undefined;
-  for (let i = 0; i < sources; i++) {
-    queue.acceptedThrough.set(reader.u48(), reader.u53());
-  }
+  queue.nextOutboxNumber = reader.u53();
+  if (reader.u16() !== 0) return undefined;
   if ((version === FIFO_QUEUE_UNIT_VERSION) !== (queue.attributes.fifo !== undefined)) {
     return undefined;
   }
@@ -216,7 +204,7 @@ export function decodeQueue(
   }
   if (isPurged) queue.purgedAtMs = reader.u48();
   if (isSynced) queue.synced = decodeSynced(reader);
-  if (queue.nextSequence === 0 || queue.nextToken === 0 || queue.outboxFirst === 0)
+  if (queue.nextSequence === 0 || queue.nextToken === 0 || queue.nextOutboxNumber === 0)
     return undefined;
   return reader.ok && reader.remaining === 0 ? queue : undefined;
 }

@@ -12,6 +12,7 @@ import {
   WALL_AHEAD_MS,
 } from "./driver.ts";
 import { ALL, EMPTY, FULL, filled, HOUR, leasesOf, populatedDriver, send } from "./fixtures.ts";
+import { arriving, deliver, itemsOf, recall } from "./transfer-commands.ts";
 
 describe("checkpoints", () => {
   it("no checkpoint unit exceeds 64 KiB", () => {
@@ -39,14 +40,7 @@ describe("checkpoints", () => {
 
   it("commands that change nothing add no unit to an incremental checkpoint", () => {
     const driver = new Driver();
-    const accept: TestCommand = {
-      op: "accept",
-      queue: 2,
-      source: 50,
-      outboxSequence: 1,
-      origin: [50, 1],
-      ...{ count: 0, firstReceived: 0, ageMs: 0, size: 1 },
-    };
+    const accept = deliver(1, arriving(2));
     const create: TestCommand = { op: "create", queue: 1, attributes: {} };
     const confirm: TestCommand = { op: "confirm", queue: 1 };
     const reserve: TestCommand = { op: "reserve", name: "orders" };
@@ -56,7 +50,7 @@ describe("checkpoints", () => {
     const noOps: readonly TestCommand[] = [
       ...[accept, create, reserve, confirm],
       { op: "receive", queue: 1, limit: 1 },
-      { op: "dropOutbox", queue: 1, through: 9, disposition: "accepted" },
+      recall(itemsOf(1, 9, 1)),
       { op: "cancelMove", queue: 1, task: 1 },
       { op: "set", queue: 1, attributes: {}, expected: new Map([["Policy", "all"]]) },
     ];

@@ -2,13 +2,11 @@
 import { ByteWriter, encodeUtf8, groupId, wallTime } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
-  encodeAccept,
   encodeBodyRecord,
   encodeCancelMove,
   encodeConfirmQueue,
   encodeCreateQueue,
   encodeDeleteQueue,
-  encodeDropOutbox,
   encodeExtend,
   encodeFail,
   encodeForgetQueue,
@@ -39,6 +37,7 @@ import {
   type TextChanges,
   type Texts,
 } from "../src/index.ts";
+import { encodeTransfer, type TransferCommand } from "./transfer-commands.ts";
 
 /** A request id: either a string, which is padded to form the hash, or a session with a sequence number. */
 export type TestRequest = string | { readonly session: number; readonly count: number } | undefined;
@@ -114,24 +113,7 @@ export type TestCommand = { readonly id?: TestRequest } & (
   | { readonly op: "openSession" }
   | { readonly op: "init"; readonly secret: number }
   | { readonly op: "raise"; readonly level: number }
-  | {
-      readonly op: "accept";
-      readonly queue: number;
-      readonly source: number;
-      readonly outboxSequence: number;
-      readonly origin: readonly [queue: number, sequence: number];
-      readonly count: number;
-      readonly firstReceived: number;
-      readonly ageMs: number;
-      readonly size: number;
-      readonly group?: string | undefined;
-    }
-  | {
-      readonly op: "dropOutbox";
-      readonly queue: number;
-      readonly through: number;
-      readonly disposition: "accepted" | "returned";
-    }
+  | TransferCommand
 );
 
 /** A stand-in for the CRC-32 function that the API layer supplies. */
@@ -224,20 +206,15 @@ export function encodeCommand(command: TestCommand): Uint8Array {
     case "fail":
       encodeLeases(command, requestId);
       break;
-    case "accept":
-      encodeAccepted(command, requestId);
+    case "ship":
+    case "deliver":
+    case "settleShipment":
+    case "recall":
+      encodeTransfer(writer, command, { record: recordOf, key: keyOf });
       break;
     case "startMove":
     case "cancelMove":
       encodeMove(command, requestId);
-      break;
-    case "dropOutbox":
-      encodeDropOutbox(writer, {
-        requestId,
-        queueId: queueId(command.queue),
-        throughSequence: command.through,
-        disposition: command.disposition,
-      });
       break;
     default:
       encodeAdministration(command, requestId);
@@ -291,26 +268,11 @@ function encodeLeases(
   else encodeRelease(writer, whole);
 }
 
-function encodeAccepted(
-  command: Extract<TestCommand, { readonly op: "accept" }>,
-  requestId: RequestId,
-): void {
+/** Returns the record for a body of `size` bytes. */
+export function recordOf(size: number): Uint8Array {
   const record = new ByteWriter();
-  encodeBodyRecord(record, bodyOf(command.size), sum32);
-  encodeAccept(writer, {
-    requestId,
-    queueId: queueId(command.queue),
-    sourceQueue: queueId(command.source),
-    outboxSequence: command.outboxSequence,
-    originQueue: queueId(command.origin[0]),
-    originSequence: sequence(command.origin[1]),
-    receiveCount: command.count,
-    firstReceivedMs: wallTime(command.firstReceived),
-    ageMs: command.ageMs,
-    record: record.take(),
-    groupKey:
-      command.group === undefined ? undefined : new Uint32Array(keyOf(command.group).buffer),
-  });
+  encodeBodyRecord(record, bodyOf(size), sum32);
+  return record.take();
 }
 
 type Administration = Extract<

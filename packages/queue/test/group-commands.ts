@@ -6,6 +6,8 @@ import { encodeSetLayout } from "../src/commands/command-encoders.ts";
 import { endHoldCommand, holdCommand } from "../src/commands/hold-commands.ts";
 import { encodeConfirmSync, encodeSyncQueue } from "../src/commands/sync-commands.ts";
 import { queueId } from "../src/ids.ts";
+import { encodeCommand } from "./commands.ts";
+import { arriving, deliver, itemsOf, recall, settle, ship } from "./transfer-commands.ts";
 
 /** Returns the bytes that `write` produces. */
 export function encoded(write: (writer: ByteWriter) => void): Uint8Array {
@@ -49,4 +51,10 @@ export const GROUP_COMMANDS: readonly Uint8Array[] = [
   confirmSync(1, 1),
   holdCommand(5, 250),
   endHoldCommand(5, logIndex(9)),
+  ...[
+    ship(1, itemsOf(1, 2, 3, 4)),
+    deliver(2, arriving(1, { group: "g", failure: "why" }), undefined),
+    settle(1, 0, 3),
+    recall(itemsOf(1, 2, 3)),
+  ].map(encodeCommand),
 ];

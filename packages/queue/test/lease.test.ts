@@ -5,6 +5,7 @@ import { queueId } from "../src/index.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
 import { Driver, resumed, WALL_AHEAD_MS, withMoreTokens } from "./driver.ts";
 import { filled } from "./fixtures.ts";
+import { itemsOf, recall } from "./transfer-commands.ts";
 
 const one = { size: 0 };
 
@@ -80,13 +81,12 @@ describe("fencing tokens", () => {
     driver.run([], 2_000);
     const other = twin(driver);
     for (const { machine } of [driver, other]) {
-      const outbox = machine.outbox(queueId(1), 10);
-      expect(outbox.map((message) => message.outboxSequence)).toEqual([1, 2, 3, 4, 5, 6]);
-      expect(outbox[0]).toMatchObject({ targetQueue: 9, targetGroup: 7 });
+      const outbox = [...machine.transfers.messages({ source: 1, target: 9 })];
+      expect(outbox.map((message) => message.sequence)).toEqual([1, 2, 3, 4, 5, 6]);
       expect(machine.checkInvariants()).toBeUndefined();
     }
-    driver.run([{ op: "dropOutbox", queue: 1, through: 3, disposition: "returned" }]);
-    other.run([{ op: "dropOutbox", queue: 1, through: 3, disposition: "returned" }]);
+    driver.run([recall(itemsOf(1, 9, 1, 2, 3))]);
+    other.run([recall(itemsOf(1, 9, 1, 2, 3))]);
     expect(observe(other, 8)).toEqual(observe(driver, 8));
   });
 });

@@ -1,11 +1,13 @@
 /** Tests the commands that the machine rejects because of a limit, a missing queue or the wrong Raft group. */
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it, vi } from "vitest";
+import { DELIVERY } from "../src/commands/transfer-commands.ts";
 import { queueId } from "../src/index.ts";
 import { GroupTable } from "../src/order/group-table.ts";
 import type { TestCommand } from "./commands.ts";
 import { Driver } from "./driver.ts";
 import { filled, send } from "./fixtures.ts";
+import { arriving, deliver } from "./transfer-commands.ts";
 
 const rejected = (reason: string): unknown => [expect.objectContaining({ reason })];
 
@@ -14,22 +16,6 @@ function sendFifo(group: string): TestCommand {
 }
 
 describe("the limits of the machine", () => {
-  it("a queue accepts messages from at most 4,096 source queues", () => {
-    const driver = filled(0);
-    const accept = (source: number, outboxSequence: number): TestCommand => {
-      const rest = { count: 0, firstReceived: 0, ageMs: 0, size: 0 };
-      return { op: "accept", queue: 1, source, outboxSequence, origin: [source, 1], ...rest };
-    };
-    driver.run(Array.from({ length: 4_096 }, (_, i) => accept(i + 2, 1)));
-    expect(driver.run([accept(5_000, 1)])).toEqual(rejected("limit-reached"));
-    expect(driver.run([accept(2, 1), accept(2, 2)])).toMatchObject([
-      { duplicate: true },
-      { duplicate: false },
-    ]);
-    expect(driver.machine.available(queueId(1))).toBe(4_097);
-    expect(driver.machine.chainHash).toBe("9c5280754d00f0ac");
-  });
-
   it("at most 100 move tasks run at a time", () => {
     const driver = filled(0);
     const queues = Array.from({ length: 101 }, (_, i) => i + 2);
@@ -64,17 +50,11 @@ describe("the limits of the machine", () => {
     driver.run([{ op: "create", queue: 2, attributes: { fifo, deadLetter } }]);
     driver.run([sendFifo("a")]);
     const receive: TestCommand = { op: "receive", queue: 2, limit: 1, visibilityMs: 0 };
-    const accept: TestCommand = {
-      op: "accept",
-      queue: 1,
-      source: 9,
-      outboxSequence: 1,
-      origin: [9, 1],
-      ...{ count: 0, firstReceived: 0, ageMs: 0, size: 0 },
-    };
+    const message = arriving(1, { isFifo: true });
     const count = vi.spyOn(GroupTable.prototype, "count", "get").mockReturnValue(0xff_ffff);
-    expect(driver.run([sendFifo("b"), accept])).toEqual([
-      ...[rejected("limit-reached"), rejected("limit-reached")].flat(),
+    expect(driver.run([sendFifo("b"), deliver(1, message)])).toEqual([
+      { kind: "rejected", reason: "limit-reached" },
+      { kind: "delivered", results: [DELIVERY.full] },
     ]);
     // Nothing is dead-lettered into the full queue, and a move task to it fails.
     expect(driver.run([receive, receive])).toMatchObject([{ count: 1 }, { count: 1 }]);
@@ -82,9 +62,9 @@ describe("the limits of the machine", () => {
     driver.run([], 2_000);
     expect(driver.machine.moveTasks(queueId(2))).toMatchObject([{ failure: "queue-gone" }]);
     count.mockReturnValue(0xff_fffe);
-    expect(driver.run([sendFifo("b"), accept, receive])).toMatchObject([
+    expect(driver.run([sendFifo("b"), deliver(2, message), receive])).toMatchObject([
       { kind: "sent" },
-      { kind: "accepted" },
+      { results: [DELIVERY.stored] },
       { kind: "granted", count: 0 },
     ]);
     expect(driver.machine.available(queueId(1))).toBe(2);
@@ -103,11 +83,6 @@ describe("misdirected commands", () => {
       { op: "purge", queue: 99 },
       { op: "startMove", queue: 99, task: 1 },
       { op: "cancelMove", queue: 99, task: 1 },
-      { op: "dropOutbox", queue: 99, through: 1, disposition: "accepted" },
-      {
-        ...{ op: "accept", queue: 99, source: 50, outboxSequence: 1, origin: [50, 1] },
-        ...{ count: 0, firstReceived: 0, ageMs: 0, size: 1 },
-      },
     ];
     const missing = { kind: "rejected", reason: "queue-not-found" };
     expect(new Driver().run(commands)).toEqual(commands.map(() => missing));

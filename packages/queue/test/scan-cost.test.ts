@@ -8,6 +8,7 @@ import { PagePool } from "../src/pages/page-pool.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
 import { Driver, resumed } from "./driver.ts";
 import { filled, HOUR, leasesOf, send } from "./fixtures.ts";
+import { itemsOf, recall } from "./transfer-commands.ts";
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -64,7 +65,7 @@ test("dead letters whose transfer to another Raft group failed rejoin their FIFO
   driver.run([{ op: "fail", queue: 1, leases: deadLettered }]);
   expect(driver.machine.describe(queueId(1))?.outbox).toBe(500);
   const spy = vi.spyOn(PagePool.prototype, "pageOf");
-  driver.run([{ op: "dropOutbox", queue: 1, through: 500, disposition: "returned" }]);
+  driver.run([recall(itemsOf(1, 9, ...leases.map(([sequence]) => sequence)))]);
   expect(spy.mock.calls.length).toBeLessThan(10_000);
   expect(driver.machine.available(queueId(1))).toBe(500);
   expect(driver.machine.checkInvariants()).toBeUndefined();

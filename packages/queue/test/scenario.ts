@@ -4,9 +4,11 @@
  */
 import { groupId } from "@kqueuey/base";
 import fc from "fast-check";
+import type { OutboxItem } from "../src/commands/transfer-commands.ts";
 import { DEAD_LETTER_NOW, type QueueAttributeChanges, queueId } from "../src/index.ts";
-import type { TestCommand, TestLease, TestRequest } from "./commands.ts";
+import { failureOf, type TestCommand, type TestLease, type TestRequest } from "./commands.ts";
 import { type PlainOutcome, WALL_AHEAD_MS } from "./driver.ts";
+import { arriving, deliver, itemsOf, recall, settle, ship } from "./transfer-commands.ts";
 
 /** Returns the number of runs for a property. Set `PROPERTY_RUNS=20`, for example, to multiply it. */
 export function runs(usual: number): number {
@@ -40,8 +42,17 @@ const op: fc.Arbitrary<TestCommand["op"]> = fc.oneof(
   { weight: 3, arbitrary: fc.constant<TestCommand["op"]>("release") },
   { weight: 3, arbitrary: fc.constant<TestCommand["op"]>("undelivered") },
   { weight: 3, arbitrary: fc.constant<TestCommand["op"]>("fail") },
-  { weight: 2, arbitrary: fc.constant<TestCommand["op"]>("accept") },
-  { weight: 2, arbitrary: fc.constant<TestCommand["op"]>("dropOutbox") },
+  { weight: 2, arbitrary: fc.constant<TestCommand["op"]>("deliver") },
+  {
+    weight: 5,
+    arbitrary: fc.constantFrom<TestCommand["op"]>(
+      "ship",
+      "ship",
+      "settleShipment",
+      "settleShipment",
+      "recall",
+    ),
+  },
   { weight: 3, arbitrary: fc.constant<TestCommand["op"]>("startMove") },
   { weight: 1, arbitrary: fc.constant<TestCommand["op"]>("cancelMove") },
   {
@@ -122,7 +133,7 @@ export function histories(entries: number): fc.Arbitrary<readonly DrawnEntry[]> 
 
 const QUEUES = 7;
 
-/** Receive counts of accepted messages: mostly small, otherwise near the limits of the compact encoding. */
+/** Receive counts of delivered messages: mostly small, otherwise near the limits of the compact encoding. */
 const COUNTS: readonly number[] = [0, 1, 2, 0, 1, 2, 61, 62, 63, 254, 255, 70_000];
 
 const ATTRIBUTES: readonly QueueAttributeChanges[] = [
@@ -197,6 +208,9 @@ export class Scenario {
   readonly #sessions: number[] = [];
   #requestCount = 0;
   #lastTask = 0;
+  #shipments = 0;
+  #deliveries = 1;
+  #commands: readonly TestCommand[] = [];
   #nextQueue = QUEUES + 1;
   #deduplicationIds = 100;
   readonly #known = new Set<number>();
@@ -210,7 +224,9 @@ export class Scenario {
 
   read(entry: DrawnEntry): TestCommand[] {
     this.timeMs += entry.advanceMs;
-    return entry.draws.map((draw) => this.#withRequest(draw, this.#command(draw)));
+    const commands = entry.draws.map((draw) => this.#withRequest(draw, this.#command(draw)));
+    this.#commands = commands;
+    return commands;
   }
 
   /** Returns the wall-clock time of the entry that was just read. */
@@ -225,7 +241,8 @@ export class Scenario {
 
   /** Records the sessions and leases from an entry's outcomes, as a client would. */
   learn(outcomes: readonly PlainOutcome[]): void {
-    for (const outcome of outcomes) {
+    for (const [at, outcome] of outcomes.entries()) {
+      if (this.#commands[at]?.op === "ship" && outcome["changed"] === true) this.#shipments += 1;
       if (outcome["kind"] === "session") this.#sessions.push(Number(outcome["sessionId"]));
       if (outcome["kind"] !== "granted") continue;
       const sequences = outcome["sequences"] as number[];
@@ -244,7 +261,7 @@ export class Scenario {
   }
 
   #withRequest(draw: Draw, command: TestCommand): TestCommand {
-    if (command.op === "accept" || command.op === "dropOutbox") return command;
+    if (["ship", "deliver", "settleShipment", "recall"].includes(command.op)) return command;
     const { request } = draw;
     const known = this.#requests.at(-1 - (request % 8));
     if (request >= 54 && known !== undefined) return { ...known.command, id: known.id };
@@ -298,33 +315,49 @@ export class Scenario {
       case "delete":
       case "create":
         return this.#replaceQueue(draw, queue);
-      case "accept":
-        return {
-          op: "accept",
-          queue,
-          source: 70 + (a % 2),
-          outboxSequence: (b % 30) + 1,
-          origin: [60, a + 1],
-          count: COUNTS[a % COUNTS.length] ?? 0,
-          firstReceived: [1_000 + b, WALL_AHEAD_MS + b, 0, 0xffff_ffff_ffff][b % 4] ?? 0,
-          ageMs: (a * b) % 9_000,
-          size: b % 50,
-          group: a % 4 === 0 ? undefined : `group ${a % 3}`,
-        };
+      case "deliver":
+        return this.#deliver(draw, queue);
+      case "ship":
+        return ship(this.#shipments + (b % 9 === 0 ? 2 : 1), this.#items(draw));
+      case "settleShipment":
+        return settle(Math.max(1, this.#shipments), ...[a % 4, b % 4].slice(draw.queue % 2));
+      case "recall":
+        return recall(this.#items(draw), a % 2 === 0 ? "discarded" : "target-gone");
       case "startMove":
         return this.#startMove(draw, queue);
       case "cancelMove":
         return { op: "cancelMove", queue, task: (this.#lastTask + (b % 5 === 0 ? 1 : 0)) % 256 };
-      case "dropOutbox":
-        return {
-          op: "dropOutbox",
-          queue,
-          through: (a % 20) + 1,
-          disposition: b % 3 === 0 ? "returned" : "accepted",
-        };
       default:
         return { op: "openSession" };
     }
+  }
+
+  /** Usually the next shipment of a stream, and otherwise a repeated or an outdated one. */
+  #deliver({ a, b }: Draw, queue: number): TestCommand {
+    if (b % 5 > 1) this.#deliveries += 1;
+    const message = arriving(queue, {
+      isFifo: this.#fifo.has(queue) !== (a % 23 === 0),
+      originSequence: a + 1,
+      sourceQueue: 70 * (a % 2),
+      receiveCount: COUNTS[a % COUNTS.length] ?? 0,
+      firstReceivedMs: [1_000 + b, WALL_AHEAD_MS + b, 0, 0xffff_ffff_ffff][b % 4] ?? 0,
+      ageMs: (a * b) % 9_000,
+      size: b % 50,
+      group: a % 4 === 0 ? undefined : `group ${a % 3}`,
+      failure: failureOf(b),
+    });
+    const messages = a % 5 === 0 ? [undefined, message, arriving(90)] : [message];
+    return deliver(Math.max(1, this.#deliveries - (b % 5 === 0 ? 1 : 0)), ...messages);
+  }
+
+  /** Picks up to two received messages of a queue whose dead-letter queue may be in another Raft group. */
+  #items({ a, b }: Draw): OutboxItem[] {
+    const [queue = 3, target = 99] = b % 2 === 0 ? [] : [7, 97];
+    const received = this.#leases
+      .filter((each) => each.queue === queue)
+      .map(({ lease }) => lease[0]);
+    const pick = (at: number): number => received[at % received.length] ?? 1;
+    return itemsOf(queue, b % 11 === 0 ? 98 : target, pick(a), pick(a + b));
   }
 
   /** The source is usually the dead-letter queue. The destination is the origin, another queue, or a missing one. */

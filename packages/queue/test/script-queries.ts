@@ -8,7 +8,7 @@
  *     peek Q [order=all] [after=] [limit=] · explain Q SEQUENCE [of=Q]    (of: the queue where it was first enqueued)
  *     granted Q SEQUENCE/TOKEN …    prints when each lease was granted
  *     grant ID    prints the tokens granted to the receive with this request id
- *     outbox Q · moves Q · unfinished · list [prefix=] [after=] [limit=] · settings [prefix=] · setting NAME
+ *     moves Q · unfinished · list [prefix=] [after=] [limit=] · settings [prefix=] · setting NAME
  */
 import type { ScriptCommand } from "@kqueuey/base/testing";
 import {
@@ -73,14 +73,6 @@ export function runQuery(command: ScriptCommand, context: QueryContext): string 
       const grant = machine.grantOfRequest(receive);
       return grant === undefined ? "unknown" : `${grant.count} from token ${grant.first} on`;
     }
-    case "outbox":
-      return machine
-        .outbox(queue, 100)
-        .map(
-          (m) =>
-            `${m.outboxSequence}: ${m.originQueue}#${m.originSequence} to ${m.targetQueue}@${m.targetGroup} count=${m.receiveCount} age=${showMs(m.ageMs)}`,
-        )
-        .join("\n");
     case "moves":
       return (machine.moveTasks(queue) ?? []).map((task) => showTask(task)).join("\n");
     default:

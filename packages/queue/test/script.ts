@@ -13,7 +13,6 @@
  *     fail Q SEQUENCE/TOKEN … [ms=0] [dead-letter] [why=TEXT]
  *     purge Q [interval=] · delete Q · time · init secret=N · session · raise LEVEL
  *     reserve NAME · confirm|mark|forget N
- *     accept Q source= number= [count=0] [age=] [group=] · drop Q through= [returned]
  *     move Q task=N [to=Q] [rate=] · cancel Q task=N
  *     restore    continues with a machine loaded from the checkpoints so far
  *     restore-backup    acts as after restoring a backup: undoes all leases and advances the counters
@@ -334,35 +333,9 @@ function readOther({ name, words, values }: ScriptCommand, queue: number): TestC
       return { op: name, secret: Number(values.get("secret") ?? 1) };
     case "raise":
       return { op: name, level: Number(words[0]) };
-    case "accept":
-      return readAccept(values, queue);
-    case "drop":
-      return {
-        op: "dropOutbox",
-        queue,
-        through: Number(values.get("through") ?? 0),
-        disposition: words.includes("returned") ? "returned" : "accepted",
-      };
     default:
       throw new Error(`no such command: ${name}`);
   }
-}
-
-function readAccept(values: ReadonlyMap<string, string>, queue: number): TestCommand {
-  const source = Number(values.get("source") ?? 50);
-  const outboxSequence = Number(values.get("number") ?? 1);
-  return {
-    op: "accept",
-    queue,
-    source,
-    outboxSequence,
-    origin: [source, outboxSequence],
-    count: Number(values.get("count") ?? 0),
-    firstReceived: 500 + WALL_AHEAD_MS,
-    ageMs: parseMs(values.get("age") ?? "0"),
-    size: 1,
-    group: values.get("group"),
-  };
 }
 
 function readRequest(text: string | undefined): TestRequest {
@@ -406,7 +379,7 @@ function show(outcome: PlainOutcome): string {
     case "session":
       return `session ${outcome["sessionId"]}${replayed}`;
     default:
-      return outcome["duplicate"] === true ? "duplicate" : "accepted";
+      return JSON.stringify(outcome);
   }
 }
 

@@ -112,6 +112,8 @@ export class ReplicaSet {
       understands: (peer, feature) => node.understands(peer, feature),
       later: (task) => node.later(task),
       call: node.call,
+      metadata: () => this.#replicas.get(METADATA_GROUP)?.machine,
+      layout: () => this.layout,
       saveAnchor: (anchor, done) => writeAnchor(ports, { group, anchor }, done),
       slowDisk: () => this.#slowDisk.warn(node.nowMs(), events),
       isStorageFull: () => node.isStorageFull(),

@@ -252,6 +252,8 @@ export class ReplicaHarness {
       readResponseBodies: new ResponseBudget().reader(store),
       paused: new PausedQueues(),
       released: () => undefined,
+      metadata: () => undefined,
+      layout: () => undefined,
       others: () => this.others,
       understands: () => true,
       sendRaft: (message, clusterTime, estimatedTime) =>

@@ -163,7 +163,7 @@ function outcomeReplies(): readonly EngineReply[] {
     { kind: "done", changed: true, replayed: false },
     { kind: "reserved", queueId: id, ...placed, created: true, replayed: false },
     { kind: "session", sessionId: sessionId(4), replayed: false },
-    { kind: "accepted", duplicate: true },
+    { kind: "delivered", results: Uint8Array.of(0, 2) },
   ] as const;
   return outcomes.map((outcome) => ({ kind: "outcome", outcome }));
 }

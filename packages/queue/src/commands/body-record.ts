@@ -147,6 +147,15 @@ export function readPlainRecord(bytes: Uint8Array, into: PlainRecord): boolean {
   return at + 1 <= bytes.length;
 }
 
+/** Advances the reader past a record without verifying its CRC. An invalid length fails the reader. */
+export function walkBodyRecord(reader: ByteReader): void {
+  const rest = reader.u32();
+  reader.skip(4);
+  const restMax = BODY_RECORD_BYTES_MAX - BODY_RECORD_PREFIX_BYTES;
+  if (rest < BODY_RECORD_REST_MIN || rest > restMax) reader.fail();
+  reader.skip(rest);
+}
+
 /** Returns the total size of the record at `offset` of `data`, or undefined if its prefix is out of bounds. */
 export function bodyRecordLength(data: Uint8Array, offset: number): number | undefined {
   if (offset < 0 || offset + BODY_RECORD_PREFIX_BYTES > data.length) return undefined;

@@ -10,10 +10,8 @@ import { TASK_ID_BYTES } from "../moves/move-tasks.ts";
 import { encodeAttributes, encodeTexts } from "./attributes.ts";
 import { encodeBodyRecord, encodePlainRecord, plainRecordHead } from "./body-record.ts";
 import type {
-  AcceptCommand,
   CancelMoveCommand,
   CreateQueueCommand,
-  DropOutboxCommand,
   FailCommand,
   LeaseRun,
   LeasesCommand,
@@ -346,31 +344,6 @@ export function encodeInitCluster(
   assert(command.secret.length === 32, "the cluster secret must have 32 bytes");
   const start = begin(writer, COMMAND.initCluster, command.requestId, 0);
   writer.raw(command.secret);
-  end(writer, start);
-}
-
-/** Appends an `accept`, which stores a message that a queue in another Raft group has dead-lettered or moved. */
-export function encodeAccept(writer: ByteWriter, command: AcceptCommand): void {
-  const start = begin(writer, COMMAND.accept, command.requestId, command.queueId);
-  writer.u48(command.sourceQueue);
-  writer.u53(command.outboxSequence);
-  writer.u48(command.originQueue);
-  writer.u48(command.originSequence);
-  writer.u32(command.receiveCount);
-  writer.u48(command.firstReceivedMs);
-  writer.u48(command.ageMs);
-  writer.raw(command.record);
-  if (command.groupKey !== undefined) for (const word of command.groupKey) writer.u32(word);
-  end(writer, start);
-}
-
-/**
- * Appends a `dropOutbox`, which ends the transfer of messages to another Raft group on the side of the source queue.
- */
-export function encodeDropOutbox(writer: ByteWriter, command: DropOutboxCommand): void {
-  const start = begin(writer, COMMAND.dropOutbox, command.requestId, command.queueId);
-  writer.u53(command.throughSequence);
-  writer.u8(command.disposition === "accepted" ? 0 : 1);
   end(writer, start);
 }
 

@@ -6,6 +6,7 @@ import { describe, expect, it } from "vitest";
 import { encodeCommand, keyOf, recordBytes, sum32, type TestCommand } from "../../test/commands.ts";
 import { encodeEntry } from "../../test/driver.ts";
 import { GROUP_COMMANDS } from "../../test/group-commands.ts";
+import { arriving, deliver, itemsOf, recall, settle } from "../../test/transfer-commands.ts";
 import { ENTRY_OPERATIONS_MAX } from "../limits.ts";
 import { bodyRecordLength, decodeBodyRecord } from "./body-record.ts";
 import { attemptKeyBytes, COMMAND, DEAD_LETTER_NOW } from "./command.ts";
@@ -64,18 +65,6 @@ const COMMANDS: readonly TestCommand[] = [
   { op: "openSession" },
   { op: "init", secret: 1 },
   { op: "raise", level: 2 },
-  {
-    op: "accept",
-    queue: 1,
-    source: 2,
-    outboxSequence: 1,
-    origin: [2, 1],
-    count: 3,
-    firstReceived: 5,
-    ageMs: 7,
-    size: 9,
-  },
-  { op: "dropOutbox", queue: 1, through: 5, disposition: "returned" },
   { op: "startMove", queue: 1, task: 1, destination: 2 ** 48 - 1, perSecond: 100_000 },
   { op: "cancelMove", queue: 1, task: 1 },
   {
@@ -94,7 +83,6 @@ const COMMANDS: readonly TestCommand[] = [
   { op: "receive", queue: 1, limit: 3, attempt: "again" },
   { op: "receive", queue: 1, limit: 3, inFlightMax: 70_000, maxBytes: 2 ** 40, id: "request" },
   { op: "extend", queue: 3, leases: [[1, 1, 43_200_000]], revives: true },
-  { ...accepted(2 ** 40), group: "g" },
 ];
 
 /** The CRC-32 of each encoded command in `COMMANDS`. */
@@ -102,14 +90,9 @@ const CHECKSUMS = `
   send 1cee41e, receive cd9d56d4, tombstone 1b995b74, extend cac3156f, release 3c0b727b,
   fail 6ea0ae65, undelivered 7d80036, create 7a7667f9, set fc2874a6, set f1a087f3, delete 41b3ad8,
   purge 7385e828, purge af8fefa6, reserve cec14d5b, confirm 9cb84dc8, mark 71d01a7, forget 7083d357,
-  openSession 207a4c9d, init b6461413, raise 97224e7, accept 7a3200e7, dropOutbox 8a89d30e,
+  openSession 207a4c9d, init b6461413, raise 97224e7,
   startMove 518e0e64, cancelMove b86ab8bc, sendFifo ebafd34c, send 555a6ee2, receive 69a2b6f8,
-  receive 6b4bacb1, extend 277b964f, accept 78a2f0a1`;
-
-function accepted(outboxSequence: number): Extract<TestCommand, { readonly op: "accept" }> {
-  const rest = { count: 3, firstReceived: 5, ageMs: 7, size: 9 };
-  return { op: "accept", queue: 1, source: 2, outboxSequence, origin: [2, 1], ...rest };
-}
+  receive 6b4bacb1, extend 277b964f`;
 
 const TWELVE_HOURS = 43_200_000;
 
@@ -273,20 +256,20 @@ describe("validateCommand", () => {
   it.each<[string, TestCommand, number, number]>([
     ["a purge with queue id 0", { op: "purge", queue: 1 }, 6, 0],
     ["a reservation with a queue id", { op: "reserve", name: "orders" }, 6, 1],
-    ["an accept with source queue 0", accepted(1), 12, 0],
-    ["an accept with outbox number 0", accepted(1), 18, 0],
-    ["an accept with origin queue 0", accepted(1), 26, 0],
-    ["an accept with origin sequence 0", accepted(1), 32, 0],
+    ["a delivery with number 0", deliver(1, arriving(1)), 14, 0],
+    ["a delivery without messages", deliver(1, arriving(1)), 20, 0],
+    ["a delivery with unknown flags", deliver(1, arriving(1)), 22, 9],
+    ["a delivery to queue 0", deliver(1, arriving(1)), 23, 0],
+    ["a delivery with origin queue 0", deliver(1, arriving(1)), 29, 0],
+    ["a delivery with origin sequence 0", deliver(1, arriving(1)), 35, 0],
+    ["an unknown delivery result", settle(1, 3), 22, 4],
+    ["an unknown reason for a recall", recall(itemsOf(1, 2, 3)), 12, 2],
+    ["the reserved kind 17", { op: "purge", queue: 1 }, 0, 17],
+    ["the reserved kind 18", { op: "purge", queue: 1 }, 0, 18],
     ["session id 0", ofSession, 6, 0],
     ["a session id over 48 bits", ofSession, 12, 1],
     ["session sequence 0", ofSession, 14, 0],
     ["an unknown request id tag", { op: "purge", queue: 1 }, 5, 3],
-    [
-      "an unknown outbox disposition",
-      { op: "dropOutbox", queue: 1, through: 5, disposition: "returned" },
-      20,
-      2,
-    ],
   ])("validation rejects %s", (_what, command, at, value) => {
     const bytes = encodeCommand(command);
     expect(validateCommand(bytes).ok).toBe(true);
@@ -439,8 +422,7 @@ describe("entries", () => {
     ],
     ["a purge with an interval", { op: "purge", queue: 1, intervalMs: 60_000 }, 2],
     ["a move task", { op: "startMove", queue: 1, task: 1 }, 2],
-    ["a message transferred from another Raft group", accepted(1), 1],
-    ["a transferred message with a message group", { ...accepted(1), group: "g" }, 2],
+    ["a message transferred from another Raft group", deliver(1, arriving(1)), 4],
     ["a fail command", { op: "fail", queue: 1, leases: [[1, 1]] }, 3],
     ["a raise to feature level 2", { op: "raise", level: 2 }, 3],
   ])("an entry with %s gets the version that the command requires", (_, command, version) => {
@@ -463,7 +445,7 @@ describe("entries", () => {
       expect(bodyRecordCrc(data, at)).toBe(sum32(record.subarray(8)));
       return decodeBodyRecord(record, sum32)?.body.length;
     });
-    expect(sizes).toEqual([0, 100, 9, 3, 3, 0, 9]);
+    expect(sizes).toEqual([0, 100, 3, 3, 0]);
     expect(bodyRecordsOf(data.subarray(0, 15))).toBeUndefined();
     expect(bodyRecordsOf(data.subarray(0, data.length - 1))).toBeUndefined();
   });

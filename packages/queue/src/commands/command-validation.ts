@@ -7,7 +7,6 @@ import { ByteReader, decodeUtf8 } from "@kqueuey/base";
 import { KEY_BYTES } from "../dedup/key-index.ts";
 import type { QueueId } from "../ids.ts";
 import {
-  BODY_RECORD_BYTES_MAX,
   COMMAND_OPERATIONS_MAX,
   DELAY_MS_MAX,
   FAILURE_BYTES_MAX,
@@ -19,7 +18,7 @@ import {
 } from "../limits.ts";
 import { TASK_ID_BYTES } from "../moves/move-tasks.ts";
 import { decodeAttributes, decodeTexts } from "./attributes.ts";
-import { BODY_RECORD_PREFIX_BYTES, BODY_RECORD_REST_MIN } from "./body-record.ts";
+import { walkBodyRecord } from "./body-record.ts";
 import {
   COMMAND,
   COMMAND_HEADER_BYTES,
@@ -36,6 +35,7 @@ import {
 import { durationMs } from "./duration.ts";
 import { END_HOLD_BYTES, HOLD_BYTES } from "./hold-commands.ts";
 import { decodeSyncQueue } from "./sync-commands.ts";
+import { readDeliver, readRecall, readResults, readShip } from "./transfer-commands.ts";
 
 /** The summary of a valid command that a leader needs, or the reason why the bytes are invalid. */
 export type ValidateResult =
@@ -59,6 +59,10 @@ const WITHOUT_QUEUE: ReadonlySet<CommandKind> = new Set([
   "initCluster",
   "raiseLevel",
   "setLayout",
+  "ship",
+  "deliver",
+  "settleShipment",
+  "recall",
 ]);
 
 const NAMES: ReadonlyMap<number, CommandKind> = new Map(
@@ -152,13 +156,11 @@ function walkFields(kind: CommandKind, reader: ByteReader): number {
     case "initCluster":
       reader.skip(32);
       return 1;
-    case "accept":
-      walkAccept(reader);
-      return 1;
-    case "dropOutbox":
-      reader.u53();
-      if (reader.u8() > 1) reader.fail();
-      return 1;
+    case "ship":
+    case "deliver":
+    case "settleShipment":
+    case "recall":
+      return walkTransfer(kind, reader);
     case "startMove":
       reader.skip(TASK_ID_BYTES);
       reader.u48();
@@ -245,7 +247,7 @@ function walkSend(reader: ByteReader, keyBytes: number): number {
     const delay = reader.u32();
     if (delay !== QUEUE_DEFAULT && durationMs(delay) > DELAY_MS_MAX) reader.fail();
     reader.skip(keyBytes);
-    walkRecord(reader);
+    walkBodyRecord(reader);
   }
   return count;
 }
@@ -269,7 +271,7 @@ export function countUndelayedMessages(command: Uint8Array, queueDelayMs: number
     const delayMs = delay === QUEUE_DEFAULT ? queueDelayMs : durationMs(delay);
     if (delayMs === 0) undelayed += 1;
     if (kind === "sendGrouped") reader.skip(KEY_BYTES);
-    walkRecord(reader);
+    walkBodyRecord(reader);
   }
   return undelayed;
 }
@@ -278,17 +280,9 @@ function walkSendFifo(reader: ByteReader): number {
   const count = walkCount(reader);
   for (let i = 0; i < count && reader.ok; i++) {
     reader.skip(2 * KEY_BYTES);
-    walkRecord(reader);
+    walkBodyRecord(reader);
   }
   return count;
-}
-
-function walkRecord(reader: ByteReader): void {
-  const rest = reader.u32();
-  reader.skip(4);
-  const restMax = BODY_RECORD_BYTES_MAX - BODY_RECORD_PREFIX_BYTES;
-  if (rest < BODY_RECORD_REST_MIN || rest > restMax) reader.fail();
-  reader.skip(rest);
 }
 
 function walkQueueChange(
@@ -341,20 +335,13 @@ function walkNewQueue(reader: ByteReader): void {
   }
 }
 
-function walkAccept(reader: ByteReader): void {
-  const sourceQueue = reader.u48();
-  const outboxSequence = reader.u53();
-  const originQueue = reader.u48();
-  const originSequence = reader.u48();
-  if (sourceQueue === 0 || outboxSequence === 0 || originQueue === 0 || originSequence === 0) {
-    reader.fail();
-  }
-  reader.skip(4);
-  reader.skip(6);
-  reader.skip(6);
-  walkRecord(reader);
-  // The key of a message group may follow.
-  if (reader.remaining > 0) reader.skip(KEY_BYTES);
+function walkTransfer(
+  kind: "ship" | "deliver" | "settleShipment" | "recall",
+  reader: ByteReader,
+): number {
+  if (kind === "deliver") return readDeliver(reader).messages.length;
+  if (kind === "settleShipment") return readResults(reader).results.length;
+  return (kind === "ship" ? readShip(reader) : readRecall(reader)).items.length;
 }
 
 function walkLayout(reader: ByteReader): number {

@@ -1,7 +1,6 @@
 /** Determines the entry format version that a command requires. An entry uses the highest version of its commands. */
 import { ByteReader } from "@kqueuey/base";
 import { decodeAttributes, decodeTexts, hasKindAttributes } from "./attributes.ts";
-import { bodyRecordLength } from "./body-record.ts";
 import { COMMAND, COMMAND_HEADER_BYTES, REQUEST_HASH, REQUEST_SESSION } from "./command.ts";
 
 /** The first command kinds that require entry versions 2, 3 and 4. */
@@ -10,8 +9,6 @@ const FIRST_KIND_OF_3 = 23;
 const FIRST_KIND_OF_4 = 25;
 /** The size of a receive's fields without the optional in-flight limit and attempt id. */
 const RECEIVE_BYTES = 10;
-/** The size of the fields that precede the body record of an `accept`. */
-const ACCEPT_HEAD_BYTES = 42;
 /** The offset, within the fields of an `extend`, of the most significant byte of the first lease's duration. */
 const LEASE_MS_HIGH_BYTE = 2 + 12 + 3;
 const QUEUE_ID_BYTES = 6;
@@ -41,10 +38,6 @@ export function commandVersion(command: Uint8Array): number {
     // All leases of a command have the same `EXTEND_REVIVES` bit, so checking the first lease is enough.
     case COMMAND.extend:
       return (command[fields + LEASE_MS_HIGH_BYTE] ?? 0) >= 0x80 ? 2 : 1;
-    case COMMAND.accept: {
-      const record = fields + ACCEPT_HEAD_BYTES;
-      return command.length > record + (bodyRecordLength(command, record) ?? 0) ? 2 : 1;
-    }
     case COMMAND.createQueue:
     case COMMAND.reserveQueue:
       return creationVersion(command, fields + (kind === COMMAND.createQueue ? 4 : 2));

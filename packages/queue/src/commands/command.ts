@@ -9,7 +9,7 @@
  * The format version is stored in the entry (see entry.ts).
  */
 import type { GroupId, WallTimeMs } from "@kqueuey/base";
-import { KEY_BYTES, type Key } from "../dedup/key-index.ts";
+import { KEY_BYTES } from "../dedup/key-index.ts";
 import type { FencingToken, QueueId, Sequence, SessionId } from "../ids.ts";
 import type { QueueAttributeChanges, QueueAttributes, TextChanges, Texts } from "./attributes.ts";
 import type { BodyRecord } from "./body-record.ts";
@@ -32,8 +32,7 @@ export const COMMAND = {
   forgetQueue: 14,
   openSession: 15,
   initCluster: 16,
-  accept: 17,
-  dropOutbox: 18,
+  // 17 and 18 are reserved. Earlier versions define them, but never wrote them.
   startMove: 19,
   cancelMove: 20,
   sendFifo: 21,
@@ -43,6 +42,10 @@ export const COMMAND = {
   setLayout: 25,
   syncQueue: 26,
   confirmSync: 27,
+  ship: 28,
+  deliver: 29,
+  settleShipment: 30,
+  recall: 31,
   hold: 32,
   endHold: 33,
 } as const;
@@ -51,7 +54,12 @@ export const COMMAND = {
 export type CommandKind = keyof typeof COMMAND;
 
 /** The commands that carry new message bodies. */
-export const SENDS: ReadonlySet<CommandKind> = new Set(["send", "sendGrouped", "sendFifo"]);
+export const SENDS: ReadonlySet<CommandKind> = new Set([
+  "send",
+  "sendGrouped",
+  "sendFifo",
+  "deliver",
+]);
 
 /** A u32 sentinel in place of a duration: use the queue's default. */
 export const QUEUE_DEFAULT = 0xffff_ffff;
@@ -225,28 +233,6 @@ export interface ReserveQueueCommand {
   readonly tags: Texts;
 }
 
-/**
- * Stores one message that a queue in another Raft group has dead-lettered or moved. Until then, the message waits in
- * that queue's outbox (its list of messages to transfer).
- */
-export interface AcceptCommand extends QueueCommand {
-  readonly sourceQueue: QueueId;
-  /** The message's number in the source's outbox, from 1. Messages are accepted in this order. */
-  readonly outboxSequence: number;
-  readonly originQueue: QueueId;
-  readonly originSequence: Sequence;
-  readonly receiveCount: number;
-  readonly firstReceivedMs: WallTimeMs;
-  /**
-   * The time since the message was first enqueued. It is a duration because each Raft group has its own cluster time.
-   */
-  readonly ageMs: number;
-  /** The whole body record. */
-  readonly record: Uint8Array;
-  /** The key of the message's group, if it has one. */
-  readonly groupKey?: Key | undefined;
-}
-
 /** Reports failed processing. Each message is redelivered after a delay or dead-lettered, and keeps the reason. */
 export interface FailCommand extends QueueCommand {
   readonly leases: readonly (LeaseReference & {
@@ -255,13 +241,6 @@ export interface FailCommand extends QueueCommand {
     /** The reason, at most 256 bytes of UTF-8. Empty if unknown. */
     readonly failure: string;
   })[];
-}
-
-/** Removes the messages up to and including `throughSequence` from the source queue's outbox. */
-export interface DropOutboxCommand extends QueueCommand {
-  readonly throughSequence: number;
-  /** "accepted" deletes the messages. "returned" makes them available again because the target no longer exists. */
-  readonly disposition: "accepted" | "returned";
 }
 
 /** Starts a move task for the messages that are in the queue now. */

@@ -5,9 +5,8 @@ import { BODY_RECORD_PREFIX_BYTES, bodyRecordLength } from "./body-record.ts";
 import { COMMAND, COMMAND_HEADER_BYTES } from "./command.ts";
 import { validateCommand, walkRequestId } from "./command-validation.ts";
 import { ENTRY_HEADER_BYTES, readEntryHeader } from "./entry.ts";
+import { readDeliver } from "./transfer-commands.ts";
 
-/** The size of the fields of an `accept` between its queue id and its record. */
-const ACCEPT_BYTES = 6 + 8 + 6 + 6 + 4 + 6 + 6;
 const DELAY_BYTES = 4;
 
 /**
@@ -40,9 +39,15 @@ function addRecords(entry: Uint8Array, start: number, records: number[]): void {
   reader.skip(COMMAND_HEADER_BYTES - 1);
   walkRequestId(reader);
   reader.skip(6);
+  if (kind === COMMAND.deliver) {
+    for (const message of readDeliver(reader).messages) {
+      if (message !== undefined) records.push(message.offset);
+    }
+    return;
+  }
   const before = bytesBefore(kind);
   if (before === undefined) return;
-  const count = kind === COMMAND.accept ? 1 : reader.u16();
+  const count = reader.u16();
   for (let i = 0; i < count; i++) {
     reader.skip(before);
     records.push(reader.position);
@@ -50,7 +55,7 @@ function addRecords(entry: Uint8Array, start: number, records: number[]): void {
   }
 }
 
-/** Returns the number of bytes before each record in a command of this kind, or undefined if it has no records. */
+/** Returns the number of bytes before each record in a send of this kind, or undefined for other commands. */
 function bytesBefore(kind: number): number | undefined {
   switch (kind) {
     case COMMAND.send:
@@ -59,8 +64,6 @@ function bytesBefore(kind: number): number | undefined {
       return DELAY_BYTES + KEY_BYTES;
     case COMMAND.sendFifo:
       return 2 * KEY_BYTES;
-    case COMMAND.accept:
-      return ACCEPT_BYTES;
     default:
       return undefined;
   }

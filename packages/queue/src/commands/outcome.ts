@@ -166,11 +166,11 @@ export interface SessionOutcome {
   readonly replayed: boolean;
 }
 
-/** The outcome of `accept`. */
-export interface AcceptedOutcome {
-  readonly kind: "accepted";
-  /** True if the message had already been accepted and was not stored again. */
-  readonly duplicate: boolean;
+/** The outcome of `deliver`, which is the same for every copy of a shipment. */
+export interface DeliveredOutcome {
+  readonly kind: "delivered";
+  /** One `DELIVERY` value per item of the shipment. */
+  readonly results: Uint8Array;
 }
 
 /** The outcome of `startMove` and `cancelMove`. */
@@ -193,7 +193,7 @@ export type Outcome =
   | ReservedOutcome
   | SessionOutcome
   | HeldOutcome
-  | AcceptedOutcome
+  | DeliveredOutcome
   | MoveOutcome;
 
 /** Receives the outcomes of one entry in order. `ordinal` is the command's zero-based position in the entry. */

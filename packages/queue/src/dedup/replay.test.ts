@@ -114,11 +114,6 @@ const COMMANDS: readonly [TestCommand, PlainOutcome, "once" | "harmless"][] = [
   [{ op: "delete", queue: 5 }, { kind: "done", changed: true }, "once"],
   [{ op: "init", secret: 1 }, { kind: "done", changed: true }, "once"],
   [{ op: "raise", level: 2 }, { kind: "done", changed: true }, "once"],
-  [
-    { op: "dropOutbox", queue: 1, through: 1, disposition: "accepted" },
-    { kind: "done", changed: false },
-    "once",
-  ],
 ];
 
 /**

@@ -85,8 +85,9 @@ function outcomeOf(
       const taskId = reader.raw(TASK_ID_BYTES).slice();
       return { kind: "move", taskId, moved: reader.u48(), replayed: true };
     }
-    case "accept":
-      return { kind: "accepted", duplicate: true };
+    // A delivery stores no retry record, so this record belongs to another command.
+    case "deliver":
+      return { kind: "rejected", reason: "request-id-reused" };
     case "createQueue":
     case "setQueue":
     case "deleteQueue":
@@ -97,7 +98,9 @@ function outcomeOf(
     case "initCluster":
     case "hold":
     case "endHold":
-    case "dropOutbox":
+    case "ship":
+    case "settleShipment":
+    case "recall":
     case "raiseLevel":
     case "setLayout":
     case "syncQueue":

@@ -4,12 +4,19 @@
  * or snapshot therefore neither loses nor repeats a step, and the rate limit still holds afterwards. The leader only
  * has to propose empty entries that advance the time, as it does for deadlines.
  *
- * A moved message keeps its id and body. Its enqueue time and receive count are reset.
+ * A moved message keeps its id and body. Its enqueue time and receive count are reset. A message for another Raft group
+ * goes through the outbox, and counts as moved only when that group has stored it.
  */
 
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
-import { FIFO_GROUPS_MAX, MOVE_DURATION_MS_MAX, MOVES_RUNNING_MAX } from "../limits.ts";
+import {
+  FIFO_GROUPS_MAX,
+  GROUPS_LEVEL,
+  MOVE_DURATION_MS_MAX,
+  MOVES_RUNNING_MAX,
+  OUTBOX_MOVES_MAX,
+} from "../limits.ts";
 import { type Call, queueOf, reject } from "../operations/call.ts";
 import { originFor, relocate } from "../operations/dead-letter.ts";
 import { refreshReadyHeads } from "../order/fifo.ts";
@@ -18,6 +25,8 @@ import { STATE } from "../pages/page.ts";
 import { referenceTo } from "../pages/page-pool.ts";
 import { detach } from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
+import { putOutbox, returnWaitingMoves } from "../transfer/outbox.ts";
+import type { ShippedItem } from "../transfer/transfer-state.ts";
 import {
   CREDIT_PER_MESSAGE,
   creditMax,
@@ -136,18 +145,60 @@ function stepTask(
   for (let left = steps; ; left--) {
     const next = nextMovable(source, cursor, task.horizon);
     if (next === undefined) {
-      endTask(core, tasks, "completed", "none");
+      endOnceArrived(core, { tasks, task, source }, "none");
       return left;
     }
     if (left === 0 || task.credit < CREDIT_PER_MESSAGE) return left;
+    if (source.outboxMoves >= OUTBOX_MOVES_MAX) {
+      waitOneStep(task);
+      return left;
+    }
     const failure = moveOne(core, task, next);
     if (failure !== undefined) {
-      endTask(core, tasks, "failed", failure);
+      endOnceArrived(core, { tasks, task, source }, failure);
       return left;
     }
     task.credit -= CREDIT_PER_MESSAGE;
-    task.moved += 1;
   }
+}
+
+/** Ends a task that can take no more messages, unless some are still in transit. The next step then tries again. */
+function endOnceArrived(
+  core: Core,
+  { tasks, task, source }: { tasks: MoveTasks; task: MoveTask; source: QueueState },
+  failure: MoveFailure,
+): void {
+  const isInTransit = source.outboxMoves > 0 || core.transfers.hasShippedMoves(source.id);
+  if (isInTransit) waitOneStep(task);
+  else endTask(core, tasks, failure === "none" ? "completed" : "failed", failure);
+}
+
+/** Postpones the next step by `MOVE_STEP_MS`. With credit for a message, the task would be due in every entry. */
+function waitOneStep(task: MoveTask): void {
+  task.credit = Math.min(task.credit, CREDIT_PER_MESSAGE - 1);
+}
+
+/** Counts a message that another Raft group has stored, even if its task has been cancelled since. */
+export function countArrivedMove(core: Core, item: ShippedItem): void {
+  const found = taskOf(core, item);
+  if (found === undefined) return;
+  core.moves.touch(found.tasks);
+  found.task.moved += 1;
+}
+
+/** Fails the task of a message whose destination in another Raft group has refused it. */
+export function failRefusedMove(core: Core, item: ShippedItem): void {
+  const found = taskOf(core, item);
+  if (found?.task.status !== "running") return;
+  core.moves.touch(found.tasks);
+  endTask(core, found.tasks, "failed", "queue-gone");
+}
+
+/** Finds the task that put a message in the outbox. A task's first step is always later than its start. */
+function taskOf(core: Core, item: ShippedItem): { tasks: MoveTasks; task: MoveTask } | undefined {
+  const tasks = core.moves.of(item.queue);
+  const task = tasks?.tasks.findLast(({ startedAt }) => startedAt < item.queuedAt);
+  return tasks && task && { tasks, task };
 }
 
 interface Found {
@@ -225,20 +276,26 @@ function isGroupHead(queue: QueueState, page: QueuePage, slot: number): boolean 
   return fifo === undefined || fifo.groups.first(page.group(slot)) === referenceTo(page, slot);
 }
 
-/** Moves one message. Returns the reason if it cannot be moved. */
+/** Moves one message, or puts it in the outbox. Returns the reason if it cannot be moved. */
 function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure | undefined {
   const destination = task.destination === 0 ? page.sourceQueue(slot) : task.destination;
   if (destination === 0) return "no-source";
   const target = core.queues.get(destination);
+  const mayBeRemote = core.group !== 0 || core.level >= GROUPS_LEVEL;
   // A destination of the wrong type is treated like a deleted one.
-  if (target === undefined || !canTakeFrom(target, page.queue)) return "queue-gone";
+  if (target === undefined ? !mayBeRemote : !canTakeFrom(target, page.queue)) return "queue-gone";
   core.touch(page.queue);
   core.touch(page);
   core.chain.mix(STEP.redrive);
   core.chain.number(page.queue.id);
   core.chain.number(page.firstSequence + slot);
-  core.chain.number(target.id);
+  core.chain.number(destination);
   detach(core, page, slot);
+  if (target === undefined) {
+    putOutbox(core, { page, slot }, destination, "move");
+    return undefined;
+  }
+  task.moved += 1;
   const enqueuedSecond = Math.floor(core.now / 1_000);
   const origin = { ...originFor(page, slot), source: 0, enqueuedSecond, countOnArrival: 0 };
   relocate(core, { page, slot }, target, { origin, firstReceived: 0, failure: "" });
@@ -252,7 +309,9 @@ function canTakeFrom(target: QueueState, source: QueueState): boolean {
 
 function endTask(core: Core, tasks: MoveTasks, status: MoveStatus, failure: MoveFailure): void {
   core.moves.end(tasks, status, failure);
-  core.queues.get(tasks.source)?.fifo?.readyHeads.reset();
+  const source = core.queues.get(tasks.source);
+  if (source !== undefined) returnWaitingMoves(core, source);
+  source?.fifo?.readyHeads.reset();
   hashTaskStatus(core, tasks.source, status);
   core.chain.mix(MOVE_FAILURES.indexOf(failure));
 }

@@ -111,6 +111,11 @@ export class Call {
     return text;
   }
 
+  /** Returns a reader over the remaining fields of the command. */
+  reader(): ByteReader {
+    return new ByteReader(this.data, this.at, this.#end);
+  }
+
   /** Whether the command has more bytes, which means that an optional field follows. */
   get hasMore(): boolean {
     return this.at < this.#end;

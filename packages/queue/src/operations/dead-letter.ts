@@ -19,24 +19,26 @@ import { FLAG_ORIGIN, type Origin } from "../pages/page.ts";
 import {
   appendMessage,
   openPage,
-  putOutbox,
   putReady,
   removeMessage,
   trackEnqueueSecond,
 } from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
+import { putOutbox } from "../transfer/outbox.ts";
 
 /** The shared group key of messages that are moved into a FIFO queue without a group. */
 const NO_GROUP_KEY: Key = new Uint32Array(KEY_WORDS);
 
 /**
  * Returns the queue's dead-letter policy if it is usable. A target in this Raft group must exist, be a different queue
- * and have the same type.
+ * and have the same type. A target in another group is assumed to be usable until it has refused a message.
  */
 function policyOf(core: Core, queue: QueueState): DeadLetter | undefined {
   const policy = queue.attributes.deadLetter;
   if (policy === undefined || policy.queueId === queue.id) return undefined;
-  if (policy.group !== core.group) return policy;
+  if (policy.group !== core.group) {
+    return core.transfers.goneTargets.get(queue.id) === policy.queueId ? undefined : policy;
+  }
   const target = core.queues.get(policy.queueId);
   if (target === undefined || (target.fifo === undefined) !== (queue.fifo === undefined)) {
     return undefined;
@@ -84,7 +86,7 @@ export function moveToDeadLetterQueue(core: Core, page: QueuePage, slot: number)
   core.chain.number(policy.queueId);
   const target = policy.group === core.group ? core.queues.get(policy.queueId) : undefined;
   if (target === undefined) {
-    putOutbox(core, page, slot, { group: policy.group, queue: policy.queueId });
+    putOutbox(core, { page, slot }, policy.queueId, "dead-letter");
     return;
   }
   const arrival: Arrival = {

@@ -1,15 +1,15 @@
 /** Routes each command kind to the function that applies it. */
 import type { Core } from "../core.ts";
 import { applyCancelMove, applyStartMove } from "../moves/move.ts";
+import { applyRecall, applySettleShipment, applyShip } from "../transfer/source.ts";
+import { applyDeliver } from "../transfer/target.ts";
 import type { Call } from "./call.ts";
 import { applyEndHold, applyHold } from "./hold.ts";
 import { applySetLayout } from "./layout.ts";
 import {
-  applyAccept,
   applyCatalogueStep,
   applyCreate,
   applyDelete,
-  applyDropOutbox,
   applyInit,
   applyOpenSession,
   applyPurge,
@@ -80,11 +80,17 @@ export function dispatch(core: Core, call: Call): void {
     case "setLayout":
       applySetLayout(core, call);
       return;
-    case "accept":
-      applyAccept(core, call);
+    case "ship":
+      applyShip(core, call);
       return;
-    case "dropOutbox":
-      applyDropOutbox(core, call);
+    case "deliver":
+      applyDeliver(core, call);
+      return;
+    case "settleShipment":
+      applySettleShipment(core, call);
+      return;
+    case "recall":
+      applyRecall(core, call);
       return;
     case "startMove":
       applyStartMove(core, call);

@@ -1,9 +1,9 @@
 /** Tests `explain`: counting the messages ahead, the in-flight limit, and finding moved messages by id. */
 import { groupId, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import type { TestCommand } from "../../test/commands.ts";
 import { Driver } from "../../test/driver.ts";
 import { send } from "../../test/fixtures.ts";
+import { arriving, deliver } from "../../test/transfer-commands.ts";
 import { messageId } from "../commands/message-id.ts";
 import { messageIdBytes } from "../commands/message-id-inverse.ts";
 import { Core } from "../core.ts";
@@ -102,11 +102,8 @@ test("explain finds a moved message only within the first 500 origin queues", ()
     { op: "init", secret: 1 },
     { op: "create", queue: QUEUE, attributes: {} },
   ]);
-  const accepted = Array.from({ length: 500 }, (_, i): TestCommand => {
-    const of = { source: i + 2, outboxSequence: 1, origin: [i + 2, 1] } as const;
-    return { op: "accept", queue: QUEUE, ...of, count: 0, firstReceived: 0, ageMs: 0, size: 0 };
-  });
-  driver.run(accepted);
+  const messages = Array.from({ length: 500 }, (_, i) => arriving(QUEUE, { originQueue: i + 2 }));
+  driver.run([deliver(1, ...messages)]);
   const { machine } = driver;
   const secret = must(machine.secret, "a secret");
   // The queue itself counts towards the 500.
@@ -120,14 +117,13 @@ test("explain finds a moved message with any sequence number from a deleted orig
   const driver = new Driver();
   // Each restore from a backup makes sequence numbers jump, so such large values occur.
   const sequences = [1, 2 ** 34 + 1, 2 ** 47];
-  const accepted = sequences.map((given, i): TestCommand => {
-    const of = { source: 2, outboxSequence: i + 1, origin: [2, given] } as const;
-    return { op: "accept", queue: QUEUE, ...of, count: 0, firstReceived: 0, ageMs: 0, size: 0 };
-  });
+  const messages = sequences.map((originSequence) =>
+    arriving(QUEUE, { originQueue: 2, originSequence }),
+  );
   driver.run([
     { op: "init", secret: 1 },
     { op: "create", queue: QUEUE, attributes: {} },
-    ...accepted,
+    deliver(1, ...messages),
   ]);
   const { machine } = driver;
   const secret = must(machine.secret, "a secret");

@@ -1,6 +1,6 @@
 /**
- * Applies the administrative commands: creating, updating, deleting and purging queues, the catalogue steps, cluster
- * initialisation, and the transfer of dead letters between Raft groups.
+ * Applies the administrative commands: creating, updating, deleting and purging queues, the catalogue steps, and
+ * cluster initialisation.
  */
 import { ByteReader, type GroupId, groupId } from "@kqueuey/base";
 import type { CatalogueRecord, Creation } from "../catalogue/catalogue.ts";
@@ -17,27 +17,16 @@ import {
   decodeAttributes,
   decodeTexts,
 } from "../commands/attributes.ts";
-import { bodyRecordLength } from "../commands/body-record.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
-import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import { STATES } from "../dedup/replay.ts";
 import type { QueueId } from "../ids.ts";
-import { ACCEPT_SOURCES_MAX, FIFO_GROUPS_MAX } from "../limits.ts";
-import { rejoinGroup } from "../order/fifo.ts";
 import { changeDelays } from "../order/fifo-delay.ts";
 import { FifoState } from "../order/fifo-state.ts";
-import { STATE } from "../pages/page.ts";
-import { sizeClassOf } from "../pages/size-class.ts";
-import {
-  deleteMessage,
-  putReady,
-  takeOutbox,
-  trackEnqueueSecond,
-} from "../pages/state-transitions.ts";
+import { trackEnqueueSecond } from "../pages/state-transitions.ts";
 import { QueueState } from "../queue.ts";
+import { clearOutbox } from "../transfer/outbox.ts";
 import { type Call, finish, queueOf, reject } from "./call.ts";
-import { appendMovedMessage } from "./dead-letter.ts";
 
 /** Adds an administrative command to the chain hash. */
 export function hashQueueCommand(core: Core, call: Call, id: number): void {
@@ -214,13 +203,10 @@ export function removeAllMessages(core: Core, queue: QueueState): void {
   queue.fair?.tenants.drop();
   queue.fair = undefined;
   core.stored -= queue.stored;
-  queue.outboxFirst += queue.outbox;
-  queue.outboxSequences = [];
-  queue.outboxHead = 0;
+  clearOutbox(core, queue);
   queue.available = 0;
   queue.inFlight = 0;
   queue.delayed = 0;
-  queue.outbox = 0;
   queue.recent = undefined;
   queue.oldestSecond = Number.POSITIVE_INFINITY;
 }
@@ -345,102 +331,4 @@ export function applyRaiseLevel(core: Core, call: Call): void {
   if (changed) core.level = level;
   hashQueueCommand(core, call, level);
   finish(call, changed);
-}
-
-/** Applies `accept`. Duplicates are detected by the highest outbox number accepted from each source. */
-export function applyAccept(core: Core, call: Call): void {
-  const queue = queueOf(core, call);
-  if (queue === undefined) return;
-  const source = call.u48();
-  const outboxSequence = call.u53();
-  const through = queue.acceptedThrough.get(source) ?? 0;
-  const duplicate = outboxSequence <= through;
-  if (!duplicate && (queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) {
-    reject(core, call, "limit-reached");
-    return;
-  }
-  if (!duplicate && through === 0 && queue.acceptedThrough.size >= ACCEPT_SOURCES_MAX) {
-    reject(core, call, "limit-reached");
-    return;
-  }
-  core.chain.mix(STEP.accept);
-  core.chain.number(queue.id);
-  core.chain.number(outboxSequence);
-  if (!duplicate) {
-    core.touch(queue);
-    queue.acceptedThrough.set(source, outboxSequence);
-    acceptMessage(core, call, queue, source);
-  }
-  if (call.needsOutcome) call.outcome = { kind: "accepted", duplicate };
-}
-
-function acceptMessage(core: Core, call: Call, queue: QueueState, source: number): void {
-  const originQueue = call.u48();
-  const originSequence = call.u48();
-  const countOnArrival = call.u32();
-  const firstReceived = call.u48();
-  const enqueuedSecond = Math.floor((core.now - call.u48()) / 1_000);
-  const offset = call.at;
-  const length = bodyRecordLength(call.data, offset) ?? 0;
-  call.at = offset + length;
-  const groupKey: Key = new Uint32Array(KEY_WORDS);
-  const hasGroup = call.key(groupKey);
-  const origin = {
-    queue: originQueue,
-    sequence: originSequence,
-    source,
-    // The second is negative if the message is older than this Raft group. Pages can store values down to -2^40, which
-    // is enough because the age has 48 bits of ms.
-    enqueuedSecond,
-    countOnArrival,
-    groupKey: hasGroup ? groupKey : undefined,
-  };
-  const body = { entry: call.index, offset, sizeClass: sizeClassOf(length) };
-  appendMovedMessage(core, queue, body, { origin, firstReceived, failure: "" });
-  core.addedBodies.add(call.index, 1);
-}
-
-/** Applies `dropOutbox`. */
-export function applyDropOutbox(core: Core, call: Call): void {
-  const queue = queueOf(core, call);
-  if (queue === undefined) return;
-  const through = call.u53();
-  const returned = call.u8() === 1;
-  const changed = queue.outbox > 0 && queue.outboxFirst <= through;
-  if (changed) core.touch(queue);
-  const last = returned ? new Map<number, number>() : undefined;
-  while (queue.outbox > 0 && queue.outboxFirst <= through) dropOne(core, queue, last);
-  finish(call, changed);
-}
-
-/**
- * Deletes the first outbox message or, if `returned` is given, requeues it. `returned` maps each message group to its
- * most recently requeued message.
- */
-function dropOne(core: Core, queue: QueueState, returned: Map<number, number> | undefined): void {
-  const sequence = takeOutbox(queue);
-  const page = queue.find(sequence);
-  if (page === undefined) return;
-  const slot = sequence - page.firstSequence;
-  core.touch(page);
-  core.chain.mix(STEP.drop);
-  core.chain.number(queue.id);
-  core.chain.number(sequence);
-  if (returned === undefined) {
-    deleteMessage(core, page, slot);
-    return;
-  }
-  // The target no longer exists. Remove a policy that still names it, or the message would be sent there again.
-  if (queue.attributes.deadLetter?.queueId === page.targetQueue(slot)) {
-    queue.attributes = { ...queue.attributes, deadLetter: undefined };
-  }
-  page.setLease(slot, {
-    token: 0,
-    leaseMs: 0,
-    firstReceived: page.firstReceived(slot),
-    count: page.receiveCount(slot),
-  });
-  page.setState(slot, STATE.dead);
-  rejoinGroup(core, page, slot, returned);
-  putReady(core, page, slot);
 }

@@ -8,8 +8,8 @@
  *     3  next slot in the timing wheel's bucket (while delayed or leased)
  *     4  previous slot in that bucket
  *
- * For a message in transit to another Raft group, word 0 is its number in the queue's outbox, the duration is the
- * target Raft group, and words 3 and 4 are the target queue. The words of a slot are undefined until they are written.
+ * For a message in transit to another Raft group, word 0 is its number in the queue's outbox, the duration is a tag
+ * (see transfer/outbox.ts), and words 3 and 4 are the target queue. A slot's words are undefined until written.
  *
  * Tokens and times have 48 bits but are close together within a page, so each column stores offsets from a base that
  * its first value sets. A value can be too far from the base after a wall-clock jump, or when a counter advanced by

@@ -478,11 +478,11 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     if (origin.enqueuedSecond < this.oldestSecond) this.oldestSecond = origin.enqueuedSecond;
   }
 
-  /** Stores the destination of an outbox message, overwriting the lease duration and the wheel links. */
-  setTarget(slot: number, group: number, queue: number): void {
+  /** Stores the tag and the target queue of an outbox message, overwriting the lease duration and the wheel links. */
+  setTarget(slot: number, tag: number, queue: number): void {
     const lease = this.lease;
     assert(lease !== undefined, "an outbox message requires a lease plane");
-    this.setLeaseMs(slot, group);
+    this.setLeaseMs(slot, tag);
     lease[this.row(slot) * LEASE_WORDS + NEXT_WORD] = queue;
     lease[this.row(slot) * LEASE_WORDS + PREVIOUS_WORD] = Math.floor(queue / HIGH);
   }

@@ -11,12 +11,12 @@ import { findViolation } from "../invariants.ts";
 import { grant } from "../operations/granting.ts";
 import { runHousekeeping } from "../operations/housekeeping.ts";
 import { joinTenant } from "../order/fair.ts";
-import { joinGroup, rejoinGroup } from "../order/fifo.ts";
+import { joinGroup } from "../order/fifo.ts";
 import { FifoState } from "../order/fifo-state.ts";
 import { type QueuePage, QueueState } from "../queue.ts";
 import { HeaderUnit } from "../snapshot/snapshot.ts";
 import { MARK } from "../snapshot/units.ts";
-import { STATE } from "./page.ts";
+import { deleteFromOutbox, putOutbox, type Returned, returnToQueue } from "../transfer/outbox.ts";
 import { NO_REFERENCE, slotOf } from "./page-pool.ts";
 import {
   appendMessage,
@@ -24,9 +24,7 @@ import {
   detach,
   openPage,
   putDelayed,
-  putOutbox,
   putReady,
-  takeOutbox,
 } from "./state-transitions.ts";
 
 type Kind = "plain" | "fair" | "fifo";
@@ -176,29 +174,24 @@ class QueueWithModel {
     const { page, slot } = this.at(message);
     detach(this.core, page, slot);
     this.model.move(message, "detached");
-    putOutbox(this.core, page, slot, { group: 3, queue: 9 });
+    putOutbox(this.core, { page, slot }, 9, "dead-letter");
     this.model.move(message, "outbox");
     this.outbox.push(message);
   }
 
   /** Removes messages from the front of the outbox, and either deletes or requeues them. */
   fromOutbox(count: number, returned: boolean): void {
-    const { core, queue, model } = this;
-    const returnedLast = new Map<number, number>();
+    const { core, model } = this;
+    const returnedLast: Returned = new Map();
     for (const message of this.outbox.splice(0, count)) {
-      expect(takeOutbox(queue)).toBe(message.sequence);
-      const { page, slot } = this.at(message);
+      expect(this.queue.lanes?.get(9)?.at(0)).toBe(message.sequence);
       if (!returned) {
-        deleteMessage(core, page, slot);
+        deleteFromOutbox(core, this.at(message));
         model.delete(message);
         continue;
       }
-      const firstReceived = page.firstReceived(slot);
-      page.setLease(slot, { token: 0, leaseMs: 0, firstReceived, count: page.receiveCount(slot) });
-      page.setState(slot, STATE.dead);
-      rejoinGroup(core, page, slot, returnedLast);
+      returnToQueue(core, this.at(message), returnedLast);
       model.move(message, "detached");
-      putReady(core, page, slot);
       model.move(message, "ready");
     }
   }

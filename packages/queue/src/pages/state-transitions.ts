@@ -3,20 +3,20 @@
  * timing wheel and checkpoint marks consistent with the slot states.
  *
  *     (new) --> delayed --due--> ready <--> leased --> dead
- *     (new) --> ready                      leased --> delayed (release with delay) · outbox --> dead
+ *     (new) --> ready                      leased --> delayed (release with delay)
  *
  * A transition has two halves: `detach` removes a message from its current state, and a `put` function or a deletion
- * must follow. In between, the message is "detached". A newly appended message is detached too.
+ * must follow. In between, the message is "detached". A newly appended message is detached too. The transitions
+ * into and out of the outbox build on these functions, in transfer/outbox.ts.
  */
 import { assert, unreachable } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { FIFO_IN_FLIGHT_MAX } from "../limits.ts";
 import { isOfTenant, tenantNotReady, tenantReady } from "../order/fair.ts";
-import { groupDetached, groupReady, leaveGroup, unlink } from "../order/fifo.ts";
+import { groupDetached, groupReady, leaveGroup } from "../order/fifo.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { takeSequence } from "../queue.ts";
-import { FLAG_LEASE, PAGE_SECONDS_MAX, PAGE_SLOTS_MAX, PAGE_SLOTS_MIN, STATE } from "./page.ts";
-import { shouldCompact } from "./page-list.ts";
+import { PAGE_SECONDS_MAX, PAGE_SLOTS_MAX, PAGE_SLOTS_MIN, STATE } from "./page.ts";
 import { referenceTo } from "./page-pool.ts";
 
 /**
@@ -126,28 +126,6 @@ export function putLeased(core: Core, page: QueuePage, slot: number, time: numbe
   if (isOfTenant(page, slot)) page.queue.fair?.changeInFlight(page.group(slot), 1);
 }
 
-/** Appends a detached message to the outbox, addressed to a queue in another Raft group. It must have lease words. */
-export function putOutbox(
-  core: Core,
-  page: QueuePage,
-  slot: number,
-  target: { group: number; queue: number },
-): void {
-  const queue = page.queue;
-  assert((page.flags(slot) & FLAG_LEASE) !== 0, "only a received message can become a dead letter");
-  if (queue.fifo !== undefined) unlink(core, page, slot);
-  page.setState(slot, STATE.outbox);
-  page.setLease(slot, {
-    token: queue.outboxFirst + queue.outbox,
-    leaseMs: 0,
-    firstReceived: page.firstReceived(slot),
-    count: page.receiveCount(slot),
-  });
-  page.setTarget(slot, target.group, target.queue);
-  queue.outboxSequences.push(page.firstSequence + slot);
-  queue.outbox += 1;
-}
-
 /** Removes a ready, delayed or leased message from its state. The caller must then give it a new state or delete it. */
 export function detach(core: Core, page: QueuePage, slot: number): void {
   const queue = page.queue;
@@ -175,19 +153,6 @@ export function detach(core: Core, page: QueuePage, slot: number): void {
       assert(false, "only a ready, delayed or leased message can be detached");
   }
   if (queue.fifo !== undefined) groupDetached(page, slot);
-}
-
-/** Removes the first message from the outbox and returns its sequence number. */
-export function takeOutbox(queue: QueueState): number {
-  const sequence = queue.outboxSequences[queue.outboxHead] ?? 0;
-  queue.outboxHead += 1;
-  queue.outboxFirst += 1;
-  queue.outbox -= 1;
-  if (shouldCompact(queue.outboxHead, queue.outboxSequences.length)) {
-    queue.outboxSequences = queue.outboxSequences.slice(queue.outboxHead);
-    queue.outboxHead = 0;
-  }
-  return sequence;
 }
 
 /** Deletes a detached message and releases its body. The page is freed with its last message. */

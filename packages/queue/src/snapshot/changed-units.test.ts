@@ -19,6 +19,7 @@ import {
   populatedDriver,
   send,
 } from "../../test/fixtures.ts";
+import { arriving, deliver, itemsOf, recall, settle, ship } from "../../test/transfer-commands.ts";
 import { queueId } from "../ids.ts";
 import type { QueueMachine } from "../machine.ts";
 
@@ -44,18 +45,15 @@ function expectWritten(driver: Driver, commands: readonly TestCommand[]): void {
 
 it("an incremental checkpoint includes added, received, moved and purged messages", () => {
   const fifo = [{ size: 1, group: "new", deduplicationId: "new" }];
-  const origin = { source: 77, outboxSequence: 1, origin: [77, 1] } as const;
-  const accepted = { ...origin, count: 1, firstReceived: 5, ageMs: 7, size: 9 };
   expectWritten(populatedDriver(), [
     ...[send(PLAIN, 1), send(PLAIN, 1, { delayMs: 5 }), send(FAIR, 1, { group: "a" })],
     ...[send(FAIR, 1, { group: "new" }), send(FULL, 1), send(EMPTY, 1)],
     { op: "sendFifo", queue: FIFO, messages: fifo },
     ...[PLAIN, FAIR, FIFO].map((queue) => ({ op: "receive", queue, limit: 1 }) as const),
     { op: "receive", queue: FIFO, limit: 1, attempt: "new" },
-    { op: "accept", queue: PLAIN, ...accepted },
-    { op: "accept", queue: FIFO, ...accepted, group: "moved" },
-    { op: "dropOutbox", queue: OUTBOX, through: 1, disposition: "accepted" },
-    { op: "dropOutbox", queue: OUTBOX, through: 2, disposition: "returned" },
+    deliver(1, arriving(PLAIN, { receiveCount: 1, failure: "why" })),
+    deliver(2, arriving(FIFO, { isFifo: true, group: "moved" })),
+    ...[ship(1, itemsOf(OUTBOX, 9, 1, 2)), settle(1, 0, 1), recall(itemsOf(OUTBOX, 9, 2))],
     ...[PLAIN, FAIR, FIFO].map((queue) => ({ op: "purge", queue }) as const),
   ]);
 });

@@ -2,18 +2,21 @@
  * The fields that a cluster with data groups adds to the checkpoint header.
  *
  *     u32 layout version, or 0 · [u32 length · layout] · u48 created below
+ *     transfers (see transfer/transfer-state.ts)
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 
 /** Appends the fields. */
-export function encodeGroupsHeader(writer: ByteWriter, { layout, createdBelow }: Core): void {
+export function encodeGroupsHeader(writer: ByteWriter, core: Core): void {
+  const { layout, createdBelow, transfers } = core;
   writer.u32(layout?.version ?? 0);
   if (layout !== undefined) {
     writer.u32(layout.bytes.length);
     writer.raw(layout.bytes);
   }
   writer.u48(createdBelow);
+  transfers.encode(writer);
 }
 
 /** Reads the fields into `core`. Malformed fields fail the reader. */
@@ -21,4 +24,5 @@ export function decodeGroupsHeader(reader: ByteReader, core: Core): void {
   const version = reader.u32();
   if (version > 0) core.layout = { version, bytes: reader.raw(reader.u32()).slice() };
   core.createdBelow = reader.u48();
+  core.transfers.decode(reader);
 }

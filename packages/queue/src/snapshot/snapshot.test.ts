@@ -3,6 +3,7 @@ import { groupId, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import type { TestCommand } from "../../test/commands.ts";
 import { checkpoint, Driver, restore, restored, type UnitStore } from "../../test/driver.ts";
+import { arriving, deliver, itemsOf, settle, ship } from "../../test/transfer-commands.ts";
 import { ID_END, queueId } from "../ids.ts";
 import { SESSIONS_MAX } from "../limits.ts";
 import { QueueMachine } from "../machine.ts";
@@ -74,20 +75,10 @@ function busyDriver(): Driver {
   driver.run([{ op: "fail", queue: 3, leases: [[must(sequence, "a message"), 1, 0]] }]);
   driver.run([
     { op: "startMove", queue: 3, task: 7, destination: 1, perSecond: 1 },
-    {
-      op: "accept",
-      queue: 3,
-      source: 50,
-      outboxSequence: 1,
-      origin: [50, 8],
-      count: 2,
-      firstReceived: 1,
-      ageMs: 5_000,
-      size: 1,
-    },
+    deliver(1, arriving(3, { originSequence: 8, receiveCount: 2, ageMs: 5_000 })),
   ]);
   driver.run([], 7_000);
-  driver.run([], 12_000);
+  driver.run([ship(1, itemsOf(1, 99, 3, 1))], 12_000);
   return driver;
 }
 
@@ -97,7 +88,7 @@ const LATER: readonly (readonly [number, readonly TestCommand[]])[] = [
     [
       { op: "send", queue: 1, messages: Array(4).fill({ size: 1 }), id: "a" },
       { op: "send", queue: 3, messages: [{ size: 1 }], id: { session: 1, count: 1 } },
-      { op: "dropOutbox", queue: 1, through: 2, disposition: "returned" },
+      ...[settle(1, 2, 0), deliver(1, undefined)],
       { op: "receive", queue: 2, limit: 9, attempt: "t" },
       { op: "receive", queue: 1, limit: 1 },
       { op: "receive", queue: 3, limit: 2 },
@@ -125,7 +116,9 @@ const LATER: readonly (readonly [number, readonly TestCommand[]])[] = [
 describe("a restored machine", () => {
   test("a restored machine produces the same outcomes and checkpoints as the original", () => {
     const driver = busyDriver();
-    const order = driver.machine.outbox(queueId(1), 9).map(({ sequence }) => sequence);
+    const order = [...driver.machine.transfers.messages({ source: 1, target: 99 })].map(
+      ({ sequence }) => sequence,
+    );
     expect(order, "the outbox is not in sequence order").toEqual([3, 1, 2]);
     const { copy, store } = copyOf(driver);
     expect(copy.machine.nextDue()).toBe(driver.machine.nextDue());

@@ -41,6 +41,7 @@ import { referenceTo } from "../pages/page-pool.ts";
 import { trackEnqueueSecond } from "../pages/state-transitions.ts";
 import type { QueuePage } from "../queue.ts";
 import { decodeQueue, type QueueState } from "../queue.ts";
+import { linkToLane, type Slot } from "../transfer/outbox.ts";
 import { decodeGroupsHeader, encodeGroupsHeader } from "./groups-header.ts";
 import { sortedEntries } from "./sorted-entries.ts";
 import { TrackedUnit, UNIT_KIND, unitKey } from "./units.ts";
@@ -94,6 +95,7 @@ export class HeaderUnit extends TrackedUnit {
 function headerVersionOf(core: Core): number {
   if (core.level >= GROUPS_LEVEL || core.layout !== undefined || core.createdBelow > 0)
     return GROUPS_HEADER_VERSION;
+  if (!core.transfers.isUnused) return GROUPS_HEADER_VERSION;
   if (core.restoredFrom !== undefined) return RESTORED_HEADER_VERSION;
   return core.level === 1 ? HEADER_VERSION : LEVELLED_HEADER_VERSION;
 }
@@ -266,13 +268,13 @@ export class CheckpointLoader {
     }
     core.wheel.start(first);
     for (const [id, queue] of this.#queues) {
-      const outbox: { number: number; sequence: number }[] = [];
+      const outbox: Slot[] = [];
       for (const page of this.#pages.get(id) ?? []) {
         if (!linkPage(core, page, outbox)) return false;
       }
       queue.fifo?.groups.link();
-      outbox.sort((a, b) => a.number - b.number);
-      queue.outboxSequences = outbox.map((message) => message.sequence);
+      outbox.sort((a, b) => a.page.token(a.slot) - b.page.token(b.slot));
+      for (const message of outbox) linkToLane(core, message);
     }
     return true;
   }
@@ -305,11 +307,7 @@ function loadFifoUnit(
 }
 
 /** Links a page's messages into the derived structures. Returns false if a message's group is missing. */
-function linkPage(
-  core: Core,
-  page: QueuePage,
-  outbox: { number: number; sequence: number }[],
-): boolean {
+function linkPage(core: Core, page: QueuePage, outbox: Slot[]): boolean {
   const queue = page.queue;
   const { fifo } = queue;
   for (let slot = 0; slot < page.used; slot++) {
@@ -324,9 +322,8 @@ function linkPage(
       else linkLast(core.pool, fifo, page, slot);
     } else if (!linkToTenant(page, slot)) return false;
     if (isTimed(state)) core.wheel.insert(referenceTo(page, slot), page.visibleAt(slot));
-    else if (state === STATE.outbox) {
-      outbox.push({ number: page.token(slot), sequence: page.firstSequence + slot });
-    } else if (fifo === undefined && page.group(slot) > 0) tenantReady(page, slot);
+    else if (state === STATE.outbox) outbox.push({ page, slot });
+    else if (fifo === undefined && page.group(slot) > 0) tenantReady(page, slot);
     else page.setReady(slot, state === STATE.redelivered);
   }
   if (page.live > 0) trackEnqueueSecond(core, queue, page.oldestSecond);

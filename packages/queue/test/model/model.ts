@@ -7,12 +7,12 @@ import { DEAD_LETTER_NOW, DEFAULT_ATTRIBUTES } from "../../src/index.ts";
 import { sizeClassOf, sizeOfClass } from "../../src/pages/size-class.ts";
 import { failureOf, recordBytes, type TestCommand } from "../commands.ts";
 import type { PlainOutcome } from "../driver.ts";
+import type { TestMessage } from "../transfer-commands.ts";
 import { FifoModel } from "./fifo-model.ts";
 import { accrueCredit, cancelMove, firstMovable, isDue, startMove } from "./move-model.ts";
 import {
   type Counters,
   countersOf,
-  dropOutbox,
   granted,
   inReceiveOrder,
   isRedelivered,
@@ -23,6 +23,7 @@ import {
   updateRound,
 } from "./queue-model.ts";
 import { RequestsModel, type RetryRecord } from "./request-model.ts";
+import { TransferModel } from "./transfer-model.ts";
 
 const rejected = (reason: string): PlainOutcome => ({ kind: "rejected", reason });
 
@@ -34,6 +35,7 @@ export class Model {
   readonly deleted: Set<number> = new Set();
   #retentionSecond = -1;
   readonly #requests = new RequestsModel();
+  readonly #transfers = new TransferModel(this.queues);
   #record: RetryRecord | undefined = undefined;
 
   /** Applies one entry. */
@@ -150,7 +152,7 @@ export class Model {
   #policy(queue: ModelQueue): QueueAttributes["deadLetter"] {
     const policy = queue.attributes.deadLetter;
     if (policy === undefined || policy.queueId === queue.id) return undefined;
-    if (policy.group !== 0) return policy;
+    if (policy.group !== 0) return policy.queueId === queue.goneTarget ? undefined : policy;
     const target = this.queues.get(policy.queueId);
     const isSameKind = (target?.fifo === undefined) === (queue.fifo === undefined);
     return target === undefined || !isSameKind ? undefined : policy;
@@ -176,7 +178,6 @@ export class Model {
     const target = policy.group === 0 ? this.queues.get(policy.queueId) : undefined;
     if (target === undefined) {
       message.state = "outbox";
-      message.outboxSequence = queue.nextOutbox++;
       message.target = policy.queueId;
       updateRound(queue);
       return;
@@ -213,7 +214,7 @@ export class Model {
       enqueuedSecond: Math.floor(this.now / 1_000),
       origin: undefined,
       countOnArrival: 0,
-      outboxSequence: 0,
+      isShipped: false,
       target: 0,
       group: "",
       reissued: false,
@@ -229,7 +230,7 @@ export class Model {
     if (known === "expired") return rejected("session-expired");
     if (known !== undefined) return this.#replay(command, known);
     const outcome = this.#dispatch(command);
-    if (outcome["kind"] !== "rejected" && command.op !== "accept") {
+    if (outcome["kind"] !== "rejected") {
       this.#requests.keep(command.id, this.#record ?? { command, outcome });
     }
     return outcome;
@@ -272,6 +273,11 @@ export class Model {
         if (changed) this.deleted.add(command.queue);
         return { kind: "done", changed, replayed: false };
       }
+      case "ship":
+      case "deliver":
+      case "settleShipment":
+      case "recall":
+        return this.#transfers.execute(command, (queue, message) => this.#store(queue, message));
       case "reserve":
       case "confirm":
       case "mark":
@@ -298,9 +304,8 @@ export class Model {
         messages: [],
         nextSequence: 1,
         nextToken: 1,
-        nextOutbox: 1,
         purgedAt: Number.NEGATIVE_INFINITY,
-        accepted: new Map(),
+        goneTarget: 0,
         tasks: [],
         fifo: fifo === undefined ? undefined : new FifoModel(fifo.deduplicationScope),
       });
@@ -350,10 +355,6 @@ export class Model {
         );
         return { kind: "settled", queueId: queue.id, results, replayed: false };
       }
-      case "accept":
-        return this.#accept(queue, command);
-      case "dropOutbox":
-        return dropOutbox(queue, command);
       case "startMove":
         return startMove(queue, command, this.now);
       case "cancelMove":
@@ -567,28 +568,18 @@ export class Model {
     return 0;
   }
 
-  #accept(
-    queue: ModelQueue,
-    command: Extract<TestCommand, { readonly op: "accept" }>,
-  ): PlainOutcome {
-    const duplicate = command.outboxSequence <= (queue.accepted.get(command.source) ?? 0);
-    if (!duplicate) {
-      queue.accepted.set(command.source, command.outboxSequence);
-      const [originQueue, originSequence] = command.origin;
-      const body = { entry: this.index, size: recordBytes(command.size) };
-      this.#append(queue, body, "ready", {
-        count: command.count,
-        countOnArrival: command.count,
-        firstReceived: command.count > 0 ? command.firstReceived : 0,
-        enqueuedSecond:
-          queue.fifo === undefined
-            ? Math.floor((this.now - command.ageMs) / 1_000)
-            : Math.floor(this.now / 1_000),
-        group: command.group ?? "",
-        origin: { queue: originQueue, sequence: originSequence, source: command.source },
-      });
-    }
-    return { kind: "accepted", duplicate };
+  #store(queue: ModelQueue, message: TestMessage): void {
+    const { receiveCount: count, originQueue, originSequence, sourceQueue: source } = message;
+    const ageMs = queue.fifo === undefined ? message.ageMs : 0;
+    this.#append(queue, { entry: this.index, size: recordBytes(message.size) }, "ready", {
+      count,
+      countOnArrival: count,
+      firstReceived: count > 0 ? message.firstReceivedMs : 0,
+      enqueuedSecond: Math.floor((this.now - ageMs) / 1_000),
+      group: message.group ?? "",
+      failure: message.failure,
+      origin: { queue: originQueue, sequence: originSequence, source },
+    });
   }
 }
 

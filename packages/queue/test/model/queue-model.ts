@@ -1,6 +1,5 @@
 /** The queues and messages of the reference model, with the operations that involve only one queue. */
 import type { QueueAttributes } from "../../src/index.ts";
-import type { TestCommand } from "../commands.ts";
 import type { PlainOutcome } from "../driver.ts";
 import type { FifoModel } from "./fifo-model.ts";
 
@@ -17,7 +16,7 @@ export interface Message {
   enqueuedSecond: number;
   origin: { queue: number; sequence: number; source: number } | undefined;
   countOnArrival: number;
-  outboxSequence: number;
+  isShipped: boolean;
   target: number;
   /** "" for a message without a group in a standard queue. */
   group: string;
@@ -45,10 +44,10 @@ export interface ModelQueue {
   messages: Message[];
   nextSequence: number;
   nextToken: number;
-  nextOutbox: number;
   /** The time of the last purge that specified an interval. */
   purgedAt: number;
-  accepted: Map<number, number>;
+  /** The dead-letter queue in another Raft group that has refused a message, or 0. */
+  goneTarget: number;
   readonly fifo: FifoModel | undefined;
   tasks: ModelTask[];
 }
@@ -146,26 +145,4 @@ export function granted(
       ? { failures: messages.map(({ failure }) => failure) }
       : {}),
   };
-}
-
-/** Deletes or requeues outbox messages. */
-export function dropOutbox(
-  queue: ModelQueue,
-  command: Extract<TestCommand, { readonly op: "dropOutbox" }>,
-): PlainOutcome {
-  const dropped = queue.messages
-    .filter((m) => m.state === "outbox" && m.outboxSequence <= command.through)
-    .sort((a, b) => a.outboxSequence - b.outboxSequence);
-  for (const message of dropped) {
-    if (command.disposition === "accepted") remove(queue, message);
-    else {
-      if (queue.attributes.deadLetter?.queueId === message.target) {
-        queue.attributes = { ...queue.attributes, deadLetter: undefined };
-      }
-      message.state = "ready";
-      message.token = 0;
-      updateRound(queue);
-    }
-  }
-  return { kind: "done", changed: dropped.length > 0, replayed: false };
 }

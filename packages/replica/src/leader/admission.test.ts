@@ -1,7 +1,8 @@
 /** Tests how the leader validates, throttles and dispatches commands, receives and reads. */
-import { ByteWriter, monotonic, nodeId, term } from "@kqueuey/base";
+import { ByteWriter, groupId, monotonic, nodeId, term } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
+  encodeDeliver,
   encodeFail,
   encodePurgeQueue,
   encodeRaiseLevel,
@@ -251,6 +252,23 @@ describe("a command", () => {
     expect(bench.command(SEND)).toBe("STORAGE_FULL");
     bench.proposed[2]?.settled(DONE);
     expect(bench.command(SEND)).toBe("STORAGE_FULL");
+  });
+
+  test("on a full disk, a new delivery from another group is refused and a repeated one gets its results", () => {
+    const delivery = (number: number): Uint8Array =>
+      commandOf((writer) =>
+        encodeDeliver(writer, { group: groupId(7), number, messages: [undefined] }),
+      );
+    bench.log.write(
+      commandOf((writer) => encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: 3 })),
+    );
+    bench.log.write(delivery(1));
+    bench.isFull = true;
+    expect([bench.command(delivery(1)), bench.command(delivery(2))]).toEqual([
+      "outcome",
+      "STORAGE_FULL",
+    ]);
+    expect(bench.proposed).toEqual([]);
   });
 });
 

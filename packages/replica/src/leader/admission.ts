@@ -158,6 +158,13 @@ export class RequestAdmission {
       this.#replyWithOutcome(ticket, valid, earlierOutcome);
       return;
     }
+    // The source needs the results of a shipment that was applied, even if the disks are full by now.
+    const results =
+      valid.kind === "deliver" ? this.#deps.machine().transfers.resultsOf(command) : undefined;
+    if (results !== undefined) {
+      ticket.reply({ kind: "outcome", outcome: { kind: "delivered", results } });
+      return;
+    }
     // A node sends the command that undoes undelivered leases only once, so that command is exempt from throttling.
     // Otherwise the messages would stay leased.
     const isNodeUndo = valid.kind === "undelivered" && requestIdBytes(command) === undefined;

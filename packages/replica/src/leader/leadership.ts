@@ -9,6 +9,7 @@ import type { StoreFailure } from "@kqueuey/storage";
 import type { ReplicaDeps, ReplicaLimits } from "../api/replica-deps.ts";
 import type { Applier } from "../apply/applier.ts";
 import type { ClusterClock } from "../clock/cluster-clock.ts";
+import { Courier } from "../courier/courier.ts";
 import type { DedupWindow } from "../dedup/dedup-window.ts";
 import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
@@ -29,7 +30,14 @@ export interface LeadershipDeps {
   readonly limits: ReplicaLimits;
   readonly node: Pick<
     ReplicaDeps,
-    "readResponseBodies" | "paused" | "released" | "later" | "call" | "randomBytes"
+    | "readResponseBodies"
+    | "paused"
+    | "released"
+    | "later"
+    | "call"
+    | "metadata"
+    | "layout"
+    | "randomBytes"
   >;
   readonly raft: Raft;
   readonly applier: Pick<Applier, "machine" | "lastTerm">;
@@ -37,7 +45,7 @@ export interface LeadershipDeps {
   readonly dedupWindow: DedupWindow;
   readonly fullDisks: Pick<FullDiskPolicy, "acceptsSends">;
   readonly writes: Pick<WriteMonitor, "isIdle">;
-  readonly lost: Pick<LostBodies, "tick" | "withholdLost">;
+  readonly lost: Pick<LostBodies, "tick" | "withholdLost" | "statuses">;
   readonly receiveRegistry: ReceiveRegistry;
   readonly unfinishedCheck: UnfinishedCheckTimer;
   readonly newCluster: NewClusterPeriod;
@@ -69,6 +77,7 @@ export class Leadership {
     },
     nowMs: () => this.#deps.nowMs(),
   });
+  readonly #courier: Courier;
   readonly #loggedBoots = new LoggedBoots();
   /**
    * True if the last tick found that a member has restarted and that its new boot number must be written to the log.
@@ -95,6 +104,14 @@ export class Leadership {
       failed: (failure) => deps.storeFailed(failure),
     });
     this.#reconciler = new Reconciler({ machine, propose, call: node.call, later: node.later });
+    this.#courier = new Courier({
+      machine,
+      propose,
+      node,
+      group: deps.group,
+      bodyStatuses: () => deps.lost.statuses(),
+      failed: (failure) => deps.storeFailed(failure),
+    });
     this.admission = new RequestAdmission(limits, {
       machine,
       propose,
@@ -141,6 +158,7 @@ export class Leadership {
     const clusterNow = clock.now(nowMs);
     this.receives.wake(nowMs);
     this.#reconciler.run(nowMs);
+    this.#courier.run(nowMs);
     const wantsTimeEntry = this.#tasks.run(nowMs, clusterNow, this.proposals.inFlight);
     if (this.#hold.isActive) return;
     if (!this.proposals.hasOpen && !wantsTimeEntry && !this.#hasUnloggedBoot) return;
@@ -164,6 +182,7 @@ export class Leadership {
 
   /** Redirects every request in progress to `leader` (0 if unknown). This object must not be used afterwards. */
   stepDown(leader: NodeId | 0): void {
+    this.#courier.stop();
     this.proposals.loseAll();
     this.#hold.loseAll();
     this.reads.loseAll();

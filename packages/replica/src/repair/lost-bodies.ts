@@ -43,6 +43,9 @@ export interface LostBodiesDeps {
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
 }
 
+/** Whether a body can be read. A discarded body is a lost one whose message an operator wants deleted. */
+export type BodyStatus = "intact" | "lost" | "discarded";
+
 /** A message whose body is lost, and the body's location in the log. */
 export interface LostMessage extends BodyRef {
   readonly queue: string;
@@ -120,6 +123,15 @@ export class LostBodies {
       grant: without(grant, (at) => withheld.has(at)),
       records: records.filter((_, at) => !withheld.has(at)),
       checked: true,
+    };
+  }
+
+  /** Returns a function that tells whether a body is lost now, and whether an operator has discarded its message. */
+  statuses(): (ref: BodyRef) => BodyStatus {
+    const lost = new Set(this.#deps.store.lostBodies().map(keyOf));
+    return (ref) => {
+      if (lost.size === 0 || !lost.has(keyOf(ref))) return "intact";
+      return this.#deps.discarded.has(ref) ? "discarded" : "lost";
     };
   }
 

@@ -21,7 +21,7 @@ const SETTLED = 3;
 const DONE = 4;
 const RESERVED = 5;
 const SESSION = 6;
-const ACCEPTED = 7;
+const DELIVERED = 7;
 const MOVE = 8;
 const HELD = 16;
 /** A flag of a `sent` outcome: the sequence number of each message follows. */
@@ -89,9 +89,9 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
       writer.u48(outcome.sessionId);
       writer.u8(outcome.replayed ? 1 : 0);
       return;
-    case "accepted":
-      writer.u8(ACCEPTED);
-      writer.u8(outcome.duplicate ? 1 : 0);
+    case "delivered":
+      writer.u8(DELIVERED);
+      writer.blob(outcome.results);
       return;
     case "move":
       writer.u8(MOVE);
@@ -143,8 +143,8 @@ export function decodeOutcome(reader: ByteReader): Plain | undefined {
       if (!reader.ok || id === 0) return undefined;
       return { kind: "session", sessionId: sessionId(id), replayed: reader.u8() === 1 };
     }
-    case ACCEPTED:
-      return { kind: "accepted", duplicate: reader.u8() === 1 };
+    case DELIVERED:
+      return { kind: "delivered", results: reader.blob() };
     case MOVE: {
       const taskId = reader.raw(TASK_ID_BYTES).slice();
       const moved = reader.u48();

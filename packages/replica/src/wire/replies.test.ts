@@ -78,8 +78,7 @@ const OUTCOMES: Pinned<Exclude<Outcome, GrantedOutcome>> = [
   ],
   ["0601000000000001", { kind: "session", sessionId: sessionId(1), replayed: true }],
   ["0601000000000000", { kind: "session", sessionId: sessionId(1), replayed: false }],
-  ["0701", { kind: "accepted", duplicate: true }],
-  ["0700", { kind: "accepted", duplicate: false }],
+  ["07020002", { kind: "delivered", results: Uint8Array.of(0, 2) }],
   ["08070707070707070707070707070707", { kind: "move", taskId: id16, moved: 5, replayed: true }],
   ["08070707070707070707070707070707", { kind: "move", taskId: id16, moved: 5, replayed: false }],
 ];

@@ -74,7 +74,7 @@ function responseOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): ClientRes
       return { kind: "task", moved: outcome.moved };
     case "session":
     case "held":
-    case "accepted":
+    case "delivered":
       return { kind: "done", changed: true };
   }
 }

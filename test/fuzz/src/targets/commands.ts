@@ -14,6 +14,14 @@ import {
 } from "@kqueuey/queue";
 import { encodeCommand, type TestCommand } from "../../../../packages/queue/test/commands.ts";
 import { checkpoint, restore, type UnitStore } from "../../../../packages/queue/test/driver.ts";
+import {
+  arriving,
+  deliver,
+  itemsOf,
+  recall,
+  settle,
+  ship,
+} from "../../../../packages/queue/test/transfer-commands.ts";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
 import { concatBytes } from "../samples.ts";
@@ -140,21 +148,11 @@ const SCENARIO: readonly TestCommand[] = [
   { op: "confirm", queue: 4 },
   { op: "mark", queue: 4 },
   { op: "forget", queue: 4 },
-  { op: "dropOutbox", queue: 3, through: 1, disposition: "returned" },
+  ...[ship(1, itemsOf(3, 99, 1)), settle(1, 1), recall(itemsOf(3, 99, 1))],
   { op: "startMove", queue: 2, task: 1, destination: 1, perSecond: 50 },
   { op: "startMove", queue: 2, task: 2 },
   { op: "cancelMove", queue: 2, task: 1 },
-  {
-    op: "accept",
-    queue: 1,
-    source: 70,
-    outboxSequence: 1,
-    origin: [60, 5],
-    count: 2,
-    firstReceived: 1_000,
-    ageMs: 900,
-    size: 12,
-  },
+  deliver(1, arriving(1, { receiveCount: 2, ageMs: 900, failure: "why" }), undefined),
   { op: "sendFifo", queue: 5, messages: [grouped("x", "1"), grouped("y", "2")], id: "d" },
   { op: "sendFifo", queue: 5, messages: [grouped("x", "1"), grouped("x", "3")] },
   { op: "sendFifo", queue: 6, messages: [grouped("x", "1"), grouped("y", "1")] },
@@ -166,18 +164,7 @@ const SCENARIO: readonly TestCommand[] = [
   { op: "set", queue: 6, attributes: { delayMs: 100, fifo: fifo("queue") } },
   { op: "startMove", queue: 5, task: 3, destination: 6 },
   { op: "startMove", queue: 6, task: 4, destination: 1 },
-  {
-    op: "accept",
-    queue: 6,
-    source: 70,
-    outboxSequence: 1,
-    origin: [60, 5],
-    count: 1,
-    firstReceived: 1_000,
-    ageMs: 900,
-    size: 12,
-    group: "x",
-  },
+  deliver(2, arriving(6, { isFifo: true, receiveCount: 1, group: "x" })),
   { op: "purge", queue: 5 },
   { op: "delete", queue: 2 },
 ];

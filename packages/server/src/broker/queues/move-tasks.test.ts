@@ -1,6 +1,5 @@
 /** Tests starting, listing and cancelling move tasks. */
-import { encodeUtf8, groupId } from "@kqueuey/base";
-import { queueId } from "@kqueuey/queue";
+import { encodeUtf8 } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { EngineSpy } from "../../../test/engine-spy.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
@@ -89,7 +88,7 @@ test("a destination's name is stored only once for repeated tasks", async () => 
   expect(await startAndCancel()).toBe("find describe command");
 });
 
-test("a move task fails if the source queue is gone or the destination is in another group", async () => {
+test("a move task fails if the source queue is gone", async () => {
   const cluster = await setUp();
   const spy = new EngineSpy(cluster.node.engine);
   const calls = new QueueCalls(cluster.node.engine);
@@ -98,8 +97,4 @@ test("a move task fails if the source queue is gone or the destination is in ano
   spy.stub = ({ kind }) =>
     kind === "describe" ? { kind: "described", view: undefined } : undefined;
   await expect(start()).rejects.toMatchObject({ code: "QUEUE_NOT_FOUND" });
-  spy.stub = () => undefined;
-  const elsewhere = { queueId: queueId(2), group: groupId(1) };
-  calls.directory.findAtLeader = () => Promise.resolve(elsewhere);
-  await expect(start()).rejects.toMatchObject({ code: "UNSUPPORTED" });
 });

@@ -1,11 +1,11 @@
 /**
  * Starts, lists and cancels move tasks, the background jobs that redrive messages. The commands and reads go to the
- * Raft group of the source queue.
+ * Raft group of the source queue. The destination may be in any group.
  */
 
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type { MoveOutcome, MoveTaskView } from "@kqueuey/queue";
+import type { MoveOutcome, MoveTaskView, QueueId } from "@kqueuey/queue";
 import {
   encodeCancelMove,
   encodeSetQueue,
@@ -20,7 +20,7 @@ import {
   unexpectedReply,
 } from "../engine-call.ts";
 import type { QueueCalls } from "../queue-calls.ts";
-import type { QueueLocation } from "../queue-directory.ts";
+import { CATALOGUE, type QueueLocation } from "../queue-directory.ts";
 import { contentOfValues } from "../request-ids.ts";
 import {
   addDestinationName,
@@ -59,15 +59,8 @@ export class MoveTasks {
     const taskId = requestId.hash;
     const target = await this.#target(context, options.destination);
     const started = this.#calls.onQueue(context, queue, async ({ group, queueId }) => {
-      if (target !== undefined && target.group !== group) {
-        throw new KQueueyError(
-          "UNSUPPORTED",
-          `queue ${options.destination} is in another Raft group than queue ${queue}: moves between Raft groups are not supported`,
-        );
-      }
-      const location = { group, queueId };
       if (target !== undefined)
-        await this.#storeDestinationName(context, { location, queue }, target);
+        await this.#storeDestinationName(context, { queueId, queue }, target);
       const writer = new ByteWriter();
       encodeStartMove(writer, {
         requestId,
@@ -122,10 +115,10 @@ export class MoveTasks {
    */
   async #storeDestinationName(
     context: CallContext,
-    { location, queue }: { readonly location: QueueLocation; readonly queue: string },
+    { queueId, queue }: { readonly queueId: QueueId; readonly queue: string },
     target: NamedLocation,
   ): Promise<void> {
-    const view = await this.#calls.directory.viewAtLeader(location, context.signal);
+    const view = await this.#calls.directory.definitionAtLeader({ queueId }, context.signal);
     if (view === undefined) throw queueNotFound(queue);
     const before = view.extra.get(DESTINATION_NAMES_ATTRIBUTE) ?? "";
     if (findDestinationName(before, target.queueId) === target.name) return;
@@ -137,9 +130,8 @@ export class MoveTasks {
     const { principal, signal } = context;
     const requestId = this.#calls.ids.make({ principal, signal }, "keepName", queue);
     const writer = new ByteWriter();
-    const { queueId, group } = location;
     encodeSetQueue(writer, { requestId, queueId, attributes: {}, extra, tags: new Map() });
-    await this.#calls.command(context, { group, queue }, writer.take());
+    await this.#calls.command(context, { group: CATALOGUE, queue }, writer.take());
   }
 
   async #target(

@@ -1,0 +1,272 @@
+/**
+ * The commands that transfer messages between Raft groups. They address no queue and need no request id, because a
+ * shipment's number makes them idempotent. See docs/internals/groups/courier.md.
+ *
+ *     ship            u16 target group · u48 number · u16 count · items
+ *     deliver         u16 source group · u48 number · u16 count · one message per item of the shipment
+ *     settleShipment  u16 target group · u48 number · u16 count · one result byte per item of the shipment
+ *     recall          u8 reason · u16 count · items
+ *
+ *     item     u48 source queue · u48 sequence · u48 target queue
+ *     message  u8 flags, and nothing more if they are 0 · u48 target queue · u48 origin queue · u48 origin sequence
+ *              u48 source queue · u32 receive count · u48 first receive · u48 age · [16 bytes group key]
+ *              text failure reason · body record
+ */
+import type { ByteReader, ByteWriter, GroupId } from "@kqueuey/base";
+import { encodeUtf8, groupId } from "@kqueuey/base";
+import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
+import { FAILURE_BYTES_MAX, SHIPMENT_MESSAGES_MAX } from "../limits.ts";
+import { walkBodyRecord } from "./body-record.ts";
+import { COMMAND, COMMAND_HEADER_BYTES, REQUEST_NONE } from "./command.ts";
+
+/** The target group's result for one item of a shipment. These numbers are persisted. */
+export const DELIVERY = {
+  /** The target queue has stored the message. */
+  stored: 0,
+  /** The delivery did not contain the message, so the source still owns it. */
+  omitted: 1,
+  /** The target queue does not exist, or is not of the source queue's type. */
+  noQueue: 2,
+  /** The target is a FIFO queue that has reached its maximum number of message groups. */
+  full: 3,
+} as const;
+
+/** Identifies a message in an outbox, together with the queue to which it is addressed. */
+export interface OutboxItem {
+  readonly queue: number;
+  readonly sequence: number;
+  readonly target: number;
+}
+
+/** Identifies a shipment in the stream between the group that applies the command and another group. */
+export interface ShipmentId {
+  /** The other group. */
+  readonly group: GroupId;
+  /** The shipment's position in the stream, from 1. */
+  readonly number: number;
+}
+
+/** Assigns waiting outbox messages to the next shipment for a target group. */
+export interface ShipCommand extends ShipmentId {
+  readonly items: readonly OutboxItem[];
+}
+
+/** What a message takes along to its target queue, apart from its body record. */
+export interface Envelope {
+  readonly target: number;
+  /** Whether the target must be a FIFO queue. */
+  readonly isFifo: boolean;
+  /** With `originSequence`, where the message was first enqueued. Its id is derived from the two. */
+  readonly originQueue: number;
+  readonly originSequence: number;
+  /** The queue that dead-lettered the message, or 0. */
+  readonly sourceQueue: number;
+  readonly receiveCount: number;
+  /** In wall-clock ms. */
+  readonly firstReceivedMs: number;
+  /** The time since the message was enqueued. It is a duration because each Raft group has its own cluster time. */
+  readonly ageMs: number;
+  readonly groupKey: Key | undefined;
+  /** The last failure reason, or "" if there is none. */
+  readonly failure: string;
+}
+
+/** A message of a delivery. */
+export interface DeliveredMessage {
+  readonly envelope: Envelope;
+  /** The whole body record. */
+  readonly record: Uint8Array;
+}
+
+/** Stores the messages of a shipment in the target group. An undefined element omits the item at that position. */
+export interface DeliverCommand<Message = DeliveredMessage> extends ShipmentId {
+  readonly messages: readonly (Message | undefined)[];
+}
+
+/** A decoded message of a delivery, with the location of its body record in the reader's bytes. */
+export interface LocatedMessage {
+  readonly envelope: Envelope;
+  readonly offset: number;
+  readonly length: number;
+}
+
+/** Ends a shipment in the source group with the target's results, one `DELIVERY` value per item. */
+export interface SettleShipmentCommand extends ShipmentId {
+  readonly results: Uint8Array;
+}
+
+/** The reasons for a recall. The order must not change, because the index is persisted. */
+const RECALL_REASONS = ["target-gone", "discarded"] as const;
+
+/**
+ * Takes waiting messages out of an outbox without shipping them. They become available again if their target is gone,
+ * and are deleted if an operator has discarded them.
+ */
+export interface RecallCommand {
+  readonly reason: (typeof RECALL_REASONS)[number];
+  readonly items: readonly OutboxItem[];
+}
+
+const PRESENT = 1;
+const FIFO = 2;
+const GROUPED = 4;
+
+/** Appends a `ship`. */
+export function encodeShip(writer: ByteWriter, command: ShipCommand): void {
+  encode(writer, COMMAND.ship, () => {
+    writeShipmentId(writer, command);
+    writeItems(writer, command.items);
+  });
+}
+
+/** Appends a `deliver`. */
+export function encodeDeliver(writer: ByteWriter, command: DeliverCommand): void {
+  encode(writer, COMMAND.deliver, () => {
+    writeShipmentId(writer, command);
+    writer.u16(command.messages.length);
+    for (const message of command.messages) {
+      if (message === undefined) writer.u8(0);
+      else writeMessage(writer, message);
+    }
+  });
+}
+
+/** Appends a `settleShipment`. */
+export function encodeSettleShipment(writer: ByteWriter, command: SettleShipmentCommand): void {
+  encode(writer, COMMAND.settleShipment, () => writeResults(writer, command));
+}
+
+/** Appends a `recall`. */
+export function encodeRecall(writer: ByteWriter, command: RecallCommand): void {
+  encode(writer, COMMAND.recall, () => {
+    writer.u8(RECALL_REASONS.indexOf(command.reason));
+    writeItems(writer, command.items);
+  });
+}
+
+/** Reads the fields of a `ship`. In this and the other readers, invalid fields fail the reader. */
+export function readShip(reader: ByteReader): ShipCommand {
+  return { ...readShipmentId(reader), items: readItems(reader) };
+}
+
+/** Reads the fields of a `deliver`. */
+export function readDeliver(reader: ByteReader): DeliverCommand<LocatedMessage> {
+  const id = readShipmentId(reader);
+  return { ...id, messages: Array.from({ length: readCount(reader) }, () => readMessage(reader)) };
+}
+
+/** Writes the fields of a `settleShipment`. */
+export function writeResults(writer: ByteWriter, command: SettleShipmentCommand): void {
+  writeShipmentId(writer, command);
+  writer.u16(command.results.length);
+  writer.raw(command.results);
+}
+
+/** Reads the fields of a `settleShipment`. The results are a copy. */
+export function readResults(reader: ByteReader): SettleShipmentCommand {
+  const id = readShipmentId(reader);
+  const results = Uint8Array.from(reader.raw(readCount(reader)));
+  if (results.some((result) => result > DELIVERY.full)) reader.fail();
+  return { ...id, results };
+}
+
+/** Reads the fields of a `recall`. */
+export function readRecall(reader: ByteReader): RecallCommand {
+  const reason = RECALL_REASONS[reader.u8()];
+  if (reason === undefined) reader.fail();
+  return { reason: reason ?? "target-gone", items: readItems(reader) };
+}
+
+/** Reads the group and the number with which the fields of a shipment's commands begin. */
+export function readShipmentId(reader: ByteReader): ShipmentId {
+  return { group: groupId(reader.u16()), number: readPositive(reader) };
+}
+
+function encode(writer: ByteWriter, kind: number, writeFields: () => void): void {
+  const start = writer.length;
+  writer.u8(kind);
+  writer.u32(0);
+  writer.u8(REQUEST_NONE);
+  writer.u48(0);
+  writeFields();
+  writer.setU32(start + 1, writer.length - start - COMMAND_HEADER_BYTES);
+}
+
+function writeShipmentId(writer: ByteWriter, id: ShipmentId): void {
+  writer.u16(id.group);
+  writer.u48(id.number);
+}
+
+function writeItems(writer: ByteWriter, items: readonly OutboxItem[]): void {
+  writer.u16(items.length);
+  for (const { queue, sequence, target } of items) {
+    writer.u48(queue);
+    writer.u48(sequence);
+    writer.u48(target);
+  }
+}
+
+function readItems(reader: ByteReader): OutboxItem[] {
+  return Array.from({ length: readCount(reader) }, () => ({
+    queue: readPositive(reader),
+    sequence: readPositive(reader),
+    target: readPositive(reader),
+  }));
+}
+
+function writeMessage(writer: ByteWriter, { envelope, record }: DeliveredMessage): void {
+  const { groupKey } = envelope;
+  writer.u8(PRESENT | (envelope.isFifo ? FIFO : 0) | (groupKey === undefined ? 0 : GROUPED));
+  writer.u48(envelope.target);
+  writer.u48(envelope.originQueue);
+  writer.u48(envelope.originSequence);
+  writer.u48(envelope.sourceQueue);
+  writer.u32(envelope.receiveCount);
+  writer.u48(envelope.firstReceivedMs);
+  writer.u48(envelope.ageMs);
+  for (const word of groupKey ?? []) writer.u32(word);
+  writer.text(envelope.failure);
+  writer.raw(record);
+}
+
+function readMessage(reader: ByteReader): LocatedMessage | undefined {
+  const flags = reader.u8();
+  if (flags === 0) return undefined;
+  if ((flags & ~(FIFO | GROUPED)) !== PRESENT) reader.fail();
+  const envelope: Envelope = {
+    isFifo: (flags & FIFO) !== 0,
+    target: readPositive(reader),
+    originQueue: readPositive(reader),
+    originSequence: readPositive(reader),
+    sourceQueue: reader.u48(),
+    receiveCount: reader.u32(),
+    firstReceivedMs: reader.u48(),
+    ageMs: reader.u48(),
+    groupKey: (flags & GROUPED) === 0 ? undefined : readKey(reader),
+    failure: reader.text(),
+  };
+  const { failure } = envelope;
+  if (failure !== "" && encodeUtf8(failure).length > FAILURE_BYTES_MAX) reader.fail();
+  const offset = reader.position;
+  walkBodyRecord(reader);
+  return { envelope, offset, length: reader.position - offset };
+}
+
+function readKey(reader: ByteReader): Key {
+  const key = new Uint32Array(KEY_WORDS);
+  reader.u32s(key, 0, KEY_WORDS);
+  return key;
+}
+
+function readCount(reader: ByteReader): number {
+  const count = reader.u16();
+  if (count >= 1 && count <= SHIPMENT_MESSAGES_MAX) return count;
+  reader.fail();
+  return 0;
+}
+
+function readPositive(reader: ByteReader): number {
+  const number = reader.u48();
+  if (number === 0) reader.fail();
+  return number;
+}

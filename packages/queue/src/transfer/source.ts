@@ -1,0 +1,116 @@
+/**
+ * Applies the commands of a transfer's source group: `ship`, `settleShipment` and `recall`. A shipped message stays in
+ * the outbox until the target's result for it is logged, because only that result says which group owns it.
+ */
+import { must } from "@kqueuey/base";
+import { DELIVERY, readRecall, readResults, readShip } from "../commands/transfer-commands.ts";
+import { type Core, STEP } from "../core.ts";
+import { countArrivedMove, failRefusedMove } from "../moves/move.ts";
+import { type Call, finish, reject } from "../operations/call.ts";
+import {
+  deleteFromOutbox,
+  findInOutbox,
+  isShipped,
+  purposeOf,
+  type Returned,
+  returnToQueue,
+  type Slot,
+  setShipped,
+} from "./outbox.ts";
+import type { ShippedItem } from "./transfer-state.ts";
+
+/** Applies `ship`. Items that are no longer waiting, for example after a purge, are left out. */
+export function applyShip(core: Core, call: Call): void {
+  const { group, number, items: wanted } = readShip(call.reader());
+  const last = core.transfers.outgoing.get(group)?.number ?? 0;
+  if (core.transfers.inFlight.has(group) || number !== last + 1) {
+    reject(core, call, "not-as-expected");
+    return;
+  }
+  const items: ShippedItem[] = [];
+  for (const item of wanted) {
+    const message = findInOutbox(core, item);
+    if (message === undefined || isShipped(message)) continue;
+    setShipped(core, message, true);
+    items.push(describe(message));
+  }
+  if (items.length > 0) core.transfers.setOutgoing(group, { number, items });
+  core.chain.mix(STEP.ship);
+  core.chain.mix(group);
+  for (const item of items) core.chain.number(item.sequence);
+  finish(call, items.length > 0);
+}
+
+/** Applies `settleShipment`. */
+export function applySettleShipment(core: Core, call: Call): void {
+  const { group, number, results } = readResults(call.reader());
+  const stream = core.transfers.outgoing.get(group);
+  if (stream?.number !== number || stream.items.length !== results.length) {
+    reject(core, call, "not-as-expected");
+    return;
+  }
+  core.transfers.setOutgoing(group, { number, items: [] });
+  const returned: Returned = new Map();
+  for (const [position, item] of stream.items.entries()) {
+    const result = must(results[position], "a result for each item");
+    core.chain.mix(result);
+    settle(core, item, result, returned);
+  }
+  finish(call, true);
+}
+
+/** Applies `recall`. A shipped message is skipped, because its target may already have stored it. */
+export function applyRecall(core: Core, call: Call): void {
+  const { reason, items } = readRecall(call.reader());
+  const returned: Returned = new Map();
+  let changed = false;
+  for (const item of items) {
+    const message = findInOutbox(core, item);
+    const isWaiting = message !== undefined && !isShipped(message);
+    if (!isWaiting) continue;
+    changed = true;
+    if (reason === "discarded") deleteFromOutbox(core, message);
+    else settle(core, describe(message), DELIVERY.noQueue, returned);
+  }
+  finish(call, changed);
+}
+
+function describe(message: Slot): ShippedItem {
+  const { page, slot } = message;
+  return {
+    queue: page.queue.id,
+    sequence: page.firstSequence + slot,
+    target: page.targetQueue(slot),
+    purpose: must(purposeOf(message), "a purpose for an outbox message"),
+    queuedAt: page.visibleAt(slot),
+  };
+}
+
+/** Acts on the result for one item, whose message may have been purged since it was shipped. */
+function settle(core: Core, item: ShippedItem, result: number, returned: Returned): void {
+  const message = findInOutbox(core, item);
+  if (result === DELIVERY.stored) {
+    if (message !== undefined) deleteFromOutbox(core, message);
+    if (item.purpose === "move") countArrivedMove(core, item);
+    return;
+  }
+  if (message === undefined) return;
+  if (!isReturned(core, item, result)) {
+    setShipped(core, message, false);
+    return;
+  }
+  returnToQueue(core, message, returned);
+  // Without one of these two steps, the message would go straight back into the outbox.
+  if (item.purpose === "dead-letter") core.transfers.goneTargets.set(item.queue, item.target);
+  else if (result !== DELIVERY.omitted) failRefusedMove(core, item);
+}
+
+/** Whether a message that was not stored returns to its queue. Otherwise it waits for another shipment. */
+function isReturned(core: Core, item: ShippedItem, result: number): boolean {
+  switch (item.purpose) {
+    case "dead-letter":
+      return result === DELIVERY.noQueue;
+    case "move":
+      return result !== DELIVERY.omitted || core.moves.of(item.queue)?.running === undefined;
+  }
+}

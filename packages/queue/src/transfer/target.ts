@@ -1,0 +1,54 @@
+/**
+ * Applies `deliver` in a transfer's target group. The group keeps the number and the results of the last shipment from
+ * each source. A source begins a shipment only after it has logged the results of the previous one, so nobody needs
+ * the results of an older shipment.
+ */
+import { DELIVERY, type LocatedMessage, readDeliver } from "../commands/transfer-commands.ts";
+import { type Core, STEP } from "../core.ts";
+import { FIFO_GROUPS_MAX } from "../limits.ts";
+import { type Call, reject } from "../operations/call.ts";
+import { appendMovedMessage } from "../operations/dead-letter.ts";
+import { sizeClassOf } from "../pages/size-class.ts";
+
+/** Applies `deliver`. A repeated shipment gets its first results, even if the copy contains other messages. */
+export function applyDeliver(core: Core, call: Call): void {
+  const { group, number, messages } = readDeliver(call.reader());
+  let last = core.transfers.incoming.get(group);
+  if (last === undefined || number > last.number) {
+    const results = Uint8Array.from(messages, (message) => store(core, call.index, message));
+    last = { group, number, results };
+    core.transfers.incoming.set(group, last);
+    core.chain.mix(STEP.deliver);
+    core.chain.mix(group);
+    core.chain.number(number);
+    for (const result of results) core.chain.mix(result);
+  }
+  if (number !== last.number) reject(core, call, "not-as-expected");
+  else if (call.needsOutcome) call.outcome = { kind: "delivered", results: last.results.slice() };
+}
+
+/** Stores one message of the log entry `entry`, and returns its `DELIVERY` result. */
+function store(core: Core, entry: number, message: LocatedMessage | undefined): number {
+  if (message === undefined) return DELIVERY.omitted;
+  const { envelope, offset, length } = message;
+  const queue = core.queues.get(envelope.target);
+  if (queue === undefined || (queue.fifo !== undefined) !== envelope.isFifo)
+    return DELIVERY.noQueue;
+  // A full queue also refuses all later messages of the shipment, so none of them overtakes this one.
+  if ((queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) return DELIVERY.full;
+  core.touch(queue);
+  const origin = {
+    queue: envelope.originQueue,
+    sequence: envelope.originSequence,
+    source: envelope.sourceQueue,
+    // The second is negative if the message is older than this Raft group. Pages can store values down to -2^40, which
+    // is enough because the age has 48 bits of ms.
+    enqueuedSecond: Math.floor((core.now - envelope.ageMs) / 1_000),
+    countOnArrival: envelope.receiveCount,
+    groupKey: envelope.groupKey,
+  };
+  const arrival = { origin, firstReceived: envelope.firstReceivedMs, failure: envelope.failure };
+  appendMovedMessage(core, queue, { entry, offset, sizeClass: sizeClassOf(length) }, arrival);
+  core.addedBodies.add(entry, 1);
+  return DELIVERY.stored;
+}

@@ -1,0 +1,139 @@
+/** The read-only view of outboxes and streams, from which the courier builds its commands. */
+import { ByteReader, type GroupId, type LogIndex, logIndex } from "@kqueuey/base";
+import { COMMAND_HEADER_BYTES, requestIdBytes } from "../commands/command.ts";
+import { type Envelope, type OutboxItem, readShipmentId } from "../commands/transfer-commands.ts";
+import type { Core } from "../core.ts";
+import { queueId } from "../ids.ts";
+import { originFor } from "../operations/dead-letter.ts";
+import { sizeOfClass } from "../pages/size-class.ts";
+import { findInOutbox, isShipped, messagesOf, purposeOf, type Slot } from "./outbox.ts";
+
+const QUEUE_ID_BYTES = 6;
+
+/** The outbox messages of one source queue that are addressed to one target queue. */
+export interface Lane {
+  readonly source: number;
+  readonly target: number;
+}
+
+/** A message in an outbox. */
+export interface OutboxMessage extends OutboxItem {
+  readonly isShipped: boolean;
+  /** With `offset`, the location of the body record in the Raft log. */
+  readonly entry: LogIndex;
+  readonly offset: number;
+  /** An upper bound of the size of the body record. */
+  readonly bytes: number;
+  /** Equal for the messages that must arrive in order. Undefined if the message need not wait for any other. */
+  readonly orderKey: string | undefined;
+  readonly envelope: Envelope;
+}
+
+/** Where the catalogue says that a queue is. "unknown" means that this copy of the catalogue is too old to tell. */
+export type QueueWhereabouts = GroupId | "gone" | "unknown";
+
+/** The transfers of one state machine. */
+export class TransferView {
+  readonly #core: Core;
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  /** Whether all outboxes are empty and no shipment is in flight. */
+  get isIdle(): boolean {
+    const { lanes, inFlight } = this.#core.transfers;
+    return lanes.size === 0 && inFlight.size === 0;
+  }
+
+  /** A counter that increases when a lane opens or a shipment begins or ends. */
+  get changes(): number {
+    return this.#core.transfers.changes;
+  }
+
+  /** The non-empty lanes, in no particular order. */
+  get lanes(): Iterable<Lane> {
+    return this.#core.transfers.lanes;
+  }
+
+  /** The target groups that have a shipment in flight. */
+  get inFlight(): ReadonlySet<GroupId> {
+    return this.#core.transfers.inFlight;
+  }
+
+  /** Yields the messages of a lane in the order in which they entered the outbox. */
+  *messages({ source, target }: Lane): Iterable<OutboxMessage> {
+    const lane = this.#core.queues.get(source)?.lanes?.get(target);
+    if (lane === undefined) return;
+    for (const message of messagesOf(this.#core, lane)) yield this.#view(message);
+  }
+
+  /** Returns the number of the last shipment to a group, or 0. */
+  lastNumber(group: GroupId): number {
+    return this.#core.transfers.outgoing.get(group)?.number ?? 0;
+  }
+
+  /** Returns the messages of the shipment in flight to a group, with undefined in place of each purged message. */
+  shipment(group: GroupId): readonly (OutboxMessage | undefined)[] {
+    return (this.#core.transfers.outgoing.get(group)?.items ?? []).map((item) => {
+      const message = findInOutbox(this.#core, item);
+      return message && this.#view(message);
+    });
+  }
+
+  /** Returns the results of a validated `deliver` if its shipment is the last one that was applied from its source. */
+  resultsOf(deliver: Uint8Array): Uint8Array | undefined {
+    const fields = COMMAND_HEADER_BYTES + (requestIdBytes(deliver)?.length ?? 1) + QUEUE_ID_BYTES;
+    const { group, number } = readShipmentId(new ByteReader(deliver, fields));
+    const last = this.#core.transfers.incoming.get(group);
+    return last?.number === number ? last.results.slice() : undefined;
+  }
+
+  /**
+   * Looks up a queue in the catalogue. Raft group 0 only. Queue ids are assigned in order and never reused, so a
+   * missing entry proves a deletion only if this copy has seen the id being assigned.
+   */
+  locate(queue: number): QueueWhereabouts {
+    const { catalogue } = this.#core;
+    const entry = catalogue.byId(queueId(queue));
+    if (entry === undefined) return queue < catalogue.nextQueueId ? "gone" : "unknown";
+    if (entry.state === "reserved") return "unknown";
+    return entry.state === "deleting" ? "gone" : entry.group;
+  }
+
+  #view(message: Slot): OutboxMessage {
+    const { page, slot } = message;
+    const { queue } = page;
+    const envelope = this.#envelope(message);
+    return {
+      queue: queue.id,
+      sequence: page.firstSequence + slot,
+      target: envelope.target,
+      isShipped: isShipped(message),
+      entry: logIndex(page.entry(slot)),
+      offset: page.offset(slot),
+      bytes: sizeOfClass(page.sizeClass(slot)),
+      orderKey: envelope.isFifo ? `${queue.id}/${envelope.target}/${page.group(slot)}` : undefined,
+      envelope,
+    };
+  }
+
+  /** A dead letter keeps its history. A message that a task moves arrives like a new one, but keeps its id. */
+  #envelope(message: Slot): Envelope {
+    const { page, slot } = message;
+    const origin = originFor(page, slot);
+    const keepsHistory = purposeOf(message) === "dead-letter";
+    return {
+      target: page.targetQueue(slot),
+      isFifo: page.queue.fifo !== undefined,
+      originQueue: origin.queue,
+      originSequence: origin.sequence,
+      groupKey: origin.groupKey,
+      sourceQueue: keepsHistory ? origin.source : 0,
+      receiveCount: keepsHistory ? origin.countOnArrival : 0,
+      firstReceivedMs: keepsHistory ? page.firstReceived(slot) : 0,
+      ageMs: keepsHistory ? Math.max(0, this.#core.now - origin.enqueuedSecond * 1_000) : 0,
+      failure: keepsHistory ? page.failure(slot) : "",
+    };
+  }
+}

@@ -1,0 +1,245 @@
+/**
+ * The courier, which runs at a group's leader and empties the group's outboxes. For each target group it logs a
+ * shipment, delivers it until the target responds, and logs the target's results. See docs/internals/groups/courier.md.
+ *
+ * Everything that matters for safety is in the two state machines. The courier keeps only timers and the steps that it
+ * has begun, so a new leader continues from the replicated state alone.
+ */
+import { ByteWriter, type GroupId, type MonotonicMs, monotonic } from "@kqueuey/base";
+import type { Lane, OutboxMessage, QueueMachine, QueueWhereabouts } from "@kqueuey/queue";
+import {
+  DELIVERY,
+  encodeRecall,
+  encodeSettleShipment,
+  encodeShip,
+  SHIPMENT_MESSAGES_MAX,
+} from "@kqueuey/queue";
+import type { BodyRef, StoreFailure } from "@kqueuey/storage";
+import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import type { PendingCommand } from "../leader/proposals.ts";
+import type { Layout } from "../placement/layout.ts";
+import type { BudgetedRead } from "../receives/response-budget.ts";
+import type { BodyStatus } from "../repair/lost-bodies.ts";
+import { encodeDelivery, planShipment } from "./shipment-plan.ts";
+
+/** While an outbox is not empty, the courier looks at it at least this often. */
+const POLL_EVERY_MS = 100;
+/** The pause after a failed delivery, and after a target queue has left a message with the source. */
+const RETRY_AFTER_MS = 500;
+
+/** What the courier needs from its node. */
+export interface CourierNode {
+  readonly readResponseBodies: BudgetedRead;
+  released(records: readonly Uint8Array[]): void;
+  later(task: () => void): void;
+  /** Sends a request to a group's leader. `done` is called once. */
+  call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
+  /** Returns the node's copy of group 0, which may be stale. */
+  metadata(): Pick<QueueMachine, "transfers"> | undefined;
+  layout(): Layout | undefined;
+}
+
+/** The collaborators of {@link Courier}. */
+export interface CourierDeps {
+  readonly group: GroupId;
+  readonly node: CourierNode;
+  machine(): Pick<QueueMachine, "transfers">;
+  propose(command: Uint8Array, operations: number, pending: PendingCommand): void;
+  /** Returns a function that tells which bodies are lost now. */
+  bodyStatuses(): (ref: BodyRef) => BodyStatus;
+  failed(failure: StoreFailure): void;
+}
+
+/** The courier of one period of leadership. */
+export class Courier {
+  readonly #deps: CourierDeps;
+  /** The target groups for which a command, a read or a call is in progress. */
+  readonly #busy = new Set<GroupId>();
+  /** When the shipment to a group may be delivered again. */
+  readonly #groupPauses = new Map<number, number>();
+  /** When messages may be shipped to a queue again. */
+  readonly #queuePauses = new Map<number, number>();
+  #isRecalling = false;
+  #isStopped = false;
+  #seenChanges = -1;
+  #nextPollMs = 0;
+  #nowMs: MonotonicMs = monotonic(0);
+
+  constructor(deps: CourierDeps) {
+    this.#deps = deps;
+  }
+
+  /** Begins the steps that are due. The leader calls it after applying entries, and at least once per tick. */
+  run(nowMs: MonotonicMs): void {
+    const { transfers } = this.#deps.machine();
+    if (transfers.isIdle) return;
+    this.#nowMs = nowMs;
+    if (transfers.changes === this.#seenChanges && nowMs < this.#nextPollMs) return;
+    this.#seenChanges = transfers.changes;
+    this.#nextPollMs = nowMs + POLL_EVERY_MS;
+    for (const pauses of [this.#groupPauses, this.#queuePauses]) {
+      for (const [key, untilMs] of pauses) if (untilMs <= nowMs) pauses.delete(key);
+    }
+    for (const group of transfers.inFlight) {
+      if (!this.#busy.has(group) && !this.#groupPauses.has(group)) this.#deliver(group);
+    }
+    for (const [where, lanes] of this.#sortLanes()) {
+      if (where === "gone") this.#recall("target-gone", this.#waitingIn(lanes));
+      else if (where !== "unknown") this.#ship(where, lanes);
+    }
+  }
+
+  /** Ends the courier after a step-down. It ignores the completion of the steps that it has begun. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Groups the lanes by where their target queues are. */
+  #sortLanes(): ReadonlyMap<QueueWhereabouts, readonly Lane[]> {
+    const catalogue = this.#deps.node.metadata()?.transfers;
+    const sorted = new Map<QueueWhereabouts, Lane[]>();
+    for (const lane of this.#deps.machine().transfers.lanes) {
+      if (this.#queuePauses.has(lane.target)) continue;
+      const where = catalogue?.locate(lane.target) ?? "unknown";
+      const lanes = sorted.get(where);
+      if (lanes === undefined) sorted.set(where, [lane]);
+      else lanes.push(lane);
+    }
+    return sorted;
+  }
+
+  /** Returns the first messages of the lanes. A lane with a shipped message waits for that message's result. */
+  #waitingIn(lanes: readonly Lane[]): readonly OutboxMessage[] {
+    const waiting: OutboxMessage[] = [];
+    for (const lane of this.#isRecalling ? [] : lanes) {
+      for (const message of this.#deps.machine().transfers.messages(lane)) {
+        if (message.isShipped) break;
+        if (waiting.push(message) === SHIPMENT_MESSAGES_MAX) return waiting;
+      }
+    }
+    return waiting;
+  }
+
+  #recall(reason: "target-gone" | "discarded", messages: readonly OutboxMessage[]): void {
+    if (this.#isRecalling || messages.length === 0) return;
+    this.#isRecalling = true;
+    const items = messages.slice(0, SHIPMENT_MESSAGES_MAX);
+    const writer = new ByteWriter();
+    encodeRecall(writer, { reason, items });
+    this.#propose(writer.take(), items.length, () => {
+      this.#isRecalling = false;
+    });
+  }
+
+  #ship(group: GroupId, lanes: readonly Lane[]): void {
+    const { transfers } = this.#deps.machine();
+    if (this.#busy.has(group) || transfers.inFlight.has(group)) return;
+    const number = transfers.lastNumber(group) + 1;
+    const statusOf = this.#deps.bodyStatuses();
+    const { messages, discarded } = planShipment(transfers, lanes, { turn: number, statusOf });
+    this.#recall("discarded", discarded);
+    if (messages.length === 0) return;
+    this.#busy.add(group);
+    const writer = new ByteWriter();
+    encodeShip(writer, { group, number, items: messages });
+    this.#propose(writer.take(), messages.length, () => this.#busy.delete(group));
+  }
+
+  /** Reads the bodies of the shipment in flight to a group, and sends it. */
+  #deliver(group: GroupId): void {
+    const { node } = this.#deps;
+    const { transfers } = this.#deps.machine();
+    const number = transfers.lastNumber(group);
+    const shipment = transfers.shipment(group);
+    this.#busy.add(group);
+    if (this.#isDissolved(group)) {
+      this.#settle(group, number, new Uint8Array(shipment.length).fill(DELIVERY.omitted));
+      return;
+    }
+    const present = shipment.filter((message) => message !== undefined);
+    const send = (records: readonly Uint8Array[]): void => {
+      // Encode at once, because the records share memory with the log.
+      const command = encodeDelivery({ group: this.#deps.group, number }, shipment, records);
+      this.#later(() =>
+        node.call(group, { kind: "command", command }, (reply) =>
+          this.#later(() => this.#onReply(group, number, reply)),
+        ),
+      );
+    };
+    if (present.length === 0) {
+      send([]);
+      return;
+    }
+    node.readResponseBodies(
+      present,
+      (result) => {
+        if (result.ok) send(result.value);
+        node.later(() => {
+          if (result.ok) node.released(result.value);
+          else this.#onReadFailed(group, result.failure);
+        });
+      },
+      {
+        // A purge releases the bodies, so a read that had to wait must not begin after one.
+        isObsolete: () =>
+          this.#isStopped || transfers.shipment(group).filter(Boolean).length < present.length,
+        dropped: () => this.#busy.delete(group),
+      },
+    );
+  }
+
+  /**
+   * Whether the layout has dropped the group, which happens when an operator recovers it under a new id. It will never
+   * respond, so its shipment is sent again to wherever the queues are now, and may arrive twice.
+   */
+  #isDissolved(group: GroupId): boolean {
+    const layout = this.#deps.node.layout();
+    if (layout === undefined || group === 0 || group >= layout.nextGroup) return false;
+    return !layout.groups.some(({ id }) => id === group);
+  }
+
+  #onReadFailed(group: GroupId, failure: StoreFailure): void {
+    this.#retryLater(group);
+    this.#deps.failed(failure);
+  }
+
+  /** Only the target's results end a shipment. After any other reply, an earlier copy may still have been applied. */
+  #onReply(group: GroupId, number: number, reply: EngineReply): void {
+    const outcome = reply.kind === "outcome" ? reply.outcome : undefined;
+    if (outcome?.kind === "delivered") this.#settle(group, number, outcome.results);
+    else this.#retryLater(group);
+  }
+
+  #retryLater(group: GroupId): void {
+    this.#busy.delete(group);
+    this.#groupPauses.set(group, this.#nowMs + RETRY_AFTER_MS);
+  }
+
+  #settle(group: GroupId, number: number, results: Uint8Array): void {
+    for (const [position, message] of this.#deps.machine().transfers.shipment(group).entries()) {
+      const isLeft = results[position] === DELIVERY.omitted || results[position] === DELIVERY.full;
+      if (isLeft && message !== undefined)
+        this.#queuePauses.set(message.target, this.#nowMs + RETRY_AFTER_MS);
+    }
+    const writer = new ByteWriter();
+    encodeSettleShipment(writer, { group, number, results });
+    this.#propose(writer.take(), results.length, () => this.#busy.delete(group));
+  }
+
+  /** Proposes a command. If it takes effect, the next step follows at once, and otherwise at the next poll. */
+  #propose(command: Uint8Array, operations: number, ended: () => void): void {
+    this.#deps.propose(command, operations, {
+      settled: (outcome) => {
+        if (outcome.kind === "done" && outcome.changed) this.#nextPollMs = 0;
+        ended();
+      },
+      lost: ended,
+    });
+  }
+
+  #later(task: () => void): void {
+    this.#deps.node.later(() => {
+      if (!this.#isStopped) task();
+    });
+  }
+}
