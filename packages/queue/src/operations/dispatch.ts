@@ -24,6 +24,13 @@ import { applySendFifo } from "./send-fifo.ts";
 import { applySettle } from "./settle.ts";
 import { applySyncQueue } from "./sync-queue.ts";
 
+const TRANSFERS = {
+  ship: applyShip,
+  deliver: applyDeliver,
+  settleShipment: applySettleShipment,
+  recall: applyRecall,
+} as const;
+
 /** Executes the validated command at which `call` is positioned. */
 export function dispatch(core: Core, call: Call): void {
   switch (call.kind) {
@@ -81,16 +88,10 @@ export function dispatch(core: Core, call: Call): void {
       applySetLayout(core, call);
       return;
     case "ship":
-      applyShip(core, call);
-      return;
     case "deliver":
-      applyDeliver(core, call);
-      return;
     case "settleShipment":
-      applySettleShipment(core, call);
-      return;
     case "recall":
-      applyRecall(core, call);
+      TRANSFERS[call.kind](core, call);
       return;
     case "startMove":
       applyStartMove(core, call);
