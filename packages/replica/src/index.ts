@@ -14,6 +14,7 @@ export type {
   ServedCall,
 } from "./api/engine-request.ts";
 export type {
+  Expired,
   InspectedMessage,
   InspectQuery,
   InspectResult,
@@ -29,7 +30,7 @@ export { encodeGeneration, generationPath } from "./dedup/dedup-store.ts";
 export type { NodeReport } from "./health/peer-status.ts";
 export { receivePrecondition, sendPrecondition } from "./leader/attribute-precondition.ts";
 export { type Admission, REMOVED } from "./membership/address-book.ts";
-export { candidateGroups, groupOfCommand } from "./metadata/queue-routing.ts";
+export { areGroupsPending, candidateGroups, groupOfCommand } from "./metadata/queue-routing.ts";
 export { NodeEngine } from "./node.ts";
 export { DirectoryRestorer, type DirectoryRestorerOptions } from "./offline/restore.ts";
 export type { Salvage } from "./offline/salvage.ts";

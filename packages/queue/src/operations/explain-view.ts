@@ -74,7 +74,7 @@ export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainVi
     deadLetterQueue &&
     findById(core, deadLetterQueue, { id, own: ownSequence(core, deadLetterQueue, id) });
   if (deadLetter === undefined) {
-    return own === undefined ? NOT_FOUND : explainGone(own, queue, deadLetterQueue);
+    return own === undefined ? NOT_FOUND : explainGone(core, own, queue, deadLetterQueue);
   }
   const message = viewMessage(deadLetter.page, deadLetter.slot);
   return { ...NOT_FOUND, message, deadLetterQueue: deadLetter.page.queue.id };
@@ -87,6 +87,7 @@ function ownSequence({ secret }: Core, queue: QueueState, id: Uint8Array): Seque
 
 /** Expiry can be ruled out only for a message whose whole life this replica has observed and still has on record. */
 function explainGone(
+  { group }: Core,
   own: Sequence,
   queue: QueueState,
   deadLetterQueue: QueueState | undefined,
@@ -94,6 +95,8 @@ function explainGone(
   const records = [queue.expiries, deadLetterQueue?.expiries];
   if (records.some((record) => record?.has(queue.id, own)))
     return { ...NOT_FOUND, fate: "expired" };
+  // The message may have expired in a dead-letter queue in another Raft group.
+  if ((queue.attributes.deadLetter?.group ?? group) !== group) return NOT_FOUND;
   const isKnown =
     own >= queue.observedFrom && records.every((record) => record?.isComplete ?? true);
   return isKnown ? { ...NOT_FOUND, fate: "removed" } : NOT_FOUND;

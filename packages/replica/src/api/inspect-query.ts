@@ -1,4 +1,5 @@
 /** The read-only inspection queries that a leader serves (peek, explain, queue statistics), and their results. */
+import type { GroupId } from "@kqueuey/base";
 import type {
   ExplainView,
   MessageView,
@@ -72,6 +73,24 @@ export type QueueStatsRow = Omit<QueueStats, "taken" | "granted" | "removed"> & 
   readonly waiting: number;
 };
 
+/** A number of expired messages, and the wall-clock time of the last expiry, or 0. */
+export interface Expired {
+  readonly count: number;
+  readonly lastAtMs: number;
+}
+
+/** What a node cannot read from its own replicas, because it may have no replica of the group. */
+export interface GroupDetails {
+  /** From group 0, the data groups that have queues. */
+  readonly dataGroups: readonly GroupId[];
+  /** The expiries that the leader has counted in the queues of the page. */
+  readonly expiries: readonly (Expired & { readonly id: QueueId })[];
+  /** The same for all queues of the group. */
+  readonly expired: Expired;
+  /** The names of the queues that have a running move task. */
+  readonly moveSources: readonly string[];
+}
+
 /** The result of an inspection query. */
 export type InspectResult =
   | { readonly kind: "no-queue" }
@@ -98,4 +117,6 @@ export type InspectResult =
       /** The totals of all queues, regardless of the filter. */
       readonly total: Omit<QueueStatsRow, "id" | "name" | "deadLetterQueue">;
       readonly queueCount: number;
+      /** Present from feature level 3. */
+      readonly details?: GroupDetails;
     };

@@ -3,13 +3,13 @@
  * Message bodies are read within the same memory budget as those of receives.
  */
 import type { MonotonicMs } from "@kqueuey/base";
-import { type MessageView, type QueueMachine, readBodyRecord } from "@kqueuey/queue";
+import { GROUPS_LEVEL, type MessageView, type QueueMachine, readBodyRecord } from "@kqueuey/queue";
 import { LOST_BODY } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectQuery, InspectResult } from "../api/inspect-query.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { QueueRates, ZERO_RATES } from "./queue-rates.ts";
-import { listQueueStats, type QueueStatsSources } from "./queue-stats.ts";
+import { groupDetails, listQueueStats, type QueueStatsSources } from "./queue-stats.ts";
 
 type Reply = (reply: EngineReply) => void;
 
@@ -105,7 +105,9 @@ export class Inspector {
       oldestSecond: (queue) => machine.oldestSecond(queue),
       waiting: (queue) => receives.waitingFor(queue),
     };
-    return listQueueStats(sources, query);
+    const result = listQueueStats(sources, query);
+    if (machine.level < GROUPS_LEVEL) return result;
+    return { details: groupDetails(machine, result.queues), ...result };
   }
 
   /** Reads the messages' bodies and truncates them. The bytes are copied because the records are shared. */

@@ -2,8 +2,9 @@
  * Lists the statistics of all queues. There may be thousands of queues, so the leader filters, sorts and paginates
  * them, and builds the full statistics only for the requested page.
  */
-import type { QueueId, QueueStats } from "@kqueuey/queue";
+import type { QueueId, QueueMachine, QueueStats } from "@kqueuey/queue";
 import type {
+  GroupDetails,
   InspectQuery,
   InspectResult,
   QueueStatsRow,
@@ -25,7 +26,7 @@ export interface QueueStatsSources {
 export function listQueueStats(
   sources: QueueStatsSources,
   query: Extract<InspectQuery, { kind: "stats" }>,
-): InspectResult {
+): Extract<InspectResult, { kind: "stats" }> {
   const { all } = sources;
   const { search, sort, descending, offset, limit } = query;
   const target = search.toLowerCase();
@@ -45,6 +46,19 @@ export function listQueueStats(
     found: found.length,
     total: totalOf(sources),
     queueCount: all.length,
+  };
+}
+
+/** Returns the details that accompany a page of statistics in a cluster with data groups. */
+export function groupDetails(machine: QueueMachine, page: readonly QueueStatsRow[]): GroupDetails {
+  const all = machine.expiries();
+  const ids = new Set(page.map(({ id }) => id));
+  const count = all.reduce((sum, queue) => sum + queue.count, 0);
+  return {
+    dataGroups: [...machine.remoteQueues.counts.keys()].sort((a, b) => a - b),
+    expiries: all.filter(({ id }) => ids.has(id)),
+    expired: { count, lastAtMs: all[0]?.lastAtMs ?? 0 },
+    moveSources: machine.runningMoveSources(),
   };
 }
 

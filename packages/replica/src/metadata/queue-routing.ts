@@ -1,8 +1,8 @@
 /** Decides which Raft group gets a command, and which data groups may get a new queue. */
-import type { GroupId } from "@kqueuey/base";
-import type { CommandKind } from "@kqueuey/queue";
+import type { GroupId, NodeId } from "@kqueuey/base";
+import { type CommandKind, GROUPS_LEVEL, type QueueMachine } from "@kqueuey/queue";
 import { type Layout, METADATA_GROUP } from "../placement/layout.ts";
-import type { GroupTable } from "../routing/group-table.ts";
+import { LEVEL_3 } from "../wire/features.ts";
 
 /** The commands that change a queue itself, as opposed to its messages. */
 export const ADMINISTRATIVE: ReadonlySet<CommandKind> = new Set([
@@ -27,10 +27,32 @@ export function groupOfCommand(kind: CommandKind, queueGroup: GroupId): GroupId 
  */
 export function candidateGroups(node: {
   readonly layout: Layout | undefined;
-  readonly groups: Pick<GroupTable, "leaderOf">;
+  readonly groups: { leaderOf(group: GroupId): object | undefined };
 }): readonly GroupId[] {
   const placements = node.layout?.groups ?? [];
   const active = placements.filter(({ state }) => state === "active").map(({ id }) => id);
   const led = active.filter((group) => node.groups.leaderOf(group) !== undefined);
   return led.length > 0 ? led : active;
+}
+
+/**
+ * Returns true if the cluster is about to get its first data groups, so that a queue that is created now would be placed
+ * badly. It is never true in a cluster that stays below feature level 3.
+ */
+export function areGroupsPending(node: {
+  readonly layout: Layout | undefined;
+  readonly members: readonly { readonly id: NodeId }[];
+  replica(
+    group: GroupId,
+  ): { readonly machine: QueueMachine; readonly isNewCluster: boolean } | undefined;
+  understands(peer: NodeId, feature: string): boolean;
+}): boolean {
+  const replica = node.replica(METADATA_GROUP);
+  if (replica === undefined) return false;
+  const { level, remoteQueues } = replica.machine;
+  if (level < GROUPS_LEVEL)
+    return replica.isNewCluster && node.members.every(({ id }) => node.understands(id, LEVEL_3));
+  if (remoteQueues.counts.size > 0) return false;
+  const placements = node.layout?.groups ?? [];
+  return placements.length === 0 || placements.some(({ state }) => state === "founding");
 }

@@ -3,7 +3,7 @@
  * are sent only to peers that report the `INSPECT_QUERIES` feature.
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
-import { clusterTime } from "@kqueuey/base";
+import { clusterTime, groupId } from "@kqueuey/base";
 import {
   MESSAGE_ID_BYTES,
   MESSAGE_STATES,
@@ -13,6 +13,8 @@ import {
   sequence,
 } from "@kqueuey/queue";
 import {
+  type Expired,
+  type GroupDetails,
   type InspectedMessage,
   type InspectQuery,
   type InspectResult,
@@ -91,6 +93,8 @@ function readQuery(reader: ByteReader): InspectQuery | undefined {
 }
 
 const NO_QUEUE = 0;
+/** A result of statistics that is followed by the details of its group. */
+const STATS_WITH_DETAILS = 4;
 
 /** Encodes the result of an inspection query. */
 export function encodeInspectResult(writer: ByteWriter, result: InspectResult): void {
@@ -130,7 +134,7 @@ export function encodeInspectResult(writer: ByteWriter, result: InspectResult): 
       return;
     }
     case "stats":
-      writer.u8(STATS);
+      writer.u8(result.details === undefined ? STATS : STATS_WITH_DETAILS);
       writer.u32(result.found);
       writer.u32(result.queueCount);
       writeStats(writer, result.total);
@@ -141,6 +145,7 @@ export function encodeInspectResult(writer: ByteWriter, result: InspectResult): 
         writer.u48(queue.deadLetterQueue);
         writeStats(writer, queue);
       }
+      if (result.details !== undefined) writeDetails(writer, result.details);
       return;
   }
 }
@@ -159,7 +164,8 @@ export function decodeInspectResult(reader: ByteReader): InspectResult | undefin
     }
     case EXPLAIN:
       return readExplained(reader);
-    case STATS: {
+    case STATS:
+    case STATS_WITH_DETAILS: {
       const found = reader.u32();
       const queueCount = reader.u32();
       const total = readStats(reader);
@@ -169,11 +175,48 @@ export function decodeInspectResult(reader: ByteReader): InspectResult | undefin
         const deadLetterQueue = readId(each) ?? 0;
         return id && { id, name, deadLetterQueue, ...readStats(each) };
       });
-      return queues && { kind: "stats", queues, found, total, queueCount };
+      if (queues === undefined) return undefined;
+      const result = { kind: "stats", queues, found, total, queueCount } as const;
+      if (kind === STATS) return result;
+      const details = readDetails(reader);
+      return details && { details, ...result };
     }
     default:
       return undefined;
   }
+}
+
+function writeDetails(writer: ByteWriter, details: GroupDetails): void {
+  writer.u16(details.dataGroups.length);
+  for (const group of details.dataGroups) writer.u16(group);
+  writer.u16(details.expiries.length);
+  for (const queue of details.expiries) {
+    writer.u48(queue.id);
+    writeExpired(writer, queue);
+  }
+  writeExpired(writer, details.expired);
+  writer.u16(details.moveSources.length);
+  for (const name of details.moveSources) writer.text(name);
+}
+
+function readDetails(reader: ByteReader): GroupDetails | undefined {
+  const dataGroups = readList(reader, (each) => groupId(each.u16()));
+  const expiries = readList(reader, (each) => {
+    const id = readId(each);
+    return id && { id, ...readExpired(each) };
+  });
+  const expired = readExpired(reader);
+  const moveSources = readList(reader, (each) => each.text());
+  return dataGroups && expiries && moveSources && { dataGroups, expiries, expired, moveSources };
+}
+
+function writeExpired(writer: ByteWriter, { count, lastAtMs }: Expired): void {
+  writer.u48(count);
+  writer.u48(lastAtMs);
+}
+
+function readExpired(reader: ByteReader): Expired {
+  return { count: reader.u48(), lastAtMs: reader.u48() };
 }
 
 function readExplained(reader: ByteReader): InspectResult | undefined {

@@ -118,6 +118,19 @@ const results: InspectResult[] = [
     total: { ...stats, oldestSecond: undefined },
     queueCount: 2,
   },
+  {
+    kind: "stats",
+    queues: [{ id: queueId(1), name: "orders", deadLetterQueue: 0, ...stats }],
+    found: 1,
+    total: stats,
+    queueCount: 1,
+    details: {
+      dataGroups: [groupId(1), groupId(4)],
+      expiries: [{ id: queueId(1), count: 3, lastAtMs: 1_700_000_000_000 }],
+      expired: { count: 5, lastAtMs: 1_700_000_000_001 },
+      moveSources: ["orders"],
+    },
+  },
 ];
 
 function grantOf(count: number, origins: boolean): GrantedOutcome {

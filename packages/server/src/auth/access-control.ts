@@ -49,8 +49,8 @@ export interface AccessControlDeps {
   readonly settings: ClusterSettings;
   /** Returns a queue's access policy, or undefined if it has none. */
   readonly policyOf: (queue: string) => PolicyEvaluator | undefined;
-  /** Returns the names of the queues that have a running move task. */
-  readonly runningMoveSources: () => readonly string[];
+  /** Returns the names of the queues that have a running move task, in the Raft group of `queue`. */
+  readonly runningMoveSources: (context: CallContext, queue: string) => Promise<readonly string[]>;
   readonly audit: AuditLog;
   readonly catchUp: CatchUpGate;
   /** The wall clock. */
@@ -265,13 +265,13 @@ export class AccessControl implements Authorizer {
     return this.#rightsOf(principal)?.allows("manage", queue) === true;
   }
 
-  admitMoveTask(context: CallContext, queue: string): KQueueyError | undefined {
+  async admitMoveTask(context: CallContext, queue: string): Promise<KQueueyError | undefined> {
     if (this.#rightsOf(context.principal)?.allows("manage") === true) return undefined;
     // A manager is not charged for queues that only a policy opens to it, because any tenant can write such a policy.
     const isOwn = this.manages(context, queue)
       ? (source: string) => this.manages(context, source)
       : (source: string) => this.authorize(context, "startMoveTask", source) === undefined;
-    const running = this.#deps.runningMoveSources();
+    const running = await this.#deps.runningMoveSources(context, queue);
     return checkMoveShare(context.principal, { queue, running, isOwn });
   }
 

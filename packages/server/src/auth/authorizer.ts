@@ -16,7 +16,7 @@ export interface Authorizer {
   /** Whether the caller has a right that is not limited to some queues. */
   hasClusterWideRight(context: CallContext): boolean;
   /** Returns LIMIT_REACHED if a move task for the queue would exceed the caller's share of running tasks. */
-  admitMoveTask(context: CallContext, queue: string): KQueueyError | undefined;
+  admitMoveTask(context: CallContext, queue: string): Promise<KQueueyError | undefined>;
   /** Charges one call and `bytes` of messages to the caller's rate limits. Returns THROTTLED if a limit is exceeded. */
   consumeRateLimit(context: CallContext, bytes: number): KQueueyError | undefined;
   /** Records the outcome of an administrative call, or a rejection, in the audit log. */

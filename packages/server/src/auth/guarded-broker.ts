@@ -223,7 +223,7 @@ function startAuthorizedMove(broker: Broker, authorizer: Authorizer): Broker["st
     }
     if (rejection !== undefined) throw rejection;
     return serializer.run(context.principal, async () => {
-      const overLimit = authorizer.admitMoveTask(context, queue);
+      const overLimit = await authorizer.admitMoveTask(context, queue);
       if (overLimit !== undefined) throw overLimit;
       return broker.startMoveTask(context, queue, options);
     });

@@ -5,25 +5,8 @@
 import type { Broker, CallContext } from "../broker/broker.ts";
 import type { QueueStats, QueueStatsPage, QueueStatsQuery } from "../broker/inspect-api.ts";
 import { checkStatsQuery } from "../broker/inspector.ts";
+import { QUEUES_PER_REQUEST, SORT_VALUES, totalOf } from "../broker/queues/queue-stats.ts";
 import { scanQueueNames } from "./queue-scan.ts";
-
-/** The number of queues per request to the leader. It is large because each request makes a pass over all queues. */
-const QUEUES_PER_REQUEST = 10_000;
-
-/** The value by which each order sorts. Queues with equal values are sorted by name, as the leader sorts them. */
-const SORT_VALUES: Readonly<
-  Record<ReturnType<typeof checkStatsQuery>, (stats: QueueStats) => number>
-> = {
-  name: () => 0,
-  available: (stats) => stats.available,
-  in_flight: (stats) => stats.inFlight,
-  delayed: (stats) => stats.delayed,
-  // Each request measures ages at its own time, and the leader knows them only to the second.
-  oldest: (stats) => Math.ceil(stats.oldestMs / 1_000),
-  sent: (stats) => stats.sentPerSecond,
-  received: (stats) => stats.receivedPerSecond,
-  deleted: (stats) => stats.deletedPerSecond,
-};
 
 /** Lists the statistics of the queues for which `query.sees` is true. The leader is asked only about those queues. */
 export async function listVisibleQueueStats(
@@ -64,28 +47,5 @@ export async function listVisibleQueueStats(
     found: found.length,
     total: totalOf(all),
     queueCount: all.length,
-  };
-}
-
-function totalOf(all: readonly QueueStats[]): QueueStats {
-  const sum = (select: (stats: QueueStats) => number): number =>
-    all.reduce((total, stats) => total + select(stats), 0);
-  const lastExpiredAtMs = all.reduce(
-    (last, stats) => Math.max(last, stats.lastExpiredAtMs ?? 0),
-    0,
-  );
-  return {
-    queue: "",
-    available: sum(({ available }) => available),
-    inFlight: sum(({ inFlight }) => inFlight),
-    delayed: sum(({ delayed }) => delayed),
-    oldestMs: all.reduce((oldest, { oldestMs }) => Math.max(oldest, oldestMs), 0),
-    sentPerSecond: sum(({ sentPerSecond }) => sentPerSecond),
-    receivedPerSecond: sum(({ receivedPerSecond }) => receivedPerSecond),
-    deletedPerSecond: sum(({ deletedPerSecond }) => deletedPerSecond),
-    receivesWaiting: sum(({ receivesWaiting }) => receivesWaiting),
-    expired: sum(({ expired }) => expired),
-    lastExpiredAtMs: lastExpiredAtMs === 0 ? undefined : lastExpiredAtMs,
-    isPaused: false,
   };
 }

@@ -29,6 +29,7 @@ import { Sender, type SenderDeps } from "./messages/sender.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
 import { MoveTasks } from "./queues/move-tasks.ts";
+import { groupsForNewQueue } from "./queues/new-queue-groups.ts";
 import { QueueAdmin } from "./queues/queue-admin.ts";
 import { QueuePauses } from "./queues/queue-pauses.ts";
 import { clusterIdentity } from "./settings/cluster-identity.ts";
@@ -61,7 +62,10 @@ export class EngineBroker implements Broker {
     const calls = new QueueCalls(engine);
     this.#pauses = new QueuePauses({ engine, calls }, options);
     this.#inspector = new Inspector(calls, this.#pauses, options);
-    this.#admin = new QueueAdmin(calls, this.#pauses);
+    this.#admin = new QueueAdmin(calls, {
+      pauses: this.#pauses,
+      groupsForNewQueue: () => groupsForNewQueue(engine, options.after),
+    });
     this.#moves = new MoveTasks(calls);
     this.#sender = new Sender(calls, options);
     this.#receiver = new Receiver(calls, options);

@@ -11,7 +11,6 @@ import {
   type InspectQuery,
   type InspectResult,
   QUEUE_STATS_SORTS,
-  type QueueStatsRow,
 } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "./engine-call.ts";
@@ -23,13 +22,13 @@ import type {
   PeekedPage,
   PeekedState,
   PeekQuery,
-  QueueStats,
   QueueStatsPage,
   QueueStatsQuery,
 } from "./inspect-api.ts";
 import type { QueueCalls } from "./queue-calls.ts";
-import { CATALOGUE, type QueueLocation } from "./queue-directory.ts";
+import type { QueueLocation } from "./queue-directory.ts";
 import type { QueuePauses } from "./queues/queue-pauses.ts";
+import { listQueueStats, type QueueStatsDeps } from "./queues/queue-stats.ts";
 
 const ORDERS: Readonly<Record<PeekedState, PeekOrder>> = {
   next: "next",
@@ -93,13 +92,11 @@ export class Inspector implements InspectApi {
     }
     return this.#calls.onQueue(context, queue, async (location) => {
       const { queueId, group } = location;
-      const query = { kind: "explain", queueId, id: bytes } as const;
-      const response = await this.#query(context, location, query);
-      if (response.kind !== "explained") throw unexpectedResponse(response, queue);
+      const { response, where } = await this.#findMessage(context, { queue, location }, bytes);
       const { message: seen, blocker, waiting, lastReceiveAgoMs } = response;
       const { deadLetterQueue: deadLetterQueueId, ...why } = response.why;
       const pausedAtMs = this.#pauses.pausedAtMs(queueId);
-      const message = seen && (await this.#toPeekedMessage(context, location, seen));
+      const message = seen && (await this.#toPeekedMessage(context, where, seen));
       const deadLetterQueue =
         deadLetterQueueId &&
         (await this.#calls.directory.nameAtLeader(
@@ -126,49 +123,39 @@ export class Inspector implements InspectApi {
     const search = query.search.slice(0, UNMATCHABLE_LENGTH);
     const names = query.queues.map((name) => name.slice(0, UNMATCHABLE_LENGTH));
     const statsQuery = { ...query, kind: "stats", sort, search, names } as const;
-    const response = await this.#query(context, { group: CATALOGUE }, statsQuery);
-    if (response.kind !== "stats") throw unexpectedResponse(response, "");
-    const nowMs = this.#clusterNow(CATALOGUE) ?? 0;
-    // Every replica counts expiries itself, so these counts do not depend on the leader's version.
-    const expiries = this.#calls.engine.replica(CATALOGUE)?.machine.expiries() ?? [];
-    const expiriesById = new Map(expiries.map((queue) => [queue.id, queue]));
-    const statsOf = (
-      seen: Omit<QueueStatsRow, "id" | "name" | "deadLetterQueue">,
-      expired: { readonly count: number; readonly lastAtMs: number | undefined } | undefined,
-    ): Omit<QueueStats, "queue"> => ({
-      available: seen.available,
-      inFlight: seen.inFlight,
-      delayed: seen.delayed,
-      oldestMs:
-        seen.oldestSecond === undefined ? 0 : Math.max(0, nowMs - seen.oldestSecond * 1_000),
-      sentPerSecond: seen.sent / 1_000,
-      receivedPerSecond: seen.received / 1_000,
-      deletedPerSecond: seen.deleted / 1_000,
-      receivesWaiting: seen.waiting,
-      expired: expired?.count ?? 0,
-      lastExpiredAtMs: expired?.lastAtMs,
-      isPaused: false,
-    });
-    return {
-      queues: response.queues.map((seen) => ({
-        queue: seen.name,
-        ...statsOf(seen, expiriesById.get(seen.id)),
-        isPaused: this.#pauses.pausedAtMs(seen.id) !== undefined,
-        deadLetterQueue:
-          seen.deadLetterQueue === 0
-            ? undefined
-            : this.#calls.directory.nameOf(seen.deadLetterQueue),
-      })),
-      total: {
-        queue: "",
-        ...statsOf(response.total, {
-          count: expiries.reduce((sum, { count }) => sum + count, 0),
-          lastAtMs: expiries[0]?.lastAtMs,
-        }),
-      },
-      found: response.found,
-      queueCount: response.queueCount,
+    const deps: QueueStatsDeps = {
+      calls: this.#calls,
+      isPaused: (queue) => this.#pauses.pausedAtMs(queue) !== undefined,
+      clusterNow: (group) => this.#clusterNow(group),
     };
+    return await listQueueStats(deps, statsQuery, context.signal);
+  }
+
+  /**
+   * Asks the queue's group about a message. A leader also searches the dead-letter queue, but only in its own group.
+   * The other group is asked second, so a message that is moving there cannot be missed.
+   */
+  async #findMessage(
+    context: CallContext,
+    { queue, location }: { readonly queue: string; readonly location: QueueLocation },
+    id: Uint8Array,
+  ): Promise<{ readonly response: ResponseOf<"explained">; readonly where: QueueLocation }> {
+    const ask = (at: QueueLocation): Promise<InspectResult> =>
+      this.#query(context, at, { kind: "explain", queueId: at.queueId, id });
+    const response = await ask(location);
+    if (response.kind !== "explained") throw unexpectedResponse(response, queue);
+    const here = { response, where: location };
+    const isSettled = response.message !== undefined || response.why.fate !== undefined;
+    if (isSettled || this.#calls.engine.layout === undefined) return here;
+    const { directory } = this.#calls;
+    const { deadLetter } = await directory.attributesAtLeader(queue, location, context.signal);
+    if (deadLetter === undefined || deadLetter.group === location.group) return here;
+    const there = await ask(deadLetter);
+    if (there.kind !== "explained" || there.message === undefined) return here;
+    // The message has moved on to the dead-letter queue's own dead-letter queue, which this call does not cover.
+    if (there.why.deadLetterQueue !== undefined) return here;
+    const why = { ...response.why, deadLetterQueue: deadLetter.queueId };
+    return { response: { ...response, why, message: there.message }, where: deadLetter };
   }
 
   async #query(

@@ -15,11 +15,14 @@ export interface QueueLocation {
 /** The Raft group that holds the catalogue, which maps queue names to ids. */
 export const CATALOGUE: GroupId = groupId(0);
 
+/** The part of the engine that lookups need. */
+export type DirectoryEngine = Pick<NodeEngine, "replica" | "call" | "cancel">;
+
 /** Looks up queues in the catalogue. */
 export class QueueDirectory {
-  readonly #engine: NodeEngine;
+  readonly #engine: DirectoryEngine;
 
-  constructor(engine: NodeEngine) {
+  constructor(engine: DirectoryEngine) {
     this.#engine = engine;
   }
 

@@ -4,7 +4,7 @@
  * which replies once the queue's data group has the change.
  */
 
-import { ByteWriter } from "@kqueuey/base";
+import { ByteWriter, type GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type {
   QueueAttributes as EngineAttributes,
@@ -24,9 +24,7 @@ import {
   encodeReserveQueue,
   encodeSetQueue,
   queueId as queueIdOf,
-  SETTING_PREFIX,
 } from "@kqueuey/queue";
-import { candidateGroups } from "@kqueuey/replica";
 import type { Broker, CallContext, QueueAttributeChanges, QueueDescription } from "../broker.ts";
 import type { CallSignal } from "../call-signal.ts";
 import {
@@ -61,15 +59,21 @@ const STEPS = {
   forget: encodeForgetQueue,
 } as const;
 
+/** The collaborators that `QueueAdmin` needs for the queues of users. */
+export interface QueueAdminDeps {
+  readonly pauses: QueuePauses;
+  groupsForNewQueue(): Promise<readonly GroupId[]>;
+}
+
 /** Implements the broker's queue administration calls. */
 export class QueueAdmin {
   readonly #calls: QueueCalls;
-  readonly #pauses: QueuePauses | undefined;
+  readonly #deps: QueueAdminDeps | undefined;
 
-  /** Omit `pauses` for queues that are never paused. */
-  constructor(calls: QueueCalls, pauses?: QueuePauses) {
+  /** Omit `deps` for settings, which are never paused and stay in group 0. */
+  constructor(calls: QueueCalls, deps?: QueueAdminDeps) {
     this.#calls = calls;
-    this.#pauses = pauses;
+    this.#deps = deps;
   }
 
   async create(
@@ -89,7 +93,7 @@ export class QueueAdmin {
     const tags = new Map(Object.entries(options.tags));
     const catalogue = { group: CATALOGUE, queue: name };
     const reserving = new ByteWriter();
-    const candidates = name.startsWith(SETTING_PREFIX) ? [] : candidateGroups(this.#calls.engine);
+    const candidates = await this.#deps?.groupsForNewQueue();
     const reserve = { name, group: CATALOGUE, candidates, attributes, extra, tags };
     encodeReserveQueue(reserving, {
       requestId: ids.make(context, "reserve", name, (crc) => contentOfValues(options, crc)),
@@ -220,7 +224,7 @@ export class QueueAdmin {
     if (group !== CATALOGUE) return;
     await this.#step(context, { name, queueId }, "delete");
     await this.#step(context, { name, queueId }, "forget");
-    await this.#pauses?.forget(queueId);
+    await this.#deps?.pauses.forget(queueId);
   }
 
   /** Repeats the first step of a deletion that a data group has not confirmed yet, because its reply waits for that. */
@@ -319,7 +323,7 @@ export class QueueAdmin {
       availableQuiet: view.availableQuiet,
       createdAtMs: view.createdAtMs,
       modifiedAtMs: view.modifiedAtMs,
-      pausedAtMs: this.#pauses?.pausedAtMs(view.id),
+      pausedAtMs: this.#deps?.pauses.pausedAtMs(view.id),
     };
   }
 }

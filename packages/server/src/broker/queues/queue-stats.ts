@@ -1,0 +1,189 @@
+/**
+ * Lists the statistics of the queues of all Raft groups. The leader of each group filters and sorts its own queues, and
+ * this node merges their pages. If any group that has queues does not respond, the call fails, because totals and pages
+ * that omit a group would look complete.
+ */
+import type { GroupId } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import type { QueueId } from "@kqueuey/queue";
+import type { Expired, InspectQuery, InspectResult, QueueStatsSortKey } from "@kqueuey/replica";
+import type { CallSignal } from "../call-signal.ts";
+import { callEngine, unexpectedReply } from "../engine-call.ts";
+import type { QueueStats, QueueStatsPage } from "../inspect-api.ts";
+import type { QueueCalls } from "../queue-calls.ts";
+import { CATALOGUE, type DirectoryEngine, QueueDirectory } from "../queue-directory.ts";
+
+type StatsQuery = Extract<InspectQuery, { kind: "stats" }>;
+type StatsResult = Extract<InspectResult, { kind: "stats" }>;
+
+/** The collaborators of `listQueueStats`. */
+export interface QueueStatsDeps {
+  readonly calls: Pick<QueueCalls, "engine" | "directory">;
+  isPaused(queue: QueueId): boolean;
+  clusterNow(group: GroupId): number | undefined;
+}
+
+/** The number of queues per request to a leader. It is large because each request makes a pass over all queues. */
+export const QUEUES_PER_REQUEST = 10_000;
+
+/** The value by which each order sorts. Queues with equal values are sorted by name. */
+export const SORT_VALUES: Readonly<Record<QueueStatsSortKey, (stats: QueueStats) => number>> = {
+  name: () => 0,
+  available: (stats) => stats.available,
+  in_flight: (stats) => stats.inFlight,
+  delayed: (stats) => stats.delayed,
+  // Each request measures ages at its own time, and the leader knows them only to the second.
+  oldest: (stats) => Math.ceil(stats.oldestMs / 1_000),
+  sent: (stats) => stats.sentPerSecond,
+  received: (stats) => stats.receivedPerSecond,
+  deleted: (stats) => stats.deletedPerSecond,
+};
+
+/** Returns one page of statistics and the totals of the whole cluster. */
+export async function listQueueStats(
+  deps: QueueStatsDeps,
+  query: StatsQuery,
+  signal: CallSignal,
+): Promise<QueueStatsPage> {
+  const first = await askLeader(deps.calls.engine, CATALOGUE, query, signal);
+  // The list comes from the leader, because the local replica may not know yet that a group has its first queue.
+  const dataGroups = first.details?.dataGroups ?? [];
+  if (dataGroups.length === 0) return toPage(deps, CATALOGUE, first);
+  const pages = await Promise.all([
+    query.offset === 0 ? toPage(deps, CATALOGUE, first) : readHead(deps, CATALOGUE, query, signal),
+    ...dataGroups.map((group) => readHead(deps, group, query, signal)),
+  ]);
+  const all = pages.flatMap(({ queues }) => queues).sort(comparatorOf(query));
+  return {
+    queues: all.slice(query.offset, query.offset + query.limit),
+    total: totalOf(pages.map(({ total }) => total)),
+    found: pages.reduce((sum, { found }) => sum + found, 0),
+    queueCount: pages.reduce((sum, { queueCount }) => sum + queueCount, 0),
+  };
+}
+
+/** Returns the names of the queues whose running move tasks count against the same limit as a task of `queue`. */
+export async function runningMoveSources(
+  engine: DirectoryEngine,
+  queue: string,
+  signal: CallSignal,
+): Promise<readonly string[]> {
+  const machine = engine.replica(CATALOGUE)?.machine;
+  const local = machine?.runningMoveSources() ?? [];
+  if (machine?.layout === undefined) return local;
+  const { group } = await new QueueDirectory(engine).findAtLeader(queue, signal);
+  if (group === CATALOGUE) return local;
+  const order = { sort: "name", descending: false, offset: 0, limit: 0 } as const;
+  const query = { kind: "stats", search: "", names: [queue], ...order } as const;
+  return (await askLeader(engine, group, query, signal)).details?.moveSources ?? [];
+}
+
+/** Adds up statistics. */
+export function totalOf(all: readonly QueueStats[]): QueueStats {
+  const sum = (select: (stats: QueueStats) => number): number =>
+    all.reduce((total, stats) => total + select(stats), 0);
+  const lastExpiredAtMs = all.reduce(
+    (last, stats) => Math.max(last, stats.lastExpiredAtMs ?? 0),
+    0,
+  );
+  return {
+    queue: "",
+    available: sum(({ available }) => available),
+    inFlight: sum(({ inFlight }) => inFlight),
+    delayed: sum(({ delayed }) => delayed),
+    oldestMs: all.reduce((oldest, { oldestMs }) => Math.max(oldest, oldestMs), 0),
+    sentPerSecond: sum(({ sentPerSecond }) => sentPerSecond),
+    receivedPerSecond: sum(({ receivedPerSecond }) => receivedPerSecond),
+    deletedPerSecond: sum(({ deletedPerSecond }) => deletedPerSecond),
+    receivesWaiting: sum(({ receivesWaiting }) => receivesWaiting),
+    expired: sum(({ expired }) => expired),
+    lastExpiredAtMs: lastExpiredAtMs === 0 ? undefined : lastExpiredAtMs,
+    isPaused: false,
+  };
+}
+
+/** Reads a group's queues from the start of the order to the end of the page, because any of them may be on it. */
+async function readHead(
+  deps: QueueStatsDeps,
+  group: GroupId,
+  query: StatsQuery,
+  signal: CallSignal,
+): Promise<QueueStatsPage> {
+  const end = query.offset + query.limit;
+  // The order may change between two requests, so a queue may be returned twice.
+  const queues = new Map<string, QueueStats>();
+  for (let offset = 0; ; offset += QUEUES_PER_REQUEST) {
+    const limit = Math.min(end - offset, QUEUES_PER_REQUEST);
+    const result = await askLeader(deps.calls.engine, group, { ...query, offset, limit }, signal);
+    const page = toPage(deps, group, result);
+    for (const stats of page.queues) queues.set(stats.queue, stats);
+    if (offset + limit >= Math.min(end, page.found))
+      return { ...page, queues: [...queues.values()] };
+  }
+}
+
+async function askLeader(
+  engine: DirectoryEngine,
+  group: GroupId,
+  query: StatsQuery,
+  signal: CallSignal,
+): Promise<StatsResult> {
+  const request = { kind: "inspect", query, caller: signal } as const;
+  const reply = await callEngine(engine, group, request).catch((error: unknown) => {
+    if (group === CATALOGUE || !KQueueyError.is(error) || error.code !== "UNAVAILABLE") throw error;
+    const text = `the statistics of the queues in group ${group} are unavailable: ${error.message}`;
+    throw new KQueueyError("UNAVAILABLE", text);
+  });
+  if (reply.kind !== "inspected" || reply.result.kind !== "stats") throw unexpectedReply(reply);
+  return reply.result;
+}
+
+/** Converts a leader's ids, rates and cluster times to names, rates per second and ages. */
+function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): QueueStatsPage {
+  const { engine, directory } = deps.calls;
+  const nowMs = deps.clusterNow(group) ?? 0;
+  // Every replica counts expiries itself, so those of group 0 do not depend on the leader's version.
+  const expiries = result.details?.expiries ?? engine.replica(group)?.machine.expiries() ?? [];
+  const expiriesById = new Map(expiries.map((queue) => [queue.id, queue]));
+  const allExpired = result.details?.expired ?? {
+    count: expiries.reduce((sum, { count }) => sum + count, 0),
+    lastAtMs: expiries[0]?.lastAtMs ?? 0,
+  };
+  const statsOf = (
+    seen: StatsResult["total"],
+    expired: Expired | undefined,
+  ): Omit<QueueStats, "queue"> => ({
+    available: seen.available,
+    inFlight: seen.inFlight,
+    delayed: seen.delayed,
+    oldestMs: seen.oldestSecond === undefined ? 0 : Math.max(0, nowMs - seen.oldestSecond * 1_000),
+    sentPerSecond: seen.sent / 1_000,
+    receivedPerSecond: seen.received / 1_000,
+    deletedPerSecond: seen.deleted / 1_000,
+    receivesWaiting: seen.waiting,
+    expired: expired?.count ?? 0,
+    lastExpiredAtMs: expired?.count === 0 ? undefined : expired?.lastAtMs,
+    isPaused: false,
+  });
+  return {
+    queues: result.queues.map((seen) => ({
+      queue: seen.name,
+      ...statsOf(seen, expiriesById.get(seen.id)),
+      isPaused: deps.isPaused(seen.id),
+      deadLetterQueue:
+        seen.deadLetterQueue === 0 ? undefined : directory.nameOf(seen.deadLetterQueue),
+    })),
+    total: { queue: "", ...statsOf(result.total, allExpired) },
+    found: result.found,
+    queueCount: result.queueCount,
+  };
+}
+
+/** Returns the order in which each leader sorts its own queues. Only a sort by name reverses the names. */
+function comparatorOf({ sort, descending }: StatsQuery): (a: QueueStats, b: QueueStats) => number {
+  const direction = descending ? -1 : 1;
+  const sortValue = SORT_VALUES[sort];
+  return (a, b) =>
+    (sortValue(a) - sortValue(b)) * direction ||
+    (a.queue < b.queue ? -1 : 1) * (sort === "name" ? direction : 1);
+}
