@@ -8,6 +8,7 @@ import {
   encodeConfirmQueue,
   encodeInitCluster,
   encodeMarkDeleting,
+  encodeRaiseLevel,
   encodeReserveQueue,
   LEVEL_MAX,
   NO_REQUEST_ID,
@@ -215,6 +216,17 @@ describe("abandoned queue creations and deletions", () => {
     const leader = Leader.ofOldCluster();
     leader.reserve(groupId(1));
     for (const nowMs of [0, 3_000, 6_000]) expect(leader.run(nowMs)).toEqual([]);
+  });
+
+  test("with data groups, an abandoned creation is handed to the reconciler", () => {
+    const leader = Leader.ofOldCluster();
+    leader.log.write(encoded(encodeRaiseLevel, { requestId: NO_REQUEST_ID, level: 3 }));
+    leader.reserve(groupId(1));
+    leader.run(0);
+    expect(leader.run(3_000)).toEqual(["createQueue"]);
+    leader.commit();
+    expect(leader.log.machine.remoteQueues.unconfirmed.get(groupId(1))).toEqual(new Set([QUEUE]));
+    for (const nowMs of [6_000, 9_000]) expect(leader.run(nowMs)).toEqual([]);
   });
 
   test("the abandonment timer restarts with each leader and with each new change", () => {

@@ -77,7 +77,7 @@ test("calls reach a recreated queue even if the local replica still lists the de
   const sender = new Sender(calls, ports);
   const actions = new ReceiptActions(calls);
   const pauses = new QueuePauses({ engine, calls }, { ...ports, settings: memorySettings() });
-  const admin = new QueueAdmin(calls, pauses);
+  const admin = new QueueAdmin(calls, { pauses, groupsForNewQueue: () => Promise.resolve([]) });
   const sent = await sender.send(call, "q", [MESSAGE, MESSAGE, MESSAGE]);
   expect(sent).toMatchObject([{ ok: true }, { ok: true }, { ok: true }]);
   const handles = [

@@ -204,9 +204,9 @@ export class MemoryCluster {
     this.#wake();
   }
 
-  /** Restarts the node's process from the contents of its disk. */
-  restart(node: MemoryNode): void {
-    node.start();
+  /** Restarts the node's process from the contents of its disk. `changes` apply to that process only. */
+  restart(node: MemoryNode, changes?: Partial<NodeConfig>): void {
+    node.start(changes);
     node.engine.open(this.#monotonicMs(), this.#wallMs());
     this.#connect(
       node,

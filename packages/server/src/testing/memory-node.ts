@@ -105,9 +105,10 @@ export class MemoryNode {
     return this.#process?.engine.replica(CATALOGUE)?.isLeader === true;
   }
 
-  /** The number of long polls waiting at this node, if it is the leader. */
+  /** The number of long polls waiting in the groups that this node leads. */
   get waiting(): number {
-    return this.#process?.engine.replica(CATALOGUE)?.waitingPolls ?? 0;
+    const replicas = [...(this.#process?.engine.replicas() ?? [])];
+    return replicas.reduce((sum, { waitingPolls }) => sum + waitingPolls, 0);
   }
 
   /**
@@ -120,12 +121,13 @@ export class MemoryNode {
 
   /** Ends every long poll with an empty response, as a stopping node does. */
   endPolls(): void {
-    this.#process?.engine.replica(CATALOGUE)?.endPolls();
+    for (const replica of this.#process?.engine.replicas() ?? []) replica.endPolls();
   }
 
   /** Starts a new process on the existing disk. The caller must then open its engine. */
-  start(): void {
-    const { config, random, events } = this.#deps;
+  start(changes: Partial<NodeConfig> = {}): void {
+    const { random, events } = this.#deps;
+    const config = { ...this.#deps.config, ...changes };
     const engine: NodeEngine = new NodeEngine(
       config,
       {

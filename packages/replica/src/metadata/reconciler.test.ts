@@ -1,0 +1,154 @@
+/** Tests the reconciler against real state machines, with the test deciding when each command arrives. */
+import { type GroupId, groupId, monotonic, must, nodeId } from "@kqueuey/base";
+import {
+  DEFAULT_ATTRIBUTES,
+  encodePurgeQueue,
+  encodeRaiseLevel,
+  encodeReserveQueue,
+  NO_REQUEST_ID,
+  type QueueId,
+  queueId,
+} from "@kqueuey/queue";
+import { expect, test } from "vitest";
+import { type EngineReply, failure } from "../api/engine-request.ts";
+import type { Ticket } from "../api/ticket.ts";
+import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
+import { Reconciler, SYNC_RETRY_MS, SYNCS_PER_GROUP_MAX } from "./reconciler.ts";
+
+const DONE: EngineReply = {
+  kind: "outcome",
+  outcome: { kind: "done", changed: true, replayed: false },
+};
+
+/** A command on its way to a data group. */
+interface InFlight {
+  readonly group: GroupId;
+  deliver(): void;
+  fail(): void;
+}
+
+class Bench {
+  readonly logs = [0, 1, 2].map((id) => new ManualLog(groupId(id)));
+  readonly inFlight: InFlight[] = [];
+  reconciler = this.elect();
+  #nowMs = 0;
+  #queues = 0;
+
+  constructor() {
+    this.log(0).write(encoded(encodeRaiseLevel, { requestId: NO_REQUEST_ID, level: 3 }));
+  }
+
+  log(group: number): ManualLog {
+    return must(this.logs[group], "the group");
+  }
+
+  elect(): Reconciler {
+    return new Reconciler({
+      machine: () => this.log(0).machine,
+      propose: (command, _, pending) => {
+        for (const outcome of this.log(0).write(command)) pending?.settled(outcome);
+      },
+      call: (group, request, done) => {
+        const deliver = (): void => {
+          const [outcome] =
+            request.kind === "command" ? this.log(group).write(request.command) : [];
+          if (outcome !== undefined && outcome.kind !== "granted")
+            done({ kind: "outcome", outcome });
+        };
+        this.inFlight.push({ group, deliver, fail: () => done(failure("UNAVAILABLE", "down")) });
+      },
+      later: (task) => task(),
+    });
+  }
+
+  create(group: number): QueueId {
+    this.#queues += 1;
+    const [id, name] = [queueId(this.#queues), `q${this.#queues}`];
+    const settings = { attributes: DEFAULT_ATTRIBUTES, extra: new Map(), tags: new Map() };
+    const reserve = { requestId: NO_REQUEST_ID, name, group: groupId(group), ...settings };
+    this.log(0).write(encoded(encodeReserveQueue, reserve), creationOf(id, name));
+    return id;
+  }
+
+  purge(id: QueueId): void {
+    this.log(0).write(encoded(encodePurgeQueue, { requestId: NO_REQUEST_ID, queueId: id }));
+  }
+
+  /** Hands the reply of a command to the reconciler, and returns the replies that the caller gets. */
+  reply(id: QueueId): EngineReply[] {
+    const replies: EngineReply[] = [];
+    const reply = (each: EngineReply): void => void replies.push(each);
+    const ticket: Ticket = { reply, cancelled: false, origin: 0, receive: 0 };
+    this.reconciler.reply(ticket, id, DONE);
+    return replies;
+  }
+
+  /** Runs the reconciler and returns the commands that it has sent. */
+  run(afterMs = 0): InFlight[] {
+    this.#nowMs += afterMs;
+    this.reconciler.run(monotonic(this.#nowMs));
+    return this.inFlight.splice(0);
+  }
+
+  settle(): void {
+    for (let sent = this.run(); sent.length > 0; sent = this.run()) {
+      for (const each of sent) each.deliver();
+    }
+  }
+}
+
+test("a reply waits for its own version, even if an earlier one is confirmed meanwhile", () => {
+  const bench = new Bench();
+  const id = bench.create(1);
+  const created = bench.reply(id);
+  const [creation] = bench.run();
+  bench.purge(id);
+  const purged = bench.reply(id);
+  expect(bench.run()).toEqual([]);
+  creation?.deliver();
+  const [purge] = bench.run();
+  expect([created, purged]).toEqual([[DONE], []]);
+  purge?.deliver();
+  expect(bench.run()).toEqual([]);
+  expect(purged).toEqual([DONE]);
+  expect(bench.reply(id)).toEqual([DONE]);
+});
+
+test("a deposed leader's purge that arrives after the reply spares the later sends", () => {
+  const bench = new Bench();
+  const id = bench.create(1);
+  bench.settle();
+  bench.log(1).write(sendOf(id, ["before", "before"]));
+  bench.purge(id);
+  const first = bench.reply(id);
+  const [late] = bench.run();
+  bench.reconciler.loseAll(nodeId(2));
+  expect(first).toEqual([{ kind: "not-leader", leader: 2 }]);
+  bench.reconciler = bench.elect();
+  const retry = bench.reply(id);
+  expect(retry).toEqual([]);
+  bench.settle();
+  expect(retry).toEqual([DONE]);
+  bench.log(1).write(sendOf(id, ["after"]));
+  const { appliedIndex } = bench.log(0).machine;
+  must(late, "the first leader's command").deliver();
+  expect(bench.log(1).machine.available(id)).toBe(1);
+  expect(bench.log(0).machine.appliedIndex).toBe(appliedIndex);
+});
+
+test("a data group that does not respond delays only its own queues", () => {
+  const bench = new Bench();
+  const stuck = Array.from({ length: SYNCS_PER_GROUP_MAX + 1 }, () => bench.reply(bench.create(1)));
+  const other = bench.reply(bench.create(2));
+  const sent = bench.run();
+  expect(sent.filter(({ group }) => group === 1)).toHaveLength(SYNCS_PER_GROUP_MAX);
+  for (const each of sent) {
+    if (each.group === 1) each.fail();
+    else each.deliver();
+  }
+  expect(bench.run(SYNC_RETRY_MS - 1)).toEqual([]);
+  expect([other, stuck.flat()]).toEqual([[DONE], []]);
+  for (const each of bench.run(1)) each.deliver();
+  bench.settle();
+  expect(stuck.flat()).toHaveLength(stuck.length);
+});
