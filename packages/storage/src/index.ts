@@ -5,6 +5,7 @@
  */
 
 export type { GroupStoreLimits } from "./group/group-deps.ts";
+export { replicaFile, replicaFolder } from "./group/group-folders.ts";
 export type { GroupStore, GroupStoreStats } from "./group/group-store.ts";
 export type {
   ByteRange,

@@ -18,6 +18,7 @@ import {
   decodeDirectory,
   ENTRY_RECORD_BYTES,
   EXTENT_RECORD_BYTES,
+  encodeDropped,
   encodeEntry,
   encodeExtent,
   encodeHardState,
@@ -89,6 +90,9 @@ function encode(into: ByteWriter, record: WalRecord): void {
       break;
     case "segmentReclaimed":
       encodeReclaimed(into, record.segment);
+      break;
+    case "groupDropped":
+      encodeDropped(into, record);
       break;
   }
 }
@@ -228,6 +232,8 @@ describe("the write group directory", () => {
       { kind: "segmentReclaimed", segment: 0xffff_fffd as SegmentId },
       { kind: "entry", ...entry, entryKind: "noop" },
       { kind: "entry", ...entry, entryKind: "membership" },
+      { kind: "groupDropped", group, segment: 0xffff_fffc as SegmentId, repeated: true },
+      { kind: "groupDropped", group, segment: 1 as SegmentId, repeated: false },
     ];
     const writer = new ByteWriter();
     const lengths = records.map((record) => {

@@ -344,7 +344,7 @@ describe("a WAL written by a newer version", () => {
         expect(opened.newer).toEqual({
           what: "a record of the write-ahead log",
           found: 90,
-          supported: 7,
+          supported: 8,
         });
       if (opened.kind !== "open") continue;
       expect(opened.recovered.groups.get(GROUP)?.last.index).toBe(1);

@@ -13,8 +13,8 @@ import type { Pacer } from "./pacer.ts";
 /** Limits of a group's store. `DEFAULT_LIMITS` has a default for each. */
 export interface GroupStoreLimits {
   /**
-   * Size of a leader's entry cache. Each entry counts as its data plus 256 bytes. A follower uses a small fraction of
-   * this. Default 64 MiB.
+   * Size of the entry cache, which the groups that this node leads divide evenly. Each entry counts as its data plus
+   * 256 bytes. A follower uses a small fraction of this. Default 64 MiB.
    */
   readonly cacheBytesMax: number;
   /**
@@ -65,5 +65,7 @@ export interface GroupDeps {
   readonly pacer: Pacer;
   /** The group's other replicas, or undefined if there are none to repair from. */
   readonly peers: RepairPeers | undefined;
+  /** Called when this node starts or stops leading the group. */
+  readonly leadingChanged?: () => void;
   readonly failed: (failure: StoreFailure) => void;
 }

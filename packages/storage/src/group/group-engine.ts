@@ -23,6 +23,7 @@ import { Checkpointer, type CheckpointerDeps } from "../checkpoint/checkpointer.
 import type { Generation } from "../checkpoint/generation.ts";
 import { type LoadedGeneration, loadUnits } from "../checkpoint/load-generation.ts";
 import { SparseLogDetector } from "../checkpoint/sparse-log-detector.ts";
+import type { Disk } from "../io/disk.ts";
 import { BodyRepairer } from "../repair/body-repair.ts";
 import { createRepairSource } from "../repair/repair-source.ts";
 import { SnapshotProvider } from "../snapshot/snapshot-provider.ts";
@@ -88,6 +89,7 @@ export class GroupEngine implements GroupStore {
   #uncheckpointedBytes = 0;
   /** The part of the uncheckpointed bytes that the running checkpoint will cover. */
   #bytesToCover = 0;
+  #isLeading = false;
   #stopped = false;
 
   constructor(deps: GroupDeps, opened: OpenedGroup) {
@@ -114,6 +116,10 @@ export class GroupEngine implements GroupStore {
     return this.#deps.group;
   }
 
+  get disk(): Disk {
+    return this.#deps.disk;
+  }
+
   append(request: AppendRequest, done: StoreDone<Appended>): void {
     for (const entry of request.entries) this.#uncheckpointedBytes += entry.data.length;
     this.#components.tail.append(request, done);
@@ -136,6 +142,8 @@ export class GroupEngine implements GroupStore {
     const { cacheBytesMax } = this.#deps.limits;
     this.#cache.ownTerm = isLeading ? term : undefined;
     this.#cache.bound(isLeading ? cacheBytesMax : followerCacheBytes(cacheBytesMax));
+    this.#isLeading = isLeading;
+    this.#deps.leadingChanged?.();
   }
 
   setLive(entry: LogIndex, count: number): void {
@@ -363,6 +371,15 @@ export class GroupEngine implements GroupStore {
   /** Called when a WAL segment has been reclaimed. */
   forgetSegment(ref: SegmentRef): void {
     this.#components.source.forgetLogSegment(ref);
+  }
+
+  get isLeading(): boolean {
+    return this.#isLeading;
+  }
+
+  /** Limits this leader's cache to its share, given how many groups the node leads. */
+  shareCache(leaders: number): void {
+    this.#cache.bound(Math.floor(this.#deps.limits.cacheBytesMax / leaders));
   }
 
   /** Whether this group has any durable state. */

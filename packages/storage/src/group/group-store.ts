@@ -11,6 +11,7 @@
  */
 import type { GroupId, LogIndex, Term } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
+import type { Disk } from "../io/disk.ts";
 import type { SnapshotInstaller, SnapshotSender } from "../snapshot/types.ts";
 import type {
   Appended,
@@ -50,6 +51,8 @@ export interface GroupStore {
   readonly group: GroupId;
   /** The state that was recovered at startup. */
   readonly recovered: GroupRecovered;
+  /** The data directory, for files in `replicaFolder`. Its requests fail once the group has been dropped. */
+  readonly disk: Disk;
 
   /**
    * Makes the hard state and entries durable. The store keeps a reference to the entries' data, so the caller must not

@@ -5,6 +5,7 @@
 import { assert, type GroupId, type MonotonicMs, must, type NodeId } from "@kqueuey/base";
 import { DEFAULT_LIMITS, type GroupStoreLimits } from "../group/group-deps.ts";
 import type { GroupEngine } from "../group/group-engine.ts";
+import { type GroupFolders, listGroupFolders } from "../group/group-folders.ts";
 import { writeCorruptionMarker } from "../group/group-open.ts";
 import type { GroupStore } from "../group/group-store.ts";
 import { Pacer } from "../group/pacer.ts";
@@ -45,7 +46,7 @@ export interface NodeStorageConfig {
   readonly members?: readonly MemberAddress[] | undefined;
   /** If the directory is empty, this node joins the existing members instead of bootstrapping with them. */
   readonly joins?: boolean | undefined;
-  /** The groups to host. Any other groups found in the WAL are opened too. */
+  /** The groups to host. Any other groups in the directory are opened too. */
   readonly groups: readonly GroupId[];
   readonly framing: BodyFraming;
   readonly limits?: Partial<GroupStoreLimits>;
@@ -85,6 +86,11 @@ export interface NodeStorage {
   canAddGroup(id: GroupId): boolean;
   /** Creates an empty store for a group. `canAddGroup` must be true. */
   addGroup(id: GroupId, done: StoreDone<GroupStore>): void;
+  /**
+   * Stops the store of a data group immediately, and deletes its data in the background. After a crash the group is
+   * either intact or gone.
+   */
+  dropGroup(id: GroupId): void;
   /** Whether the `members` file on disk is up to date. */
   readonly isMembershipPersisted: boolean;
   /** The cluster's members as the directory knows them, or undefined if none were ever configured. */
@@ -114,6 +120,7 @@ interface Opening {
   readonly limits: GroupStoreLimits;
   readonly reserve: ReserveFile;
   readonly identity: Identity;
+  readonly folders: GroupFolders;
   readonly done: (result: OpenNodeResult) => void;
 }
 
@@ -149,9 +156,18 @@ export function openNodeStorage(
       done(identity);
       return;
     }
-    const opening: Opening = { config, ports, limits, reserve, identity: identity.value, done };
     config.onMembers?.(identity.value.members);
-    openLog(opening, undefined, (log) => openGroups(opening, log));
+    const open = (folders: GroupFolders): void => {
+      const opening = { config, ports, limits, reserve, identity: identity.value, folders, done };
+      openLog(opening, undefined, (log) => openGroups(opening, log));
+    };
+    if (identity.value.meta.format < GROUPS_FORMAT) open({ hosted: [], dropped: [] });
+    else {
+      listGroupFolders(ports.disk, (listed) => {
+        if (listed.ok) open(listed.value);
+        else done({ ok: false, rejection: { kind: "disk", failure: listed.failure } });
+      });
+    }
   });
 }
 
@@ -191,7 +207,7 @@ function openLog(
       const log = { wal, listener, fresh: recovered.fresh, groups, corruption: lost };
       if (lost === undefined || !missing) done(log);
       else
-        markAllGroupsCorrupt(opening, { reason: lost, groups: idsOf(config, groups) }, () =>
+        markAllGroupsCorrupt(opening, { reason: lost, groups: idsOf(opening, groups) }, () =>
           done(log),
         );
     } else if (result.kind === "newer-format") {
@@ -207,7 +223,7 @@ function openLog(
       const { segment, position, message } = result.corruption;
       const failure = corruptionFailure(`WAL segment ${segment} at offset ${position}`, message);
       const { groups } = result.recovered;
-      markAllGroupsCorrupt(opening, { reason: failure, groups: idsOf(config, groups) }, () =>
+      markAllGroupsCorrupt(opening, { reason: failure, groups: idsOf(opening, groups) }, () =>
         quarantineWal(opening.ports, walConfig, (moved) => {
           if (!moved.ok) reject(opening, { ...moved.failure });
           else openLog(opening, { corruption: failure, groups }, done);
@@ -242,9 +258,13 @@ function markAllGroupsCorrupt(
   });
 }
 
-/** Returns the configured groups and those found in the WAL, ascending. */
-function idsOf(config: NodeStorageConfig, known: ReadonlyMap<GroupId, RecoveredGroup>): GroupId[] {
-  return [...new Set([...config.groups, ...known.keys()])].sort((a, b) => a - b);
+/** Returns the configured groups and those found in the WAL or in a folder, ascending, except the dropped ones. */
+function idsOf(
+  { config, folders }: Opening,
+  logged: ReadonlyMap<GroupId, RecoveredGroup>,
+): GroupId[] {
+  const ids = new Set([...config.groups, ...logged.keys(), ...folders.hosted]);
+  return [...ids].filter((id) => !folders.dropped.includes(id)).sort((a, b) => a - b);
 }
 
 /**
@@ -279,9 +299,9 @@ function openGroups(opening: Opening, log: OpenedLog): void {
   const failed = (failure: StoreFailure): void => {
     if (!lifecycle.isClosed) config.onFailure(failure);
   };
-  const ids = idsOf(config, log.groups);
+  const ids = idsOf(opening, log.groups);
   const shared = { disk, crc32, digest, framing, limits, reserve, pacer, repairPeers, failed };
-  const stores = new GroupStores({ wal: log.wal, ...shared });
+  const stores = new GroupStores({ wal: log.wal, ...shared }, opening.folders.dropped);
   const next = (at: number): void => {
     const group = ids[at];
     if (group === undefined) {
@@ -347,7 +367,7 @@ class OpenStorage implements NodeStorage {
   }
 
   get groups(): readonly GroupId[] {
-    return [...this.#engines.keys()].sort((a, b) => a - b);
+    return [...this.#engines.keys()].filter((id) => this.#stores.isOpen(id)).sort((a, b) => a - b);
   }
 
   group(id: GroupId): GroupStore {
@@ -361,6 +381,10 @@ class OpenStorage implements NodeStorage {
   addGroup(id: GroupId, done: StoreDone<GroupStore>): void {
     assert(this.canAddGroup(id), "the group can be added");
     this.#stores.open(id, { log: undefined, corruption: undefined }, done);
+  }
+
+  dropGroup(id: GroupId): void {
+    if (!this.#lifecycle.isClosed) this.#stores.drop(id);
   }
 
   get isMembershipPersisted(): boolean {
@@ -397,6 +421,7 @@ class OpenStorage implements NodeStorage {
     this.#reserve.tick(nowMs);
     this.#wal.tick(nowMs);
     for (const engine of this.#engines.values()) engine.tick(nowMs);
+    this.#stores.tick(nowMs);
     this.#reclaimer.tick(nowMs);
     this.#updateMeta();
   }

@@ -55,6 +55,10 @@ export class PendingAppend {
     return this.#request.failsWhenFull === true;
   }
 
+  get drops(): boolean {
+    return this.#request.drop === true;
+  }
+
   get prefaced(): boolean {
     return this.#prefaced;
   }
@@ -75,6 +79,10 @@ export class PendingAppend {
    */
   check(lastIndex: number, entryBytesMax: number): number {
     const { snapshotMarker, resetTo, truncateFrom } = this.#request;
+    if (this.drops) {
+      assert(this.#entries.length === 0, "a drop has no entries");
+      return 0;
+    }
     let last = lastIndex;
     if (snapshotMarker !== undefined) {
       const path = encodeUtf8(snapshotMarker.directory);

@@ -31,6 +31,7 @@ const SNAPSHOT_MARKER = 4;
 const LOG_EXTENT = 5;
 const SEGMENT_SEALED = 6;
 const SEGMENT_RECLAIMED = 7;
+const GROUP_DROPPED = 8;
 const SKIPPABLE_FROM = 128;
 
 /** Bytes before a record's body. */
@@ -106,6 +107,16 @@ export interface SegmentReclaimedRecord {
   readonly segment: SegmentId;
 }
 
+/** A Raft group was removed from this node. All its earlier records are void, and later ones start a new log. */
+export interface GroupDroppedRecord {
+  readonly kind: "groupDropped";
+  readonly group: GroupId;
+  /** The segment to which the drop was first written. */
+  readonly segment: SegmentId;
+  /** True if this record repeats the drop in a segment head. It then has no effect if that drop was already read. */
+  readonly repeated: boolean;
+}
+
 /** Any record of a write group's directory. */
 export type WalRecord =
   | HardStateRecord
@@ -114,7 +125,8 @@ export type WalRecord =
   | SnapshotMarkerRecord
   | LogExtentRecord
   | SegmentSealedRecord
-  | SegmentReclaimedRecord;
+  | SegmentReclaimedRecord
+  | GroupDroppedRecord;
 
 /** The result of decoding a directory. `newer` is a record kind of a newer version; `malformed` is corruption. */
 export type DirectoryRead =
@@ -185,6 +197,13 @@ export function encodeReclaimed(into: ByteWriter, segment: SegmentId): void {
   end(into, at);
 }
 
+/** Appends a group-dropped record. */
+export function encodeDropped(into: ByteWriter, record: Omit<GroupDroppedRecord, "kind">): void {
+  const at = begin(into, GROUP_DROPPED, { group: record.group, detail: record.repeated ? 1 : 0 });
+  into.u32(record.segment);
+  end(into, at);
+}
+
 /** Decodes a directory whose checksum has been verified. */
 export function decodeDirectory(bytes: Uint8Array, count: number): DirectoryRead {
   const reader = new ByteReader(bytes);
@@ -211,7 +230,7 @@ export function decodeDirectory(bytes: Uint8Array, count: number): DirectoryRead
 
 /** Describes a record kind that only a newer version understands. */
 export function newerRecord(found: number): NewerFormat {
-  return { what: "a record of the write-ahead log", found, supported: SEGMENT_RECLAIMED };
+  return { what: "a record of the write-ahead log", found, supported: GROUP_DROPPED };
 }
 
 const MALFORMED: DirectoryRead = { kind: "malformed" };
@@ -264,6 +283,10 @@ function decodeKnown(body: ByteReader, prefix: Prefix): WalRecord | undefined {
       return { kind: "segmentSealed", segment: body.u32() as SegmentId, lastGroup: body.u53() };
     case SEGMENT_RECLAIMED:
       return { kind: "segmentReclaimed", segment: body.u32() as SegmentId };
+    case GROUP_DROPPED: {
+      const segment = body.u32() as SegmentId;
+      return { kind: "groupDropped", group, segment, repeated: prefix.detail === 1 };
+    }
     default:
       return undefined;
   }

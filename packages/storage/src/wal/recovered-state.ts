@@ -8,6 +8,7 @@
  */
 import { type GroupId, type LogIndex, logIndex, term } from "@kqueuey/base";
 import { GroupLog, LOG_START } from "./group-log.ts";
+import { GroupLogs } from "./group-logs.ts";
 import { type Placement, Placements } from "./placements.ts";
 import type { EntryRecord, LogExtentRecord, WalRecord } from "./records.ts";
 import type { ScannedGroup } from "./scan.ts";
@@ -69,6 +70,8 @@ interface GroupState {
 export class RecoveredState {
   readonly segments: SegmentTable = new SegmentTable();
   readonly #groups = new Map<GroupId, GroupState>();
+  /** For each dropped group, the segment to which its latest drop was written. */
+  readonly #drops = new Map<GroupId, SegmentId>();
 
   /** Registers the segment whose write groups are applied next. */
   addSegment(id: SegmentId, bytes: number): Segment {
@@ -111,10 +114,10 @@ export class RecoveredState {
     return undefined;
   }
 
-  logs(): Map<GroupId, GroupLog> {
+  logs(): GroupLogs {
     const logs = new Map<GroupId, GroupLog>();
     for (const [group, { log }] of this.#groups) logs.set(group, log);
-    return logs;
+    return new GroupLogs(logs, this.#drops);
   }
 
   recovered(): ReadonlyMap<GroupId, RecoveredGroup> {
@@ -182,6 +185,12 @@ export class RecoveredState {
       }
       case "logExtent":
         this.#applyExtent(record);
+        return undefined;
+      case "groupDropped":
+        if (record.repeated && this.#drops.get(record.group) === record.segment) return undefined;
+        this.#drops.set(record.group, record.segment);
+        this.#groups.delete(record.group);
+        this.segments.reset(record.group);
         return undefined;
       case "segmentSealed":
       case "segmentReclaimed":

@@ -97,6 +97,8 @@ export interface WalAppend {
    * most half a segment.
    */
   readonly entries?: readonly Entry[] | undefined;
+  /** Discards everything about the group, including its hard state. A later append starts a new log. */
+  readonly drop?: boolean | undefined;
   /**
    * If the append would have to wait for disk space, it and all later queued appends fail with `no-space`, possibly
    * synchronously. For callers that cannot call `tick`.

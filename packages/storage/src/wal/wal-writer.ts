@@ -23,13 +23,12 @@ import {
 import type { DiskError, DiskResult } from "../io/disk.ts";
 import { entryBytesMax } from "./config.ts";
 import { BLOCK_BYTES } from "./format.ts";
-import { GroupLog, LOG_START } from "./group-log.ts";
+import { type GroupLog, LOG_START } from "./group-log.ts";
+import type { GroupLogs } from "./group-logs.ts";
 import { PendingAppend } from "./pending-append.ts";
 import {
   EXTENT_RECORD_BYTES,
   encodeExtent,
-  encodeHardState,
-  encodeMarker,
   encodeReclaimed,
   encodeSealed,
   RECLAIMED_RECORD_BYTES,
@@ -81,7 +80,7 @@ const RESERVED_BYTES = 256 * BLOCK_BYTES;
 export class WalWriter implements Wal {
   readonly #deps: WalDeps;
   readonly #config: WalConfig;
-  readonly #logs: Map<GroupId, GroupLog>;
+  readonly #logs: GroupLogs;
   readonly #segments: SegmentTable;
   readonly #allocator: SegmentAllocator;
   readonly #files: SegmentFiles;
@@ -122,7 +121,7 @@ export class WalWriter implements Wal {
     this.#segments = start.segments;
     this.#active = start.active;
     this.#nextGroup = start.nextGroup;
-    for (const [group, log] of start.logs) this.#acceptedLast.set(group, log.last.index);
+    for (const [group, log] of start.logs.entries()) this.#acceptedLast.set(group, log.last.index);
     this.#files = new SegmentFiles(deps.disk, config);
     this.#builder = new WriteGroupBuilder(deps.crc32);
     const events = {
@@ -386,14 +385,8 @@ export class WalWriter implements Wal {
       if (segment.state === "active") continue;
       record((into) => encodeSealed(into, segment.id, segment.lastGroup));
     }
-    for (const [group, log] of this.#logs) {
-      const { hardState, marker, compacted, last } = log;
-      if (hardState !== undefined) record((into) => encodeHardState(into, group, hardState));
-      if (marker !== undefined) {
-        record((into) => encodeMarker(into, { group, marker, repeated: true }));
-      }
-      record((into) => encodeExtent(into, { group, compacted, last }));
-    }
+    const [oldest] = this.#segments.values();
+    this.#logs.repeat(oldest?.id ?? 0, record);
     assert(this.#builder.hasSpace(0), "the state of all groups fits a segment");
   }
 
@@ -426,10 +419,11 @@ export class WalWriter implements Wal {
     for (;;) {
       const pending = this.#queue.peek();
       if (pending === undefined) break;
-      const log = this.#log(pending.group);
+      const log = this.#logs.getOrCreate(pending.group);
       if (!pending.prefaced) {
         if (!this.#builder.hasSpace(pending.prefaceBytes)) break;
         pending.preface({ log, segments: this.#segments }, this.#record);
+        if (pending.drops) this.#drop(pending.group, active.segment);
         progress = true;
       }
       if (this.#buildEntries(pending, { log, segment: active.segment })) progress = true;
@@ -527,13 +521,10 @@ export class WalWriter implements Wal {
     if (segment.pins === 0 && segment.state === "reclaiming") this.#reclaims.push(segment);
   }
 
-  #log(group: GroupId): GroupLog {
-    let log = this.#logs.get(group);
-    if (log === undefined) {
-      log = new GroupLog();
-      this.#logs.set(group, log);
-    }
-    return log;
+  #drop(group: GroupId, active: Segment): void {
+    this.#logs.drop(group, active.id, this.#record);
+    this.#segments.reset(group);
+    this.#covered.delete(group);
   }
 
   readonly #record = (encode: (into: ByteWriter) => void): void => this.#builder.record(encode);

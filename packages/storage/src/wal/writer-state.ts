@@ -1,8 +1,7 @@
 /** The state that opening the WAL hands over to the writer. */
-import type { GroupId } from "@kqueuey/base";
 import type { FileHandle } from "../io/disk.ts";
 import type { SegmentSalt } from "./format.ts";
-import type { GroupLog } from "./group-log.ts";
+import type { GroupLogs } from "./group-logs.ts";
 import type { ReadySegment } from "./segment-allocator.ts";
 import type { Segment, SegmentTable } from "./segments.ts";
 
@@ -17,7 +16,7 @@ export interface ActiveSegment {
 
 /** The writer's initial state: the result of recovery, or empty for a new WAL. */
 export interface WalStart {
-  readonly logs: Map<GroupId, GroupLog>;
+  readonly logs: GroupLogs;
   readonly segments: SegmentTable;
   readonly active: ActiveSegment | undefined;
   readonly ready: readonly ReadySegment[];
