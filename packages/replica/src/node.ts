@@ -12,6 +12,7 @@ import type {
   WallTimeMs,
 } from "@kqueuey/base";
 import { assert, groupId, incarnation, monotonic, wallTime } from "@kqueuey/base";
+import { GROUPS_LEVEL } from "@kqueuey/queue";
 import type { StepDownReason } from "@kqueuey/raft";
 import type { MemberAddress, OpenRejection, StoreFailure } from "@kqueuey/storage";
 import type { EngineReply, Failure, TracedRequest } from "./api/engine-request.ts";
@@ -19,6 +20,7 @@ import { failure } from "./api/engine-request.ts";
 import type { NodeConfig, NodeEvents } from "./api/node-config.ts";
 import type { Channel, EnginePorts } from "./api/ports.ts";
 import { BackupCoordinator } from "./backup/backup-coordinator.ts";
+import { GroupReadiness } from "./health/group-readiness.ts";
 import { type NodeReport, PeerStatusTracker, STATUS_EVERY_MS } from "./health/peer-status.ts";
 import { ReadinessLog, whyUnready } from "./health/readiness.ts";
 import { StatusReporter } from "./health/status-reporter.ts";
@@ -40,8 +42,9 @@ import { createPeerRepair } from "./routing/group-senders.ts";
 import { GroupTable } from "./routing/group-table.ts";
 import type { RequestHandle } from "./routing/router.ts";
 import { Router } from "./routing/router.ts";
+import { isAbandoned } from "./startup/hosting.ts";
 import { type Phase, Startup } from "./startup/startup.ts";
-import { FEATURES, LOGGED_BOOTS, PEER_REPAIR, PeerFeatures } from "./wire/features.ts";
+import { FEATURES, LEVEL_3, LOGGED_BOOTS, PEER_REPAIR, PeerFeatures } from "./wire/features.ts";
 import { decodeFrame, newerFrameKind } from "./wire/frame.ts";
 
 const TICK_EVERY_MS = 10;
@@ -60,6 +63,7 @@ export class NodeEngine {
   readonly #router: Router;
   readonly #responseBudget = new ResponseBudget();
   readonly #peers = new PeerStatusTracker();
+  readonly #groupReadiness: GroupReadiness;
   readonly #readinessLog = new ReadinessLog();
   readonly #features: PeerFeatures;
   readonly #lineage: LineageFilter;
@@ -120,7 +124,8 @@ export class NodeEngine {
     this.#addressBook = this.#createAddressBook();
     this.#dispatcher = this.#createDispatcher();
     this.#repair = createPeerRepair(ports, {
-      peers: () => this.#addressBook.others,
+      peers: (group) => this.#replicas.otherMembers(group),
+      isAbandoned: (group) => isAbandoned(this.layout, group),
       understands: (peer) => this.#peerSupports(peer, PEER_REPAIR),
       hasIntactHistory: (group, entry) => {
         // Until its replica is loaded, the node cannot tell. The peer will ask again.
@@ -133,6 +138,12 @@ export class NodeEngine {
     this.backups = this.#createBackupCoordinator();
     this.#startup = this.#createStartup();
     this.#placement = new PlacementController(config, this, events);
+    this.#groupReadiness = new GroupReadiness({
+      id: config.id,
+      replica: (group) => this.#replicas.get(group),
+      layout: () => this.layout,
+      allSupportGroups: () => this.members.every(({ id }) => this.understands(id, LEVEL_3)),
+    });
   }
 
   // --- inputs -----------------------------------------------------------------------------------
@@ -298,11 +309,15 @@ export class NodeEngine {
     const why = whyUnready(replica, {
       boot: phase.storage.boot,
       isAlone: this.#addressBook.others.length === 0,
+      hasGroups: replica.machine.level >= GROUPS_LEVEL,
       logsBoots: (leader) => this.#peerSupports(leader, LOGGED_BOOTS) !== false,
       report: (id) => this.#peers.report(id, this.#nowMs),
     });
     if (why === undefined && this.layout !== undefined && !this.isMetadataCurrent)
       return "catching up: this node's copy of the cluster's metadata is out of date";
+    if (why === undefined && this.understands(this.#config.id, LEVEL_3)) {
+      return this.#groupReadiness.whyUnready(phase.storage.boot);
+    }
     // Without a leader, peers of another lineage are the likely cause. They would be reported as unreachable.
     return (replica.role.leader === 0 ? this.#lineage.describeConflicts() : undefined) ?? why;
   }
@@ -413,15 +428,6 @@ export class NodeEngine {
     this.#readinessLog.report(why, this.#nowMs, this.#events);
   }
 
-  /**
-   * Logs an error if this leader lacks entries that a peer has applied. Runs on role changes and peer status reports.
-   */
-  #reportLostEntries(): void {
-    const status = this.#replicas.get(groupId(0))?.raft.status();
-    const lost = status && this.#peers.findLostEntries(status);
-    if (lost !== undefined) this.#events.log("error", "raft.entries_lost", lost);
-  }
-
   /** Returns whether a peer supports a feature, or undefined if it has not reported its features on this connection. */
   #peerSupports(peer: NodeId, feature: string): boolean | undefined {
     if (this.#features.understands(peer, feature)) return true;
@@ -439,6 +445,7 @@ export class NodeEngine {
       paused: this.paused,
       responseBudget: this.#responseBudget,
       peers: this.#peers,
+      groups: this.groups,
       otherNodes: () => this.#addressBook.others,
       understands: (peer, feature) => this.#features.understands(peer, feature),
       nowMs: () => this.#nowMs,
@@ -448,11 +455,12 @@ export class NodeEngine {
       isStorageFull: () => this.isStorageFull,
       roleChanged: (group, state) => {
         this.#events.roleChanged(group, state);
-        this.#reportLostEntries();
+        this.#replicas.reportLostEntries();
         this.#statusReporter.sendTo(this.#addressBook.others);
         this.#router.leaderChanged();
         this.#ports.wake();
       },
+      removed: (group) => this.#repair.forget(group),
       stateLoaded: () => this.#lineage.refresh(),
       loadFailed: (what) => this.#loadFailed(what),
       reject: (rejection) => this.#rejectDirectory(rejection),
@@ -466,6 +474,7 @@ export class NodeEngine {
       { ports: this.#ports, events: this.#events },
       {
         addressBook: this.#addressBook,
+        replicas: this.#replicas,
         repair: (group) => this.#repair.of(group),
         nowMs: () => this.#nowMs,
         later: (task) => this.#later(task),
@@ -513,7 +522,7 @@ export class NodeEngine {
       onBackupMessage: (from, group, message) => this.backups.onFrame(from, group, message),
       greeted: (from, frame) => this.#startup.greeted(from, frame),
       groupsReported: (from, frame) => this.#groupReporter.onReport(from, frame),
-      statusReceived: () => this.#reportLostEntries(),
+      statusReceived: () => this.#replicas.reportLostEntries(),
       reportUnknownKind: (from, of, kind) => this.#reportUnknownKind(from, of, kind),
     });
   }

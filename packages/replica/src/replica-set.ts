@@ -6,17 +6,20 @@ import type { GroupId, MonotonicMs, NodeId, WallTimeMs } from "@kqueuey/base";
 import type { SoftState } from "@kqueuey/raft";
 import type { GroupStore, OpenRejection, StoreFailure } from "@kqueuey/storage";
 import type { NodeConfig, NodeEvents } from "./api/node-config.ts";
-import type { EnginePorts } from "./api/ports.ts";
+import type { EnginePorts, Net } from "./api/ports.ts";
 import type { ReplicaDeps } from "./api/replica-deps.ts";
 import { writeAnchor } from "./clock/clock-anchor.ts";
+import { LostEntriesDetector } from "./health/lost-entries.ts";
 import type { PeerStatusTracker } from "./health/peer-status.ts";
 import { SlowDiskLog } from "./health/write-monitor.ts";
+import { SharedBudgets } from "./leader/shared-budgets.ts";
 import { type Layout, LayoutCache, METADATA_GROUP } from "./placement/layout.ts";
 import type { PausedQueues } from "./receives/paused-queues.ts";
 import type { ResponseBudget } from "./receives/response-budget.ts";
 import { Replica } from "./replica.ts";
 import { createGroupSenders } from "./routing/group-senders.ts";
-import { loadMachine, type RecoveredReplica } from "./startup/open-replica.ts";
+import type { GroupTable } from "./routing/group-table.ts";
+import { filePortsOf, loadMachine, type RecoveredReplica } from "./startup/open-replica.ts";
 
 /** The bytes that a checkpoint copies per tick, which takes well under a millisecond. */
 const PUMP_BYTES = 128 * 1024;
@@ -28,6 +31,7 @@ export interface ReplicaSetDeps {
   readonly paused: PausedQueues;
   readonly responseBudget: ResponseBudget;
   readonly peers: PeerStatusTracker;
+  readonly groups: Pick<GroupTable, "leaderOf" | "reportOf">;
   /** Returns the other nodes of the cluster. */
   otherNodes(): readonly NodeId[];
   understands(peer: NodeId, feature: string): boolean;
@@ -40,6 +44,8 @@ export interface ReplicaSetDeps {
   roleChanged(group: GroupId, state: SoftState): void;
   /** Reports that a replica was opened, or that a snapshot replaced its state. */
   stateLoaded(): void;
+  /** Reports that a replica was removed from the set. */
+  removed(group: GroupId): void;
   loadFailed(what: StoreFailure): void;
   reject(rejection: OpenRejection): void;
   fatal(reason: string): void;
@@ -50,6 +56,11 @@ export class ReplicaSet {
   readonly #config: NodeConfig;
   readonly #deps: ReplicaSetDeps;
   readonly #replicas = new Map<GroupId, Replica>();
+  readonly #stores = new Map<GroupId, GroupStore>();
+  readonly #lostEntries = new WeakMap<Replica, LostEntriesDetector>();
+  /** The highest incarnation that a removed replica of each group had. */
+  readonly #droppedIncarnations = new Map<GroupId, number>();
+  readonly #budgets = new SharedBudgets();
   readonly #layout = new LayoutCache();
   readonly #slowDisk = new SlowDiskLog();
 
@@ -74,10 +85,52 @@ export class ReplicaSet {
   /** Starts a replica from its recovered state. */
   add(store: GroupStore, recovered: RecoveredReplica): void {
     const now = { ms: this.#deps.nowMs(), wallMs: this.#deps.wallMs() };
-    const deps = this.#replicaDeps(store);
+    const { group } = store;
+    this.#stores.set(group, store);
+    const deps = this.#replicaDeps(store, () => this.#stores.get(group) === store);
     const replica = new Replica(this.#config.limits, { ...recovered, store }, deps, now);
-    this.#replicas.set(store.group, replica);
+    this.#replicas.set(group, replica);
     this.#deps.stateLoaded();
+  }
+
+  /** Ends the requests of a data group's replica and stops running it. */
+  remove(group: GroupId): void {
+    const replica = this.#replicas.get(group);
+    if (replica === undefined) return;
+    const before = this.#droppedIncarnations.get(group) ?? 0;
+    this.#droppedIncarnations.set(group, Math.max(before, replica.raft.status().incarnation));
+    this.#replicas.delete(group);
+    this.#stores.delete(group);
+    replica.close();
+    this.#deps.removed(group);
+  }
+
+  /**
+   * Returns the group's members other than this node. The leader's report takes precedence, because this node's log
+   * may be behind or not loaded yet. Without either source, any node may be a member.
+   */
+  otherMembers(group: GroupId): readonly NodeId[] {
+    const node = this.#deps;
+    if (group === METADATA_GROUP) return node.otherNodes();
+    const membership =
+      node.groups.leaderOf(group)?.membership ??
+      this.#replicas.get(group)?.raft.membership.membership;
+    if (membership === undefined) return node.otherNodes();
+    const ids = new Set([...membership.members, ...membership.outgoing].map(({ id }) => id));
+    ids.delete(this.#config.id);
+    return [...ids];
+  }
+
+  /** Logs an error for each group that this node leads without entries that a peer has applied. */
+  reportLostEntries(): void {
+    const { events, peers } = this.#deps;
+    for (const replica of this.#replicas.values()) {
+      const lost =
+        replica.group === METADATA_GROUP
+          ? peers.findLostEntries(replica.raft.status())
+          : this.#findLostEntries(replica);
+      if (lost !== undefined) events.log("error", "raft.entries_lost", lost);
+    }
   }
 
   /** Fires the replicas' timers and advances their checkpoints. */
@@ -97,16 +150,37 @@ export class ReplicaSet {
     return more;
   }
 
-  #replicaDeps(store: GroupStore): ReplicaDeps {
+  #findLostEntries(replica: Replica): ReturnType<LostEntriesDetector["find"]> {
+    if (!replica.isLeader) return undefined;
+    const { group } = replica;
+    const progress = this.#deps.otherNodes().flatMap((peer) => {
+      const reports = this.#deps.groups.reportOf(peer)?.replicas;
+      const report = reports?.find((each) => each.group === group);
+      return report === undefined ? [] : [[peer, report] as const];
+    });
+    const detector = this.#lostEntries.get(replica) ?? new LostEntriesDetector();
+    this.#lostEntries.set(replica, detector);
+    const lost = detector.find(replica.raft.status(), progress);
+    return lost && { group, ...lost };
+  }
+
+  /** `isOpen` returns false once the replica has been removed. Its I/O may still complete, but must have no effect. */
+  #replicaDeps(store: GroupStore, isOpen: () => boolean): ReplicaDeps {
     const { group } = store;
     const node = this.#deps;
     const { ports, events, peers, responseBudget } = node;
+    const net: Net = {
+      send: (to, channel, frame, urgency) =>
+        isOpen() && ports.net.send(to, channel, frame, urgency),
+    };
     return {
       readResponseBodies: responseBudget.reader(store),
       paused: node.paused,
+      budgets: this.#budgets,
+      droppedIncarnation: this.#droppedIncarnations.get(group) ?? 0,
       released: (records) => responseBudget.release(records),
-      ...createGroupSenders(group, ports.net, {
-        others: () => node.otherNodes(),
+      ...createGroupSenders(group, net, {
+        others: () => this.otherMembers(group),
         heartbeatSent: (to) => peers.onHeartbeatSent(to, node.nowMs()),
       }),
       understands: (peer, feature) => node.understands(peer, feature),
@@ -114,7 +188,7 @@ export class ReplicaSet {
       call: node.call,
       metadata: () => this.#replicas.get(METADATA_GROUP)?.machine,
       layout: () => this.layout,
-      saveAnchor: (anchor, done) => writeAnchor(ports, { group, anchor }, done),
+      saveAnchor: (anchor, done) => writeAnchor(filePortsOf(store, ports), { group, anchor }, done),
       slowDisk: () => this.#slowDisk.warn(node.nowMs(), events),
       isStorageFull: () => node.isStorageFull(),
       fullPeers: peers.full,
@@ -122,11 +196,15 @@ export class ReplicaSet {
       roleChanged: (state) => node.roleChanged(group, state),
       checkpointing: (running) => events.checkpointing?.(group, running),
       applied: (entry, machine) => events.applied?.(group, entry, machine),
-      fatal: (reason) => node.fatal(reason),
+      fatal: (reason) => {
+        if (isOpen()) node.fatal(reason);
+      },
       newer: (newer) => node.reject({ kind: "newer-format", ...newer }),
       reload: (meta) => {
+        if (!isOpen()) return;
         loadMachine(store, (result) =>
           node.later(() => {
+            if (!isOpen()) return;
             const replica = this.#replicas.get(group);
             if ("machine" in result) replica?.replaceMachine(result.machine, meta.term);
             else node.loadFailed(result);

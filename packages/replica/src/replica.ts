@@ -139,7 +139,7 @@ export class Replica {
       understands: (peer, feature) => deps.understands(peer, feature),
     });
     this.#checkpoints = new CheckpointScheduler(limits, recovered);
-    this.#fullDisks = new FullDiskPolicy(recovered, deps);
+    this.#fullDisks = new FullDiskPolicy(recovered, deps, deps.budgets);
     const later = (task: () => void): void => deps.later(task);
     const failed = (what: StoreFailure): void => this.#storeFailed(what);
     this.#snapshotSender = new OutgoingSnapshots({
@@ -297,6 +297,8 @@ export class Replica {
     nowMs: MonotonicMs,
   ): void {
     this.#nowMs = nowMs;
+    // A delayed admission must not give an empty replica the vote of the one that this process dropped.
+    if (message.kind === "readmit" && message.incarnation <= this.#deps.droppedIncarnation) return;
     const admitted =
       message.kind === "append-request" ? this.#fullDisks.admit(message, nowMs) : message;
     if (admitted === undefined) this.#raft.heardFrom(nowMs, message.from);
@@ -374,6 +376,13 @@ export class Replica {
     this.#deps.checkpointing(false);
     this.#raft.snapshotInstalled();
     this.#snapshotReceiver.loaded();
+  }
+
+  /** Ends all requests, because the replica is being dropped. It must not be run afterwards. */
+  close(): void {
+    this.#roleChanged({ role: "follower", leader: 0, term: this.#role.term });
+    this.#checkpoints.cancelSnapshots();
+    this.#deps.checkpointing(false);
   }
 
   // --- main loop --------------------------------------------------------------------------------

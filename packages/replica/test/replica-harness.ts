@@ -18,6 +18,7 @@ import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import type { ReplicaDeps, ReplicaLimits } from "../src/api/replica-deps.ts";
 import type { Ticket } from "../src/api/ticket.ts";
+import { SharedBudgets } from "../src/leader/shared-budgets.ts";
 import { initialMembership } from "../src/membership/bootstrap.ts";
 import { PausedQueues } from "../src/receives/paused-queues.ts";
 import { ResponseBudget } from "../src/receives/response-budget.ts";
@@ -270,6 +271,8 @@ export class ReplicaHarness {
       slowDisk: () => this.log.push("slow disk"),
       isStorageFull: () => this.isStorageFull,
       fullPeers: new Set(),
+      budgets: new SharedBudgets(),
+      droppedIncarnation: 0,
       randomBytes: (count) => new Uint8Array(count).fill(1),
       roleChanged: ({ role }) => this.log.push(role),
       checkpointing: (isRunning) => this.log.push(`checkpointing ${isRunning}`),

@@ -8,13 +8,14 @@ import type { Entry, RaftMessage, SoftState } from "@kqueuey/raft";
 import type { CheckpointMeta } from "@kqueuey/storage";
 import type { ClockAnchor } from "../clock/clock-anchor.ts";
 import type { DedupSyncDeps } from "../dedup/dedup-sync.ts";
+import type { SharedBudgets } from "../leader/shared-budgets.ts";
 import type { Layout } from "../placement/layout.ts";
 import type { PausedQueues } from "../receives/paused-queues.ts";
 import type { BudgetedRead } from "../receives/response-budget.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
 import type { EngineReply, EngineRequest } from "./engine-request.ts";
 
-/** The limits of one replica. */
+/** The limits of a replica. The replicas of a node share the first two (see shared-budgets.ts). */
 export interface ReplicaLimits {
   /** The maximum number of long polls waiting on the leader. */
   readonly waitingPollsMax: number;
@@ -31,6 +32,9 @@ export interface ReplicaDeps extends DedupSyncDeps {
   /** Reads the message bodies for a response. The read waits while the memory budget for responses is exhausted. */
   readonly readResponseBodies: BudgetedRead;
   readonly paused: PausedQueues;
+  readonly budgets: SharedBudgets;
+  /** The highest incarnation of any replica of this group that this process has dropped, or 0. */
+  readonly droppedIncarnation: number;
   /** Releases the memory that these body records occupied in the response budget. */
   released(records: readonly Uint8Array[]): void;
   /**

@@ -10,7 +10,7 @@
 import type { ClusterTimeMs, Crc32, GroupId, Term, WallTimeMs } from "@kqueuey/base";
 import { ByteReader, ByteWriter, clusterTime, term, wallTime } from "@kqueuey/base";
 import type { Disk } from "@kqueuey/storage";
-import { readWholeFile, writeWholeFile } from "@kqueuey/storage";
+import { readWholeFile, replicaFile, writeWholeFile } from "@kqueuey/storage";
 
 /** "KQCA". */
 const MAGIC = 0x4143_514b;
@@ -32,7 +32,7 @@ export interface AnchorPorts {
 }
 
 function pathOf(group: GroupId): string {
-  return `clock-${group}`;
+  return replicaFile(group, `clock-${group}`);
 }
 
 /** Encodes the contents of an anchor file. */

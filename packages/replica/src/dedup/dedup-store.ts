@@ -12,7 +12,14 @@ import type { Crc32, GroupId } from "@kqueuey/base";
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { ArchivedGeneration, QueueMachine } from "@kqueuey/queue";
 import type { Disk, StepDone } from "@kqueuey/storage";
-import { FileAppender, readWholeFile, renameDurably, runSteps } from "@kqueuey/storage";
+import {
+  FileAppender,
+  readWholeFile,
+  renameDurably,
+  replicaFile,
+  replicaFolder,
+  runSteps,
+} from "@kqueuey/storage";
 
 /** "KQRQ". */
 const MAGIC = 0x5152_514b;
@@ -53,7 +60,7 @@ export class DedupStore {
   /** Loads all generations. It also removes temporary files left by a crash, which might otherwise remain forever. */
   load(machine: QueueMachine, done: () => void): void {
     const { disk, crc32 } = this.#ports;
-    disk.list("", (listed) => {
+    disk.list(replicaFolder(this.#group), (listed) => {
       const names = listed.ok ? listed.value.map(({ name }) => name) : [];
       const own = names.filter((name) => {
         const whole = name.endsWith(TEMP_SUFFIX) ? name.slice(0, -TEMP_SUFFIX.length) : name;
@@ -65,11 +72,12 @@ export class DedupStore {
           done();
           return;
         }
+        const path = replicaFile(this.#group, name);
         if (name.endsWith(TEMP_SUFFIX)) {
-          disk.remove(name, next);
+          disk.remove(path, next);
           return;
         }
-        readWholeFile(disk, name, (read) => {
+        readWholeFile(disk, path, (read) => {
           const bytes = read.ok ? read.value : undefined;
           const generation = bytes === undefined ? undefined : decodeGeneration(bytes, crc32);
           const of = this.#kindOf(name);
@@ -80,8 +88,8 @@ export class DedupStore {
             const knownAs = isWhole ? startedAt : startedAt + 1;
             machine.restoreGeneration({ of, startedAt: knownAs, endedAt, chunks });
           }
-          this.#files.add(name);
-          if (generation?.isWhole !== true) this.#corrupt.add(name);
+          this.#files.add(path);
+          if (generation?.isWhole !== true) this.#corrupt.add(path);
           next();
         });
       };
@@ -153,9 +161,9 @@ export class DedupStore {
   }
 }
 
-/** Returns the name of a generation's file in the data directory. */
+/** Returns the path of a generation's file in the data directory. */
 export function generationPath(group: GroupId, { of, startedAt }: ArchivedGeneration): string {
-  return `${PREFIXES[of]}-${group}-${startedAt}`;
+  return replicaFile(group, `${PREFIXES[of]}-${group}-${startedAt}`);
 }
 
 /** Encodes the complete file of a generation. */

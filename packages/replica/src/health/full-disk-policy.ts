@@ -47,11 +47,12 @@ export class FullDiskPolicy {
   #majorityHadSpace = false;
   #nextTransferMs = 0;
   #lastSuccessor = 0;
-  /** The bytes of admitted appends that have not been submitted to the WAL yet. */
-  #admittedBytes = 0;
+  /** The bytes of admitted appends that have not been submitted to the WAL yet. All replicas share the WAL. */
+  readonly #shared: { admittedBytes: number };
   #dropped: { readonly bytes: number; readonly untilMs: number } | undefined;
 
-  constructor(deps: FullDiskPolicyDeps, space: DiskSpaceView) {
+  constructor(deps: FullDiskPolicyDeps, space: DiskSpaceView, shared = { admittedBytes: 0 }) {
+    this.#shared = shared;
     this.#deps = deps;
     this.#space = space;
   }
@@ -92,13 +93,13 @@ export class FullDiskPolicy {
    */
   admit(append: AppendRequest, nowMs: MonotonicMs): AppendRequest | undefined {
     if (!this.#space.isStorageFull()) return append;
-    const freeBytes = Math.max(0, this.#deps.store.logHeadroomBytes() - this.#admittedBytes);
+    const freeBytes = Math.max(0, this.#deps.store.logHeadroomBytes() - this.#shared.admittedBytes);
     const dropped = this.#dropped;
     if (dropped !== undefined && freeBytes < dropped.bytes && nowMs < dropped.untilMs)
       return undefined;
     const bytes = append.entries.reduce((sum, { data }) => sum + ENTRY_BYTES + data.length, 0);
     if (bytes <= freeBytes) {
-      this.#admittedBytes += bytes;
+      this.#shared.admittedBytes += bytes;
       return append;
     }
     this.#dropped = { bytes, untilMs: nowMs + IGNORE_APPENDS_MS };
@@ -108,7 +109,7 @@ export class FullDiskPolicy {
 
   /** Reports that Raft has submitted all admitted entries that it needs to the WAL. */
   entriesSubmitted(): void {
-    this.#admittedBytes = 0;
+    this.#shared.admittedBytes = 0;
   }
 
   /**

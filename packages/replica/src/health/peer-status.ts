@@ -3,6 +3,7 @@ import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { logIndex, term } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
 import type { NodeRole } from "../wire/frame.ts";
+import { LostEntriesDetector } from "./lost-entries.ts";
 import { RoundTripTimes } from "./round-trip-times.ts";
 
 /** The interval at which every node sends its status to its peers. */
@@ -47,8 +48,7 @@ export class PeerStatusTracker {
   readonly #reported = new Set<NodeId>();
   /** The peers whose replica is open on the current connection. Before that, they do not respond to heartbeats. */
   readonly #open = new Set<NodeId>();
-  /** The last term for which lost entries were reported. */
-  #lostEntriesTerm = 0;
+  readonly #lostEntries = new LostEntriesDetector();
 
   /** Records a peer's status frame. */
   onStatus(from: NodeId, status: Omit<ReportedStatus, "atMs">, nowMs: MonotonicMs): void {
@@ -89,27 +89,11 @@ export class PeerStatusTracker {
     this.#nodeInfo.delete(peer);
   }
 
-  /**
-   * Detects that the leader's log lacks entries that a peer has already applied, and returns the fields of a log event,
-   * once per term. Applied entries were committed, so a leader can lack them only if the majority that elected it ran
-   * on stale or empty disks.
-   */
-  findLostEntries({
-    role,
-    term: at,
-    lastIndex: last,
-  }: Pick<RaftStatus, "role" | "term" | "lastIndex">):
-    | Readonly<Record<string, string | number>>
-    | undefined {
-    if (role !== "leader" || at === this.#lostEntriesTerm) return undefined;
-    for (const [peer, { applied, term: peerTerm }] of this.#statuses) {
-      // A paused leader may see its peers' progress before it learns that it was deposed.
-      if (applied <= last || peerTerm > at) continue;
-      this.#lostEntriesTerm = at;
-      const next = `acknowledged entries ${last + 1} to ${applied} are missing on this leader, but node ${peer} has them: to keep them, stop all nodes now and back up its data directory`;
-      return { peer, applied, last, next };
-    }
-    return undefined;
+  /** Returns the fields of a log event if this node leads group 0 and lacks entries that a peer has applied. */
+  findLostEntries(
+    status: Pick<RaftStatus, "role" | "term" | "lastIndex">,
+  ): Readonly<Record<string, string | number>> | undefined {
+    return this.#lostEntries.find(status, this.#statuses);
   }
 
   /**

@@ -38,6 +38,8 @@ export interface ReadinessDeps {
   readonly boot: number;
   /** True if the cluster has no other node. */
   readonly isAlone: boolean;
+  /** True if the cluster has data groups, in which case only some of its nodes vote in group 0. */
+  readonly hasGroups?: boolean;
   /**
    * Returns true if `leader` records in the Raft log each node start (boot) that it counts. This is assumed unless the
    * leader is known to run an older version.
@@ -52,7 +54,8 @@ export function whyUnready(replica: ReadinessReplica, node: ReadinessDeps): stri
   const { leader } = role;
   const status = raft.status();
   const logsBoots = leader === status.id || (leader !== 0 && node.logsBoots(leader));
-  const why = whyNotCounted(status, raft.recordedMatches(), logsBoots ? node.boot : undefined);
+  const boot = logsBoots ? node.boot : undefined;
+  const why = whyNotCounted(status, raft.recordedMatches(), boot, node.hasGroups);
   if (status.probation) {
     return node.isAlone ? `in probation: the data is corrupt, and ${SINGLE_NODE_ADVICE}` : why;
   }

@@ -12,17 +12,20 @@ import type { RaftStatus, RecordedMatch } from "@kqueuey/raft";
 /**
  * Explains to an operator why the node does not count yet, or returns undefined if it does. `boot` is the node's boot
  * number. Pass undefined if the leader is an older version, which does not log boots while it is idle.
+ * `mayBeLearner` is true for a node that is not meant to vote.
  */
 export function whyNotCounted(
   status: Pick<RaftStatus, "id" | "incarnation" | "probation" | "membership">,
   recorded: readonly RecordedMatch[],
   boot: number | undefined,
+  mayBeLearner = false,
 ): string | undefined {
   if (status.probation) {
     return "in probation: the data directory was empty, corrupt or stale, and the node has not been readmitted yet";
   }
   const member = status.membership.members.find(({ id }) => id === status.id);
-  if (member?.role !== "voter") return "being readmitted: replicating data from the other nodes";
+  const hasRole = member?.role === "voter" || (mayBeLearner && member?.role === "learner");
+  if (!hasRole) return "being readmitted: replicating data from the other nodes";
   if (boot === undefined) return undefined;
   const isLogged = recorded.some(
     (record) =>

@@ -23,6 +23,7 @@ import { Hold } from "./hold.ts";
 import { LeaderTasks, type NewClusterPeriod, type UnfinishedCheckTimer } from "./leader-tasks.ts";
 import { PendingReads } from "./pending-reads.ts";
 import { type PendingCommand, Proposals } from "./proposals.ts";
+import type { LeaderUsage } from "./shared-budgets.ts";
 
 /** The parts of the replica that a leader uses. All of them outlive a period of leadership. */
 export interface LeadershipDeps {
@@ -30,6 +31,7 @@ export interface LeadershipDeps {
   readonly limits: ReplicaLimits;
   readonly node: Pick<
     ReplicaDeps,
+    | "budgets"
     | "readResponseBodies"
     | "paused"
     | "released"
@@ -78,6 +80,10 @@ export class Leadership {
     nowMs: () => this.#deps.nowMs(),
   });
   readonly #courier: Courier;
+  readonly #usage: LeaderUsage = {
+    proposedBytes: () => this.proposals.bytes + this.#hold.queuedBytes,
+    waitingPolls: () => this.receives.waiting,
+  };
   readonly #loggedBoots = new LoggedBoots();
   /**
    * True if the last tick found that a member has restarted and that its new boot number must be written to the log.
@@ -91,10 +97,12 @@ export class Leadership {
     const propose: Leadership["propose"] = (command, operations, pending) =>
       this.propose(command, operations, pending);
     const supportedLevel = (): number => highestLevel((name) => deps.dedupWindow.allSupport(name));
+    node.budgets.add(this.#usage);
     this.receives = new ReceiveHandler(limits.waitingPollsMax, {
       machine,
       propose,
       registry: deps.receiveRegistry,
+      waitingElsewhere: () => node.budgets.pollsOfOthers(this.#usage),
       readResponseBodies: node.readResponseBodies,
       paused: node.paused,
       released: (records) => node.released(records),
@@ -122,7 +130,7 @@ export class Leadership {
       reconciler: this.#reconciler,
       role: () => deps.role(),
       isReady: () => this.#isReady,
-      proposedBytes: () => this.proposals.bytes + this.#hold.queuedBytes,
+      proposedBytes: () => node.budgets.bytesChargedTo(this.#usage, limits.proposedBytesMax),
       isStorageFull: () => !deps.fullDisks.acceptsSends,
     });
     this.#tasks = new LeaderTasks({
@@ -183,6 +191,7 @@ export class Leadership {
   /** Redirects every request in progress to `leader` (0 if unknown). This object must not be used afterwards. */
   stepDown(leader: NodeId | 0): void {
     this.#courier.stop();
+    this.#deps.node.budgets.remove(this.#usage);
     this.proposals.loseAll();
     this.#hold.loseAll();
     this.reads.loseAll();

@@ -27,6 +27,8 @@ import { type Waiter, Waiters } from "./waiters.ts";
 
 /** The collaborators of {@link ReceiveHandler}. */
 export interface ReceiveHandlerDeps {
+  /** Returns the number of receives that wait in the other groups of this node. */
+  readonly waitingElsewhere?: () => number;
   machine(): QueueMachine;
   readonly registry: ReceiveRegistry;
   readonly readResponseBodies: BudgetedRead;
@@ -92,7 +94,7 @@ export class ReceiveHandler {
   #nowMs: MonotonicMs = monotonic(0);
 
   constructor(waitingMax: number, deps: ReceiveHandlerDeps) {
-    this.#waiters = new Waiters(waitingMax);
+    this.#waiters = new Waiters(waitingMax, deps.waitingElsewhere);
     this.#registry = deps.registry;
     this.#deps = deps;
   }

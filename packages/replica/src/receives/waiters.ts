@@ -39,14 +39,16 @@ const HEAP_SLACK = 250;
 /** The wait queues and the reservations of all message queues. */
 export class Waiters {
   readonly #limit: number;
+  readonly #waitingElsewhere: () => number;
   readonly #queues = new Map<QueueId, QueueWaiters>();
   readonly #deadlines = new Heap<Waiter>((a, b) =>
     a.deadlineMs === b.deadlineMs ? a.serial < b.serial : a.deadlineMs < b.deadlineMs,
   );
   #waiting = 0;
 
-  /** `limit` is the maximum number of waiting receives across all queues. */
-  constructor(limit: number) {
+  /** `limit` is the maximum number of waiting receives across all queues, including those of the node's other groups. */
+  constructor(limit: number, waitingElsewhere: () => number = () => 0) {
+    this.#waitingElsewhere = waitingElsewhere;
     this.#limit = limit;
   }
 
@@ -57,7 +59,7 @@ export class Waiters {
 
   /** True if the limit on waiting receives is reached. */
   get full(): boolean {
-    return this.#waiting >= this.#limit;
+    return this.#waiting + this.#waitingElsewhere() >= this.#limit;
   }
 
   /** Returns the number of the queue's messages that proposed receives will take. */

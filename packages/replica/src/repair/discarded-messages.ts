@@ -9,7 +9,7 @@
 import type { Crc32, GroupId } from "@kqueuey/base";
 import { ByteReader, ByteWriter, logIndex, RecentMap } from "@kqueuey/base";
 import type { BodyRef, Disk } from "@kqueuey/storage";
-import { readWholeFile, writeWholeFile } from "@kqueuey/storage";
+import { readWholeFile, replicaFile, writeWholeFile } from "@kqueuey/storage";
 
 /** "KQGU". */
 const MAGIC = 0x5547_514b;
@@ -69,7 +69,7 @@ export function openDiscardedMessages(
   done: (discarded: DiscardedMessages) => void,
 ): void {
   const { disk, crc32 } = ports;
-  const path = `given-up-${group}`;
+  const path = replicaFile(group, `given-up-${group}`);
   const write: Write = (refs, written) => {
     const bytes = encodeList(refs, crc32);
     writeWholeFile(disk, { path, bytes }, (failure) => written(failure === undefined));

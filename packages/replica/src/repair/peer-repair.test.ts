@@ -38,6 +38,7 @@ class Nodes {
       const exchange = new PeerRepair({
         random: new Prng(id),
         peers: () => ids.filter((other) => other !== id),
+        isAbandoned: () => false,
         understands: (peer) => !this.older.has(peer),
         hasIntactHistory: () => !this.wiped.has(id),
         send: (to, group, message) => {
@@ -186,6 +187,7 @@ describe("starting a repair", () => {
     const exchange = new PeerRepair({
       random: { nextU32: () => drawn },
       peers: () => peers.map(nodeId),
+      isAbandoned: () => false,
       understands: () => true,
       hasIntactHistory: () => true,
       send: (_to, _group, message) => sent.push(message),

@@ -1,6 +1,6 @@
 /**
- * Repairs corrupt log entries and message bodies from other replicas. A request goes to all peers at once and is
- * repeated to those that have not responded. The first response that passes verification is used.
+ * Repairs corrupt log entries and message bodies from other replicas. A request goes to all members of the group at
+ * once and is repeated to those that have not responded. The first response that passes verification is used.
  */
 import type { GroupId, LogIndex, MonotonicMs, NodeId, Random } from "@kqueuey/base";
 import { monotonic } from "@kqueuey/base";
@@ -22,7 +22,10 @@ const SERIALS_PER_PROCESS = 2 ** 20;
 /** The collaborators of {@link PeerRepair}. */
 export interface PeerRepairDeps {
   readonly random: Random;
-  peers(): readonly NodeId[];
+  /** Returns the group's other members, or all other nodes while its members are unknown. */
+  peers(group: GroupId): readonly NodeId[];
+  /** Returns true if the group was given up before it held any queue, so that nobody needs its data. */
+  isAbandoned(group: GroupId): boolean;
   /** Returns whether the peer supports repair requests, or undefined if the peer has not reported its features. */
   understands(peer: NodeId): boolean | undefined;
   /** Returns true if peers can rely on this replica's claim that it lacks `entry`. See voter-readiness.ts. */
@@ -57,8 +60,8 @@ export class PeerRepair {
   readonly #deps: PeerRepairDeps;
   readonly #sources = new Map<GroupId, RepairSource>();
   readonly #pending = new Map<number, PendingRepair>();
-  /** The peers that let a request time out. Later requests do not wait for them. */
-  readonly #silent = new Set<NodeId>();
+  /** For each group, the peers that let a request time out. Later requests do not wait for them. */
+  readonly #silent = new Map<GroupId, Set<NodeId>>();
   /** The serial of the last request. */
   #serial: number;
   #nowMs: MonotonicMs = monotonic(0);
@@ -80,6 +83,17 @@ export class PeerRepair {
       fetch: (request, done) => this.#request(group, request, done),
       serveFrom: (source) => this.#sources.set(group, source),
     };
+  }
+
+  /** Stops serving a group that was dropped from this node, and ends its requests. */
+  forget(group: GroupId): void {
+    this.#sources.delete(group);
+    this.#silent.delete(group);
+    for (const [serial, repair] of this.#pending) {
+      if (repair.group !== group) continue;
+      this.#pending.delete(serial);
+      this.#deps.later(() => repair.done(undefined));
+    }
   }
 
   /** Handles timeouts and retries, and logs a summary of recent repairs. */
@@ -105,7 +119,7 @@ export class PeerRepair {
 
   /** Retries all open requests immediately, because `peer` has become available. */
   peerAvailable(peer: NodeId): void {
-    this.#silent.delete(peer);
+    for (const silent of this.#silent.values()) silent.delete(peer);
     for (const repair of this.#pending.values()) {
       repair.retryAtMs = this.#nowMs;
       // Its disk may have been restored meanwhile.
@@ -115,12 +129,16 @@ export class PeerRepair {
 
   /** Serves a peer's repair request, or handles its response to one of this node's. */
   onMessage(from: NodeId, group: GroupId, message: RepairMessage): void {
-    this.#silent.delete(from);
+    this.#silent.get(group)?.delete(from);
     if (message.kind === "response") {
       this.#onResponse(from, group, message);
       return;
     }
     const { serial, target } = message;
+    if (this.#deps.isAbandoned(group)) {
+      this.#deps.send(from, group, { kind: "response", serial, data: undefined });
+      return;
+    }
     // A node that has not read its log yet does not respond, and the peer retries.
     this.#sources.get(group)?.(target, (found) => {
       // A wiped node lacks all data. It must not report the data as "not needed", or the peer could discard the last
@@ -137,7 +155,7 @@ export class PeerRepair {
     const repair: PendingRepair = {
       ...request,
       group,
-      open: new Set(this.#deps.peers()),
+      open: new Set(this.#deps.peers(group)),
       notNeededBy: new Set(),
       lost: new Set(),
       done,
@@ -148,7 +166,7 @@ export class PeerRepair {
     this.#pending.set(serial, repair);
     this.#deps.later(() => {
       // The list of members may have been loaded from the data directory during this event-loop iteration.
-      for (const peer of this.#deps.peers()) repair.open.add(peer);
+      for (const peer of this.#deps.peers(group)) repair.open.add(peer);
       this.#send(serial, repair);
       // A tick may have ended the request already.
       if (this.#pending.has(serial)) this.#failIfUnrepairable(serial, repair);
@@ -181,31 +199,33 @@ export class PeerRepair {
 
   /** Handles a timeout. For required data, it logs the wait and asks every peer again that may yet have the data. */
   #onTimeout(repair: PendingRepair): void {
-    const { open, notNeededBy, target, where, isRequired } = repair;
+    const { group, open, notNeededBy, where, isRequired } = repair;
+    const silent = this.#silent.get(group) ?? new Set();
+    this.#silent.set(group, silent);
     for (const peer of open) {
-      this.#silent.add(peer);
+      silent.add(peer);
       // An older version cannot serve repairs, but it readmits a node that starts again with an empty log.
       if (this.#deps.understands(peer) === false) notNeededBy.add(peer);
     }
     if (!isRequired) return;
     repair.timeoutMs = Math.min(2 * repair.timeoutMs, TIMEOUT_MS_MAX);
     repair.deadlineMs = this.#nowMs + repair.timeoutMs;
-    for (const peer of this.#deps.peers()) if (!notNeededBy.has(peer)) open.add(peer);
+    for (const peer of this.#deps.peers(group)) if (!notNeededBy.has(peer)) open.add(peer);
     const isLost = repair.lost.size > 0;
     const what = isLost
       ? this.#describe(repair)
-      : `log entry ${target.entry} is corrupt and required: waiting for another node to supply it`;
+      : `${entryName(repair)} is corrupt and required: waiting for another node to supply it`;
     const asked = [...open].join(", ");
     this.#deps.log(isLost ? "error" : "warn", "storage.waiting", { what, where, asked });
   }
 
-  #describe({ target, lost, notNeededBy }: PendingRepair): string {
+  #describe({ group, target, lost, notNeededBy }: PendingRepair): string {
     const names = (ids: readonly NodeId[]): string =>
       `node${ids.length === 1 ? "" : "s"} ${ids.join(", ")}`;
-    const others = this.#deps.peers();
+    const others = this.#deps.peers(group);
     const corrupt = others.filter((id) => lost.has(id));
     const silent = others.filter((id) => !lost.has(id) && !notNeededBy.has(id));
-    const what = `log entry ${target.entry} is corrupt on this node and on ${names(corrupt)}`;
+    const what = `${entryName({ group, target })} is corrupt on this node and on ${names(corrupt)}`;
     if (silent.length > 0) return `${what}: start ${names(silent)}, which may have an intact copy`;
     const next =
       "restore a copy of a node's data directory that contains it, or start a new cluster";
@@ -213,12 +233,13 @@ export class PeerRepair {
   }
 
   #failIfUnrepairable(serial: number, repair: PendingRepair): boolean {
-    const { open, notNeededBy, isRequired } = repair;
-    const others = this.#deps.peers().length;
-    const majority = Math.min(others, majoritySize(others + 1));
+    const { group, open, notNeededBy, isRequired } = repair;
+    const others = this.#deps.peers(group);
+    const majority = Math.min(others.length, majoritySize(others.length + 1));
+    const silent = this.#silent.get(group);
     const isUnrepairable = isRequired
-      ? notNeededBy.size >= majority
-      : [...open].every((peer) => this.#silent.has(peer));
+      ? others.filter((peer) => notNeededBy.has(peer)).length >= majority
+      : others.every((peer) => !open.has(peer) || silent?.has(peer) === true);
     if (isUnrepairable) this.#end(serial, repair, undefined);
     return isUnrepairable;
   }
@@ -239,4 +260,8 @@ export class PeerRepair {
     this.#repaired = 0;
     this.#lost = 0;
   }
+}
+
+function entryName({ group, target }: Pick<PendingRepair, "group" | "target">): string {
+  return group === 0 ? `log entry ${target.entry}` : `log entry ${target.entry} of group ${group}`;
 }

@@ -86,6 +86,7 @@ describe("FrameDispatcher", () => {
     const packets = [
       packet(0, { ...response, from: nodeId(3) }),
       packet(0, LATER),
+      packet(0, response),
       packet(1, response),
       packet(2, heartbeat),
       packet(9, heartbeat),
@@ -93,6 +94,7 @@ describe("FrameDispatcher", () => {
     expect(dispatch({ kind: "raft", packets })).toEqual([
       ["newer", PEER, "raft messages", 200],
       ["answered", PEER, NOW],
+      ["raft", 0, "heartbeat-response", NOW],
       ["raft", 1, "heartbeat-response", NOW],
       ["raft", 2, "heartbeat", NOW],
     ]);

@@ -117,7 +117,8 @@ export class FrameDispatcher {
         this.#deps.reportUnknownKind(from, "raft messages", newerRaftTag(packet.message));
       }
       if (message === undefined || message.from !== from) continue;
-      if (message.kind === "heartbeat-response") this.#deps.peers.trips.responded(from, nowMs);
+      const isTimed = message.kind === "heartbeat-response" && packet.group === 0;
+      if (isTimed) this.#deps.peers.trips.responded(from, nowMs);
       this.#deps.replica(packet.group)?.onMessage(message, packet, nowMs);
     }
   }

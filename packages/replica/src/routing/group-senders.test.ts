@@ -35,7 +35,7 @@ test("large messages use the bulk channel and all others use the main channel", 
   expect(beats).toEqual([]);
   const commit = logIndex(0);
   senders.sendRaft({ kind: "heartbeat", ...about, commit, round: 1 }, undefined, undefined);
-  expect(beats).toEqual([2]);
+  expect(beats, "only the heartbeats of group 0 are timed").toEqual([]);
   senders.sendSnapshot(three, { kind: "gone", id: ID });
   senders.sendHash(logIndex(1_024), "ab");
   const generation = { of: "calls", startedAt: 1 } as const;
@@ -56,7 +56,7 @@ test("a heartbeat that could not be sent is not timed", () => {
   const beats: number[] = [];
   const heartbeatSent = (to: number) => beats.push(to);
   const senders = createGroupSenders(
-    GROUP,
+    groupId(0),
     { send: () => false },
     { others: () => [two], heartbeatSent },
   );
@@ -65,12 +65,22 @@ test("a heartbeat that could not be sent is not timed", () => {
   expect(beats).toEqual([]);
 });
 
+test("a heartbeat of group 0 is timed", () => {
+  const beats: number[] = [];
+  const deps = { others: () => [two], heartbeatSent: (to: number) => beats.push(to) };
+  const about = { from: nodeId(1), to: two, term: term(1), commit: logIndex(0), round: 1 };
+  const senders = createGroupSenders(groupId(0), recorder().net, deps);
+  senders.sendRaft({ kind: "heartbeat", ...about }, undefined, undefined);
+  expect(beats).toEqual([2]);
+});
+
 test("repair requests use the main channel and repair responses use the bulk channel", () => {
   const { net, sent } = recorder();
   const repair = createPeerRepair(
     { net, random: new Prng(1) },
     {
       peers: () => [two],
+      isAbandoned: () => false,
       understands: () => true,
       hasIntactHistory: () => true,
       later: (task) => task(),

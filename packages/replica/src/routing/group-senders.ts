@@ -32,8 +32,8 @@ export function createGroupSenders(
       const packet = { group, clusterTime, estimatedTime, message: encodeRaftMessage(message) };
       const isSent = net.send(message.to, "main", raftFrame([packet]));
       // Responses are matched to heartbeats by count, so counting an unsent heartbeat would skew all later round-trip
-      // times.
-      if (isSent && message.kind === "heartbeat") heartbeatSent(message.to);
+      // times. For the same reason only group 0 is timed: it is the only group that every peer is sure to have.
+      if (isSent && message.kind === "heartbeat" && group === 0) heartbeatSent(message.to);
     },
     sendSnapshot: (to, message) => {
       const bytes = encodeSnapshotMessage(message);

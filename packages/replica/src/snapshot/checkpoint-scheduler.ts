@@ -83,6 +83,12 @@ export class CheckpointScheduler {
     this.#snapshotRequests.push({ from, done });
   }
 
+  /** Fails the pending snapshot requests, because the replica has been dropped. */
+  cancelSnapshots(): void {
+    const failure: StoreFailure = { code: "closed", message: "the replica was dropped" };
+    for (const { done } of this.#snapshotRequests.splice(0)) done({ ok: false, failure });
+  }
+
   /** Returns true if the next maintenance run is due. */
   isDue(nowMs: MonotonicMs): boolean {
     return nowMs >= this.#nextRunMs;

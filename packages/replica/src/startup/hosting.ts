@@ -1,20 +1,32 @@
 /**
- * Opens this node's replicas of data groups as its copy of the layout requires. See docs/internals/groups/replicas.md.
+ * Opens and drops this node's replicas of data groups as its copy of the layout requires. See
+ * docs/internals/groups/replicas.md.
  *
- * The copy may be arbitrarily old, for example while the node replays group 0's log after it lost its disk. Every
- * decision here must therefore be safe for any layout that was ever committed.
+ * The copy may be arbitrarily old, for example while the node replays group 0's log after a restart. Every decision
+ * here must therefore be safe for any layout that was ever committed.
  */
-import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
+import type { GroupId, Incarnation, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { GroupStore, NodeStorage, StoreFailure } from "@kqueuey/storage";
 import type { NodeEvents } from "../api/node-config.ts";
-import type { GroupPlacement, Layout } from "../placement/layout.ts";
+import { type GroupPlacement, type Layout, METADATA_GROUP } from "../placement/layout.ts";
 
 /** The pause after the disk was too full to create a group's files. */
 const RETRY_MS = 1_000;
 
+/** The node's open replicas. */
+export interface HostedReplicas {
+  values(): Iterable<{
+    readonly group: GroupId;
+    readonly raft: { status(): { readonly incarnation: Incarnation } };
+  }>;
+  /** Stops a replica and ends its requests. */
+  remove(group: GroupId): void;
+}
+
 /** The collaborators of {@link Hosting}. */
 export interface HostingDeps {
   readonly id: NodeId;
+  readonly replicas: HostedReplicas;
   /** Loads the replica from its store. The founder first writes the group's initial membership. */
   load(store: GroupStore, isFounder: boolean): void;
   storeFailed(what: StoreFailure): void;
@@ -34,10 +46,17 @@ export class Hosting {
 
   /** Starts the changes that the layout requires. */
   tick(storage: NodeStorage, layout: Layout, nowMs: MonotonicMs): void {
+    const { id, replicas, log } = this.#deps;
+    for (const { group, raft } of replicas.values()) {
+      if (!mayDrop(layout, { group, node: id }, () => raft.status().incarnation)) continue;
+      replicas.remove(group);
+      storage.dropGroup(group);
+      log("info", "replica.dropped", { group });
+    }
     if (nowMs < this.#retryAtMs) return;
     for (const placement of layout.groups) {
-      if (!placement.nodes.includes(this.#deps.id) || !storage.canAddGroup(placement.id)) continue;
-      const isFounder = mayFound(placement, { node: this.#deps.id, boot: storage.boot });
+      if (!placement.nodes.includes(id) || !storage.canAddGroup(placement.id)) continue;
+      const isFounder = mayFound(placement, { node: id, boot: storage.boot });
       this.#open(storage, { group: placement.id, isFounder }, nowMs);
     }
   }
@@ -60,6 +79,25 @@ export class Hosting {
       }),
     );
   }
+}
+
+/** Returns true if the data group once had a placement, which was deleted. Its id is never used again. */
+export function isAbandoned(layout: Layout | undefined, group: GroupId): boolean {
+  if (layout === undefined || group === METADATA_GROUP) return false;
+  return group < layout.nextGroup && !layout.groups.some(({ id }) => id === group);
+}
+
+/** Returns true if the layout proves that the group no longer needs this replica. */
+function mayDrop(
+  layout: Layout,
+  { group, node }: { readonly group: GroupId; readonly node: NodeId },
+  ownIncarnation: () => Incarnation,
+): boolean {
+  const placement = layout.groups.find(({ id }) => id === group);
+  if (placement === undefined) return isAbandoned(layout, group);
+  if (placement.nodes.includes(node) || placement.leaving.includes(node)) return false;
+  // A replica with a higher incarnation was admitted after this placement was written.
+  return placement.lastIncarnation >= ownIncarnation();
 }
 
 /**

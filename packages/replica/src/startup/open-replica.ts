@@ -102,6 +102,14 @@ export function loadMachine(
   );
 }
 
+/** Returns the I/O for a replica's own files. A data group uses its store's disk, so that a drop ends all its writes. */
+export function filePortsOf(
+  { group, disk }: Pick<GroupStore, "group" | "disk">,
+  ports: AnchorPorts,
+): AnchorPorts {
+  return group === 0 ? ports : { disk, crc32: ports.crc32 };
+}
+
 /** Recovers the state of one group's replica. */
 export function openReplica(
   options: OpenReplicaOptions,

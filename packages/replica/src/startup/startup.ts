@@ -25,8 +25,13 @@ import type { DirectoryState, Frame } from "../wire/frame.ts";
 import { controlFrame } from "../wire/frame.ts";
 import { BODY_FRAMING } from "./body-framing.ts";
 import { foundGroup, NO_MEMBERS } from "./found-group.ts";
-import { Hosting } from "./hosting.ts";
-import { type OpenReplicaOptions, openReplica, type RecoveredReplica } from "./open-replica.ts";
+import { type HostedReplicas, Hosting } from "./hosting.ts";
+import {
+  filePortsOf,
+  type OpenReplicaOptions,
+  openReplica,
+  type RecoveredReplica,
+} from "./open-replica.ts";
 
 const RESYNC_ADVICE =
   "the corrupt data was set aside; this node does not vote or count towards a quorum until it has resynced from the other nodes";
@@ -49,6 +54,7 @@ export type Phase =
 export interface StartupDeps {
   readonly addressBook: Pick<AddressBook, "members" | "others" | "restore">;
   readonly repair: Required<NodeStorageConfig>["repairPeers"];
+  readonly replicas: HostedReplicas;
   readonly nowMs: () => MonotonicMs;
   /** Schedules a task for the engine's next run. */
   readonly later: (task: () => void) => void;
@@ -82,6 +88,7 @@ export class Startup {
     this.#deps = deps;
     this.#hosting = new Hosting({
       id: config.id,
+      replicas: deps.replicas,
       load: (store, isFounder) => this.#loadAdded(store, isFounder),
       storeFailed: deps.storeFailed,
       later: deps.later,
@@ -131,7 +138,7 @@ export class Startup {
     );
   }
 
-  /** Opens the replicas that the layout assigns to this node, once the node is running. */
+  /** Opens and drops replicas as the layout requires, once the node is running. */
   followLayout(layout: Layout | undefined): void {
     if (this.#phase.kind !== "running" || layout === undefined) return;
     this.#hosting.tick(this.#phase.storage, layout, this.#deps.nowMs());
@@ -217,7 +224,6 @@ export class Startup {
   #load(storage: NodeStorage, probation: boolean): void {
     this.#phase = { kind: "loading", storage };
     const { groups } = storage;
-    let remaining = groups.length;
     for (const group of groups) {
       const store = storage.group(group);
       const { corruption } = store.recovered;
@@ -225,15 +231,24 @@ export class Startup {
       if (corruption !== undefined && storage.corruption === undefined) {
         this.#events.log("error", "storage.damaged", {
           what: corruption.message,
+          ...(group !== METADATA_GROUP && { group }),
           next: this.#corruptionAdvice,
         });
       }
-      const start = { store, probation: probation && group === METADATA_GROUP };
-      this.#loadReplica(storage, start, () => {
-        remaining -= 1;
-        if (remaining === 0) this.#running(storage);
-      });
     }
+    let remaining = groups.length;
+    const loaded = (): void => {
+      remaining -= 1;
+      if (remaining === 0) this.#running(storage);
+    };
+    // Group 0 is loaded first, because its lineage decides with which peers the other groups may replicate.
+    this.#loadReplica(storage, { store: storage.group(METADATA_GROUP), probation }, () => {
+      for (const group of groups) {
+        if (group === METADATA_GROUP) continue;
+        this.#loadReplica(storage, { store: storage.group(group), probation: false }, loaded);
+      }
+      loaded();
+    });
   }
 
   /** Loads the replica of a data group that was added while the node runs. */
@@ -274,7 +289,7 @@ export class Startup {
         initialMembers: isDataGroup ? NO_MEMBERS : initialMembership(initialMembers),
         isMembershipPersisted:
           isDataGroup || this.#config.addresses === undefined || storage.isMembershipPersisted,
-        anchors: this.#ports,
+        anchors: filePortsOf(store, this.#ports),
         nowMs,
       },
       (result) =>

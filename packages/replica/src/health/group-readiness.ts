@@ -1,0 +1,91 @@
+/**
+ * The part of a node's readiness that concerns data groups. A rolling restart stops the next node once this one is
+ * ready, so it must count towards the quorum of every group that relies on it.
+ */
+import type { GroupId, NodeId } from "@kqueuey/base";
+import type { Raft, RaftStatus, SoftState } from "@kqueuey/raft";
+import { type GroupPlacement, type Layout, METADATA_GROUP } from "../placement/layout.ts";
+import { whyNotCounted } from "./voter-readiness.ts";
+
+/** The part of a replica that {@link GroupReadiness} reads. */
+export interface GroupReadinessReplica {
+  readonly role: SoftState;
+  readonly isNewCluster: boolean;
+  readonly raft: Pick<Raft, "recordedMatches"> & {
+    status(): Pick<
+      RaftStatus,
+      "id" | "incarnation" | "probation" | "membership" | "commit" | "applied"
+    >;
+  };
+}
+
+/** The collaborators of {@link GroupReadiness}. */
+export interface GroupReadinessDeps {
+  readonly id: NodeId;
+  replica(group: GroupId): GroupReadinessReplica | undefined;
+  layout(): Layout | undefined;
+  /** Returns true if every node supports data groups, so that a new cluster will create them. */
+  allSupportGroups(): boolean;
+}
+
+/** Explains why a node that counts in group 0 is not ready yet. */
+export class GroupReadiness {
+  readonly #deps: GroupReadinessDeps;
+  /** The commit index of group 0 when this process first counted in it. */
+  #countedAt: number | undefined;
+  #hasFirstGroups = false;
+
+  constructor(deps: GroupReadinessDeps) {
+    this.#deps = deps;
+  }
+
+  /** Returns the reason, or undefined if the node is ready. Call it only while the node counts in group 0. */
+  whyUnready(boot: number): string | undefined {
+    const deps = this.#deps;
+    const metadata = deps.replica(METADATA_GROUP);
+    if (metadata === undefined) return "starting";
+    const { commit, applied } = metadata.raft.status();
+    this.#countedAt ??= commit;
+    // A node counts as soon as it has the log, but an older layout may not list all the groups that rely on it.
+    if (applied < this.#countedAt) return "catching up: applying the cluster's metadata";
+    const placements = deps.layout()?.groups ?? [];
+    this.#hasFirstGroups ||= hasFirstGroups(placements, deps.id);
+    if (!this.#hasFirstGroups && metadata.isNewCluster && deps.allSupportGroups()) {
+      return "starting: creating the data groups of the new cluster";
+    }
+    for (const placement of placements) {
+      const why = this.#whyNotCountedIn(placement, boot);
+      if (why !== undefined) return `group ${placement.id}: ${why}`;
+    }
+    return undefined;
+  }
+
+  #whyNotCountedIn(placement: GroupPlacement, boot: number): string | undefined {
+    // A group that is being founded has no queues. Waiting for it would make all nodes unready during an upgrade.
+    if (placement.state === "founding") return undefined;
+    const { id } = this.#deps;
+    const isListed = placement.nodes.includes(id);
+    if (!isListed && !placement.leaving.includes(id)) return undefined;
+    const replica = this.#deps.replica(placement.id);
+    if (replica === undefined) return isListed ? "opening the replica" : undefined;
+    const status = replica.raft.status();
+    const own = status.membership.members.find((member) => member.id === id);
+    // A leaving replica is part of the quorum until the group removes it.
+    if (!isListed && own?.role !== "voter") return undefined;
+    if (status.probation) {
+      return "in probation: the replica is new, or its data was corrupt or lost, and the group's leader has not admitted it yet";
+    }
+    if (replica.role.leader === 0) {
+      return `no leader: a majority of nodes ${placement.nodes.join(", ")} must be running with their data`;
+    }
+    return whyNotCounted(status, replica.raft.recordedMatches(), boot);
+  }
+}
+
+/** Returns true if some group takes queues, and none of this node's groups is still being founded. */
+function hasFirstGroups(placements: readonly GroupPlacement[], id: NodeId): boolean {
+  return (
+    placements.some(({ state }) => state === "active") &&
+    placements.every(({ state, nodes }) => state === "active" || !nodes.includes(id))
+  );
+}
