@@ -12,6 +12,7 @@ import {
   addClusterUpgrade,
 } from "./commands/cluster/members.ts";
 import { addClusterNodes } from "./commands/cluster/nodes.ts";
+import { addClusterPlan } from "./commands/cluster/plan.ts";
 import { addClusterSecure } from "./commands/cluster/secure.ts";
 import { addClusterStatus } from "./commands/cluster/status.ts";
 import { addDlqList } from "./commands/dlq/list.ts";
@@ -207,6 +208,7 @@ function addCluster(program: Command, context: CliContext): void {
     addClusterDrain,
     addClusterTransfer,
     addClusterUpgrade,
+    addClusterPlan,
     addClusterLost,
     addClusterSecure,
   ]) {

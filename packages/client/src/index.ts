@@ -14,6 +14,8 @@ export type {
   LostMessages,
   NewAccessKey,
   OpenInvitation,
+  PlacementPlan,
+  PlacementStep,
   RemovalPlan,
   WithAuthMode,
 } from "./api/admin-types.ts";
@@ -28,6 +30,7 @@ export type {
   EnsureQueueOptions,
   Fairness,
   FifoAttributes,
+  GroupStatus,
   KQueueyClient,
   ListQueuesOptions,
   MoveTask,

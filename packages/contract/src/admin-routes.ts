@@ -40,6 +40,8 @@ const ROUTES: { readonly [M in AdminMethod]: (request: AdminRequest<M>) => Admin
   drainMember: ({ node, undo }) => changeMembers({ action: "drain", node, undo }),
   transferLeadership: ({ node }) => changeMembers({ action: "transfer", node }),
   upgradeCluster: () => changeMembers({ action: "upgrade" }),
+  getPlan: () => ({ method: "GET", path: "/members", query: "view=plan", servedBy: "leader" }),
+  changePlan: ({ stopped, replicas }) => changeMembers({ action: "plan", stopped, replicas }),
   listKeys: ({ after, limit }) => ({
     method: "GET",
     path: "/access/keys",
@@ -59,7 +61,13 @@ const ROUTES: { readonly [M in AdminMethod]: (request: AdminRequest<M>) => Admin
   listLostMessages: () => ({ method: "GET", path: "/lostz", servedBy: "leader" }),
   discardLostMessages: ({ messages, node }) => ({
     servedBy: node ?? "leader",
-    ...post("/lostz", { messages: messages.map(({ entry, offset }) => ({ entry, offset })) }),
+    ...post("/lostz", {
+      messages: messages.map(({ entry, offset, group }) => ({
+        entry,
+        offset,
+        ...(group === 0 ? {} : { group }),
+      })),
+    }),
   }),
 };
 

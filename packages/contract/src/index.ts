@@ -34,6 +34,16 @@ export * from "./gen/kqueuey/v1/inspect_pb.ts";
 export * from "./gen/kqueuey/v1/look_pb.ts";
 export * from "./gen/kqueuey/v1/queue_pb.ts";
 export * from "./gen/kqueuey/v1/stream_pb.ts";
+export type { GroupProblem, GroupSummary } from "./group-status.ts";
+export {
+  dataGroupsOf,
+  describeGroup,
+  describeTolerance,
+  groupProblems,
+  isMoving,
+  listOf,
+  showsGroups,
+} from "./group-status.ts";
 export type { MessageId, Parsed, QueueName, ReceiptHandle } from "./ids.ts";
 export {
   isFifoQueueName,

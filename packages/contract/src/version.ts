@@ -86,8 +86,8 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 14,
-    schemas: "8e1b12d9e440b8bf",
+    schemas: "7953eb39bcaa33e7",
     summary:
-      "AdminService, duplicates and warnings in send responses, expired messages in queue statistics.",
+      "AdminService, duplicates and warnings in send responses, expired messages in queue statistics, Raft groups.",
   },
 ];

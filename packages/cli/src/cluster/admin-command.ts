@@ -11,7 +11,7 @@ import { errorToJson, renderJson } from "../render/json.ts";
 import { type ClusterOptions, CommandExit, reportWaiting } from "./cluster-command.ts";
 
 /** Creates the admin client for the cluster that the options select. */
-export function adminFor(context: CliContext, options: ClusterOptions): AdminClient {
+export function adminFor(context: CliContext, options: ClusterOptions): Required<AdminClient> {
   const target = targetOf(context, options);
   const accessKey = accessKeyOf(context, target);
   const ca = caOf(context, options);

@@ -1,5 +1,6 @@
 /** Renders one frame of `kqueuey top`. */
 import type { ClusterStatus, QueueStatsPage, QueueStatsSort } from "@kqueuey/client";
+import { dataGroupsOf, describeGroup, isMoving, showsGroups } from "@kqueuey/contract";
 import { formatShortDuration } from "./progress.ts";
 import { formatRole } from "./role.ts";
 import { formatCount, renderTable } from "./table.ts";
@@ -32,11 +33,15 @@ export const SORT_KEYS: Readonly<Record<string, QueueStatsSort>> = {
 
 /** The number of lines that the summary, table headings, blank lines and footer take up. */
 const OTHER_LINES = 9;
+/** The maximum number of lines about groups, so that the queues stay on the screen. */
+const GROUP_LINES_MAX = 3;
 
 /** Renders the view. With a `size`, the output is cut to fit the terminal. */
 export function renderTop(view: TopView, size: ScreenSize | undefined): string {
   const { status, stats, sort } = view;
-  const queueRows = size === undefined ? undefined : size.rows - OTHER_LINES - status.nodes.length;
+  const groupLines = groupLinesOf(status);
+  const usedLines = OTHER_LINES + status.nodes.length + groupLines.length;
+  const queueRows = size === undefined ? undefined : size.rows - usedLines;
   const queues = stats.queues.slice(
     0,
     queueRows === undefined ? undefined : Math.max(1, queueRows),
@@ -47,6 +52,7 @@ export function renderTop(view: TopView, size: ScreenSize | undefined): string {
     ...totalsOf(stats),
     "",
     ...linesOf(renderNodes(status)),
+    ...groupLines,
     "",
     ...linesOf(renderQueues(queues)),
     ...(hidden > 0 && size === undefined ? [`and ${formatCount(hidden)} more queues`] : []),
@@ -82,7 +88,28 @@ function totalsOf({ total, queueCount }: QueueStatsPage): readonly string[] {
   ];
 }
 
-function renderNodes({ nodes }: ClusterStatus): string {
+/** Describes the groups that have no leader or are moving, in that order. */
+function groupLinesOf(status: ClusterStatus): readonly string[] {
+  const groups = dataGroupsOf(status).filter(({ isFounding }) => !isFounding);
+  const lines = [
+    ...groups.filter(({ leader }) => leader === undefined),
+    ...groups.filter((group) => group.leader !== undefined && isMoving(group)),
+  ].map((group) => `group ${group.id}: ${describeGroup(group)}`);
+  if (lines.length <= GROUP_LINES_MAX) return lines;
+  const shown = lines.slice(0, GROUP_LINES_MAX - 1);
+  return [...shown, `and ${lines.length - shown.length} more groups: see kqueuey cluster status`];
+}
+
+function renderNodes(status: ClusterStatus): string {
+  const { nodes } = status;
+  const groups = showsGroups(status) ? dataGroupsOf(status) : undefined;
+  const placementOf = (node: number): readonly string[] =>
+    groups === undefined
+      ? []
+      : [
+          groups.filter(({ leader }) => leader === node),
+          groups.filter(({ replicas }) => replicas.includes(node)),
+        ].map((some) => some.map(({ id }) => id).join(" ") || "none");
   const newest = Math.max(0, ...nodes.map(({ appliedIndex }) => appliedIndex));
   return renderTable(
     [
@@ -90,6 +117,7 @@ function renderNodes({ nodes }: ClusterStatus): string {
       { title: "role" },
       { title: "behind", align: "right" },
       { title: "healthy" },
+      ...(groups === undefined ? [] : [{ title: "leads groups" }, { title: "holds groups" }]),
       { title: "conditions" },
     ],
     nodes.map(({ id, role, appliedIndex, healthy, conditions }) => [
@@ -97,6 +125,7 @@ function renderNodes({ nodes }: ClusterStatus): string {
       formatRole({ role, healthy }),
       healthy ? formatCount(newest - appliedIndex) : "?",
       healthy ? "yes" : "NO",
+      ...placementOf(id),
       conditions.join(" ") || "none",
     ]),
   );

@@ -122,6 +122,7 @@ export class Admin {
       availableQuiet: result.availableQuiet,
       modifiedAtMs: Number(result.modifiedAtMs),
       pausedAtMs: result.pausedAtMs === undefined ? undefined : Number(result.pausedAtMs),
+      ...(result.raftGroup === 0 ? {} : { raftGroup: result.raftGroup }),
     };
   }
 
@@ -282,12 +283,19 @@ export class Admin {
       },
       options,
     );
+    const { failuresTolerated } = result;
+    const groups = result.groups.map(({ $typeName, $unknown, id, leader, ...group }) => ({
+      id,
+      leader,
+      ...group,
+    }));
     return {
       clusterId: result.clusterId,
       ...(result.identity === undefined ? {} : { identity: result.identity }),
       leader: result.leader,
       term: Number(result.term),
       pausedQueues: result.pausedQueues,
+      ...(failuresTolerated === undefined ? {} : { failuresTolerated, groups }),
       nodes: result.nodes.map((node) => ({
         id: node.id,
         role: node.role,

@@ -29,6 +29,15 @@ export interface AdminClient {
   transferLeadership(node: number, options?: CallOptions): Promise<void>;
   /** Raises the feature level, after which no node can be rolled back. Rejects with `UNSAFE` while a node is older. */
   upgradeCluster(options?: CallOptions): Promise<{ readonly level: number }>;
+  /** Returns the replica moves in progress and the steps that follow them. */
+  getPlan?(options?: CallOptions): Promise<PlacementPlan>;
+  /** Stops or resumes replica moves, or sets the replication factor to 3 or 5. An omitted setting keeps its value. */
+  changePlan?(
+    options: CallOptions & {
+      readonly stopped?: boolean | undefined;
+      readonly replicas?: number | undefined;
+    },
+  ): Promise<PlacementPlan>;
 
   /** Returns one page of access keys, ordered by id. `limit` is 1 to 1,000. Default: 1,000. */
   listKeys(
@@ -142,6 +151,32 @@ export interface RemovalPlan {
   readonly risk: string | undefined;
 }
 
+/** The work of the planner, which places the replicas of the Raft groups on the nodes. */
+export interface PlacementPlan {
+  /** False if the cluster has no data groups, so that every node holds every queue. */
+  readonly hasGroups: boolean;
+  /** The replication factor, or 0 without data groups. */
+  readonly replicas: number;
+  /** True if an operator has stopped the planner. Steps in progress still finish. */
+  readonly stopped: boolean;
+  readonly running: readonly PlacementStep[];
+  /** The first steps that follow if the cluster stays as it is and the planner runs. */
+  readonly next: readonly PlacementStep[];
+}
+
+/** One step of a {@link PlacementPlan}. */
+export interface PlacementStep {
+  /** `found`, `move`, `prefer`, `promote` or `demote`. */
+  readonly kind: string;
+  readonly group: number;
+  /** The node that loses a replica or its vote. */
+  readonly from?: number | undefined;
+  /** The node that gains a replica, a vote or the leadership. */
+  readonly to?: number | undefined;
+  /** The step and its reason in one sentence. */
+  readonly description: string;
+}
+
 /** The limits of an access key. The first three apply per node. */
 export interface AccessKeyLimits {
   readonly callsPerSecond?: number | undefined;
@@ -197,10 +232,14 @@ export interface LostMessage {
   readonly entry: number;
   /** The body's offset in that entry. */
   readonly offset: number;
+  /** The Raft group to whose log `entry` refers, unless it is group 0. */
+  readonly group?: number;
 }
 
 /** The total number of lost messages, and at most 1,000 of them. */
 export interface LostMessages {
   readonly count: number;
   readonly messages: readonly LostMessage[];
+  /** The Raft groups that could not be checked because they have no leader, if there are any. */
+  readonly uncheckedGroups?: readonly number[];
 }

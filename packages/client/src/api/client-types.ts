@@ -194,6 +194,8 @@ export interface QueueDescription {
   readonly modifiedAtMs: number;
   /** When the queue was paused, as a Unix timestamp in milliseconds, or `undefined` if it is not paused. */
   readonly pausedAtMs?: number | undefined;
+  /** The id of the Raft group that holds the queue's messages, unless it is group 0. See {@link GroupStatus}. */
+  readonly raftGroup?: number;
 }
 
 /** Options of {@link Client.listQueues}. */
@@ -270,6 +272,29 @@ export interface MoveTask {
 /** The state of a {@link MoveTask}. */
 export type MoveTaskStatus = "running" | "completed" | "cancelled" | "failed";
 
+/** One Raft group: a set of nodes that replicate the same queues. The lists hold node ids in ascending order. */
+export interface GroupStatus {
+  readonly id: number;
+  /** The node id of the group's leader, or `undefined` while there is none. */
+  readonly leader: number | undefined;
+  /** The nodes that have a replica, including those in `joining` and `leaving`. */
+  readonly replicas: readonly number[];
+  /** The voters that count toward the quorum now. */
+  readonly ready: readonly number[];
+  /** The nodes to which the group is being copied. */
+  readonly joining: readonly number[];
+  /** The nodes whose replicas are removed once the copies are complete. */
+  readonly leaving: readonly number[];
+  /** The number of voters that the group should have. */
+  readonly replicasWanted: number;
+  /** Whether enough voters are reachable to elect a leader. */
+  readonly hasQuorum: boolean;
+  /** How many of the nodes in `ready` may fail without stopping the group. */
+  readonly failuresTolerated: number;
+  /** True while the group is being created. It has no queues yet. */
+  readonly isFounding: boolean;
+}
+
 /** The members and the leader of a cluster, from {@link Client.clusterStatus}. */
 export interface ClusterStatus {
   readonly clusterId: string;
@@ -282,6 +307,10 @@ export interface ClusterStatus {
   readonly nodes: readonly NodeStatus[];
   /** The names of the queues that are paused. */
   readonly pausedQueues: readonly string[];
+  /** How many more nodes may fail now without making any queue unavailable. Older servers do not report it. */
+  readonly failuresTolerated?: number;
+  /** The Raft groups, ordered by id. Every cluster has group 0. Older servers report none. */
+  readonly groups?: readonly GroupStatus[];
 }
 
 /**

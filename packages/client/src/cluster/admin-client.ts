@@ -12,12 +12,16 @@ import {
   KeyDescriptionSchema,
   type KeySecretResponse,
   KQueueyError,
+  type PlanResponse,
+  type PlanStep,
 } from "@kqueuey/contract";
 import type {
   AccessKeyInfo,
   AccessKeyLimits,
   AdminClient,
   NewAccessKey,
+  PlacementPlan,
+  PlacementStep,
 } from "../api/admin-types.ts";
 import type { CallOptions } from "../api/call-options.ts";
 import { attemptCall } from "./admin-attempt.ts";
@@ -26,7 +30,7 @@ import { downloadBackup } from "./backup-download.ts";
 import { ClusterHttp, type ClusterHttpOptions, type Contact } from "./cluster-http.ts";
 import { withTimeout } from "./deadline.ts";
 
-export type { AdminClient, ClusterMember, RemovalPlan } from "../api/admin-types.ts";
+export type { AdminClient, ClusterMember, PlacementPlan, RemovalPlan } from "../api/admin-types.ts";
 
 type Methods = typeof AdminService.method;
 type Fields<M extends AdminMethod> = MessageInitShape<Methods[M]["input"]>;
@@ -40,6 +44,8 @@ const EFFECTS: Readonly<Record<AdminMethod, Effect>> = {
   drainMember: "repeatable",
   transferLeadership: "repeatable",
   upgradeCluster: "repeatable",
+  getPlan: "none",
+  changePlan: "repeatable",
   listKeys: "none",
   getKey: "none",
   createKey: "once",
@@ -57,10 +63,15 @@ const FOLLOWER_TIMEOUT_MS = 10_000;
 const LIMIT_NAMES = ["callsPerSecond", "bytesPerSecond", "connections", "queues"] as const;
 
 /** Creates an admin client that sends its requests with `options.fetch`. */
-export function adminClientOn(options: ClusterHttpOptions & RetryOptions): AdminClient {
+export function adminClientOn(options: ClusterHttpOptions & RetryOptions): Required<AdminClient> {
   const http = new ClusterHttp(options);
   const caller = new Caller(http, new AdminRetries(http, options));
-  return { ...memberCalls(caller), ...keyCalls(caller), ...dataCalls(caller) };
+  return {
+    ...memberCalls(caller),
+    ...planCalls(caller),
+    ...keyCalls(caller),
+    ...dataCalls(caller),
+  };
 }
 
 /** Builds the requests of calls, and runs the calls with retries. */
@@ -158,6 +169,22 @@ function memberCalls(
   };
 }
 
+function planCalls(caller: Caller): Required<Pick<AdminClient, "getPlan" | "changePlan">> {
+  return {
+    async getPlan(options) {
+      return planOf(await caller.call("getPlan", {}, options));
+    },
+    async changePlan(options = {}) {
+      const { stopped, replicas } = options;
+      const fields = {
+        ...(stopped === undefined ? {} : { stopped }),
+        ...(replicas === undefined ? {} : { replicas }),
+      };
+      return planOf(await caller.call("changePlan", fields, options));
+    },
+  };
+}
+
 function keyCalls(caller: Caller): Pick<AdminClient, KeyCall> {
   return {
     async listKeys(options = {}) {
@@ -217,23 +244,36 @@ function dataCalls(caller: Caller): Pick<AdminClient, DataCall> {
       await caller.call("recordBackup", { place, madeAtMs: uint64("madeAtMs", madeAtMs) }, options);
     },
     async listLostMessages(options) {
-      const { count, messages } = await caller.call("listLostMessages", {}, options);
+      const { count, messages, uncheckedGroups } = await caller.call(
+        "listLostMessages",
+        {},
+        options,
+      );
       return {
         count,
-        messages: messages.map(({ queue, messageId, entry, offset }) => ({
+        ...(uncheckedGroups.length === 0 ? {} : { uncheckedGroups }),
+        messages: messages.map(({ queue, messageId, entry, offset, group }) => ({
           queue,
           messageId,
           entry: Number(entry),
           offset,
+          ...(group === 0 ? {} : { group }),
         })),
       };
     },
     async discardLostMessages(lost, options = {}) {
-      const messages = lost.map(({ entry, offset }) => ({ entry: uint64("entry", entry), offset }));
-      const onLeader = caller.prepare("discardLostMessages", { messages });
+      const all = lost.map(({ entry, offset, group = 0 }) => ({
+        entry: uint64("entry", entry),
+        offset,
+        group,
+      }));
+      const onLeader = caller.prepare("discardLostMessages", { messages: all });
+      // The leader passes the messages of data groups on to all their replicas.
+      const messages = all.filter(({ group }) => group === 0);
       caller.retries.refresh();
       await caller.retries.run(EFFECTS.discardLostMessages, options, async (contact, signal) => {
         await onLeader(contact, signal);
+        if (messages.length === 0) return;
         // A follower may become the next leader. If it misses the discard, it then lists the messages again.
         const { nodes, leader } = contact.status;
         const followers = nodes.filter(({ id, healthy }) => healthy && id !== leader);
@@ -247,6 +287,11 @@ function dataCalls(caller: Caller): Pick<AdminClient, DataCall> {
       });
     },
   };
+}
+
+function planOf({ hasGroups, replicas, stopped, running, next }: PlanResponse): PlacementPlan {
+  const stepOf = ({ $typeName, $unknown, ...step }: PlanStep): PlacementStep => step;
+  return { hasGroups, replicas, stopped, running: running.map(stepOf), next: next.map(stepOf) };
 }
 
 function isUnknownKey(error: unknown): true {

@@ -43,7 +43,7 @@ const RULES: RulesOf<AdminClientOptions> = {
  * const admin = createAdminClient({ endpoints: ["http://127.0.0.1:9324"] });
  * ```
  */
-export function createAdminClient(given: AdminClientOptions): AdminClient {
+export function createAdminClient(given: AdminClientOptions): Required<AdminClient> {
   const options = checkOptions("createAdminClient", given, RULES);
   const { accessKey, onWaiting } = options;
   checkAccessKey(accessKey);

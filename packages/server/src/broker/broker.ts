@@ -3,7 +3,7 @@
  * native APIs translate their requests into these calls. Every call may throw `KQueueyError`, and a batch returns one
  * result per entry. Any node can serve any call, because the implementation forwards it to the leader.
  */
-import type { KQueueyError } from "@kqueuey/contract";
+import type { GroupSummary, KQueueyError } from "@kqueuey/contract";
 import type { NodeInfo } from "../host/node-info.ts";
 import type { CallContext } from "./call-context.ts";
 import type { InspectApi } from "./inspect-api.ts";
@@ -77,6 +77,8 @@ export interface QueueDescription {
   readonly modifiedAtMs: number;
   /** Wall-clock time in ms at which the queue was paused, or undefined if it is not paused. */
   readonly pausedAtMs: number | undefined;
+  /** The data group that holds the queue's messages. It is absent for a queue in group 0. */
+  readonly raftGroup?: number;
 }
 
 /** A message attribute, as in SQS. `type` is String, Number or Binary, with an optional `.label` suffix. */
@@ -308,6 +310,12 @@ export interface NodeStatus extends NodeInfo {
   readonly conditions: readonly string[];
 }
 
+/** One Raft group. `GroupStatus` in cluster.proto describes the fields. */
+export interface GroupStatus extends GroupSummary {
+  readonly leader: number | undefined;
+  readonly failuresTolerated: number;
+}
+
 /** The cluster's state as the responding node sees it. */
 export interface ClusterStatus {
   readonly clusterId: string;
@@ -322,6 +330,9 @@ export interface ClusterStatus {
   readonly lastBackup: LastBackup | undefined;
   /** Distinguishes this cluster from others with the same cluster id. */
   readonly identity?: string | undefined;
+  /** How many more nodes may fail without making any queue unavailable. */
+  readonly failuresTolerated: number;
+  readonly groups: readonly GroupStatus[];
 }
 
 /** The queue, message and cluster operations that the APIs call. */

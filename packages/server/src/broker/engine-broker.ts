@@ -5,6 +5,7 @@
 import { SETTING_PREFIX } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { parseNodeInfo } from "../host/node-info.ts";
+import { clusterHealth, knowledgeOf } from "../observe/group-health.ts";
 import type {
   Broker,
   CallContext,
@@ -232,6 +233,7 @@ export class EngineBroker implements Broker {
       level: this.#engine.replica(CATALOGUE)?.machine.level ?? 1,
       identity: clusterIdentity(this.#deps.settings),
       lastBackup: lastBackup(this.#deps.settings),
+      ...clusterHealth(knowledgeOf(this.#engine, reports)),
       nodes: reports.map((report) => ({
         id: report.id,
         role: report.role,

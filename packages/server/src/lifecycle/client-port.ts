@@ -66,6 +66,7 @@ import { type ClusterDirectory, DirectoryTracker } from "../members/cluster-dire
 import type { Members } from "../members/members.ts";
 import type { CallLog } from "../observe/call-log.ts";
 import { type Conditions, DESCRIPTOR_LIMIT_ADVICE } from "../observe/conditions.ts";
+import { clusterHealth, knowledgeOf } from "../observe/group-health.ts";
 import type { Logger } from "../observe/log.ts";
 import { CallMetrics } from "../observe/metrics/call-metrics.ts";
 import { memoryBudgetOf } from "../observe/metrics/memory-budget.ts";
@@ -290,7 +291,13 @@ export class ClientPort {
     const deps = { relay, self, leader: this.#leader };
     const members = this.#membersHandlerDeps();
     const metrics = createMetricsHandler((...selection) => this.#exposeMetrics(...selection));
-    const lost = createLostHandler(() => engine.replica(CATALOGUE));
+    const lost = createLostHandler({
+      self,
+      replica: (group) => engine.replica(group),
+      groups: () =>
+        clusterHealth(knowledgeOf(engine, engine.reports(nodeClock.monotonicMs()))).groups,
+      forward: (to, request) => relay.call(to, request),
+    });
     const backup = createBackupHandler(engine, settings, nodeClock);
     const namedBackup: NodeHandler = (request, response) => {
       response.setHeader(NODE_HEADER, self);
@@ -332,8 +339,8 @@ export class ClientPort {
   }
 
   #membersHandlerDeps(): MembersHandlerDeps {
-    const { leaderUrl, members } = this.#deps;
-    return { members, leaderUrl };
+    const { engine, leaderUrl, members } = this.#deps;
+    return { members, planner: engine, leaderUrl };
   }
 
   #guarded(path: GuardedPath, handler: PlainHandler | NodeHandler): PlainRoute | RawRoute {

@@ -2,9 +2,8 @@
  * Runs a node's periodic checks once a second: event-loop delay, clock anomalies, disk space, and lost and expired
  * messages. It also ticks the components that need periodic work.
  */
-import type { NodeEngine } from "@kqueuey/replica";
+import type { NodeEngine, Replica } from "@kqueuey/replica";
 import type { NodeAccess } from "../auth/node-access.ts";
-import { CATALOGUE } from "../broker/queue-directory.ts";
 import { nodeClock } from "../host/clock.ts";
 import type { StartReserve } from "../host/start-reserve.ts";
 import type { DrainController } from "../members/drain-controller.ts";
@@ -44,12 +43,11 @@ export interface NodeMonitorDeps {
 /** Owns the timer of the periodic checks. */
 export class NodeMonitor {
   readonly #deps: NodeMonitorDeps;
-  readonly #expiryLog: ExpiryLog;
+  readonly #expiryLogs = new WeakMap<Replica, ExpiryLog>();
   #timer: NodeJS.Timeout | undefined;
 
   constructor(deps: NodeMonitorDeps) {
     this.#deps = deps;
-    this.#expiryLog = new ExpiryLog(deps.logger);
   }
 
   start(): void {
@@ -66,10 +64,7 @@ export class NodeMonitor {
     this.#checkLoopDelay();
     this.#checkClock();
     conditions.set("disk.full", engine.isStorageFull, DISK_FULL);
-    const replica = engine.replica(CATALOGUE);
-    if (replica !== undefined) this.#expiryLog.check(replica.machine, nodeClock.monotonicMs());
-    const count = replica?.lost.count ?? 0;
-    conditions.set("messages.lost", count > 0, { count, advice: LOST_MESSAGES_ADVICE });
+    this.#checkMessages();
     draining.check();
     zone.check();
     void this.#deps.replacements.check();
@@ -77,6 +72,19 @@ export class NodeMonitor {
     access.tick();
     conditions.tick();
     void startReserve.ensure(nodeClock.monotonicMs());
+  }
+
+  /** Reports the expired and the lost messages of every replica. */
+  #checkMessages(): void {
+    const { conditions, engine, logger } = this.#deps;
+    let count = 0;
+    for (const replica of engine.replicas()) {
+      const expiryLog = this.#expiryLogs.get(replica) ?? new ExpiryLog(logger);
+      this.#expiryLogs.set(replica, expiryLog);
+      expiryLog.check(replica.machine, nodeClock.monotonicMs());
+      count += replica.lost.count;
+    }
+    conditions.set("messages.lost", count > 0, { count, advice: LOST_MESSAGES_ADVICE });
   }
 
   #checkLoopDelay(): void {

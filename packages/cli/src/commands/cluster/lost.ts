@@ -1,5 +1,6 @@
 /** `kqueuey cluster lost`: lists messages whose bodies are lost on all replicas, and discards them on request. */
 import type { LostMessage } from "@kqueuey/client";
+import { listOf } from "@kqueuey/contract";
 import { type Command, Option } from "commander";
 import { adminFor } from "../../cluster/admin-command.ts";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
@@ -34,14 +35,18 @@ export function addClusterLost(parent: Command, context: CliContext): void {
 async function clusterLost(context: CliContext, options: LostOptions): Promise<void> {
   const admin = adminFor(context, options);
   const { signal } = context;
-  const { count, messages } = await admin.listLostMessages({ signal });
+  const { count, messages, uncheckedGroups } = await admin.listLostMessages({ signal });
   const shouldDiscard =
     (options.discard === true || options.giveUp === true) && messages.length > 0;
   if (shouldDiscard) await admin.discardLostMessages(messages, { signal });
   const discarded = shouldDiscard ? messages.length : 0;
   // `givenUp` is the deprecated name of `discarded`.
-  const json = { count, discarded, givenUp: discarded, messages };
-  print(context, options, { json, text: renderLost(json) });
+  const json = { count, discarded, givenUp: discarded, messages, uncheckedGroups };
+  const note =
+    uncheckedGroups === undefined
+      ? ""
+      : `${listOf("group", uncheckedGroups)} could not be checked: see kqueuey cluster status\n`;
+  print(context, options, { json, text: renderLost(json) + note });
 }
 
 function renderLost(result: {

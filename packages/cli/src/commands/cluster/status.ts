@@ -1,5 +1,6 @@
 /** `kqueuey cluster status`: shows the leader and each node's health. */
 import type { ClusterStatus } from "@kqueuey/client";
+import { describeTolerance, showsGroups } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { adminFor } from "../../cluster/admin-command.ts";
 import {
@@ -11,6 +12,7 @@ import {
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { groupToJson, renderGroups } from "../../render/groups.ts";
 import { formatRole } from "../../render/role.ts";
 import { formatCount, renderTable } from "../../render/table.ts";
 import { upgradeHint } from "./nodes.ts";
@@ -28,8 +30,9 @@ export function addClusterStatus(parent: Command, context: CliContext): void {
     .command("status")
     .summary("show the leader and the health of each node")
     .description(
-      "Shows the cluster's nodes, the leader and each node's applied index. Prints a table on a " +
-        "terminal, and JSON with --json or when the output is redirected.",
+      "Shows the cluster's nodes, the leader, each node's applied index, and how many node failures " +
+        "the cluster tolerates now. Prints a table on a terminal, and JSON with --json or when the " +
+        "output is redirected.",
     )
     .option(
       "--check",
@@ -49,8 +52,12 @@ async function clusterStatus(context: CliContext, options: Options): Promise<voi
   const json = options.json === true || !context.outIsTerminal;
   const advice = json ? "" : await levelAdvice(context, options);
   print(context, { json }, { json: statusToJson(status), text: renderStatus(status) + advice });
-  const isHealthy = status.leader !== undefined && status.nodes.every(({ healthy }) => healthy);
-  if (options.check === true && !isHealthy) throw new CommandExit(EXIT_CODE.unavailable);
+  if (options.check === true && !isHealthy(status)) throw new CommandExit(EXIT_CODE.unavailable);
+}
+
+function isHealthy({ leader, nodes, groups = [] }: ClusterStatus): boolean {
+  const hasLeaders = groups.every((group) => group.isFounding || group.leader !== undefined);
+  return leader !== undefined && hasLeaders && nodes.every(({ healthy }) => healthy);
 }
 
 /**
@@ -65,12 +72,13 @@ async function levelAdvice(context: CliContext, options: Options): Promise<strin
 }
 
 function statusToJson(status: ClusterStatus): Record<string, unknown> {
-  const { clusterId, leader, term, nodes, pausedQueues } = status;
+  const { clusterId, leader, term, nodes, pausedQueues, failuresTolerated, groups } = status;
   return {
     clusterId,
     leader: leader ?? null,
     term,
     pausedQueues,
+    failuresTolerated,
     nodes: nodes.map(({ id, role, clientUrl, peerAddress, appliedIndex, healthy, conditions }) => ({
       id,
       role,
@@ -80,6 +88,7 @@ function statusToJson(status: ClusterStatus): Record<string, unknown> {
       healthy,
       conditions,
     })),
+    groups: groups?.map(groupToJson),
   };
 }
 
@@ -108,5 +117,11 @@ function renderStatus(status: ClusterStatus): string {
   );
   const paused = status.pausedQueues.map((name) => `paused queue: ${name}\n`).join("");
   const head = `cluster ${status.clusterId}, term ${status.term}, ${leaderText}`;
-  return `${head}\n\n${table}${paused === "" ? "" : `\n${paused}`}`;
+  const { failuresTolerated } = status;
+  const tolerance =
+    failuresTolerated === undefined
+      ? ""
+      : `the cluster ${describeTolerance(failuresTolerated)} now\n`;
+  const groups = showsGroups(status) ? `\n${renderGroups(status)}` : "";
+  return `${head}\n${tolerance}\n${table}${groups}${paused === "" ? "" : `\n${paused}`}`;
 }

@@ -1,6 +1,6 @@
 /** `kqueuey queue show`: prints one queue's message counts, attributes and tags. */
-import type { QueueDescription, QueueStats } from "@kqueuey/client";
-import { KQueueyError } from "@kqueuey/contract";
+import type { ClusterStatus, QueueDescription, QueueStats } from "@kqueuey/client";
+import { describeGroup, KQueueyError, listOf, showsGroups } from "@kqueuey/contract";
 import type { Command } from "commander";
 import {
   addClusterOptions,
@@ -33,26 +33,40 @@ async function showQueue(
   options: ClusterOptions,
 ): Promise<void> {
   const { signal } = context;
-  const { description, stats } = await withClient(context, options, async (client) => ({
-    description: await client.describeQueue(name, { signal }),
-    stats: await client.listQueueStats({ queues: [name], signal }).catch(ignoreUnlessCancelled),
-  }));
+  const { description, stats, status } = await withClient(context, options, async (client) => {
+    const description = await client.describeQueue(name, { signal });
+    const stats = await client
+      .listQueueStats({ queues: [name], signal })
+      .catch(ignoreUnlessCancelled);
+    if (description.raftGroup === undefined) return { description, stats };
+    return {
+      description,
+      stats,
+      status: await client.clusterStatus({ signal }).catch(ignoreUnlessCancelled),
+    };
+  });
+  const group = status?.groups?.find(({ id }) => id === description.raftGroup);
+  const placement = group && { leader: group.leader ?? null, replicas: group.replicas };
   const { expired, lastExpiredAtMs }: Expiries = stats?.queues[0] ?? {};
   const expiries =
     expired === undefined || lastExpiredAtMs === undefined ? {} : { expired, lastExpiredAtMs };
   print(context, options, {
-    json: { ...descriptionToJson(description), ...expiries },
-    text: renderDescription(description, expiries),
+    json: { ...descriptionToJson(description), ...expiries, ...placement },
+    text: renderDescription(description, expiries, status),
   });
 }
 
-/** The description is still shown if the statistics are unavailable, for example from a node of an earlier version. */
+/** The description is still shown if the other details are unavailable, for example from an earlier version. */
 function ignoreUnlessCancelled(error: unknown): undefined {
   if (KQueueyError.is(error) && error.code !== "CANCELLED") return undefined;
   throw error;
 }
 
-function renderDescription(description: QueueDescription, expiries: Expiries): string {
+function renderDescription(
+  description: QueueDescription,
+  expiries: Expiries,
+  status: ClusterStatus | undefined,
+): string {
   const tags = Object.entries(description.tags).map(([name, value]) => `${name}=${value}`);
   return renderPairs([
     ["queue", description.name],
@@ -62,6 +76,7 @@ function renderDescription(description: QueueDescription, expiries: Expiries): s
     ...expiredPairs(expiries),
     ...noisyPairs(description),
     ...pausedPairs(description),
+    ...groupPairs(description, status),
     ...attributePairs(description.attributes),
     ["tags", tags.length === 0 ? "none" : tags.join(", ")],
     ["created", formatTime(description.createdAtMs)],
@@ -77,6 +92,19 @@ function expiredPairs({
   return [
     ["expired", `${formatCount(expired)} since the node loaded its state`],
     ["last expired", formatTime(lastExpiredAtMs)],
+  ];
+}
+
+function groupPairs(
+  { raftGroup }: QueueDescription,
+  status: ClusterStatus | undefined,
+): readonly (readonly [string, string])[] {
+  const group = status?.groups?.find(({ id }) => id === raftGroup);
+  if (status === undefined || group === undefined || !showsGroups(status)) return [];
+  return [
+    ["raft group", `${group.id} (${describeGroup(group)})`],
+    ["leader", group.leader === undefined ? "none" : `node ${group.leader}`],
+    ["replicas", listOf("node", group.replicas)],
   ];
 }
 

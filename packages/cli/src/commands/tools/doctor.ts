@@ -10,6 +10,7 @@ import {
 } from "../../cluster/cluster-command.ts";
 import { NodeHttp } from "../../cluster/node-http.ts";
 import { type Finding, findingsToJson, SEVERITIES, worstOf } from "../../doctor/finding.ts";
+import { checkGroups } from "../../doctor/group-checks.ts";
 import { checkNode, type NodeCheck } from "../../doctor/node-check.ts";
 import { checkQueues } from "../../doctor/queue-checks.ts";
 import type { CliContext } from "../../environment.ts";
@@ -62,6 +63,7 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
   context.signal.throwIfAborted();
   const findings = [
     ...checkCluster(status, checks),
+    ...checkGroups(status),
     ...checkBackup(checks),
     ...queueFindings,
     ...checks.flatMap((check) => check.findings),

@@ -11,6 +11,7 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
+import { groupToJson } from "../../render/groups.ts";
 import { renderTop, SORT_KEYS, type TopView } from "../../render/top.ts";
 
 interface Options extends ClusterOptions {
@@ -101,8 +102,8 @@ async function fetchView(
 }
 
 function viewToJson({ status, stats }: TopView): Record<string, unknown> {
-  const { leader, ...rest } = status;
-  return { ...rest, leader: leader ?? null, ...stats };
+  const { groups, leader, ...rest } = status;
+  return { ...rest, leader: leader ?? null, groups: groups?.map(groupToJson), ...stats };
 }
 
 interface LiveOptions {

@@ -66,6 +66,8 @@ export function registerAdminService(
     drainMember: serve("drainMember"),
     transferLeadership: serve("transferLeadership"),
     upgradeCluster: serve("upgradeCluster"),
+    getPlan: serve("getPlan"),
+    changePlan: serve("changePlan"),
     listKeys: serve("listKeys"),
     getKey: serve("getKey"),
     createKey: serve("createKey"),
@@ -92,5 +94,7 @@ function handle(
   if (servedBy === "leader" && node === 0) {
     throw new KQueueyError("UNAVAILABLE", "the cluster has no leader: retry later");
   }
-  return found.handler.handle({ ...request, query: `node=${node}` });
+  const query = new URLSearchParams(request.query);
+  query.set("node", String(node));
+  return found.handler.handle({ ...request, query: query.toString() });
 }

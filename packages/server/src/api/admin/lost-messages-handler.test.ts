@@ -2,24 +2,33 @@
 import { logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { PlainRequest } from "../../http/exchange.ts";
-import { createLostHandler, type LostMessageSource } from "./lost-messages-handler.ts";
+import { createLostHandler, type LostHandlerDeps } from "./lost-messages-handler.ts";
 
 const MESSAGE = { entry: logIndex(7), offset: 30, queue: "orders", messageId: "a-uuid" };
 
 /** An offset for which the fake replica fails to persist the discard, as on a full disk. */
 const FULL = 99;
 
-function setUp() {
+/** Node 1 receives the calls and leads group 0. Every replica of every group has lost `MESSAGE`. */
+function setUp(dataGroups: readonly { id: number; leader?: number; ready: number[] }[] = []) {
   const discarded: unknown[] = [];
-  const replica: ReturnType<LostMessageSource> = {
-    isLeader: true,
-    lost: { count: 1, list: () => [MESSAGE] },
-    discardLost: (refs, done) => {
-      discarded.push(...refs);
-      done(refs.every(({ offset }) => offset !== FULL));
-    },
-  };
-  const handler = createLostHandler(() => replica);
+  const discardedBy: string[] = [];
+  const groups = [{ id: 0, leader: 1, ready: [1, 2, 3] }, ...dataGroups];
+  const depsOf = (self: number): LostHandlerDeps => ({
+    self,
+    groups: () => groups.map((group) => ({ isFounding: false, ...group })),
+    forward: (to, request) => createLostHandler(depsOf(to)).handle(request),
+    replica: (id) => ({
+      isLeader: groups.find((group) => group.id === id)?.leader === self,
+      lost: { count: 1, list: () => [MESSAGE] },
+      discardLost: (refs, done) => {
+        discarded.push(...refs);
+        discardedBy.push(`group ${id} on node ${self}`);
+        done(refs.every(({ offset }) => offset !== FULL));
+      },
+    }),
+  });
+  const handler = createLostHandler(depsOf(1));
   const call = (method: string, body = "", type = "application/json") => {
     const request: PlainRequest = {
       method,
@@ -32,7 +41,7 @@ function setUp() {
     };
     return handler.handle(request);
   };
-  return { call, discarded };
+  return { call, discarded, discardedBy };
 }
 
 test("GET /lostz lists the lost messages", async () => {
@@ -74,4 +83,28 @@ test("a cross-site form post or an unsupported method discards nothing", async (
   expect((await call("POST", payload, "text/plain")).status).toBe(415);
   expect((await call("DELETE", payload)).status).toBe(405);
   expect(discarded).toEqual([]);
+});
+
+const DATA_GROUPS = [
+  { id: 1, leader: 1, ready: [1, 2] },
+  { id: 2, leader: 3, ready: [2, 3] },
+  { id: 3, ready: [] },
+];
+
+test("GET /lostz lists the lost messages of every group, and names the groups without a leader", async () => {
+  const { body } = await setUp(DATA_GROUPS).call("GET");
+  expect(JSON.parse(String(body))).toEqual({
+    isLeader: true,
+    count: 3,
+    messages: [MESSAGE, { ...MESSAGE, group: 1 }, { ...MESSAGE, group: 2 }],
+    uncheckedGroups: [3],
+  });
+});
+
+test("POST /lostz discards a data group's message on that group's replicas and nowhere else", async () => {
+  const { call, discardedBy } = setUp(DATA_GROUPS);
+  const discard = async (group: number): Promise<number> =>
+    (await call("POST", JSON.stringify({ messages: [{ ...MESSAGE, group }] }))).status;
+  expect([await discard(2), await discard(3), await discard(4)]).toEqual([200, 503, 400]);
+  expect(discardedBy).toEqual(["group 2 on node 3", "group 2 on node 2"]);
 });

@@ -1,12 +1,17 @@
 /**
- * HTTP endpoint `/lostz` for messages whose bodies no node has any more. GET lists the lost messages that this node
- * knows of, and POST discards some of them. `kqueuey cluster lost` calls it on every node. Request bodies must be JSON,
- * which a browser does not send cross-origin without a preflight request.
+ * HTTP endpoint `/lostz` for messages whose bodies no node has any more. GET lists lost messages, and POST discards some
+ * of them. Request bodies must be JSON, which a browser does not send cross-origin without a preflight request.
+ *
+ * For group 0 a node uses its own replica, and `kqueuey cluster lost` calls every node. For a data group the node calls
+ * the group's replicas itself. Those requests name the group in the query, and are never passed on again.
  */
-import { logIndex } from "@kqueuey/base";
+import { type GroupId, groupId, logIndex, type NodeId, nodeId } from "@kqueuey/base";
+import type { GroupSummary } from "@kqueuey/contract";
 import type { Replica } from "@kqueuey/replica";
+import * as z from "zod";
+import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { PlainHandler, PlainRequest, PlainResponse } from "../../http/exchange.ts";
-import { isJson, isJsonRecord, json, parseJson } from "../../http/json.ts";
+import { isJson, json, parseJson } from "../../http/json.ts";
 
 /** The maximum number of messages that one response lists or one request discards. */
 const MESSAGES_MAX = 1_000;
@@ -15,71 +20,147 @@ const MESSAGES_MAX = 1_000;
  * refer to another message after a restart.
  */
 const OFFSET_MAX = 0xffff_ffff;
+/** The number of groups that are asked at once, which stays below the relay's limit. */
+const GROUPS_AT_ONCE = 8;
 
-type LostRefs = Parameters<Replica["discardLost"]>[0];
+const groupSchema = z.number().int().min(0).max(65_535);
+const refSchema = z.object({
+  entry: z.number().int().min(0),
+  offset: z.number().int().min(0).max(OFFSET_MAX),
+  group: groupSchema.default(0),
+});
+const discardSchema = z.object({ messages: z.array(refSchema).min(1).max(MESSAGES_MAX) });
+const listSchema = z.object({
+  isLeader: z.literal(true),
+  count: z.number(),
+  messages: z.array(refSchema.extend({ queue: z.string(), messageId: z.string() })),
+});
 
-/** Returns this node's replica, or undefined while the replica is still opening. */
-export type LostMessageSource = () =>
-  | Pick<Replica, "isLeader" | "lost" | "discardLost">
-  | undefined;
+type Ref = z.infer<typeof refSchema>;
+type Group = Pick<GroupSummary, "id" | "leader" | "ready" | "isFounding">;
+
+/** Dependencies of the `/lostz` handler. */
+export interface LostHandlerDeps {
+  /** This node's id. */
+  readonly self: number;
+  /** Returns this node's replica, or undefined if it has none or is still opening it. */
+  replica(group: GroupId): Pick<Replica, "isLeader" | "lost" | "discardLost"> | undefined;
+  groups(): readonly Group[];
+  /** Returns another node's response, or undefined if that node is unreachable. */
+  forward(to: NodeId, request: PlainRequest): Promise<PlainResponse | undefined>;
+}
 
 /** Creates the handler for `/lostz`. */
-export function createLostHandler(getReplica: LostMessageSource): PlainHandler {
-  return {
-    async handle(request) {
-      const replica = getReplica();
-      if (replica === undefined)
-        return json(503, { message: "this node is starting: retry later" });
-      if (request.method === "GET") return list(replica);
-      if (request.method === "POST") return discard(replica, request);
-      const rejection = json(405, {
-        message: `/lostz supports GET and POST, not ${request.method}`,
-      });
-      return { ...rejection, headers: { ...rejection.headers, allow: "GET, POST" } };
-    },
-  };
+export function createLostHandler(deps: LostHandlerDeps): PlainHandler {
+  return { handle: (request) => handle(deps, request) };
 }
 
-function list({ isLeader, lost }: Pick<Replica, "isLeader" | "lost">): PlainResponse {
-  return json(200, { isLeader, count: lost.count, messages: lost.list(MESSAGES_MAX) });
-}
-
-async function discard(
-  replica: Pick<Replica, "discardLost">,
-  request: PlainRequest,
-): Promise<PlainResponse> {
+async function handle(deps: LostHandlerDeps, request: PlainRequest): Promise<PlainResponse> {
+  const named = new URLSearchParams(request.query).get("group");
+  const parsed = groupSchema.safeParse(Number(named));
+  if (!parsed.success) return json(400, { message: "group must be the id of a Raft group" });
+  const group = groupId(parsed.data);
+  const replica = deps.replica(group);
+  if (replica === undefined) {
+    const why = group === CATALOGUE ? "is starting" : `has no replica of group ${group}`;
+    return json(503, { message: `this node ${why}: retry later` });
+  }
+  if (request.method === "GET") {
+    const { isLeader, lost } = replica;
+    const own = { isLeader, count: lost.count, messages: lost.list(MESSAGES_MAX) };
+    return json(200, named === null ? await withDataGroups(deps, request, own) : own);
+  }
+  if (request.method !== "POST") {
+    const rejection = json(405, { message: `/lostz supports GET and POST, not ${request.method}` });
+    return { ...rejection, headers: { ...rejection.headers, allow: "GET, POST" } };
+  }
   if (!isJson(request)) {
     return json(415, { message: "/lostz requires Content-Type application/json" });
   }
-  const refs = readRefs(request.body);
+  const refs = discardSchema.safeParse(parseJson(request.body)).data?.messages;
   if (refs === undefined) {
     const form = '{"messages":[{"entry":1,"offset":0}]}';
     return json(400, { message: `expected ${form} with 1 to ${MESSAGES_MAX} messages` });
   }
-  const isPersisted = await new Promise<boolean>((resolve) => replica.discardLost(refs, resolve));
+  const own = refs.filter((ref) => ref.group === group);
+  const failure =
+    (named === null ? await discardInDataGroups(deps, request, refs) : undefined) ??
+    (await discardHere(replica, own));
+  const discarded = named === null ? refs.length : own.length;
   // `givenUp` is the deprecated name of `discarded`.
-  if (isPersisted) return json(200, { discarded: refs.length, givenUp: refs.length });
+  return failure ?? json(200, { discarded, givenUp: discarded });
+}
+
+/** Adds to group 0's list what the leader of each data group has found. */
+async function withDataGroups(
+  deps: LostHandlerDeps,
+  request: PlainRequest,
+  own: { readonly count: number; readonly messages: readonly object[] },
+): Promise<object> {
+  const groups = deps.groups().filter(({ id, isFounding }) => id !== CATALOGUE && !isFounding);
+  const messages = [...own.messages];
+  const uncheckedGroups: number[] = [];
+  let { count } = own;
+  for (let at = 0; at < groups.length; at += GROUPS_AT_ONCE) {
+    const some = groups.slice(at, at + GROUPS_AT_ONCE);
+    const responses = await Promise.all(
+      some.map(({ id, leader }) => callReplica(deps, request, { group: id, node: leader })),
+    );
+    for (const [index, { id: group }] of some.entries()) {
+      const list = listSchema.safeParse(parseJson(Buffer.from(responses[index]?.body ?? ""))).data;
+      if (list === undefined) uncheckedGroups.push(group);
+      count += list?.count ?? 0;
+      const listed = list?.messages.slice(0, MESSAGES_MAX - messages.length) ?? [];
+      messages.push(...listed.map((message) => ({ ...message, group })));
+    }
+  }
+  return { ...own, count, messages, ...(uncheckedGroups.length === 0 ? {} : { uncheckedGroups }) };
+}
+
+/** Passes a discard on to the replicas of the data groups that it names. Returns the response if it fails. */
+async function discardInDataGroups(
+  deps: LostHandlerDeps,
+  request: PlainRequest,
+  refs: readonly Ref[],
+): Promise<PlainResponse | undefined> {
+  const named = new Set(refs.map(({ group }) => group).filter((group) => group !== CATALOGUE));
+  if (named.size === 0) return undefined;
+  const groups = deps.groups().filter(({ id }) => named.has(id));
+  const unknown = [...named].find((group) => !groups.some(({ id }) => id === group));
+  if (unknown !== undefined) return json(400, { message: `the cluster has no group ${unknown}` });
+  for (const { id: group, leader, ready } of groups) {
+    const response = await callReplica(deps, request, { group, node: leader });
+    if (response === undefined) {
+      return json(503, { message: `group ${group} has no reachable leader: retry later` });
+    }
+    if (response.status !== 200) return response;
+    // A follower may become the next leader. If it misses the discard, it then lists the messages again.
+    const followers = ready.filter((node) => node !== leader);
+    await Promise.all(followers.map((node) => callReplica(deps, request, { group, node })));
+  }
+  return undefined;
+}
+
+async function callReplica(
+  deps: LostHandlerDeps,
+  request: PlainRequest,
+  { group, node }: { readonly group: number; readonly node: number | undefined },
+): Promise<PlainResponse | undefined> {
+  if (node === undefined) return undefined;
+  const narrowed = { ...request, query: `group=${group}` };
+  return node === deps.self ? handle(deps, narrowed) : deps.forward(nodeId(node), narrowed);
+}
+
+/** Returns the response if the discard could not be persisted. */
+async function discardHere(
+  replica: Pick<Replica, "discardLost">,
+  refs: readonly Ref[],
+): Promise<PlainResponse | undefined> {
+  if (refs.length === 0) return undefined;
+  const bodies = refs.map(({ entry, offset }) => ({ entry: logIndex(entry), offset }));
+  if (await new Promise<boolean>((resolve) => replica.discardLost(bodies, resolve)))
+    return undefined;
   const message =
     "the list of discarded messages could not be written to disk, so the discard lasts only until this node restarts: check the node's disk and repeat the request";
   return json(507, { message });
-}
-
-function readRefs(body: Uint8Array): LostRefs | undefined {
-  const parsed = parseJson(body);
-  const messages = isJsonRecord(parsed) ? parsed["messages"] : undefined;
-  if (!Array.isArray(messages) || messages.length < 1 || messages.length > MESSAGES_MAX) {
-    return undefined;
-  }
-  const refs: { entry: ReturnType<typeof logIndex>; offset: number }[] = [];
-  for (const each of messages) {
-    const entry = isJsonRecord(each) ? each["entry"] : undefined;
-    const offset = isJsonRecord(each) ? each["offset"] : undefined;
-    if (!isCount(entry) || !isCount(offset) || offset > OFFSET_MAX) return undefined;
-    refs.push({ entry: logIndex(entry), offset });
-  }
-  return refs;
-}
-
-function isCount(value: unknown): value is number {
-  return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
 }

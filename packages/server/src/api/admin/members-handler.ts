@@ -1,7 +1,7 @@
 /**
  * HTTP endpoints for cluster membership, used by `kqueuey cluster`. `/members` lists the nodes (GET) and changes them
- * (POST). `/join` admits a new node that presents a join token. Only the leader serves these requests; other nodes
- * respond with the leader's URL.
+ * (POST), and does the same for the plan of replica moves. `/join` admits a new node that presents a join token. Only
+ * the leader serves these requests; other nodes respond with the leader's URL.
  */
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import * as z from "zod";
@@ -10,6 +10,7 @@ import type { PlainHandler, PlainRequest } from "../../http/exchange.ts";
 import { isJson, json, parseJson } from "../../http/json.ts";
 import type { Members } from "../../members/members.ts";
 import { nodeSecuritySchema } from "../../members/node-security.ts";
+import { changePlan, type Planner, viewPlan } from "./plan.ts";
 
 const MINUTE_MS = 60_000;
 const INVITATION_MS = 60 * MINUTE_MS;
@@ -27,6 +28,11 @@ const membershipRequestSchema = z.discriminatedUnion("action", [
   z.object({ action: z.literal("upgrade") }),
   z.object({ action: z.literal("transfer"), node }),
   z.object({ action: z.literal("drain"), node, undo: z.boolean().default(false) }),
+  z.object({
+    action: z.literal("plan"),
+    stopped: z.boolean().optional(),
+    replicas: z.literal([3, 5]).optional(),
+  }),
 ]);
 
 const joinRequestSchema = z.object({
@@ -39,6 +45,7 @@ const joinRequestSchema = z.object({
 /** Dependencies of the membership handlers. */
 export interface MembersHandlerDeps {
   readonly members: Members;
+  readonly planner: Planner;
   /** The leader's client URL, or undefined while there is no leader. */
   leaderUrl(): string | undefined;
 }
@@ -46,8 +53,9 @@ export interface MembersHandlerDeps {
 /** Creates the handler for `/members`. */
 export function createMembersHandler(deps: MembersHandlerDeps): PlainHandler {
   return handlerOf(deps, async (request) => {
-    const { members } = deps;
+    const { members, planner } = deps;
     if (request.method === "GET") {
+      if (new URLSearchParams(request.query).get("view") === "plan") return viewPlan(planner);
       return {
         nodes: members.list(),
         invitations: members.invitations(),
@@ -68,6 +76,8 @@ export function createMembersHandler(deps: MembersHandlerDeps): PlainHandler {
         return command.dryRun ? members.planRemoval(command.node) : members.remove(command.node);
       case "upgrade":
         return members.upgrade();
+      case "plan":
+        return changePlan(planner, command);
       case "transfer":
         await members.transfer(command.node);
         return {};

@@ -291,6 +291,7 @@ export function toDescribeQueueResponse(
     delayed,
     noisyGroups,
     availableQuiet,
+    raftGroup: description.raftGroup ?? 0,
     createdAtMs: BigInt(description.createdAtMs),
     modifiedAtMs: BigInt(description.modifiedAtMs),
     ...(pausedAtMs === undefined ? {} : { pausedAtMs: BigInt(pausedAtMs) }),
@@ -325,6 +326,15 @@ export function toStatusResponse(
       ? {}
       : { lastBackup: { ...lastBackup, madeAtMs: BigInt(lastBackup.madeAtMs) } }),
     pausedQueues: [...pausedQueues],
+    failuresTolerated: status.failuresTolerated,
+    groups: status.groups.map(({ leader: groupLeader, ...group }) => ({
+      ...group,
+      ...(groupLeader === undefined ? {} : { leader: groupLeader }),
+      replicas: [...group.replicas],
+      ready: [...group.ready],
+      joining: [...group.joining],
+      leaving: [...group.leaving],
+    })),
     term: BigInt(term),
     ...(leader === undefined ? {} : { leader }),
     nodes: nodes.map(({ diskFreeBytes, diskBytes, certificateEndsAtMs, ...node }) => ({

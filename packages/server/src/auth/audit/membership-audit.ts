@@ -58,12 +58,22 @@ export function auditJoins(handler: PlainHandler, { audit }: Auditor): PlainHand
 
 /** Describes a request, as in "invite node 4 to replace node 3". It copies only short words and numbers. */
 function describeChange(body: Uint8Array, response: PlainResponse): string | undefined {
-  const { action, dryRun, node = nodeIdIn(response), replaces, undo } = recordOf(body);
+  const {
+    action,
+    dryRun,
+    node = nodeIdIn(response),
+    replaces,
+    replicas,
+    stopped,
+    undo,
+  } = recordOf(body);
   if (typeof action !== "string" || !/^[a-z]{1,20}$/.test(action)) return undefined;
   return [
     action,
     ...(typeof node === "number" ? [`node ${node}`] : []),
     ...(typeof replaces === "number" ? [`to replace node ${replaces}`] : []),
+    ...(typeof stopped === "boolean" ? [stopped ? "(stop)" : "(resume)"] : []),
+    ...(typeof replicas === "number" ? [`with ${replicas} replicas`] : []),
     ...(undo === true ? ["(undo)"] : []),
     ...(dryRun === true ? ["(dry run)"] : []),
   ].join(" ");

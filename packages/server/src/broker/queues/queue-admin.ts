@@ -147,7 +147,10 @@ export class QueueAdmin {
     return this.#calls.onQueue(context, name, async (location) => {
       const view = await this.#calls.directory.viewAtLeader(location, context.signal);
       if (view === undefined) throw queueNotFound(name);
-      return this.#description(view, context.signal);
+      const description = await this.#description(view, context.signal);
+      return location.group === CATALOGUE
+        ? description
+        : { raftGroup: location.group, ...description };
     });
   }
 

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/cluster.proto.
  */
 export const file_kqueuey_v1_cluster: GenFile = /*@__PURE__*/
-  fileDesc("ChhrcXVldWV5L3YxL2NsdXN0ZXIucHJvdG8SCmtxdWV1ZXkudjEiDwoNU3RhdHVzUmVxdWVzdCKBAgoOU3RhdHVzUmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoCRITCgZsZWFkZXIYAiABKA1IAIgBARIMCgR0ZXJtGAMgASgEEiUKBW5vZGVzGAQgAygLMhYua3F1ZXVleS52MS5Ob2RlU3RhdHVzEhUKDXBhdXNlZF9xdWV1ZXMYBSADKAkSDQoFbGV2ZWwYBiABKA0SLAoLbGFzdF9iYWNrdXAYByABKAsyEi5rcXVldWV5LnYxLkJhY2t1cEgBiAEBEhUKCGlkZW50aXR5GAggASgJSAKIAQFCCQoHX2xlYWRlckIOCgxfbGFzdF9iYWNrdXBCCwoJX2lkZW50aXR5IisKBkJhY2t1cBINCgVwbGFjZRgBIAEoCRISCgptYWRlX2F0X21zGAIgASgEIsUCCgpOb2RlU3RhdHVzEgoKAmlkGAEgASgNEgwKBHJvbGUYAiABKAkSEgoKY2xpZW50X3VybBgDIAEoCRIUCgxwZWVyX2FkZHJlc3MYBCABKAkSFQoNYXBwbGllZF9pbmRleBgFIAEoBBIPCgdoZWFsdGh5GAYgASgIEhIKCmNvbmRpdGlvbnMYByADKAkSDwoHdmVyc2lvbhgIIAEoCRIcCg9kaXNrX2ZyZWVfYnl0ZXMYCSABKARIAIgBARIXCgpkaXNrX2J5dGVzGAogASgESAGIAQESIwoWY2VydGlmaWNhdGVfZW5kc19hdF9tcxgLIAEoBEgCiAEBEgwKBHpvbmUYDCABKAlCEgoQX2Rpc2tfZnJlZV9ieXRlc0INCgtfZGlza19ieXRlc0IZChdfY2VydGlmaWNhdGVfZW5kc19hdF9tczKZAQoOQ2x1c3RlclNlcnZpY2USPwoGU3RhdHVzEhkua3F1ZXVleS52MS5TdGF0dXNSZXF1ZXN0Ghoua3F1ZXVleS52MS5TdGF0dXNSZXNwb25zZRJGCgtXYXRjaFN0YXR1cxIZLmtxdWV1ZXkudjEuU3RhdHVzUmVxdWVzdBoaLmtxdWV1ZXkudjEuU3RhdHVzUmVzcG9uc2UwAWIGcHJvdG8z");
+  fileDesc("ChhrcXVldWV5L3YxL2NsdXN0ZXIucHJvdG8SCmtxdWV1ZXkudjEiDwoNU3RhdHVzUmVxdWVzdCLiAgoOU3RhdHVzUmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoCRITCgZsZWFkZXIYAiABKA1IAIgBARIMCgR0ZXJtGAMgASgEEiUKBW5vZGVzGAQgAygLMhYua3F1ZXVleS52MS5Ob2RlU3RhdHVzEhUKDXBhdXNlZF9xdWV1ZXMYBSADKAkSDQoFbGV2ZWwYBiABKA0SLAoLbGFzdF9iYWNrdXAYByABKAsyEi5rcXVldWV5LnYxLkJhY2t1cEgBiAEBEhUKCGlkZW50aXR5GAggASgJSAKIAQESHwoSZmFpbHVyZXNfdG9sZXJhdGVkGAkgASgNSAOIAQESJwoGZ3JvdXBzGAogAygLMhcua3F1ZXVleS52MS5Hcm91cFN0YXR1c0IJCgdfbGVhZGVyQg4KDF9sYXN0X2JhY2t1cEILCglfaWRlbnRpdHlCFQoTX2ZhaWx1cmVzX3RvbGVyYXRlZCLaAQoLR3JvdXBTdGF0dXMSCgoCaWQYASABKA0SEwoGbGVhZGVyGAIgASgNSACIAQESEAoIcmVwbGljYXMYAyADKA0SDQoFcmVhZHkYBCADKA0SDwoHam9pbmluZxgFIAMoDRIPCgdsZWF2aW5nGAYgAygNEhcKD3JlcGxpY2FzX3dhbnRlZBgHIAEoDRISCgpoYXNfcXVvcnVtGAggASgIEhoKEmZhaWx1cmVzX3RvbGVyYXRlZBgJIAEoDRITCgtpc19mb3VuZGluZxgKIAEoCEIJCgdfbGVhZGVyIisKBkJhY2t1cBINCgVwbGFjZRgBIAEoCRISCgptYWRlX2F0X21zGAIgASgEIsUCCgpOb2RlU3RhdHVzEgoKAmlkGAEgASgNEgwKBHJvbGUYAiABKAkSEgoKY2xpZW50X3VybBgDIAEoCRIUCgxwZWVyX2FkZHJlc3MYBCABKAkSFQoNYXBwbGllZF9pbmRleBgFIAEoBBIPCgdoZWFsdGh5GAYgASgIEhIKCmNvbmRpdGlvbnMYByADKAkSDwoHdmVyc2lvbhgIIAEoCRIcCg9kaXNrX2ZyZWVfYnl0ZXMYCSABKARIAIgBARIXCgpkaXNrX2J5dGVzGAogASgESAGIAQESIwoWY2VydGlmaWNhdGVfZW5kc19hdF9tcxgLIAEoBEgCiAEBEgwKBHpvbmUYDCABKAlCEgoQX2Rpc2tfZnJlZV9ieXRlc0INCgtfZGlza19ieXRlc0IZChdfY2VydGlmaWNhdGVfZW5kc19hdF9tczKZAQoOQ2x1c3RlclNlcnZpY2USPwoGU3RhdHVzEhkua3F1ZXVleS52MS5TdGF0dXNSZXF1ZXN0Ghoua3F1ZXVleS52MS5TdGF0dXNSZXNwb25zZRJGCgtXYXRjaFN0YXR1cxIZLmtxdWV1ZXkudjEuU3RhdHVzUmVxdWVzdBoaLmtxdWV1ZXkudjEuU3RhdHVzUmVzcG9uc2UwAWIGcHJvdG8z");
 
 /**
  * @generated from message kqueuey.v1.StatusRequest
@@ -78,6 +78,20 @@ export type StatusResponse = Message<"kqueuey.v1.StatusResponse"> & {
    * @generated from field: optional string identity = 8;
    */
   identity?: string | undefined;
+
+  /**
+   * How many more nodes may fail now, whichever they are, without making any queue unavailable.
+   *
+   * @generated from field: optional uint32 failures_tolerated = 9;
+   */
+  failuresTolerated?: number | undefined;
+
+  /**
+   * The Raft groups, ordered by id. Below feature level 3 there is only group 0, which holds every queue.
+   *
+   * @generated from field: repeated kqueuey.v1.GroupStatus groups = 10;
+   */
+  groups: GroupStatus[];
 };
 
 /**
@@ -86,6 +100,88 @@ export type StatusResponse = Message<"kqueuey.v1.StatusResponse"> & {
  */
 export const StatusResponseSchema: GenMessage<StatusResponse> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_cluster, 1);
+
+/**
+ * One Raft group. The lists hold node ids in ascending order.
+ *
+ * @generated from message kqueuey.v1.GroupStatus
+ */
+export type GroupStatus = Message<"kqueuey.v1.GroupStatus"> & {
+  /**
+   * @generated from field: uint32 id = 1;
+   */
+  id: number;
+
+  /**
+   * Absent while the group has no leader.
+   *
+   * @generated from field: optional uint32 leader = 2;
+   */
+  leader?: number | undefined;
+
+  /**
+   * The nodes that have a replica, including those in `joining` and `leaving`.
+   *
+   * @generated from field: repeated uint32 replicas = 3;
+   */
+  replicas: number[];
+
+  /**
+   * The voters that count toward the quorum now.
+   *
+   * @generated from field: repeated uint32 ready = 4;
+   */
+  ready: number[];
+
+  /**
+   * The nodes to which the group is being copied.
+   *
+   * @generated from field: repeated uint32 joining = 5;
+   */
+  joining: number[];
+
+  /**
+   * The nodes whose replicas are removed once the copies are complete.
+   *
+   * @generated from field: repeated uint32 leaving = 6;
+   */
+  leaving: number[];
+
+  /**
+   * The number of voters that the group should have.
+   *
+   * @generated from field: uint32 replicas_wanted = 7;
+   */
+  replicasWanted: number;
+
+  /**
+   * Whether enough voters are reachable to elect a leader.
+   *
+   * @generated from field: bool has_quorum = 8;
+   */
+  hasQuorum: boolean;
+
+  /**
+   * How many of the nodes in `ready` may fail without stopping the group.
+   *
+   * @generated from field: uint32 failures_tolerated = 9;
+   */
+  failuresTolerated: number;
+
+  /**
+   * True while the group is being created. It has no queues yet.
+   *
+   * @generated from field: bool is_founding = 10;
+   */
+  isFounding: boolean;
+};
+
+/**
+ * Describes the message kqueuey.v1.GroupStatus.
+ * Use `create(GroupStatusSchema)` to create a new message.
+ */
+export const GroupStatusSchema: GenMessage<GroupStatus> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_cluster, 2);
 
 /**
  * @generated from message kqueuey.v1.Backup
@@ -111,7 +207,7 @@ export type Backup = Message<"kqueuey.v1.Backup"> & {
  * Use `create(BackupSchema)` to create a new message.
  */
 export const BackupSchema: GenMessage<Backup> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_cluster, 2);
+  messageDesc(file_kqueuey_v1_cluster, 3);
 
 /**
  * @generated from message kqueuey.v1.NodeStatus
@@ -195,7 +291,7 @@ export type NodeStatus = Message<"kqueuey.v1.NodeStatus"> & {
  * Use `create(NodeStatusSchema)` to create a new message.
  */
 export const NodeStatusSchema: GenMessage<NodeStatus> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_cluster, 3);
+  messageDesc(file_kqueuey_v1_cluster, 4);
 
 /**
  * Reports the state of the cluster.

@@ -1,0 +1,43 @@
+/** Tests the requests and the output of `kqueuey cluster plan`. */
+import { text } from "node:stream/consumers";
+import { expect, onTestFinished, test } from "vitest";
+import { setUp } from "../../testing/command-line.ts";
+import { startAdminNode } from "../../testing/http-node.ts";
+
+/** Runs the command against a node that responds with `plan`. Also returns the node's requests. */
+async function run(plan: object, ...args: string[]) {
+  const requests: string[] = [];
+  const { url, close } = await startAdminNode((request, response) => {
+    void text(request).then((body) => {
+      requests.push(`${request.url?.split("/").at(-1)} ${body}`);
+      response.end(JSON.stringify(plan));
+    });
+  }, 1);
+  onTestFinished(close);
+  const t = setUp({ env: { KQUEUEY_ENDPOINT: url } });
+  return { ...(await t.run("cluster", "plan", ...args)), requests };
+}
+
+test("without data groups, cluster plan says that every node holds every queue", async () => {
+  const { code, out } = await run({});
+  expect([code, out]).toEqual([0, expect.stringContaining("every node holds every queue")]);
+});
+
+test("cluster plan lists the steps in progress before those that follow", async () => {
+  const [running, next] = ["first", "second"].map((description) => [{ description }]);
+  const { out, requests } = await run({ hasGroups: true, replicas: 3, running, next });
+  expect(requests).toEqual(["GetPlan {}"]);
+  expect(out).toBe(
+    "replication factor 3; the planner is running\n\nin progress:\n  first\n\nnext:\n  second\n",
+  );
+});
+
+test.each([
+  [["--stop"], ['ChangePlan {"stopped":true}']],
+  [["--resume", "--replicas", "5"], ['ChangePlan {"stopped":false,"replicas":5}']],
+  [["--replicas", "4"], []],
+  [["--stop", "--resume"], []],
+])("cluster plan %j sends %j", async (args, expected) => {
+  const { code, requests } = await run({ hasGroups: true }, ...args);
+  expect([code, requests]).toEqual([expected.length === 0 ? 2 : 0, expected]);
+});

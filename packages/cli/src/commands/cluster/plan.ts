@@ -1,0 +1,66 @@
+/** `kqueuey cluster plan`: shows the replica moves in progress and those that follow, and stops or resumes them. */
+import type { PlacementPlan, PlacementStep } from "@kqueuey/client";
+import { type Command, Option } from "commander";
+import { adminFor } from "../../cluster/admin-command.ts";
+import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+import { escapeControls } from "../../render/table.ts";
+
+interface PlanOptions extends ClusterOptions {
+  readonly stop?: boolean;
+  readonly resume?: boolean;
+  readonly replicas?: string;
+}
+
+/** Registers `kqueuey cluster plan`. It is hidden while feature level 3 is unreleased. */
+export function addClusterPlan(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("plan", { hidden: true })
+    .summary("show, stop or resume the moves of replicas between nodes")
+    .description(
+      "The cluster restores missing replicas, spreads them over zones, and evens out replicas and " +
+        "leaders by itself. This command shows the steps in progress and those that follow.",
+    )
+    .addOption(
+      new Option("--stop", "start no more moves; those in progress finish").conflicts("resume"),
+    )
+    .option("--resume", "undo --stop")
+    .addOption(
+      new Option("--replicas <count>", "set the number of nodes that store each queue").choices([
+        "3",
+        "5",
+      ]),
+    );
+  addClusterOptions(command, [
+    "kqueuey cluster plan",
+    "kqueuey cluster plan --stop",
+    "kqueuey cluster plan --replicas 5",
+  ]).action((options: PlanOptions) => clusterPlan(context, options));
+}
+
+async function clusterPlan(context: CliContext, options: PlanOptions): Promise<void> {
+  const admin = adminFor(context, options);
+  const { signal } = context;
+  const stopped = options.resume === true ? false : options.stop;
+  const replicas = options.replicas === undefined ? undefined : Number(options.replicas);
+  const plan =
+    stopped === undefined && replicas === undefined
+      ? await admin.getPlan({ signal })
+      : await admin.changePlan({ stopped, replicas, signal });
+  print(context, options, { json: plan, text: renderPlan(plan) });
+}
+
+function renderPlan({ hasGroups, replicas, stopped, running, next }: PlacementPlan): string {
+  if (!hasGroups) return "every node holds every queue, so there are no replicas to move\n";
+  const state = stopped
+    ? "the planner is stopped and restores no replicas: run kqueuey cluster plan --resume"
+    : "the planner is running";
+  const steps =
+    renderSteps("in progress", running) + renderSteps(stopped ? "after --resume" : "next", next);
+  return `replication factor ${replicas}; ${state}\n${steps || "\nno steps are planned\n"}`;
+}
+
+function renderSteps(title: string, steps: readonly PlacementStep[]): string {
+  if (steps.length === 0) return "";
+  return `\n${title}:\n${steps.map(({ description }) => `  ${escapeControls(description)}\n`).join("")}`;
+}

@@ -1,0 +1,23 @@
+/** Tests reading and changing the plan of replica moves on real engines. */
+import { expect, test } from "vitest";
+import { MemoryCluster } from "../../testing/memory-cluster.ts";
+import { changePlan, viewPlan } from "./plan.ts";
+
+test("a cluster without data groups has no plan, and rejects a change", async () => {
+  const { engine } = new MemoryCluster().leader;
+  expect(viewPlan(engine)).toEqual({ hasGroups: false });
+  await expect(changePlan(engine, { stopped: true })).rejects.toThrow("holds every queue");
+});
+
+test("a stopped planner lists the steps that a new replication factor needs", async () => {
+  const { engine } = new MemoryCluster({ nodes: 5, groups: true }).leader;
+  expect(await changePlan(engine, { stopped: true })).toMatchObject({ stopped: true });
+  const replicas = engine.layout?.replicas === 5 ? 3 : 5;
+  const description = expect.stringMatching(/replica of group \d+ (on|from) node \d+, to /);
+  expect(await changePlan(engine, { replicas })).toMatchObject({
+    stopped: true,
+    replicas,
+    running: [],
+    next: expect.arrayContaining([expect.objectContaining({ kind: "move", description })]),
+  });
+});

@@ -1,0 +1,73 @@
+/** Reads and changes the plan of replica moves for `/members`. The result has the form of `PlanResponse`. */
+import { KQueueyError } from "@kqueuey/contract";
+import type { NodeEngine, PlanStep } from "@kqueuey/replica";
+
+/** The part of the engine that plans replica moves. */
+export type Planner = Pick<NodeEngine, "plan" | "configurePlanner">;
+
+/** A change of the planner's settings. An omitted one keeps its value. */
+export interface PlanChange {
+  readonly stopped?: boolean | undefined;
+  readonly replicas?: number | undefined;
+}
+
+const REASONS: Readonly<Record<NonNullable<PlanStep["reason"]>, string>> = {
+  restore: "to restore a missing replica",
+  "remove-node": "because the node is being removed",
+  cancel: "because the node cannot receive its copy",
+  shrink: "to match the replication factor",
+  zones: "to spread the group over zones",
+  balance: "to even out the replicas",
+};
+
+/** Returns the planner's settings and steps. */
+export function viewPlan(planner: Planner): object {
+  const plan = planner.plan();
+  if (plan === undefined) return { hasGroups: false };
+  const { replicas, isStopped: stopped, running, next } = plan;
+  return {
+    hasGroups: true,
+    replicas,
+    stopped,
+    running: running.map(viewStep),
+    next: next.map(viewStep),
+  };
+}
+
+/** Commits the change and returns the plan that results from it. */
+export async function changePlan(planner: Planner, change: PlanChange): Promise<object> {
+  if (planner.plan() === undefined) {
+    const why = "every node holds every queue in this cluster, so it has no plan to change";
+    throw new KQueueyError("INVALID_ARGUMENT", why);
+  }
+  await new Promise<void>((resolve, reject) => {
+    planner.configurePlanner({ isStopped: change.stopped, replicas: change.replicas }, (failed) => {
+      if (failed === undefined) resolve();
+      else reject(new KQueueyError(failed.code, failed.message));
+    });
+  });
+  return viewPlan(planner);
+}
+
+function viewStep(step: PlanStep): object {
+  const { kind, group, from, to, reason } = step;
+  const why = reason === undefined ? "" : `, ${REASONS[reason]}`;
+  return { kind, group, from, to, description: describeStep(step) + why };
+}
+
+function describeStep({ kind, group, from, to }: PlanStep): string {
+  switch (kind) {
+    case "found":
+      return `create group ${group} on node ${to}`;
+    case "move":
+      if (from === undefined) return `add a replica of group ${group} on node ${to}`;
+      if (to === undefined) return `remove the replica of group ${group} from node ${from}`;
+      return `move a replica of group ${group} from node ${from} to node ${to}`;
+    case "prefer":
+      return `make node ${to} the leader of group ${group}`;
+    case "promote":
+      return `make node ${to} a voter of group ${group}`;
+    case "demote":
+      return `make node ${from} a non-voting member of group ${group}`;
+  }
+}
