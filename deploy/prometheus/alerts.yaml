@@ -10,6 +10,29 @@ groups:
         annotations:
           summary: The cluster has no leader, so sends and receives fail.
           description: The quorum is lost because nodes are down or partitioned. Start them, and check the network between them.
+      # The three alerts about groups apply only to a cluster that has data groups.
+      - alert: KQueueyGroupWithoutLeader
+        expr: max by (job, cluster, namespace, service, group) (kqueuey_group_has_leader) == 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: Group {{ $labels.group }} has no leader, so sends to and receives from its queues fail.
+          description: "`kqueuey cluster status` lists the group's nodes. Start those that are down, and check the network between them."
+      - alert: KQueueyGroupLacksReplicas
+        # The replicas of a node that stays down are replaced after ten minutes.
+        expr: max by (job, cluster, namespace, service, group) (kqueuey_group_replicas_wanted - kqueuey_group_replicas_ready) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Group {{ $labels.group }} has {{ $value }} fewer working replicas than it should.
+          description: "The cluster tolerates fewer failures. Start the nodes that are down, or add a node. `kqueuey cluster plan` shows whether replicas are being restored."
+      - alert: KQueueyGroupMoveStuck
+        expr: max by (job, cluster, namespace, service, group) (kqueuey_group_moving) == 1
+        for: 20m
+        labels: { severity: warning }
+        annotations:
+          summary: A replica of group {{ $labels.group }} has been moving for 20 minutes.
+          description: "`kqueuey cluster plan` shows the move. Check the disk and the network of the receiving node. Raise the duration if copying a backlog takes this long."
       - alert: KQueueyClusterDown
         expr: max by (job, cluster, namespace, service) (up{job="kqueuey"}) == 0
         for: 1m

@@ -101,11 +101,7 @@ class ServerNode implements RunningServer {
   readonly #callLog: CallLog;
   readonly #version: string;
   readonly #syncTimes = new Histogram();
-  readonly #commits = new CommitTimes({
-    isLeader: () => this.#engine.replica(CATALOGUE)?.isLeader === true,
-    lastIndex: () => this.#engine.replica(CATALOGUE)?.raft.lastIndex ?? 0,
-    appliedIndex: () => this.#engine.replica(CATALOGUE)?.machine.appliedIndex ?? 0,
-  });
+  readonly #commits = new CommitTimes();
   readonly #conditions: Conditions;
   readonly #access: NodeAccess;
   readonly #encryption: NodeTls;
@@ -205,7 +201,7 @@ class ServerNode implements RunningServer {
     this.#driver.start({
       run: (now, wall) => {
         this.#engine.run(now, wall);
-        this.#commits.sample(now);
+        this.#commits.sample(this.#engine.replicas(), now);
       },
     });
     this.#engine.open(nodeClock.monotonicMs(), nodeClock.nowMs());

@@ -25,6 +25,13 @@ const LEADER = { ...FOLLOWER, kqueuey_leader: "1x30" };
 const DOWN = { up: "1x5 0x25", kqueuey_leader: "0x5 stale" };
 const GONE = { up: "1x5 stale", kqueuey_leader: "0x5 stale" };
 const OLD_MESSAGE = { 'kqueuey_queue_oldest_seconds queue="q"': "4000x30" };
+const GROUP = {
+  'kqueuey_group_leader group="1"': "1x30",
+  'kqueuey_group_has_leader group="1"': "1x30",
+  'kqueuey_group_replicas_wanted group="1"': "3x30",
+  'kqueuey_group_replicas_ready group="1"': "3x30",
+  'kqueuey_group_moving group="1"': "0x30",
+};
 const AVAILABLE = 'kqueuey_queue_messages queue="q",state="available"';
 
 /** Returns the series of a cluster whose targets have the label `label` with the value `id`. */
@@ -64,6 +71,23 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     "an expired message",
     [{ ...LEADER, kqueuey_messages_expired_total: "0x10 1x20" }],
     ["KQueueyMessagesExpired"],
+  ],
+  ["a healthy data group", [{ ...LEADER, ...GROUP }], []],
+  [
+    "a data group without a leader",
+    [{ ...LEADER, ...GROUP, 'kqueuey_group_has_leader group="1"': "1x20 0x10" }],
+    ["KQueueyGroupWithoutLeader"],
+  ],
+  [
+    "a replica that is not restored",
+    [{ ...LEADER, ...GROUP, 'kqueuey_group_replicas_ready group="1"': "2x30" }],
+    ["KQueueyGroupLacksReplicas"],
+  ],
+  ["a short move", [{ ...LEADER, ...GROUP, 'kqueuey_group_moving group="1"': "0x20 1x10" }], []],
+  [
+    "a stuck move",
+    [{ ...LEADER, ...GROUP, 'kqueuey_group_moving group="1"': "1x30" }],
+    ["KQueueyGroupMoveStuck"],
   ],
   ["a recent backup", [{ ...LEADER, kqueuey_last_backup_timestamp_seconds: "0x30" }], []],
   [

@@ -1,13 +1,12 @@
 /** Tests the Prometheus metrics of single-node and three-node clusters. */
-import { encodeUtf8 } from "@kqueuey/base";
+import { encodeUtf8, monotonic } from "@kqueuey/base";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CallAborter } from "../../broker/call-signal.ts";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
 import { ReplicatedSettings } from "../../broker/settings/replicated-settings.ts";
 import { nodeClock } from "../../host/clock.ts";
 import { CallMetrics } from "../../observe/metrics/call-metrics.ts";
-import { METRICS } from "../../observe/metrics/catalogue.ts";
+import { GENERAL_METRICS } from "../../observe/metrics/catalogue.ts";
 import { Histogram } from "../../observe/metrics/histogram.ts";
 import { renderNodeMetrics } from "../../observe/metrics/node-metrics.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
@@ -104,11 +103,10 @@ test("the exported metrics are exactly those in the metric catalogue", async () 
     new URLSearchParams({ place: "here", madeAtMs: "5000" }),
   );
   await broker.describeQueue(call, "none").catch(() => undefined);
-  const queues = leader.engine.replica(CATALOGUE)?.machine.loads() ?? [];
-  leader.engine.paused.set(queues.map(({ id }) => id));
+  await broker.pauseQueue(call, "q", true);
   const text = await expose(leader, calls);
   const exported = [...text.matchAll(/^# TYPE (\S+) /gm)].map(([, name]) => name);
-  expect(exported.sort()).toEqual(Object.keys(METRICS).sort());
+  expect(exported.sort()).toEqual(Object.keys(GENERAL_METRICS).sort());
   expect(read(text).get('kqueuey_queue_paused{queue="q"}')).toBe(1);
   expect(text.match(/^kqueuey_queue_dead_letters.*/gm)).toEqual([
     'kqueuey_queue_dead_letters{queue="q"} 0',
@@ -214,4 +212,40 @@ test("a queue that expiry has emptied reports its expired messages, although it 
     'kqueuey_queue_expired_total{queue="large"} 0',
     'kqueuey_queue_expired_total{queue="short"} 2',
   ]);
+});
+
+test("with data groups, the nodes together export every queue and every message once", async () => {
+  const cluster = new MemoryCluster({ nodes: 4, groups: true });
+  const { broker } = cluster;
+  await broker.createQueue(call, "dead", NO_SETTINGS);
+  const attributes = { deadLetter: { queue: "dead", maximumReceives: 1 } };
+  const names = ["a", "b", "c", "d"];
+  for (const name of names) {
+    await broker.createQueue(
+      call,
+      name,
+      name === "a" ? { ...NO_SETTINGS, attributes } : NO_SETTINGS,
+    );
+    await broker.send(call, name, [{ body: encodeUtf8("x"), attributes: [] }]);
+  }
+  await broker.pauseQueue(call, "b", true);
+  // The health of the peers is judged by the cluster's virtual clock.
+  const clock = vi.spyOn(nodeClock, "monotonicMs").mockReturnValue(monotonic(cluster.time.nowMs));
+  onTestFinished(() => clock.mockRestore());
+  const texts = await Promise.all(
+    cluster.nodes.map((node) => expose(node, new CallMetrics(() => 0))),
+  );
+  const samples = texts.flatMap((text) => [...read(text)]);
+  const valuesOf = (prefix: string): number[] =>
+    samples.filter(([name]) => name.startsWith(prefix)).map(([, value]) => value);
+  const sumOf = (prefix: string): number => valuesOf(prefix).reduce((sum, each) => sum + each, 0);
+  for (const name of names)
+    expect(valuesOf(`kqueuey_queue_messages{queue="${name}",state="available"}`)).toEqual([1]);
+  expect(sumOf("kqueuey_messages{")).toBe(4);
+  expect(valuesOf("kqueuey_queues")).toEqual([5]);
+  expect(valuesOf("kqueuey_queue_paused")).toEqual([1]);
+  expect(valuesOf("kqueuey_queue_dead_letters")).toEqual([0]);
+  expect([sumOf("kqueuey_leader"), sumOf("kqueuey_group_leader")]).toEqual([1, 4]);
+  expect(valuesOf("kqueuey_group_replicas_ready")).toEqual([3, 3, 3, 3]);
+  expect(valuesOf('kqueuey_term{group="1"}')).toHaveLength(3);
 });

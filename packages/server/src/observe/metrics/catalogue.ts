@@ -1,8 +1,10 @@
 /**
  * The catalogue of all metrics that a node exports. Label cardinality is bounded: operations, error codes and
- * conditions by fixed lists, peers by the cluster size, and queues by the limit in the scrape request.
+ * conditions by fixed lists, peers and groups by the cluster size, and queues by the limit in the scrape request.
  */
-export const METRICS = {
+
+/** The metrics that every cluster exports. */
+export const GENERAL_METRICS = {
   kqueuey_build_info: {
     type: "gauge",
     help: "Always 1. The labels give the versions of KQueuey and Node.js.",
@@ -99,6 +101,10 @@ export const METRICS = {
   },
 
   kqueuey_leader: { type: "gauge", help: "1 if this node is the leader." },
+  kqueuey_failures_tolerated: {
+    type: "gauge",
+    help: "Number of further node failures that leave every queue available (reported by the leader only).",
+  },
   kqueuey_term: { type: "gauge", help: "The current Raft term. It increases with every election." },
   kqueuey_log_last_index: { type: "gauge", help: "Index of the last entry in the Raft log." },
   kqueuey_log_commit_index: {
@@ -172,6 +178,41 @@ export const METRICS = {
   process_resident_memory_bytes: { type: "gauge", help: "Resident memory." },
   process_start_time_seconds: { type: "gauge", help: "Start time of the process, in Unix time." },
 } as const;
+
+/** The metrics that only a cluster with data groups exports. See docs/internals/groups/visibility.md. */
+const GROUP_METRICS = {
+  kqueuey_group_leader: {
+    type: "gauge",
+    help: "1 if this node leads the data group, and 0 if it has another replica of it.",
+    labels: ["group"],
+  },
+  kqueuey_group_has_leader: {
+    type: "gauge",
+    help: "1 if the data group has a leader (reported by the leader of group 0 only).",
+    labels: ["group"],
+  },
+  kqueuey_group_replicas_ready: {
+    type: "gauge",
+    help: "Number of the data group's replicas that count toward its quorum (reported by the leader of group 0 only).",
+    labels: ["group"],
+  },
+  kqueuey_group_replicas_wanted: {
+    type: "gauge",
+    help: "Number of replicas that the data group should have (reported by the leader of group 0 only).",
+    labels: ["group"],
+  },
+  kqueuey_group_moving: {
+    type: "gauge",
+    help: "1 while a replica of the data group is being added or removed (reported by the leader of group 0 only).",
+    labels: ["group"],
+  },
+} as const;
+
+/** All metrics. */
+export const METRICS: typeof GENERAL_METRICS & typeof GROUP_METRICS = {
+  ...GENERAL_METRICS,
+  ...GROUP_METRICS,
+};
 
 /** The name of a metric in the catalogue. */
 export type MetricName = keyof typeof METRICS;

@@ -1,15 +1,16 @@
 /** Collects all of a node's Prometheus metrics on each scrape. */
 import type { MonotonicMs } from "@kqueuey/base";
-import type { QueueMachine, QueueStats } from "@kqueuey/queue";
-import type { NodeEngine } from "@kqueuey/replica";
+import { isMoving } from "@kqueuey/contract";
+import type { NodeEngine, Replica } from "@kqueuey/replica";
 import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { lastBackup } from "../../broker/settings/last-backup.ts";
 import { memoryLimits } from "../../host/memory.ts";
 import { CONDITION_NAMES, LOG_BLOCKED, UNREADY } from "../conditions.ts";
+import { clusterHealth, knowledgeOf } from "../group-health.ts";
 import type { CallMetrics } from "./call-metrics.ts";
-import type { MetricName } from "./catalogue.ts";
-import { Exposition, escapeLabelValue } from "./exposition.ts";
+import { Exposition } from "./exposition.ts";
 import type { Histogram } from "./histogram.ts";
+import { addLedQueueMetrics } from "./queue-metrics.ts";
 
 /** The components from which the metrics are read. */
 export interface MetricSources {
@@ -34,15 +35,6 @@ export interface MetricSources {
   freeBytes(): Promise<number | undefined>;
 }
 
-/** The queues for which a scrape asks. */
-interface QueueSelection {
-  readonly queuesMax: number;
-  readonly names: ReadonlySet<string>;
-}
-
-const STATES = ["available", "inFlight", "delayed"] as const;
-const LABELS = { available: "available", inFlight: "in_flight", delayed: "delayed" } as const;
-
 /**
  * Renders the response to a scrape. Per-queue metrics cover only the `queuesMax` queues with the most messages, and the
  * queues in `names`.
@@ -64,7 +56,9 @@ export async function renderNodeMetrics(
     exposition.add("kqueuey_condition", active.has(condition) ? 1 : 0, { condition });
   }
   sources.calls.collect(exposition);
-  await addGroupMetrics(exposition, sources, { queuesMax, names: new Set(names) });
+  addClusterMetrics(exposition, sources);
+  for (const replica of sources.engine.replicas()) addReplicaMetrics(exposition, replica);
+  await addLedQueueMetrics(exposition, sources, { queuesMax, names: new Set(names) });
   exposition.add("kqueuey_log_syncs_total", sources.engine.log.syncs);
   exposition.addHistogram("kqueuey_log_sync_seconds", sources.syncTimes);
   exposition.addHistogram("kqueuey_commit_seconds", sources.commitTimes);
@@ -89,181 +83,62 @@ async function withDiskTimeout<T>(promise: Promise<T>): Promise<T | undefined> {
   return Promise.race([promise, late]).finally(() => clearTimeout(timer));
 }
 
-async function addGroupMetrics(
-  exposition: Exposition,
-  sources: MetricSources,
-  selection: QueueSelection,
-): Promise<void> {
-  const replica = sources.engine.replica(CATALOGUE);
+/** Adds the metrics that describe the node as a whole, and those that only group 0's leader reports. */
+function addClusterMetrics(exposition: Exposition, sources: MetricSources): void {
+  const { engine } = sources;
+  const replica = engine.replica(CATALOGUE);
   if (replica === undefined) return;
-  const { isLeader, machine } = replica;
-  const status = replica.raft.status();
-  exposition.add("kqueuey_leader", isLeader ? 1 : 0);
-  exposition.add("kqueuey_term", status.term);
-  exposition.add("kqueuey_log_last_index", status.lastIndex);
-  exposition.add("kqueuey_log_commit_index", status.commit);
-  exposition.add("kqueuey_log_applied_index", status.applied);
+  exposition.add("kqueuey_leader", replica.isLeader ? 1 : 0);
   for (const peer of sources.peers) {
     exposition.add("kqueuey_peer_up", sources.isPeerUp(peer) ? 1 : 0, { peer: String(peer) });
   }
-  const { uncheckpointedBytes, bodySegmentBytes } = replica.storeStats;
-  exposition.add("kqueuey_checkpoint_due_bytes", uncheckpointedBytes);
-  exposition.add("kqueuey_bodies_bytes", bodySegmentBytes);
-  exposition.add("kqueuey_messages_expired_total", machine.expired);
-  if (!isLeader) return;
-  for (const { id, match } of status.peers) {
-    if (id === status.id) continue;
-    const lag = Math.max(0, status.lastIndex - match);
-    exposition.add("kqueuey_peer_lag_entries", lag, { peer: String(id) });
-  }
-  for (const { id, roundTripMs } of sources.engine.reports(sources.monotonicMs())) {
+  const stores = [...engine.replicas()].map(({ storeStats }) => storeStats);
+  const sumOf = (name: "uncheckpointedBytes" | "bodySegmentBytes"): number =>
+    stores.reduce((sum, stats) => sum + stats[name], 0);
+  exposition.add("kqueuey_checkpoint_due_bytes", sumOf("uncheckpointedBytes"));
+  exposition.add("kqueuey_bodies_bytes", sumOf("bodySegmentBytes"));
+  if (!replica.isLeader) return;
+  const reports = engine.reports(sources.monotonicMs());
+  for (const { id, roundTripMs } of reports) {
     if (roundTripMs === undefined) continue;
     exposition.add("kqueuey_peer_round_trip_seconds", Math.round(roundTripMs * 1_000) / 1e6, {
       peer: String(id),
     });
   }
-  exposition.add("kqueuey_receives_waiting", replica.waitingPolls);
-  const backup = lastBackup({ get: (name) => machine.setting(name) });
+  const backup = lastBackup({ get: (name) => replica.machine.setting(name) });
   if (backup !== undefined) {
     exposition.add("kqueuey_last_backup_timestamp_seconds", backup.madeAtMs / 1_000);
   }
-  const loads = await readLoads(exposition, sources, machine);
-  const nowSecond = replica.clusterNow(sources.monotonicMs()) / 1_000;
-  const deadLetterQueues = new Set(loads.map(({ deadLetterQueue }) => deadLetterQueue));
-  const expiries = machine.expiries();
-  const expired = new Map(expiries.map(({ id, count }) => [id, count]));
-  const context = { machine, nowSecond, deadLetterQueues, expired };
-  const reported = selectQueues(loads, selection);
-  // A queue whose messages have expired may be empty, so this counter is not limited to the largest queues.
-  const reportedNames = new Set(reported.map(({ name }) => name));
-  for (const { name, count } of expiries.slice(0, selection.queuesMax)) {
-    if (!reportedNames.has(name))
-      exposition.add("kqueuey_queue_expired_total", count, { queue: name });
-  }
-  for (let at = 0; at < reported.length; at += QUEUES_PER_BATCH) {
-    await yieldToEventLoop();
-    addQueueMetrics(exposition, reported.slice(at, at + QUEUES_PER_BATCH), context);
+  const { failuresTolerated, groups } = clusterHealth(knowledgeOf(engine, reports));
+  exposition.add("kqueuey_failures_tolerated", failuresTolerated);
+  for (const group of groups) {
+    if (group.id === CATALOGUE || group.isFounding) continue;
+    const labels = { group: String(group.id) };
+    exposition.add("kqueuey_group_has_leader", group.leader === undefined ? 0 : 1, labels);
+    exposition.add("kqueuey_group_replicas_ready", group.ready.length, labels);
+    exposition.add("kqueuey_group_replicas_wanted", group.replicasWanted, labels);
+    exposition.add("kqueuey_group_moving", isMoving(group) ? 1 : 0, labels);
   }
 }
 
-/** Returns the message counts of every queue, and adds the totals and the paused queues to the exposition. */
-async function readLoads(
-  exposition: Exposition,
-  { engine }: MetricSources,
-  machine: Pick<QueueMachine, "loads" | "queueIds">,
-): Promise<readonly QueueStats[]> {
-  // Queues are read in batches. A queue that is deleted and recreated between two batches would be reported twice, so
-  // queues created during this scrape are skipped.
-  const newest = machine.queueIds().at(-1) ?? 0;
-  const loads: QueueStats[] = [];
-  const sums = { available: 0, inFlight: 0, delayed: 0 };
-  for (let isMore = true; isMore; ) {
-    const some = machine.loads({ after: loads.at(-1)?.id ?? 0, max: QUEUES_PER_BATCH });
-    for (const load of some) {
-      if (load.id > newest) break;
-      loads.push(load);
-      sums.available += load.available;
-      sums.inFlight += load.inFlight;
-      sums.delayed += load.delayed;
-      if (engine.paused.has(load.id))
-        exposition.add("kqueuey_queue_paused", 1, { queue: load.name });
-    }
-    isMore = some.length === QUEUES_PER_BATCH && (some.at(-1)?.id ?? newest) < newest;
-    await yieldToEventLoop();
+/** Adds the Raft metrics of one replica. Group 0's series have no `group` label, so they never change identity. */
+function addReplicaMetrics(exposition: Exposition, replica: Replica): void {
+  const { group, isLeader } = replica;
+  const labels = group === CATALOGUE ? {} : { group: String(group) };
+  const status = replica.raft.status();
+  // Alerts detect a missing leader by summing `kqueuey_leader`, so the leaders of data groups must not add to it.
+  if (group !== CATALOGUE) exposition.add("kqueuey_group_leader", isLeader ? 1 : 0, labels);
+  exposition.add("kqueuey_term", status.term, labels);
+  exposition.add("kqueuey_log_last_index", status.lastIndex, labels);
+  exposition.add("kqueuey_log_commit_index", status.commit, labels);
+  exposition.add("kqueuey_log_applied_index", status.applied, labels);
+  exposition.add("kqueuey_messages_expired_total", replica.machine.expired, labels);
+  if (!isLeader) return;
+  for (const { id, match } of status.peers) {
+    if (id === status.id) continue;
+    const lag = Math.max(0, status.lastIndex - match);
+    exposition.add("kqueuey_peer_lag_entries", lag, { peer: String(id), ...labels });
   }
-  exposition.add("kqueuey_queues", loads.length);
-  for (const state of STATES)
-    exposition.add("kqueuey_messages", sums[state], { state: LABELS[state] });
-  return loads;
-}
-
-/** The number of queues processed per event-loop iteration. */
-const QUEUES_PER_BATCH = 250;
-
-/** Yields to the event loop, so that a scrape of 10,000 queues does not delay calls. */
-function yieldToEventLoop(): Promise<void> {
-  return new Promise((resolve) => {
-    setImmediate(resolve);
-  });
-}
-
-/** What the per-queue metrics need besides the queues' statistics. */
-interface QueueContext {
-  readonly machine: Pick<QueueMachine, "backlog">;
-  readonly nowSecond: number;
-  /** The ids of the queues that are the dead-letter queue of another. */
-  readonly deadLetterQueues: ReadonlySet<number>;
-  /** The number of expired messages by queue id. */
-  readonly expired: ReadonlyMap<number, number>;
-}
-
-function addQueueMetrics(
-  exposition: Exposition,
-  loads: readonly QueueStats[],
-  { machine, nowSecond, deadLetterQueues, expired }: QueueContext,
-): void {
-  const queues = loads.map((load) => ({
-    load,
-    label: `queue="${escapeLabelValue(load.name)}"`,
-    backlog: machine.backlog(load.id),
-  }));
-  const add = (name: MetricName, read: (queue: (typeof queues)[number]) => number): void =>
-    exposition.addLines(
-      name,
-      queues.map((queue) => `${name}{${queue.label}} ${read(queue)}`),
-    );
-  const messages: string[] = [];
-  for (const { load, label } of queues) {
-    for (const state of STATES) {
-      messages.push(`kqueuey_queue_messages{${label},state="${LABELS[state]}"} ${load[state]}`);
-    }
-    if (deadLetterQueues.has(load.id)) {
-      exposition.add("kqueuey_queue_dead_letters", sizeOf(load), { queue: load.name });
-    }
-  }
-  exposition.addLines("kqueuey_queue_messages", messages);
-  add("kqueuey_queue_oldest_seconds", ({ backlog }) =>
-    Math.max(0, Math.round(nowSecond - (backlog.waitingSince ?? nowSecond))),
-  );
-  add("kqueuey_queue_sent_total", ({ load }) => load.taken);
-  add("kqueuey_queue_received_total", ({ load }) => load.granted);
-  add("kqueuey_queue_removed_total", ({ load }) => load.removed);
-  add("kqueuey_queue_expired_total", ({ load }) => expired.get(load.id) ?? 0);
-  add("kqueuey_queue_failed_messages", ({ backlog }) => backlog.failed);
-}
-
-/** Returns the queues that get per-queue series: the largest ones, and those that the scrape names. */
-function selectQueues(
-  loads: readonly QueueStats[],
-  { queuesMax, names }: QueueSelection,
-): readonly QueueStats[] {
-  const largest = busiest(loads, queuesMax);
-  if (names.size === 0) return largest;
-  return [...new Set([...largest, ...loads.filter(({ name }) => names.has(name))])];
-}
-
-/** Returns the queues with the most messages. Ties go to the earlier queue. */
-function busiest(loads: readonly QueueStats[], queuesMax: number): readonly QueueStats[] {
-  if (loads.length <= queuesMax) return loads;
-  if (queuesMax === 0) return [];
-  // Sorting a typed array of sizes is many times faster than sorting the objects.
-  const sizes = new Float64Array(loads.length);
-  loads.forEach((load, at) => {
-    sizes[at] = sizeOf(load);
-  });
-  sizes.sort();
-  const least = sizes[loads.length - queuesMax] ?? 0;
-  let tiesLeft = queuesMax - (loads.length - sizes.findLastIndex((size) => size <= least) - 1);
-  return loads.filter((load) => {
-    const size = sizeOf(load);
-    if (size !== least) return size > least;
-    tiesLeft -= 1;
-    return tiesLeft >= 0;
-  });
-}
-
-function sizeOf({ available, inFlight, delayed }: QueueStats): number {
-  return available + inFlight + delayed;
 }
 
 function addProcessMetrics(exposition: Exposition): void {

@@ -1,0 +1,207 @@
+/**
+ * Collects the metrics about queues. Only the leader of a queue's Raft group reports the queue, so a sum over all nodes
+ * counts every message once.
+ */
+import { type MonotonicMs, must } from "@kqueuey/base";
+import type { QueueId, QueueMachine, QueueStats } from "@kqueuey/queue";
+import type { NodeEngine } from "@kqueuey/replica";
+import { CATALOGUE } from "../../broker/queue-directory.ts";
+import type { MetricName } from "./catalogue.ts";
+import { type Exposition, escapeLabelValue } from "./exposition.ts";
+
+/** The queues for which a scrape asks. */
+export interface QueueSelection {
+  readonly queuesMax: number;
+  readonly names: ReadonlySet<string>;
+}
+
+/** The components from which the queue metrics are read. */
+export interface QueueMetricSources {
+  readonly engine: NodeEngine;
+  monotonicMs(): MonotonicMs;
+}
+
+/** A group that this node leads. */
+interface LedGroup {
+  readonly machine: Pick<QueueMachine, "backlog">;
+  readonly nowSecond: number;
+}
+
+/** What the per-queue metrics need besides the queues' statistics. */
+interface QueueContext {
+  readonly groupOf: ReadonlyMap<QueueId, LedGroup>;
+  /** The ids of the queues that are the dead-letter queue of another. */
+  readonly deadLetterQueues: ReadonlySet<number>;
+  /** The number of expired messages by queue id. */
+  readonly expired: ReadonlyMap<number, number>;
+}
+
+const STATES = ["available", "inFlight", "delayed"] as const;
+const LABELS = { available: "available", inFlight: "in_flight", delayed: "delayed" } as const;
+/** The number of queues processed per event-loop iteration. */
+const QUEUES_PER_BATCH = 250;
+
+/** Adds the metrics of the queues in the groups that this node leads. */
+export async function addLedQueueMetrics(
+  exposition: Exposition,
+  sources: QueueMetricSources,
+  selection: QueueSelection,
+): Promise<void> {
+  const { engine } = sources;
+  const catalogue = engine.replica(CATALOGUE);
+  const led = [...engine.replicas()].filter(({ isLeader }) => isLeader);
+  if (catalogue === undefined || led.length === 0) return;
+  const waiting = led.reduce((sum, { waitingPolls }) => sum + waitingPolls, 0);
+  exposition.add("kqueuey_receives_waiting", waiting);
+  const own = await readLoads(catalogue.machine);
+  const remote = await readRemoteQueues(catalogue.machine);
+  if (led.includes(catalogue)) exposition.add("kqueuey_queues", own.length + remote.size);
+  const loads: QueueStats[] = [];
+  const groupOf = new Map<QueueId, LedGroup>();
+  for (const replica of led) {
+    const { machine } = replica;
+    // A data group may still hold a deleted queue whose name is in use again, and Prometheus rejects duplicate series.
+    const found =
+      replica === catalogue ? own : (await readLoads(machine)).filter(({ id }) => remote.has(id));
+    const group = { machine, nowSecond: replica.clusterNow(sources.monotonicMs()) / 1_000 };
+    for (const load of found) {
+      loads.push(load);
+      groupOf.set(load.id, group);
+      if (engine.paused.has(load.id) || machine.isPaused(load.id))
+        exposition.add("kqueuey_queue_paused", 1, { queue: load.name });
+    }
+  }
+  for (const state of STATES) {
+    const sum = loads.reduce((total, load) => total + load[state], 0);
+    exposition.add("kqueuey_messages", sum, { state: LABELS[state] });
+  }
+  const deadLetterQueues = new Set([
+    ...own.map(({ deadLetterQueue }) => deadLetterQueue),
+    ...remote.values(),
+  ]);
+  const expiries = led.map(({ machine }) => machine.expiries().filter(({ id }) => groupOf.has(id)));
+  const expired = new Map(expiries.flat().map(({ id, count }) => [id, count]));
+  const reported = selectQueues(loads, selection);
+  // A queue whose messages have expired may be empty, so this counter is not limited to the largest queues.
+  const reportedNames = new Set(reported.map(({ name }) => name));
+  for (const { name, count } of expiries.flatMap((each) => each.slice(0, selection.queuesMax))) {
+    if (!reportedNames.has(name))
+      exposition.add("kqueuey_queue_expired_total", count, { queue: name });
+  }
+  const context = { groupOf, deadLetterQueues, expired };
+  for (let at = 0; at < reported.length; at += QUEUES_PER_BATCH) {
+    await yieldToEventLoop();
+    addQueueMetrics(exposition, reported.slice(at, at + QUEUES_PER_BATCH), context);
+  }
+}
+
+/** Maps the id of each queue in a data group to the id of its dead-letter queue, or to 0. `machine` is group 0's. */
+async function readRemoteQueues(
+  machine: Pick<QueueMachine, "attributes" | "list" | "remoteQueues">,
+): Promise<ReadonlyMap<QueueId, number>> {
+  const queues = new Map<QueueId, number>();
+  let after = machine.remoteQueues.counts.size === 0 ? undefined : "";
+  while (after !== undefined) {
+    const entries = machine.list({ prefix: "", after, limit: QUEUES_PER_BATCH });
+    for (const { group, queueId } of entries) {
+      if (group !== CATALOGUE)
+        queues.set(queueId, machine.attributes(queueId)?.deadLetter?.queueId ?? 0);
+    }
+    after = entries[QUEUES_PER_BATCH - 1]?.name;
+    await yieldToEventLoop();
+  }
+  return queues;
+}
+
+/** Returns the message counts of every queue in a state machine. */
+async function readLoads(
+  machine: Pick<QueueMachine, "loads" | "queueIds">,
+): Promise<readonly QueueStats[]> {
+  // Queues are read in batches. A queue that is deleted and recreated between two batches would be reported twice, so
+  // queues created during this scrape are skipped.
+  const newest = machine.queueIds().at(-1) ?? 0;
+  const loads: QueueStats[] = [];
+  for (let isMore = true; isMore; ) {
+    const some = machine.loads({ after: loads.at(-1)?.id ?? 0, max: QUEUES_PER_BATCH });
+    loads.push(...some.filter(({ id }) => id <= newest));
+    isMore = some.length === QUEUES_PER_BATCH && (some.at(-1)?.id ?? newest) < newest;
+    await yieldToEventLoop();
+  }
+  return loads;
+}
+
+/** Yields to the event loop, so that a scrape of 10,000 queues does not delay calls. */
+function yieldToEventLoop(): Promise<void> {
+  return new Promise((resolve) => {
+    setImmediate(resolve);
+  });
+}
+
+function addQueueMetrics(
+  exposition: Exposition,
+  loads: readonly QueueStats[],
+  { groupOf, deadLetterQueues, expired }: QueueContext,
+): void {
+  const queues = loads.map((load) => {
+    const { machine, nowSecond } = must(groupOf.get(load.id), "a reported queue has a group");
+    const label = `queue="${escapeLabelValue(load.name)}"`;
+    return { load, label, nowSecond, backlog: machine.backlog(load.id) };
+  });
+  const add = (name: MetricName, read: (queue: (typeof queues)[number]) => number): void =>
+    exposition.addLines(
+      name,
+      queues.map((queue) => `${name}{${queue.label}} ${read(queue)}`),
+    );
+  const messages: string[] = [];
+  for (const { load, label } of queues) {
+    for (const state of STATES) {
+      messages.push(`kqueuey_queue_messages{${label},state="${LABELS[state]}"} ${load[state]}`);
+    }
+    if (deadLetterQueues.has(load.id)) {
+      exposition.add("kqueuey_queue_dead_letters", sizeOf(load), { queue: load.name });
+    }
+  }
+  exposition.addLines("kqueuey_queue_messages", messages);
+  add("kqueuey_queue_oldest_seconds", ({ backlog, nowSecond }) =>
+    Math.max(0, Math.round(nowSecond - (backlog.waitingSince ?? nowSecond))),
+  );
+  add("kqueuey_queue_sent_total", ({ load }) => load.taken);
+  add("kqueuey_queue_received_total", ({ load }) => load.granted);
+  add("kqueuey_queue_removed_total", ({ load }) => load.removed);
+  add("kqueuey_queue_expired_total", ({ load }) => expired.get(load.id) ?? 0);
+  add("kqueuey_queue_failed_messages", ({ backlog }) => backlog.failed);
+}
+
+/** Returns the queues that get per-queue series: the largest ones, and those that the scrape names. */
+function selectQueues(
+  loads: readonly QueueStats[],
+  { queuesMax, names }: QueueSelection,
+): readonly QueueStats[] {
+  const largest = busiest(loads, queuesMax);
+  if (names.size === 0) return largest;
+  return [...new Set([...largest, ...loads.filter(({ name }) => names.has(name))])];
+}
+
+/** Returns the queues with the most messages. Ties go to the earlier queue. */
+function busiest(loads: readonly QueueStats[], queuesMax: number): readonly QueueStats[] {
+  if (loads.length <= queuesMax) return loads;
+  if (queuesMax === 0) return [];
+  // Sorting a typed array of sizes is many times faster than sorting the objects.
+  const sizes = new Float64Array(loads.length);
+  loads.forEach((load, at) => {
+    sizes[at] = sizeOf(load);
+  });
+  sizes.sort();
+  const least = sizes[loads.length - queuesMax] ?? 0;
+  let tiesLeft = queuesMax - (loads.length - sizes.findLastIndex((size) => size <= least) - 1);
+  return loads.filter((load) => {
+    const size = sizeOf(load);
+    if (size !== least) return size > least;
+    tiesLeft -= 1;
+    return tiesLeft >= 0;
+  });
+}
+
+function sizeOf({ available, inFlight, delayed }: QueueStats): number {
+  return available + inFlight + delayed;
+}
