@@ -3,6 +3,7 @@ import {
   type AdminClient,
   adminClientOn,
   type ClusterMember,
+  type PlacementPlan,
   type RemovalPlan,
 } from "@kqueuey/client/admin";
 import { authorizationOf, KQueueyError } from "@kqueuey/contract";
@@ -62,6 +63,11 @@ export async function listMembers(signal: AbortSignal): Promise<MembersResponse>
   }
 }
 
+/** Fetches the planner's steps. */
+export function getPlan(signal: AbortSignal): Promise<PlacementPlan> {
+  return admin().getPlan({ signal, timeoutMs: LIST_TIMEOUT_MS });
+}
+
 /** A membership request failed, or its outcome is unknown. */
 export class MemberRequestError extends Error {
   /** Whether the request may have taken effect despite the error. */
@@ -100,7 +106,7 @@ function rethrow(error: unknown): never {
 }
 
 /** Creates a client for one call, because the access key and the cluster behind this address can both change. */
-function admin(): AdminClient {
+function admin(): Required<AdminClient> {
   const key = accessKey.get();
   return adminClientOn({
     endpoints: [location.origin],

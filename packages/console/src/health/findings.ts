@@ -3,9 +3,12 @@ import {
   type ConditionSeverity,
   describeCondition,
   diagnoseBacklog,
+  type GroupStatus,
+  groupProblems,
   type NodeStatus,
   type QueueStats,
   type StatusResponse,
+  showsGroups,
 } from "@kqueuey/contract";
 import type { QueueTab, Route } from "../routes.ts";
 import { duration, plural, sentence } from "../text/format.ts";
@@ -30,15 +33,37 @@ const ORDER: readonly Severity[] = ["critical", "warning", "info"];
 export function clusterFindings(status: StatusResponse): readonly Finding[] {
   const { nodes } = status;
   const unreachable = nodes.filter(({ healthy }) => !healthy);
-  const voters = votersAmong(nodes);
-  const spare = voters.filter(canVote).length - quorumOf(voters.length);
+  const spare = spareNodesOf(status);
   const outage = outageOf(status);
   const findings = [
     ...(outage === undefined ? [] : [outage]),
     ...unreachable.map((node) => unreachableFinding(node, spare)),
     ...nodes.flatMap(conditionFindings),
+    ...groupFindings(status),
   ];
   return sorted(findings);
+}
+
+/** Returns how many more nodes may fail. It is negative if a quorum is already lost. */
+export function spareNodesOf({ failuresTolerated, groups, nodes }: StatusResponse): number {
+  if (failuresTolerated !== undefined) {
+    return groups.every(({ hasQuorum, isFounding }) => hasQuorum || isFounding)
+      ? failuresTolerated
+      : -1;
+  }
+  // Older nodes do not report the number.
+  const voters = votersAmong(nodes);
+  return voters.filter(canVote).length - quorumOf(voters.length);
+}
+
+function groupFindings(status: StatusResponse): readonly Finding[] {
+  if (!showsGroups(status)) return [];
+  return groupProblems(status).map(({ severity, summary, advice }) => ({
+    severity,
+    title: summary.charAt(0).toUpperCase() + summary.slice(1),
+    advice: sentence(advice),
+    route: CLUSTER,
+  }));
 }
 
 /** Returns the quorum size for a number of voters. */
@@ -57,10 +82,11 @@ function canVote({ healthy, role }: NodeStatus): boolean {
 }
 
 /** Returns the reason why the cluster is unavailable, or undefined while it has a leader. */
-export function outageOf({ leader, nodes }: StatusResponse): Finding | undefined {
+export function outageOf({ groups, leader, nodes }: StatusResponse): Finding | undefined {
   // A healthy leader rules out an outage, because a leader steps down when it loses its quorum. Counting nodes is less
   // reliable, because an unreachable node may be a learner.
   if (nodes.some(({ healthy, role }) => healthy && role === "leader")) return undefined;
+  if (groups.length > 1) return metadataOutageOf(groups[0]);
   const voters = votersAmong(nodes);
   const able = voters.filter(canVote).length;
   const missing = quorumOf(voters.length) - able;
@@ -85,6 +111,25 @@ export function outageOf({ leader, nodes }: StatusResponse): Finding | undefined
     advice: "This takes about a second. No data is lost, and clients retry automatically.",
     route: CLUSTER,
   };
+}
+
+/** In a cluster with data groups, only some nodes vote in group 0, and the queues do not need its leader. */
+function metadataOutageOf(group: GroupStatus | undefined): Finding | undefined {
+  if (group === undefined || (group.hasQuorum && group.leader !== undefined)) return undefined;
+  const effect = "Queues cannot be created or changed meanwhile.";
+  return group.hasQuorum
+    ? {
+        severity: "warning",
+        title: "Leader election in progress",
+        advice: `This takes about a second. ${effect}`,
+        route: CLUSTER,
+      }
+    : {
+        severity: "critical",
+        title: "Quorum lost: too few nodes are reachable to elect the cluster's leader",
+        advice: `Start the nodes that are down. ${effect} Acknowledged writes are safe.`,
+        route: CLUSTER,
+      };
 }
 
 /** The finding for an unreachable node. `spare` is the number of further failures that the cluster can tolerate. */

@@ -11,9 +11,9 @@ interface ClusterFactsProps {
   readonly members: MembersResponse | undefined;
 }
 
-/** Shows the cluster's id, leader, feature level and last backup. */
+/** Shows the cluster's id, leader, fault tolerance, feature level and last backup. */
 export function ClusterFacts({ status, members }: ClusterFactsProps): ReactNode {
-  const { clusterId, lastBackup, leader, level, term } = status;
+  const { clusterId, failuresTolerated, lastBackup, leader, level, term } = status;
   const next = members?.kind === "members" ? members.level : undefined;
   return (
     <section className="panel" aria-label="Cluster">
@@ -22,6 +22,9 @@ export function ClusterFacts({ status, members }: ClusterFactsProps): ReactNode 
         <Fact name="Leader">
           {leader === undefined ? "no leader" : `node ${leader}, in term ${count(Number(term))}`}
         </Fact>
+        {failuresTolerated !== undefined && (
+          <Fact name="Node failures tolerated now">{failuresTolerated}</Fact>
+        )}
         <Fact name="Feature level">
           <Level level={level} next={next} />
         </Fact>

@@ -1,5 +1,5 @@
 /** The cluster page: one card per member, with its state and the available actions. */
-import type { NodeStatus, StatusResponse } from "@kqueuey/contract";
+import { type NodeStatus, type StatusResponse, showsGroups } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { useCluster } from "../../api/cluster.ts";
 import { usePolling } from "../../api/live.ts";
@@ -11,6 +11,7 @@ import { Page } from "../page.tsx";
 import { ClusterFacts } from "./cluster-facts.tsx";
 import { MemberActions } from "./member-actions.tsx";
 import { NodeFacts } from "./node-facts.tsx";
+import { Placement } from "./placement.tsx";
 import { checkStopSafety } from "./stop-safety.ts";
 
 /** The polling interval of the member list, which rarely changes. */
@@ -36,6 +37,7 @@ export function Cluster(): ReactNode {
     <Page title="Cluster">
       <Notices findings={clusterFindings(status)} />
       <ClusterFacts status={status} members={members.value} />
+      {showsGroups(status) && <Placement status={status} />}
       <section className="members" aria-label="Members">
         {status.nodes.map((node) => (
           <Member key={node.id} node={node} status={status}>

@@ -23,3 +23,16 @@ test("a learner neither counts toward the quorum nor enlarges it", () => {
   expect(safeToStop({}, {}, {}, learner)).toEqual([true, true, true, true]);
   expect(safeToStop({}, learner)).toEqual([false, true]);
 });
+
+test("a node is not safe to stop while any group needs it for its quorum", () => {
+  const nodes = [1, 2, 3, 4, 5].map((id) => ({ id, healthy: id !== 3 }));
+  const groups = [
+    { id: 0, leader: 1, replicas: [1, 2, 3, 4, 5], ready: [1, 2, 4, 5], failuresTolerated: 1 },
+    { id: 1, leader: 1, replicas: [1, 2, 3, 4], ready: [1, 2], joining: [4], failuresTolerated: 0 },
+    { id: 2, replicas: [5], isFounding: true },
+  ];
+  const status = create(StatusResponseSchema, { leader: 1, nodes, groups });
+  const verdicts = status.nodes.map((node) => checkStopSafety(node, status));
+  expect(verdicts.map(({ isSafe }) => isSafe)).toEqual([false, false, true, true, true]);
+  expect(verdicts[0]?.reason).toContain("quorum of group 1");
+});

@@ -1,5 +1,5 @@
-/** Determines whether a node can be stopped without the cluster losing its quorum. */
-import type { NodeStatus, StatusResponse } from "@kqueuey/contract";
+/** Determines whether a node can be stopped without the cluster or one of its data groups losing its quorum. */
+import { listOf, type NodeStatus, type StatusResponse } from "@kqueuey/contract";
 import { quorumOf, votersAmong } from "../../health/findings.ts";
 import { plural } from "../../text/format.ts";
 
@@ -17,7 +17,9 @@ function countsTowardQuorum({ healthy, role, conditions }: NodeStatus): boolean 
 }
 
 /** Checks whether the other ready voters form a quorum without `node`. */
-export function checkStopSafety(node: NodeStatus, { nodes, leader }: StatusResponse): StopSafety {
+export function checkStopSafety(node: NodeStatus, status: StatusResponse): StopSafety {
+  const { nodes, leader } = status;
+  if (status.groups.length > 1 && nodes.length > 1) return checkGroups(node, status);
   const voters = votersAmong(nodes);
   const majority = quorumOf(voters.length);
   const left = voters.filter((other) => other !== node && countsTowardQuorum(other)).length;
@@ -33,4 +35,25 @@ export function checkStopSafety(node: NodeStatus, { nodes, leader }: StatusRespo
   const others =
     left === 1 ? "The other node keeps serving." : `The other ${left} nodes keep serving.`;
   return { isSafe: true, reason: `${others} ${transferNote}`.trim() };
+}
+
+/** Checks every group in which `node` counts toward the quorum. The server has worked out each group's margin. */
+function checkGroups({ id: node }: NodeStatus, { groups }: StatusResponse): StopSafety {
+  const active = groups.filter(({ isFounding }) => !isFounding);
+  // A group without a leader needs every replica that it has, although none of them may be ready.
+  const endangered = active.filter(({ failuresTolerated, leader, ready, replicas }) =>
+    leader === undefined
+      ? replicas.includes(node)
+      : failuresTolerated === 0 && ready.includes(node),
+  );
+  if (endangered.length > 0) {
+    const ids = endangered.map(({ id }) => id);
+    const why = `It is needed for the quorum of ${listOf("group", ids)}`;
+    return { isSafe: false, reason: `${why}: wait until the other replicas are ready.` };
+  }
+  const leads = active.some(({ leader }) => leader === node);
+  return {
+    isSafe: true,
+    reason: `Every queue stays available.${leads ? " It transfers leadership first." : ""}`,
+  };
 }

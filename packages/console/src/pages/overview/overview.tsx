@@ -16,7 +16,7 @@ import { usePolling, useStream } from "../../api/live.ts";
 import { Link } from "../../components/link.tsx";
 import { Loading, Notices } from "../../components/notice.tsx";
 import { StatsPanel } from "../../components/stats-panel.tsx";
-import { clusterFindings, queueFindings, quorumOf, votersAmong } from "../../health/findings.ts";
+import { clusterFindings, queueFindings, spareNodesOf } from "../../health/findings.ts";
 import { ALL_QUEUES, historyOf, recordSample } from "../../stats/history.ts";
 import { count, duration, plural } from "../../text/format.ts";
 import { Page } from "../page.tsx";
@@ -106,7 +106,7 @@ function HealthSummary({ status, isCurrent, backlogs }: HealthSummaryProps): Rea
         </p>
       )}
       {isCurrent && problems.length === 0 && (
-        <Healthy nodes={status.nodes} hasQueueWarning={hasQueueWarning} />
+        <Healthy status={status} hasQueueWarning={hasQueueWarning} />
       )}
       <Notices findings={[...problems, ...shown]} />
       {more > 0 && (
@@ -119,15 +119,16 @@ function HealthSummary({ status, isCurrent, backlogs }: HealthSummaryProps): Rea
   );
 }
 
-interface HealthyProps extends Pick<StatusResponse, "nodes"> {
+interface HealthyProps {
+  readonly status: StatusResponse;
   readonly hasQueueWarning: boolean;
 }
 
-function Healthy({ nodes, hasQueueWarning }: HealthyProps): ReactNode {
+function Healthy({ status, hasQueueWarning }: HealthyProps): ReactNode {
+  const { nodes } = status;
   const all =
     nodes.length === 1 ? "The node is reachable" : `All ${count(nodes.length)} nodes are reachable`;
-  const voters = votersAmong(nodes).length;
-  const spare = voters - quorumOf(voters);
+  const spare = spareNodesOf(status);
   const any = spare === 1 ? "any one" : `any ${spare}`;
   return (
     <p className="verdict">

@@ -6,6 +6,7 @@ import { StatsPanel } from "../../components/stats-panel.tsx";
 import { queueFindings } from "../../health/findings.ts";
 import { historyOf } from "../../stats/history.ts";
 import { plural } from "../../text/format.ts";
+import { QueuePlacement } from "./queue-placement.tsx";
 
 interface StatsTabProps {
   readonly description: DescribeQueueResponse;
@@ -25,6 +26,7 @@ export function StatsTab({ description, stats, deadLetterQueues }: StatsTabProps
     <>
       <Notices findings={queueFindings(stats, deadLetterQueues)} />
       <StatsPanel label="Statistics" stats={stats[0]} points={historyOf(queue)} />
+      <QueuePlacement raftGroup={description.raftGroup} />
       {expired > 0n && (
         <p>
           {plural(Number(expired), "message")} expired without being acknowledged since this node
