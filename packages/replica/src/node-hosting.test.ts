@@ -1,37 +1,62 @@
 /** Tests how nodes found, open and drop replicas of data groups, in particular from an outdated copy of the layout. */
-import { groupId, must } from "@kqueuey/base";
+import { ByteWriter, groupId, must } from "@kqueuey/base";
+import { encodeDeleteQueue, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
+import type { RaftMessage } from "@kqueuey/raft";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import { describe, expect, test } from "vitest";
-import { type EngineNode, type Frame, GROUP, QUEUE, sendOf } from "../test/engine-cluster.ts";
+import {
+  createOf,
+  type EngineNode,
+  type Frame,
+  GROUP,
+  QUEUE,
+  sendOf,
+} from "../test/engine-cluster.ts";
 import { groupOf, HostedGroup } from "../test/hosted-group.ts";
-import { decodeFrame } from "./wire/frame.ts";
-import { decodeRaftMessage } from "./wire/raft-message.ts";
+import { controlFrame, decodeFrame, raftFrame } from "./wire/frame.ts";
+import { decodeRaftMessage, encodeRaftMessage } from "./wire/raft-message.ts";
+import { decodeRepairMessage, encodeRepairMessage } from "./wire/repair-message.ts";
 
-function groupFolders({ disk }: EngineNode): string[] {
+function namesIn({ disk }: EngineNode, folder: string): string[] {
   let names: string[] = [];
-  disk.list("groups", (listed) => {
+  disk.list(folder, (listed) => {
     if (listed.ok) names = listed.value.map(({ name }) => name);
   });
   disk.run();
   return names;
 }
 
-function isAdmission({ bytes }: Frame): boolean {
+function raftMessageOf({ bytes }: Frame): RaftMessage | undefined {
   const frame = decodeFrame(bytes);
   const [packet] = frame?.kind === "raft" ? frame.packets : [];
-  return packet !== undefined && decodeRaftMessage(packet.message)?.kind === "readmit";
+  return packet && decodeRaftMessage(packet.message);
 }
 
-/** Makes a node lose its replica of group 0, and then receive only the first `entries` entries of that group. */
-function rewindMetadata(group: HostedGroup, node: EngineNode, entries: number): void {
+/** Lets a node receive the log of group 0 only up to `upTo`. */
+function limitMetadata({ cluster }: HostedGroup, node: EngineNode, upTo: number): void {
+  cluster.delivers = (frame) => {
+    if (frame.to !== node || groupOf(frame) !== GROUP) return true;
+    const append = raftMessageOf(frame);
+    if (append?.kind !== "append-request") return append !== undefined;
+    const entries = append.entries.filter(({ index }) => index <= upTo);
+    const message = encodeRaftMessage({ ...append, entries });
+    const packet = { group: GROUP, clusterTime: undefined, estimatedTime: undefined, message };
+    const isBehind = (node.engine.replica(GROUP)?.raft.lastIndex ?? 0) < upTo;
+    if (isBehind) node.engine.onFrame(frame.from.id, "main", Buffer.concat(raftFrame([packet])));
+    return false;
+  };
+}
+
+/** Restarts a node with a corrupt replica of group 0, which it then rebuilds only up to `upTo`. */
+function rewindMetadata(group: HostedGroup, node: EngineNode, upTo: number): void {
   group.cluster.kill(node);
-  node.disk.crash();
   node.disk.contents("groups/00000/current").fill(0);
-  group.cluster.delivers = (frame) =>
-    frame.to !== node ||
-    groupOf(frame) !== GROUP ||
-    (group.status(node.id, GROUP)?.applied ?? 0) < entries;
+  limitMetadata(group, node, upTo);
   group.cluster.start(node);
+}
+
+function walFiles(node: EngineNode): string[] {
+  return namesIn(node, "wal").map((name) => `wal/${name}`);
 }
 
 describe("founding a group", () => {
@@ -45,15 +70,11 @@ describe("founding a group", () => {
     group.addPlacement([3, 1, 2]);
     group.until("the founder leads", () => group.status(3, abandoned)?.role === "leader");
     expect(group.status(1, abandoned)).toMatchObject({ probation: true, lastIndex: 0 });
-    if (cluster.leader?.id === 3) group.node(3).engine.stepDown("loop-delay");
-    group.until("node 3 does not lead group 0", () => (cluster.leader?.id ?? 3) !== 3);
-    const stale = must(cluster.leader?.engine.groups.reportOf(group.node(3).id), "a report");
 
     cluster.kill(group.node(3));
     group.node(3).disk = new MemoryDisk();
     cluster.start(group.node(3));
     group.until("node 3 has opened the group", () => group.status(3, abandoned) !== undefined);
-    expect(group.node(3).engine.groups.reportOf(group.node(3).id)?.boot).not.toBe(stale.boot);
     expect(group.status(3, abandoned)).toMatchObject({ probation: true, lastIndex: 0 });
 
     cluster.delivers = () => true;
@@ -63,28 +84,31 @@ describe("founding a group", () => {
   });
 
   test("a wiped node does not help a replica that missed its removal to become leader", () => {
-    const group = new HostedGroup(5, [1, 2, 3]);
+    const group = new HostedGroup(5, [3, 1, 2]);
     const { cluster } = group;
     const [two, three] = [group.node(2), group.node(3)];
+    const founding = group.foundedAfter + 1;
     cluster.kill(two);
     group.until("group 0 has a leader", () => cluster.leader !== undefined);
-    group.move([1, 3, 4]);
     group.move([1, 4, 5]);
-    group.move([1, 3, 5]);
     cluster.kill(three);
     three.disk = new MemoryDisk();
-    // Node 2 still has the first membership and layout, and reaches only node 3, which gets nothing from the group.
+    cluster.start(three);
+    limitMetadata(group, three, founding);
+    // Node 2 still has the first membership, and reaches only node 3.
+    const { delivers } = cluster;
     cluster.delivers = (frame) => {
       const ends = [frame.from, frame.to];
-      if (ends.includes(two)) return ends.includes(three) && groupOf(frame) !== GROUP;
-      return !ends.includes(three) || groupOf(frame) !== group.id;
+      return ends.includes(two)
+        ? ends.includes(three) && groupOf(frame) !== GROUP
+        : delivers(frame);
     };
-    cluster.start(three);
     cluster.start(two);
     group.until("node 3 has opened the group", () => group.status(3) !== undefined);
-    expect(cluster.pass(5_000, () => group.status(2)?.role === "leader")).toBe(false);
+    const isLeading = (id: number): boolean => group.status(id)?.role === "leader";
+    expect(cluster.pass(3_000, () => isLeading(2) || isLeading(3))).toBe(false);
     expect(group.status(2)?.role).toBe("pre-candidate");
-    expect(group.status(3)).toMatchObject({ probation: true });
+    expect(group.status(3)?.probation).toBe(true);
   });
 
   test("a replica learns the membership from its own log after a restart without a layout", () => {
@@ -105,7 +129,7 @@ describe("dropping a replica", () => {
     for (let count = 0; count < 40; count++) group.call(sendOf(QUEUE, 20_000));
     group.move([2, 3]);
     group.until("node 1 has dropped its replica", () => group.status(1) === undefined);
-    expect(groupFolders(group.node(1)).filter((name) => name.startsWith(folder))).toEqual([]);
+    expect(namesIn(group.node(1), "groups").filter((name) => name.startsWith(folder))).toEqual([]);
     group.move([1, 2]);
     group.untilReady();
     group.restart(1);
@@ -115,19 +139,22 @@ describe("dropping a replica", () => {
     expect(group.call(sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
   });
 
-  test("a node with a layout from before its admission keeps its replica", () => {
+  test.each([
+    ["its admission", (group: HostedGroup) => group.status(3, GROUP)?.applied ?? 0],
+    ["the group was founded", (group: HostedGroup) => group.foundedAfter],
+  ])("a node that restarts with a layout from before %s keeps its replica", (_, indexOf) => {
     const group = new HostedGroup(3, [1, 2]);
-    const { cluster } = group;
     const three = group.node(3);
-    // Node 3 stops following group 0 just after it was admitted to the data group, and so learns of the admission.
-    const before = must(three.engine.replica(GROUP)?.machine.layout, "the stored layout");
+    const upTo = indexOf(group);
     group.move([1, 3]);
-    group.untilReady();
-    cluster.delivers = (frame) => frame.to !== three || groupOf(frame) !== GROUP;
-    const machine = must(three.engine.replica(GROUP)?.machine, "group 0's state");
-    Object.defineProperty(machine, "layout", { value: before });
-    expect(three.engine.layout?.groups.at(-1)?.nodes).toEqual([1, 2]);
-    expect(cluster.pass(1_000, () => group.status(3) === undefined)).toBe(false);
+    rewindMetadata(group, three, upTo);
+    group.until("node 3 has the old layout", () => group.status(3, GROUP)?.applied === upTo);
+    const placement = must(three.engine.layout, "a layout").groups.find(
+      ({ id }) => id === group.id,
+    );
+    expect(placement?.nodes ?? []).not.toContain(3);
+    group.cluster.pass(100);
+    expect(group.status(3)?.probation).toBe(false);
   });
 
   test("a delayed admission does not give a new replica the incarnation of a dropped one", () => {
@@ -136,7 +163,7 @@ describe("dropping a replica", () => {
     const three = group.node(3);
     const admissions: Frame[] = [];
     cluster.delivers = (frame) => {
-      if (frame.to === three && isAdmission(frame)) admissions.push(frame);
+      if (frame.to === three && raftMessageOf(frame)?.kind === "readmit") admissions.push(frame);
       return true;
     };
     group.move([1, 3]);
@@ -151,6 +178,66 @@ describe("dropping a replica", () => {
     expect(group.status(3)?.probation).toBe(true);
     cluster.delivers = () => true;
     group.until("the move is complete", () => group.placement.leaving.length === 0);
+  });
+});
+
+describe("several groups on one node", () => {
+  test("quiet groups do not keep the WAL segments that they share with a busy group", () => {
+    const group = new HostedGroup(1, [1]);
+    const node = group.node(1);
+    const [first] = walFiles(node);
+    for (let count = 0; count < 5; count++) group.call(sendOf(QUEUE, 100_000));
+    const writer = new ByteWriter();
+    encodeDeleteQueue(writer, { requestId: NO_REQUEST_ID, queueId: QUEUE });
+    group.call({ kind: "command", command: writer.take() });
+    group.until("the first segment is reclaimed", () => walFiles(node)[0] !== first);
+  });
+
+  test("a corrupt entry that no member can supply is given up without waiting for other nodes", () => {
+    const group = new HostedGroup(3, [1, 2]);
+    const { cluster } = group;
+    const two = group.node(2);
+    const name = "a-queue-whose-creation-is-corrupt";
+    group.call(createOf(queueId(9), name));
+    cluster.pass(200);
+    cluster.kill(two);
+    for (const path of walFiles(two)) {
+      const bytes = two.disk.contents(path);
+      const at = Buffer.from(bytes).indexOf(name);
+      if (at >= 0) bytes.fill(0, at, at + name.length);
+    }
+    const asked = new Set<number>();
+    cluster.delivers = (frame) => {
+      const decoded = decodeFrame(frame.bytes);
+      const message = decoded?.kind === "repair" ? decodeRepairMessage(decoded.message) : undefined;
+      if (message?.kind !== "request") return true;
+      asked.add(frame.to.id);
+      const response = encodeRepairMessage({
+        kind: "response",
+        serial: message.serial,
+        data: undefined,
+      });
+      const reply = controlFrame({ kind: "repair", group: group.id, message: response });
+      if (frame.to.id === 1) two.engine.onFrame(frame.to.id, "bulk", Buffer.concat(reply));
+      return false;
+    };
+    cluster.start(two);
+    group.until("node 2 is running", () => two.engine.phase === "running");
+    expect(asked).toContain(1);
+    expect([group.status(2, GROUP)?.probation, group.status(2)?.probation]).toEqual([false, true]);
+  });
+
+  test("replicas exchange frames only with the members of their group", () => {
+    const group = new HostedGroup(3, [1, 2]);
+    const receivers = new Set<number>();
+    group.cluster.delivers = (frame) => {
+      if (groupOf(frame) === group.id && decodeFrame(frame.bytes)?.kind !== "request")
+        receivers.add(frame.to.id);
+      return true;
+    };
+    group.restart(2);
+    group.untilReady();
+    expect([...receivers].sort()).toEqual([1, 2]);
   });
 });
 

@@ -12,7 +12,6 @@ import type {
   WallTimeMs,
 } from "@kqueuey/base";
 import { assert, groupId, incarnation, monotonic, wallTime } from "@kqueuey/base";
-import { GROUPS_LEVEL } from "@kqueuey/queue";
 import type { StepDownReason } from "@kqueuey/raft";
 import type { MemberAddress, OpenRejection, StoreFailure } from "@kqueuey/storage";
 import type { EngineReply, Failure, TracedRequest } from "./api/engine-request.ts";
@@ -20,9 +19,9 @@ import { failure } from "./api/engine-request.ts";
 import type { NodeConfig, NodeEvents } from "./api/node-config.ts";
 import type { Channel, EnginePorts } from "./api/ports.ts";
 import { BackupCoordinator } from "./backup/backup-coordinator.ts";
-import { GroupReadiness } from "./health/group-readiness.ts";
+import { NodeReadiness } from "./health/node-readiness.ts";
 import { type NodeReport, PeerStatusTracker, STATUS_EVERY_MS } from "./health/peer-status.ts";
-import { ReadinessLog, whyUnready } from "./health/readiness.ts";
+import { ReadinessLog } from "./health/readiness.ts";
 import { StatusReporter } from "./health/status-reporter.ts";
 import { hasIntactHistory } from "./health/voter-readiness.ts";
 import { AddressBook, withoutAddresses } from "./membership/address-book.ts";
@@ -44,7 +43,7 @@ import type { RequestHandle } from "./routing/router.ts";
 import { Router } from "./routing/router.ts";
 import { isAbandoned } from "./startup/hosting.ts";
 import { type Phase, Startup } from "./startup/startup.ts";
-import { FEATURES, LEVEL_3, LOGGED_BOOTS, PEER_REPAIR, PeerFeatures } from "./wire/features.ts";
+import { FEATURES, PEER_REPAIR, PeerFeatures } from "./wire/features.ts";
 import { decodeFrame, newerFrameKind } from "./wire/frame.ts";
 
 const TICK_EVERY_MS = 10;
@@ -63,7 +62,7 @@ export class NodeEngine {
   readonly #router: Router;
   readonly #responseBudget = new ResponseBudget();
   readonly #peers = new PeerStatusTracker();
-  readonly #groupReadiness: GroupReadiness;
+  readonly #readiness: NodeReadiness;
   readonly #readinessLog = new ReadinessLog();
   readonly #features: PeerFeatures;
   readonly #lineage: LineageFilter;
@@ -138,12 +137,7 @@ export class NodeEngine {
     this.backups = this.#createBackupCoordinator();
     this.#startup = this.#createStartup();
     this.#placement = new PlacementController(config, this, events);
-    this.#groupReadiness = new GroupReadiness({
-      id: config.id,
-      replica: (group) => this.#replicas.get(group),
-      layout: () => this.layout,
-      allSupportGroups: () => this.members.every(({ id }) => this.understands(id, LEVEL_3)),
-    });
+    this.#readiness = this.#createReadiness();
   }
 
   // --- inputs -----------------------------------------------------------------------------------
@@ -300,26 +294,7 @@ export class NodeEngine {
 
   /** Returns why this node is not ready, or undefined if it is. No other node should be stopped until it is ready. */
   unreadyReason(): string | undefined {
-    const { phase } = this.#startup;
-    if (phase.kind === "greeting") return phase.bootstrap.whyWaiting();
-    const stuck = this.#repair.whyStuck();
-    if (stuck !== undefined) return stuck;
-    const replica = this.#replicas.get(groupId(0));
-    if (phase.kind !== "running" || replica === undefined) return "starting";
-    const why = whyUnready(replica, {
-      boot: phase.storage.boot,
-      isAlone: this.#addressBook.others.length === 0,
-      hasGroups: replica.machine.level >= GROUPS_LEVEL,
-      logsBoots: (leader) => this.#peerSupports(leader, LOGGED_BOOTS) !== false,
-      report: (id) => this.#peers.report(id, this.#nowMs),
-    });
-    if (why === undefined && this.layout !== undefined && !this.isMetadataCurrent)
-      return "catching up: this node's copy of the cluster's metadata is out of date";
-    if (why === undefined && this.understands(this.#config.id, LEVEL_3)) {
-      return this.#groupReadiness.whyUnready(phase.storage.boot);
-    }
-    // Without a leader, peers of another lineage are the likely cause. They would be reported as unreachable.
-    return (replica.role.leader === 0 ? this.#lineage.describeConflicts() : undefined) ?? why;
+    return this.#readiness.whyUnready();
   }
 
   /** True if this node's copy of group 0 is recent enough to serve calls to data groups. See metadata-lag.ts. */
@@ -418,14 +393,13 @@ export class NodeEngine {
   }
 
   #reportReadiness(): void {
-    const why = this.unreadyReason();
     const { storage } = this.#startup;
-    if (why === undefined && storage !== undefined) {
+    if (storage !== undefined && this.#readiness.whyNotMember() === undefined) {
       storage.confirmMembers();
       const isCommitted = this.#replicas.get(groupId(0))?.raft.status().membershipCommitted;
       if (isCommitted === true) this.#addressBook.pruneRemoved();
     }
-    this.#readinessLog.report(why, this.#nowMs, this.#events);
+    this.#readinessLog.report(this.unreadyReason(), this.#nowMs, this.#events);
   }
 
   /** Returns whether a peer supports a feature, or undefined if it has not reported its features on this connection. */
@@ -485,6 +459,16 @@ export class NodeEngine {
         reject: (rejection) => this.#rejectDirectory(rejection),
       },
     );
+  }
+
+  #createReadiness(): NodeReadiness {
+    return new NodeReadiness(this.#config.id, this, {
+      phase: () => this.#startup.phase,
+      whyRepairIsStuck: () => this.#repair.whyStuck(),
+      describeLineageConflicts: () => this.#lineage.describeConflicts(),
+      peerSupports: (peer, feature) => this.#peerSupports(peer, feature),
+      report: (peer) => this.#peers.report(peer, this.#nowMs),
+    });
   }
 
   #createLineageFilter(): LineageFilter {

@@ -9,13 +9,22 @@ import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import { encodeLayout, type GroupPlacement, type Layout } from "../src/placement/layout.ts";
 import { FEATURES_WITH_GROUPS } from "../src/wire/features.ts";
 import { decodeFrame } from "../src/wire/frame.ts";
-import { createOf, EngineCluster, type EngineNode, type Frame, QUEUE } from "./engine-cluster.ts";
+import {
+  createOf,
+  EngineCluster,
+  type EngineNode,
+  type Frame,
+  GROUP,
+  QUEUE,
+} from "./engine-cluster.ts";
 
 const WAIT_MS = 60_000;
 
 export class HostedGroup {
   readonly cluster: EngineCluster;
   readonly id: GroupId;
+  /** The index of group 0 after which the placement was added. */
+  readonly foundedAfter: number;
 
   /** Starts `size` nodes and founds a group with one queue on `nodes`, the first of which is the founder. */
   constructor(size: number, nodes: readonly number[]) {
@@ -23,6 +32,7 @@ export class HostedGroup {
     for (const node of this.cluster.nodes) this.cluster.start(node);
     this.untilReady();
     this.id = groupId(this.layout.nextGroup);
+    this.foundedAfter = must(this.cluster.leader?.engine.replica(GROUP), "a leader").raft.lastIndex;
     this.addPlacement(nodes);
     this.until("the group is active", () => this.placement.state === "active");
     this.untilReady();

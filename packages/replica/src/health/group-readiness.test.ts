@@ -1,0 +1,54 @@
+/** Tests the readiness rules for data groups that a running cluster passes through too quickly to observe. */
+import { groupId, incarnation, logIndex, nodeId, term } from "@kqueuey/base";
+import { bootstrapMembership } from "@kqueuey/raft";
+import { describe, expect, test } from "vitest";
+import type { GroupPlacement } from "../placement/layout.ts";
+import { GroupReadiness } from "./group-readiness.ts";
+
+const SELF = nodeId(1);
+const BOOT = 7;
+
+function placementOf(state: GroupPlacement["state"]): GroupPlacement {
+  const founder = { node: SELF, boot: BOOT };
+  const members = { nodes: [SELF], leaving: [], lastIncarnation: incarnation(0) };
+  return { id: groupId(1), epoch: 1, state, founder, ...members };
+}
+
+/** Returns the check of a node that has only a replica of group 0, and the state that the check reads. */
+function nodeWithoutDataReplicas() {
+  const groups: GroupPlacement[] = [];
+  const state = { commit: logIndex(10), applied: logIndex(10), groups };
+  const own = { id: SELF, incarnation: incarnation(1), probation: false };
+  const membership = bootstrapMembership([SELF]);
+  const metadata = {
+    role: { role: "leader", leader: SELF, term: term(1) } as const,
+    isNewCluster: false,
+    raft: { recordedMatches: () => [], status: () => ({ membership, ...own, ...state }) },
+  };
+  const readiness = new GroupReadiness({
+    id: SELF,
+    replica: (group) => (group === 0 ? metadata : undefined),
+    layout: () => ({ version: 1, replicas: 3, isStopped: false, nextGroup: 2, groups }),
+    allSupportGroups: () => true,
+  });
+  return { state, why: () => readiness.whyUnready(BOOT) };
+}
+
+describe("GroupReadiness", () => {
+  test("a node is not ready while it applies the metadata that was committed before it counted", () => {
+    const { state, why } = nodeWithoutDataReplicas();
+    state.applied = logIndex(9);
+    expect(why()).toMatch("applying the cluster's metadata");
+    state.applied = logIndex(10);
+    state.commit = logIndex(20);
+    expect(why()).toBeUndefined();
+  });
+
+  test("an upgraded node stays ready until a group that lists it becomes active", () => {
+    const { state, why } = nodeWithoutDataReplicas();
+    state.groups.push(placementOf("founding"));
+    expect(why()).toBeUndefined();
+    state.groups[0] = placementOf("active");
+    expect(why()).toBe("group 1: opening the replica");
+  });
+});

@@ -1,0 +1,84 @@
+/** Combines the checks that decide whether a node is ready: its startup, group 0 and its data groups. */
+import type { GroupId, NodeId } from "@kqueuey/base";
+import { GROUPS_LEVEL } from "@kqueuey/queue";
+import type { MemberAddress } from "@kqueuey/storage";
+import { type Layout, METADATA_GROUP } from "../placement/layout.ts";
+import type { Replica } from "../replica.ts";
+import type { Phase } from "../startup/startup.ts";
+import { LEVEL_3, LOGGED_BOOTS } from "../wire/features.ts";
+import { GroupReadiness } from "./group-readiness.ts";
+import type { NodeReport } from "./peer-status.ts";
+import { whyUnready } from "./readiness.ts";
+
+/** The part of the node engine that {@link NodeReadiness} reads. */
+export interface ReadinessNode {
+  readonly layout: Layout | undefined;
+  readonly members: readonly MemberAddress[];
+  readonly isMetadataCurrent: boolean;
+  replica(group: GroupId): Replica | undefined;
+  understands(peer: NodeId, feature: string): boolean;
+}
+
+/** The engine's internal state that {@link NodeReadiness} reads. */
+export interface NodeReadinessDeps {
+  phase(): Phase;
+  /** Explains which data that the node needs cannot be repaired, if any. */
+  whyRepairIsStuck(): string | undefined;
+  describeLineageConflicts(): string | undefined;
+  /** Returns whether a peer supports a feature, or undefined if that is not known yet. */
+  peerSupports(peer: NodeId, feature: string): boolean | undefined;
+  report(peer: NodeId): NodeReport;
+}
+
+/** Explains to an operator why a node is not ready. */
+export class NodeReadiness {
+  readonly #id: NodeId;
+  readonly #node: ReadinessNode;
+  readonly #deps: NodeReadinessDeps;
+  readonly #groups: GroupReadiness;
+
+  constructor(id: NodeId, node: ReadinessNode, deps: NodeReadinessDeps) {
+    this.#id = id;
+    this.#node = node;
+    this.#deps = deps;
+    this.#groups = new GroupReadiness({
+      id,
+      replica: (group) => node.replica(group),
+      layout: () => node.layout,
+      allSupportGroups: () => node.members.every((each) => node.understands(each.id, LEVEL_3)),
+    });
+  }
+
+  /** Returns why the node is not ready, or undefined if it is. */
+  whyUnready(): string | undefined {
+    const node = this.#node;
+    const phase = this.#deps.phase();
+    const why = this.whyNotMember();
+    if (why !== undefined || phase.kind !== "running") return why;
+    if (node.layout !== undefined && !node.isMetadataCurrent) {
+      return "catching up: this node's copy of the cluster's metadata is out of date";
+    }
+    const hasGroups = node.understands(this.#id, LEVEL_3);
+    return hasGroups ? this.#groups.whyUnready(phase.storage.boot) : undefined;
+  }
+
+  /** Returns why the node is not a working member of group 0, or undefined if it is. */
+  whyNotMember(): string | undefined {
+    const deps = this.#deps;
+    const phase = deps.phase();
+    if (phase.kind === "greeting") return phase.bootstrap.whyWaiting();
+    const stuck = deps.whyRepairIsStuck();
+    if (stuck !== undefined) return stuck;
+    const replica = this.#node.replica(METADATA_GROUP);
+    if (phase.kind !== "running" || replica === undefined) return "starting";
+    const why = whyUnready(replica, {
+      boot: phase.storage.boot,
+      isAlone: this.#node.members.every(({ id }) => id === this.#id),
+      hasGroups: replica.machine.level >= GROUPS_LEVEL,
+      logsBoots: (leader) => deps.peerSupports(leader, LOGGED_BOOTS) !== false,
+      report: (id) => deps.report(id),
+    });
+    // Without a leader, peers of another lineage are the likely cause. They would be reported as unreachable.
+    return (replica.role.leader === 0 ? deps.describeLineageConflicts() : undefined) ?? why;
+  }
+}
