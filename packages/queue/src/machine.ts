@@ -8,6 +8,7 @@
 import type { ClusterTimeMs, GroupId, LogIndex } from "@kqueuey/base";
 import { assert, StateHasher } from "@kqueuey/base";
 import type { CatalogueEntry, Creation } from "./catalogue/catalogue.ts";
+import { findQueueMismatch } from "./catalogue/queue-mismatch.ts";
 import { RemoteQueuesView } from "./catalogue/remote-view.ts";
 import {
   findSetting,
@@ -487,6 +488,16 @@ export class QueueMachine {
    */
   markRestored(backupId: string): void {
     this.#core.restoredFrom = backupId;
+  }
+
+  /** Returns the name of a queue on which a data group's state disagrees with this one. Raft group 0 only. */
+  queueMismatch(data: QueueMachine): string | undefined {
+    return findQueueMismatch(this.#core, data.#core);
+  }
+
+  /** Forgets which shipments have arrived from other groups, so that the next one is stored whatever its number. */
+  forgetDeliveries(): void {
+    this.#core.transfers.incoming.clear();
   }
 
   /** After restoring a backup, replaces the layout with that of the new nodes. Every replica must do the same. */

@@ -1,5 +1,5 @@
 /** Tests restoring a cluster from a backup, or from the salvaged data directory of one node. */
-import { monotonic, must, nodeId, type WallTimeMs, wallTime } from "@kqueuey/base";
+import { monotonic, nodeId, type WallTimeMs, wallTime } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import type { SnapshotSender, StoreFailure } from "@kqueuey/storage";
 import { MemoryDisk, openFilesOf } from "@kqueuey/storage/testing";
@@ -178,7 +178,7 @@ test("a cluster restored from a salvaged directory has the entries after its las
   );
   if (read.kind !== "read") throw new Error(`${read.kind}`);
   expect(read.queues).toEqual([{ name: "orders", messages: 4, damaged: 0 }]);
-  const salvage = must(read.salvage, "the cluster has one group");
+  const { salvage } = read;
   expect(salvage.last.index).toBeGreaterThan(6);
   let at: number | undefined;
   salvage.writtenAt((ms) => {

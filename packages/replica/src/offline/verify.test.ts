@@ -207,8 +207,8 @@ describe("DirectoryVerifier", () => {
     node.run([creationOf(ORDERS, "orders"), send("old body")], true);
     node.run([send("new body")]);
     const { found } = node.verify();
-    const salvage = found.kind === "read" ? found.salvage : undefined;
-    if (salvage === undefined) throw new Error("expected a readable directory");
+    if (found.kind !== "read") throw new Error("expected a readable directory");
+    const { salvage } = found;
     const chunks: Uint8Array[] = [];
     salvage.createSnapshot((copied) => {
       if (!copied.ok) return;

@@ -1,9 +1,9 @@
 /**
- * Verifies the data directory of a stopped node: for each group, its checkpoint, the log after the checkpoint, and every
- * message body. The verifier opens the directory exactly as a starting node does, so it finds the same problems.
+ * Verifies the data directory of a stopped node: for each group, its checkpoint, the log after the checkpoint, and
+ * every message body. The verifier opens the directory exactly as a starting node does, so it finds the same problems.
  * Opening involves writes, so the host must supply a disk that does not pass writes on to the directory.
  */
-import { groupId, logIndex, type MonotonicMs, must, nodeId } from "@kqueuey/base";
+import { type GroupId, groupId, logIndex, type MonotonicMs, must, nodeId } from "@kqueuey/base";
 import {
   ENTRY_BYTES_MAX,
   newerEntry,
@@ -45,8 +45,7 @@ export type VerifyResult =
       readonly kind: "read";
       readonly node: number;
       readonly queues: readonly VerifiedQueue[];
-      /** Undefined if the cluster has data groups, because group 0 alone is only a part of its data. */
-      readonly salvage: Salvage | undefined;
+      readonly salvage: Salvage;
     }
   /** The directory could not be opened. */
   | { readonly kind: "refused"; readonly rejection: OpenRejection }
@@ -60,9 +59,8 @@ export class DirectoryVerifier {
   readonly #progress: (part: number) => void;
   #storage: NodeStorage | undefined;
   readonly #queues: VerifiedQueue[] = [];
-  #salvage: Salvage | undefined;
-  /** The number of groups that have been verified. */
-  #verified = 0;
+  /** The groups that have been verified. */
+  readonly #machines = new Map<GroupId, QueueMachine>();
   #nodeId = 0;
   #isDone = false;
 
@@ -116,9 +114,10 @@ export class DirectoryVerifier {
   }
 
   #verifyNextGroup(storage: NodeStorage): void {
-    const group = storage.groups[this.#verified];
+    const group = storage.groups[this.#machines.size];
     if (group === undefined) {
-      const salvage = this.#salvage;
+      const source = { storage, machines: this.#machines, nodeId: nodeId(this.#nodeId) };
+      const salvage = new Salvage(source, this.#ports);
       this.#end({ kind: "read", node: this.#nodeId, queues: this.#queues, salvage });
       return;
     }
@@ -168,7 +167,7 @@ export class DirectoryVerifier {
     const damaged: CorruptCounts = new Map();
     const { groups } = must(this.#storage, "the storage is open");
     const batches = bodyBatches(machine, store.recovered.last.index, (part) =>
-      this.#progress((this.#verified + part) / groups.length),
+      this.#progress((this.#machines.size + part) / groups.length),
     );
     // A cached read completes synchronously and re-enters this function. Let the loop continue, to avoid recursion.
     let isReading = false;
@@ -211,11 +210,7 @@ export class DirectoryVerifier {
     });
     for (const queue of queues)
       if (!queue.name.startsWith(SETTING_PREFIX)) this.#queues.push(queue);
-    if (storage.groups.length === 1 && machine.layout === undefined) {
-      const source = { storage, store, machine, nodeId: nodeId(this.#nodeId) };
-      this.#salvage = new Salvage(source, this.#ports);
-    }
-    this.#verified += 1;
+    this.#machines.set(store.group, machine);
     this.#verifyNextGroup(storage);
   }
 

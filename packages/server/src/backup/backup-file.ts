@@ -75,7 +75,7 @@ export function encodeBackupHead(manifest: Uint8Array, madeAtMs: WallTimeMs): Ui
 }
 
 /** Encodes the header of a version 2 backup. */
-export function encodeGroupsHead({ atMs, replicas, snapshots }: Instant): Uint8Array {
+export function encodeGroupsHead({ atMs, replicas, snapshots }: Omit<Instant, "kind">): Uint8Array {
   const writer = new ByteWriter();
   writer.u8(replicas);
   writer.u16(snapshots.length);

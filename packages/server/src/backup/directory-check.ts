@@ -1,15 +1,22 @@
 /** Verifies the data directory of a stopped node and salvages a backup from it, without modifying the directory. */
 import { createHash } from "node:crypto";
-import { describeNewer, type WallTimeMs } from "@kqueuey/base";
+import { clusterTime, describeNewer, must, type WallTimeMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { DirectoryVerifier, type Salvage, type VerifyResult } from "@kqueuey/replica";
+import {
+  DirectoryVerifier,
+  type GroupSnapshot,
+  groupSnapshotOf,
+  type Salvage,
+  type VerifyResult,
+} from "@kqueuey/replica";
 import type { OpenRejection, SnapshotSender, StoreDone } from "@kqueuey/storage";
 import { nodeClock } from "../host/clock.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { findLockHolder } from "../host/directory-lock.ts";
 import { OverlayDisk } from "../host/overlay-disk.ts";
 import { nodeRandom } from "../host/random.ts";
-import { encodeBackupHead, encodeChunkLength } from "./backup-file.ts";
+import { encodeBackupHead, encodeGroupsHead } from "./backup-file.ts";
+import { encodeBackup, KEEP_ALIVE_INTERVAL_MS } from "./live-backup.ts";
 
 const TICK_MS = 5;
 
@@ -37,26 +44,47 @@ export async function checkDirectory(
   return found;
 }
 
-/** Returns when the node wrote its last entry, according to its own wall clock. */
-export function lastWriteOf(salvage: Salvage): Promise<WallTimeMs | undefined> {
-  return new Promise((resolve) => salvage.writtenAt(resolve));
+/** Returns when the node wrote its last entry in any group, according to its own wall clock. */
+export async function lastWriteOf(salvage: Salvage): Promise<WallTimeMs | undefined> {
+  let last: WallTimeMs | undefined;
+  for (const group of salvage.groups) {
+    const atMs = await new Promise<WallTimeMs | undefined>((done) =>
+      salvage.writtenAt(done, group),
+    );
+    if (atMs !== undefined && atMs > (last ?? 0)) last = atMs;
+  }
+  return last;
 }
 
-/** Streams a backup of everything in the directory, in the same format that a running cluster produces. */
+/**
+ * Streams a backup of everything in the directory, in the same format that a running cluster produces. The caller must
+ * have checked `salvage.whyUnusable`.
+ */
 export async function* salvageBackup(salvage: Salvage): AsyncGenerator<Uint8Array, void> {
+  const snapshots: GroupSnapshot[] = [];
+  const senders: SnapshotSender[] = [];
   const ticking = setInterval(() => salvage.tick(nodeClock.monotonicMs()), TICK_MS);
+  const keepAlive = setInterval(() => {
+    for (const sender of senders) sender.readChunk(0, () => undefined);
+  }, KEEP_ALIVE_INTERVAL_MS);
   try {
     // If the time of the last write is unknown, assume that no time has passed since.
-    const madeAtMs = (await lastWriteOf(salvage)) ?? nodeClock.nowMs();
-    const snapshot = await promised<SnapshotSender>((done) => salvage.createSnapshot(done));
-    yield encodeBackupHead(snapshot.manifest, madeAtMs);
-    for (let number = 0; number < snapshot.chunkCount; number++) {
-      const chunk = await promised<Uint8Array>((done) => snapshot.readChunk(number, done));
-      yield encodeChunkLength(chunk.length);
-      yield chunk;
+    const atMs = (await lastWriteOf(salvage)) ?? nodeClock.nowMs();
+    for (const group of salvage.groups) {
+      const sender = await promised<SnapshotSender>((done) => salvage.createSnapshot(done, group));
+      senders.push(sender);
+      snapshots.push(groupSnapshotOf(group, { sender, time: clusterTime(0) }, []));
     }
+    const replicas = salvage.layout?.replicas;
+    const head =
+      replicas === undefined
+        ? encodeBackupHead(must(snapshots[0], "group 0 has a snapshot").manifest, atMs)
+        : encodeGroupsHead({ atMs, replicas, snapshots });
+    const contents = { head, snapshots, withKeys: replicas !== undefined };
+    yield* encodeBackup(promised, contents).stream();
   } finally {
     clearInterval(ticking);
+    clearInterval(keepAlive);
   }
 }
 

@@ -1,6 +1,7 @@
 /**
  * Takes a backup of the running cluster through this node's engine, and streams it in the backup file format. Below
- * feature level 3, the backup is a snapshot of this node's replica. From that level on, it is one instant of all groups.
+ * feature level 3, the backup is a snapshot of this node's replica. From that level on, it captures all groups at one
+ * instant.
  */
 import type { WallTimeMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -12,7 +13,7 @@ import { encodeBackupHead, encodeChunkLength, encodeGroupsHead } from "./backup-
 import { encodeKeyFrame, KEYS_END, KEYS_HEAD_BYTES } from "./dedup-frames.ts";
 
 /** A snapshot is released after a minute without reads, so it is read at this interval to keep it alive. */
-const KEEP_ALIVE_INTERVAL_MS = 20_000;
+export const KEEP_ALIVE_INTERVAL_MS = 20_000;
 const CHUNK_LENGTH_BYTES = 4;
 
 /** A backup whose snapshots have been taken. */
@@ -47,12 +48,12 @@ export async function openLiveBackup(
   options: LiveBackupOptions,
 ): Promise<LiveBackup> {
   const taken = (await takeSingleGroup(engine, options)) ?? (await takeAllGroups(engine));
-  return { release: taken.release, ...encodeBackup(engine, taken) };
+  return { release: taken.release, ...encodeBackup((read) => runInEngine(engine, read), taken) };
 }
 
-/** Returns the stream of a backup and its size. */
+/** Returns the stream of a backup and its size. `run` performs each read of a snapshot. */
 export function encodeBackup(
-  engine: Pick<NodeEngine, "schedule">,
+  run: (read: (done: StoreDone<Uint8Array>) => void) => Promise<Uint8Array>,
   { head, snapshots, withKeys }: BackupContents,
 ): Omit<LiveBackup, "release"> {
   let length = head.length;
@@ -64,8 +65,7 @@ export function encodeBackup(
     yield head;
     for (const snapshot of snapshots) {
       const { chunkCount, keyCount } = snapshot;
-      const read = (part: number): Promise<Uint8Array> =>
-        runInEngine<Uint8Array>(engine, (done) => snapshot.read(part, done));
+      const read = (part: number): Promise<Uint8Array> => run((done) => snapshot.read(part, done));
       for (let part = 0; part < chunkCount; part++) {
         const chunk = await read(part);
         yield encodeChunkLength(chunk.length);
@@ -134,10 +134,7 @@ function takeAllGroups(engine: NodeEngine): Promise<Taken> {
 }
 
 /** Runs `request` inside an engine iteration, the only place where replicas and their snapshots may be called. */
-function runInEngine<T>(
-  engine: Pick<NodeEngine, "schedule">,
-  request: (done: StoreDone<T>) => void,
-): Promise<T> {
+function runInEngine<T>(engine: NodeEngine, request: (done: StoreDone<T>) => void): Promise<T> {
   return new Promise((resolve, reject) => {
     const done = (result: StoreResult<T>): void => {
       if (result.ok) resolve(result.value);

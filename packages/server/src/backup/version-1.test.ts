@@ -43,7 +43,7 @@ const KNOWN = groupSnapshotOf(
   GENERATIONS,
 );
 const ENCODED = encodeBackup(
-  { schedule: (task) => task() },
+  (read) => new Promise((resolve) => read((part) => resolve(part.ok ? part.value : NO_BYTES))),
   { head: BACKUP, snapshots: [KNOWN], withKeys: true },
 );
 const WITH_KEYS = await buffer(ENCODED.stream());

@@ -47,8 +47,15 @@ async function recover(context: CliContext, directory: string, options: Options)
   const writtenAt = writtenAtMs === undefined ? undefined : formatTime(writtenAtMs);
   const messages = queues.reduce((sum, queue) => sum + queue.messages, 0);
   const damaged = queues.reduce((sum, queue) => sum + queue.damaged, 0);
+  const groups = salvage.groups.slice(1).map((id) => {
+    const last = salvage.lastOf(id);
+    return { id, term: last.term, entry: last.index };
+  });
   const lines = [
     `node ${node}: term ${term}, entry ${formatCount(index)}${writtenAt === undefined ? "" : `, written ${writtenAt}`}`,
+    ...groups.map(
+      (each) => `data group ${each.id}: term ${each.term}, entry ${formatCount(each.entry)}`,
+    ),
     `${formatMessages(messages)} in ${pluralize(queues.length, "queue")}`,
   ];
   if (damaged > 0)
@@ -63,7 +70,14 @@ async function recover(context: CliContext, directory: string, options: Options)
   }
   const summary = { directory, node, term, entry: index, writtenAt, messages, damaged, queues };
   const file = to === undefined ? {} : { file: to };
-  print(context, { json }, { json: { ...summary, ...file }, text: `${lines.join("\n")}\n` });
+  print(
+    context,
+    { json },
+    {
+      json: { ...summary, ...(groups.length > 0 && { groups }), ...file },
+      text: `${lines.join("\n")}\n`,
+    },
+  );
 }
 
 async function readOrThrow(context: CliContext, directory: string) {
@@ -73,10 +87,10 @@ async function readOrThrow(context: CliContext, directory: string) {
   }
   const result = await readDataDirectory(context, directory, "read");
   if (result.kind === "read") {
-    const { salvage } = result;
-    if (salvage !== undefined) return { ...result, salvage };
-    const text = `${directory} belongs to a cluster with data groups, which recover cannot export: bring back a majority of each group's nodes, or restore the latest backup`;
-    throw new KQueueyError("UNSUPPORTED", text);
+    const why = result.salvage.whyUnusable();
+    if (why === undefined) return result;
+    const text = `a cluster cannot be rebuilt from ${directory}: ${why}; use another node's directory or the latest backup`;
+    throw new KQueueyError("CONFIG_INVALID", text);
   }
   const problem =
     result.kind === "refused" ? rejectionText(result.rejection) : result.failure.message;
