@@ -1,21 +1,363 @@
 /** Tests backups of clusters with data groups from end to end, on real engines in memory. */
-import { describe, expect, test } from "vitest";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { decodeUtf8, encodeUtf8, type GroupId, must, wallTime } from "@kqueuey/base";
+import { COMMAND, holdCommand, readHold } from "@kqueuey/queue";
+import { describe, expect, test, vi } from "vitest";
+import type { ReceivedMessage } from "../broker/broker.ts";
+import { CallAborter } from "../broker/call-signal.ts";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
-import { backUp, restoreCluster } from "./testing/group-backups.ts";
+import type { MemoryNode } from "../testing/memory-node.ts";
+import { openLiveBackup } from "./live-backup.ts";
+import { readBackup } from "./repository-reader.ts";
+import { backUpTo } from "./repository-writer.ts";
+import {
+  backUp,
+  restoreCluster,
+  salvagedFile,
+  salvageOf,
+  settle,
+} from "./testing/group-backups.ts";
+import { MemoryStore } from "./testing/memory-store.ts";
 
-describe("a backup of a cluster with data groups", () => {
-  test.each([1, 2, 5])(
-    "is restored onto %i nodes, whose groups all elect a leader",
-    async (nodes) => {
-      const cluster = new MemoryCluster({ nodes: 3, groups: true });
-      const node = cluster.addNode();
-      cluster.advanceUntil(
-        "group 4 is active",
-        () => node.engine.layout?.groups[3]?.state === "active",
-      );
-      const file = await backUp(cluster, node);
-      const restored = await restoreCluster(file, { nodes, startMs: cluster.nowMs() + 60_000 });
-      expect(restored.node.engine.layout?.groups).toHaveLength(Math.max(4, nodes));
+const CALL = { principal: "tester", signal: new CallAborter() };
+const HOUR_MS = 3_600_000;
+/** After this time, a deduplication key is only in the archive, which is not part of the replicated state. */
+const KEYS_ARCHIVED_MS = 150_000;
+
+/** Uses the queues of a cluster through one node. The calls advance the cluster's time until they complete. */
+class User {
+  readonly cluster: MemoryCluster;
+  node: MemoryNode;
+
+  constructor(cluster: MemoryCluster) {
+    this.cluster = cluster;
+    this.node = cluster.node;
+  }
+
+  /** Creates a queue and returns its group. */
+  async create(name: string): Promise<GroupId> {
+    const options = { attributes: {}, extra: {}, tags: {} };
+    await settle(this.cluster, this.node.broker.createQueue(CALL, name, options));
+    return must(this.#entry(name), "the queue exists").group;
+  }
+
+  /** Sends a message and returns its id. */
+  async send(
+    queue: string,
+    text: string,
+    more: { delayMs?: number; deduplicationId?: string } = {},
+  ) {
+    const message = { body: encodeUtf8(text), attributes: [], ...more };
+    const [result] = await settle(this.cluster, this.node.broker.send(CALL, queue, [message]));
+    if (result?.ok !== true) throw new Error("the send failed");
+    return result.messageId;
+  }
+
+  async receive(queue: string): Promise<readonly ReceivedMessage[]> {
+    const options = { maxMessages: 10, visibilityTimeoutMs: HOUR_MS };
+    const delivery = await settle(this.cluster, this.node.broker.receive(CALL, queue, options));
+    delivery.written();
+    return delivery.messages;
+  }
+
+  async texts(queue: string): Promise<readonly unknown[]> {
+    return (await this.receive(queue)).map(({ body }) => decodeUtf8(body));
+  }
+
+  async acknowledge(queue: string, message: ReceivedMessage | undefined) {
+    const handles = [must(message, "a message was received").receiptHandle];
+    const [result] = await settle(this.cluster, this.node.broker.tombstone(CALL, queue, handles));
+    return result;
+  }
+
+  /** A new queue prefers the group of its dead-letter queue, so the tests set the policy afterwards. */
+  async setDeadLetterQueue(name: string, queue: string): Promise<void> {
+    const changes = { attributes: { deadLetter: { queue, maximumReceives: 1 } }, extra: {} };
+    await settle(this.cluster, this.node.broker.setQueueAttributes(CALL, name, changes));
+  }
+
+  /** Sends a message, fails its delivery, and waits until it has left for the dead-letter queue. */
+  async deadLetter(queue: string, text: string): Promise<void> {
+    await this.send(queue, text);
+    const { receiptHandle } = must((await this.receive(queue))[0], "a message");
+    await settle(
+      this.cluster,
+      this.node.broker.release(CALL, queue, [{ receiptHandle, delayMs: 0 }]),
+    );
+    this.cluster.advanceUntil("the outbox is empty", () => this.view(queue)?.outbox === 0);
+  }
+
+  /** The queue's counts at its group's leader. */
+  view(name: string) {
+    const { group, queueId } = must(this.#entry(name), "the queue exists");
+    return this.cluster.leaderOf(group).engine.replica(group)?.machine.describe(queueId);
+  }
+
+  #entry(name: string) {
+    return this.cluster.leader.engine.replica(CATALOGUE)?.machine.findQueue(name);
+  }
+}
+
+function started(nodes = 3): User {
+  return new User(new MemoryCluster({ nodes, groups: true }));
+}
+
+async function restored({ cluster }: User, file: Buffer, { nodes = 1, afterMs = 60_000 } = {}) {
+  return new User(await restoreCluster(file, { nodes, startMs: cluster.nowMs() + afterMs }));
+}
+
+/** Delays each command of a node until the promise that `delay` returns for it has resolved. */
+function delayCommands(
+  { engine }: MemoryNode,
+  delay: (group: GroupId, command: Uint8Array) => Promise<unknown> | undefined,
+): void {
+  const call = engine.call.bind(engine);
+  vi.spyOn(engine, "call").mockImplementation((group, request, done) => {
+    const delayed = request.kind === "command" ? delay(group, request.command) : undefined;
+    if (delayed === undefined) return call(group, request, done);
+    void delayed.then(() => call(group, request, done));
+    return 0;
+  });
+}
+
+/** Returns a function that starts `action` outside the engine's run on its first call, and always returns its result. */
+function once(action: () => Promise<unknown>): () => Promise<unknown> {
+  let result: Promise<unknown> | undefined;
+  return () => {
+    result ??= nextTurn().then(action);
+    return result;
+  };
+}
+
+describe("the instant of a backup", () => {
+  test("a job that is forwarded between groups while a holding leader dies is in the backup", async () => {
+    const user = started();
+    const from = await user.create("from");
+    expect(await user.create("to")).not.toBe(from);
+    await user.send("from", "job");
+    const [job] = await user.receive("from");
+    const dying = user.cluster.leaderOf(from);
+    user.node = must(
+      user.cluster.nodes.find((node) => node !== dying),
+      "another node",
+    );
+    // The target's hold has ended before the job is sent, and the source's ends after the job is acknowledged.
+    const forward = once(async () => {
+      await user.send("to", "job");
+      user.cluster.crash(dying);
+      await user.acknowledge("from", job);
+    });
+    delayCommands(user.node, (group, [kind]) =>
+      group === from && kind === COMMAND.endHold ? forward() : undefined,
+    );
+    const copy = await restored(user, await backUp(user.cluster, user.node));
+    expect([await copy.texts("from"), await copy.texts("to")]).toEqual([[], ["job"]]);
+  });
+
+  test("the patience grows until a slow group can hold in time, and writes wait instead of failing", async () => {
+    const user = started(2);
+    const busy = await user.create("busy");
+    const patience: number[] = [];
+    const sends: Promise<string>[] = [];
+    delayCommands(user.node, (group, command) => {
+      if (group !== CATALOGUE || command[0] !== COMMAND.hold) return undefined;
+      patience.push(readHold(command).patienceMs);
+      sends.push(nextTurn().then(() => user.send("busy", "during")));
+      return new Promise((resolve) => user.cluster.time.after(700, () => resolve(busy)));
+    });
+    const copy = await restored(user, await backUp(user.cluster));
+    expect(patience).toEqual([250, 500, 1_000]);
+    expect(await Promise.all(sends)).toHaveLength(3);
+    expect(await copy.texts("busy")).toEqual(["during", "during"]);
+  });
+
+  test.each([
+    ["has not reached its target", 0],
+    ["was stored but not confirmed", 1],
+  ])("a dead letter that %s arrives once after a restore", async (_, stored) => {
+    const user = started(2);
+    const [source, target] = [await user.create("work"), await user.create("dead")];
+    expect(source).not.toBe(target);
+    await user.setDeadLetterQueue("work", "dead");
+    const { broker, engine } = user.node;
+    await user.send("work", "failed");
+    const receiptHandle = must((await user.receive("work"))[0], "a message").receiptHandle;
+    const ship = once(async () => {
+      // A short hold of the test's own keeps the delivery waiting until the source holds too.
+      const command = holdCommand(1, 100);
+      if (stored > 0) engine.call(target, { kind: "command", command }, () => undefined);
+      await broker.release(CALL, "work", [{ receiptHandle, delayMs: 0 }]);
+      user.cluster.advance(50);
+    });
+    let atInstant: unknown;
+    delayCommands(user.node, (group, command) => {
+      if (command[0] === COMMAND.endHold)
+        atInstant = [user.view("work")?.outbox, user.view("dead")?.available];
+      const isOfBackup = command[0] === COMMAND.hold && readHold(command).attempt !== 1;
+      return isOfBackup && (group === source || stored > 0) ? ship() : undefined;
+    });
+    const copy = await restored(user, await backUp(user.cluster));
+    expect(atInstant).toEqual([1, stored]);
+    copy.cluster.advanceUntil("the outbox is empty", () => copy.view("work")?.outbox === 0);
+    expect([await copy.texts("work"), await copy.texts("dead")]).toEqual([[], ["failed"]]);
+  });
+});
+
+describe("a restored cluster with data groups", () => {
+  test("has every group's messages, keys and timers, and no lease, id or token of the original", async () => {
+    const user = started();
+    const added = user.cluster.addNode();
+    const isActive = () => added.engine.layout?.groups[3]?.state === "active";
+    user.cluster.advanceUntil("group 4 is active", isActive);
+    const names = ["a", "b", "c", "d"];
+    const groups = new Set<GroupId>();
+    const before = new Map<string, { leased: ReceivedMessage | undefined; lateId?: string }>();
+    for (const name of names) {
+      groups.add(await user.create(name));
+      await user.send(name, "leased", { deduplicationId: "key" });
+      before.set(name, { leased: (await user.receive(name))[0] });
+    }
+    expect([...groups].filter((group) => !added.engine.replica(group))).not.toEqual([]);
+    user.cluster.advance(KEYS_ARCHIVED_MS);
+    for (const name of names) await user.send(name, "delayed", { delayMs: 600_000 });
+    const file = await backUp(user.cluster, added);
+    const lateIds: string[] = [];
+    for (const name of names) lateIds.push(await user.send(name, "after the backup"));
+
+    const copy = await restored(user, file, { nodes: 2, afterMs: HOUR_MS });
+    for (const name of names) {
+      const { leased } = must(before.get(name), "a queue");
+      expect(await copy.acknowledge(name, leased)).not.toMatchObject({ effective: true });
+      await copy.send(name, "duplicate", { deduplicationId: "key" });
+      expect(lateIds).not.toContain(await copy.send(name, "new"));
+      const messages = await copy.receive(name);
+      expect(messages.map(({ body }) => decodeUtf8(body)).sort()).toEqual([
+        "delayed",
+        "leased",
+        "new",
+      ]);
+      for (const { fencingToken, receiveCount } of messages) {
+        expect(receiveCount).toBe(1);
+        expect(fencingToken).toBeGreaterThan(2 ** 32);
+      }
+    }
+    await copy.create("e");
+    await copy.send("e", "first");
+    expect(await copy.texts("e")).toEqual(["first"]);
+  });
+
+  test("gets more groups if it has more nodes, and its replicas of each group agree", async () => {
+    const user = started(1);
+    await user.create("orders");
+    await user.send("orders", "kept");
+    const copy = await restored(user, await backUp(user.cluster), { nodes: 4 });
+    expect(await copy.texts("orders")).toEqual(["kept"]);
+    expect(copy.node.engine.layout?.groups).toHaveLength(4);
+    copy.cluster.advance(500);
+    const states = copy.cluster.nodes.flatMap(({ engine }) =>
+      [...engine.replicas()].map(({ group, machine }) => `${group} ${machine.stateHash()}`),
+    );
+    expect(new Set(states).size).toBe(5);
+  });
+});
+
+describe("the backup of several groups", () => {
+  test("passes through a repository unchanged, and is invalid if it is cut before any of its frames", async () => {
+    const user = started(2);
+    for (const name of ["a", "b"]) {
+      await user.create(name);
+      await user.send(name, name.repeat(100_000));
+    }
+    const file = await backUp(user.cluster);
+    const store = new MemoryStore();
+    const save = (bytes: Uint8Array) =>
+      backUpTo(store, {
+        clusterId: "a",
+        withSource: (run) => run({ node: 1, source: Readable.from([bytes]) }),
+        signal: new AbortController().signal,
+        progress: () => undefined,
+      });
+    const first = await save(file);
+    expect(first).toMatchObject({ queues: 2, messages: 2 });
+    expect((await buffer(readBackup(store, first.id))).equals(file)).toBe(true);
+    expect((await save(await backUp(user.cluster))).addedBytes).toBeLessThan(100_000);
+    let length = 0;
+    for await (const part of readBackup(store, first.id)) {
+      await expect(save(file.subarray(0, length))).rejects.toThrow("the backup is not valid");
+      length += part.length;
+    }
+  });
+
+  test("occupies the node that supplies a snapshot, and breaks off if that node dies", async () => {
+    const { cluster } = started();
+    const { engine } = cluster.addNode();
+    cluster.advanceUntil("group 4 is active", () => engine.layout?.groups[3]?.state === "active");
+    const remote = must(
+      engine.layout?.groups.find(({ id }) => !engine.replica(id)),
+      "a remote group",
+    );
+    const options = { withKeys: true, nowMs: () => wallTime(0) };
+    const backup = await settle(cluster, openLiveBackup(engine, options));
+    const supplier = cluster.leaderOf(remote.id);
+    await expect(backUp(cluster, supplier)).rejects.toMatchObject({ code: "THROTTLED" });
+    cluster.crash(supplier);
+    await expect(settle(cluster, buffer(backup.stream()))).rejects.toThrow("no longer supplies");
+    backup.release();
+    await backUp(cluster, cluster.nodes[3]);
+  });
+
+  test("waits for its turn, and fails with the name of a group that has no quorum", async () => {
+    const { cluster } = started(2);
+    const options = { withKeys: true, nowMs: () => wallTime(0) };
+    const first = await settle(cluster, openLiveBackup(cluster.node.engine, options));
+    await expect(backUp(cluster)).rejects.toMatchObject({ code: "THROTTLED" });
+    first.release();
+    const other = must(cluster.nodes[1], "a second node");
+    await backUp(cluster, other);
+    cluster.crash(other);
+    await expect(backUp(cluster)).rejects.toThrow(/group \d has no leader/);
+  });
+});
+
+describe("the recovery of a cluster from one node", () => {
+  /** Returns a node that leads neither group 0 nor `data`, and that receives no more entries of `group`. */
+  function cutOff({ cluster }: User, group: GroupId, data: GroupId = group): MemoryNode {
+    const isFollower = (each: MemoryNode) => each !== cluster.leaderOf(data) && !each.leads;
+    const node = must(cluster.nodes.find(isFollower), "a follower of both groups");
+    const replica = must(node.engine.replica(group), "every node has every group");
+    vi.spyOn(replica, "onMessage").mockReturnValue(undefined);
+    return node;
+  }
+
+  test("a source that is behind its target does not lose its next shipment", async () => {
+    const user = started();
+    const source = await user.create("work");
+    await user.create("dead");
+    await user.setDeadLetterQueue("work", "dead");
+    const node = cutOff(user, source);
+    user.node = user.cluster.leaderOf(source);
+    await user.deadLetter("work", "before");
+    const salvage = await salvageOf(user.cluster, node);
+    expect(salvage.whyUnusable()).toBeUndefined();
+    const copy = await restored(user, await salvagedFile(salvage, node));
+    await copy.deadLetter("work", "after");
+    expect(await copy.texts("dead")).toEqual(["before", "after"]);
+  });
+
+  test.each(["group 0", "the data group"])(
+    "is refused if %s lacks a change to a queue",
+    async (which) => {
+      const user = started();
+      const group = await user.create("work");
+      await user.create("dead");
+      const node = cutOff(user, which === "group 0" ? CATALOGUE : group, group);
+      user.node = user.cluster.leader;
+      await user.setDeadLetterQueue("work", "dead");
+      const salvage = await salvageOf(user.cluster, node);
+      expect(salvage.whyUnusable()).toContain("disagree on the last change to queue work");
     },
   );
 });

@@ -1,14 +1,17 @@
 /** Tests the HTTP endpoint that streams backups. */
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
-import { expect, onTestFinished, test } from "vitest";
+import { must } from "@kqueuey/base";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { nodeClock } from "../../host/clock.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { createBackupHandler } from "./backup-handler.ts";
 
 /** Serves backups from the first node of an in-memory cluster and keeps the cluster's time advancing. */
-async function serve(): Promise<{ readonly server: Server; readonly url: string }> {
-  const cluster = new MemoryCluster();
+async function serve(
+  cluster = new MemoryCluster(),
+): Promise<{ readonly server: Server; readonly url: string }> {
   const handle = createBackupHandler(cluster.node.engine, cluster.node.settings, nodeClock);
   const server = createServer((request, response) => handle(request, response));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -35,4 +38,16 @@ test("a client that disconnects while waiting for a lagging node does not block 
   await expect(waiting).rejects.toThrow("abort");
   while (status === 429) ({ status } = await fetch(url));
   expect(status).toBe(200);
+});
+
+test("a node that has not seen the feature level rise records a backup only while the cluster is new", async () => {
+  const cluster = new MemoryCluster();
+  const replica = must(cluster.node.engine.replica(CATALOGUE), "the replica is open");
+  vi.spyOn(replica.machine, "level", "get").mockReturnValue(1);
+  const isNew = vi.spyOn(replica, "isNewCluster", "get").mockReturnValue(true);
+  const { url } = await serve(cluster);
+  const record = () => fetch(`${url}?place=here&madeAtMs=1`, { method: "POST" });
+  expect((await record()).status).toBe(204);
+  isNew.mockReturnValue(false);
+  expect(await (await record()).text()).toContain("feature level is too low");
 });

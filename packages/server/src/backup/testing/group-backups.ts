@@ -2,10 +2,13 @@
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { nodeId, wallTime } from "@kqueuey/base";
+import { nodeId, Prng, wallTime } from "@kqueuey/base";
+import { DirectoryVerifier, type Salvage, type VerifyResult } from "@kqueuey/replica";
 import { MemoryDisk } from "@kqueuey/storage/testing";
+import { nodeCrc32 } from "../../host/crc32.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
-import type { MemoryNode } from "../../testing/memory-node.ts";
+import { type MemoryNode, sha256 } from "../../testing/memory-node.ts";
+import { salvageBackup } from "../directory-check.ts";
 import { openLiveBackup } from "../live-backup.ts";
 import { restoreOnto } from "../restore.ts";
 
@@ -48,15 +51,33 @@ export async function restoreCluster(
     members,
   }));
   const disks = targets.map(({ disk }) => disk);
+  const restores = targets.map((target) =>
+    restoreOnto(target, Readable.from([file]), () => undefined),
+  );
+  await runDisks(disks, Promise.all(restores));
+  return new MemoryCluster({ nodes, groups: true, disks, startMs });
+}
+
+/** Crashes a node and reads its disk. */
+export async function salvageOf(cluster: MemoryCluster, node: MemoryNode): Promise<Salvage> {
+  cluster.crash(node);
+  const ports = { disk: node.disk, crc32: nodeCrc32, digest: sha256, random: new Prng(1) };
+  const verified = new Promise<VerifyResult>((resolve) =>
+    new DirectoryVerifier(ports, () => undefined, resolve).begin(),
+  );
+  const result = await runDisks([node.disk], verified);
+  if (result.kind !== "read") throw new Error("the directory cannot be read");
+  return result.salvage;
+}
+
+/** Returns the backup file that `kqueuey recover` writes. */
+export function salvagedFile(salvage: Salvage, node: MemoryNode): Promise<Buffer> {
+  return runDisks([node.disk], buffer(salvageBackup(salvage)));
+}
+
+async function runDisks<T>(disks: readonly MemoryDisk[], work: Promise<T>): Promise<T> {
   const running = setInterval(() => {
     for (const disk of disks) disk.run();
   });
-  try {
-    await Promise.all(
-      targets.map((target) => restoreOnto(target, Readable.from([file]), () => undefined)),
-    );
-  } finally {
-    clearInterval(running);
-  }
-  return new MemoryCluster({ nodes, groups: true, disks, startMs });
+  return await work.finally(() => clearInterval(running));
 }
