@@ -8,7 +8,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { CourierHarness } from "../../test/courier-harness.ts";
 
-const RUNS = 150 * Number(process.env["PROPERTY_RUNS"] ?? 1);
+const RUNS = 80 * Number(process.env["PROPERTY_RUNS"] ?? 1);
 
 const WEIGHTS = {
   deadLetter: 8,

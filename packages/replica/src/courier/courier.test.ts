@@ -74,6 +74,16 @@ describe("the courier", () => {
     expect(harness.contents(source)).toEqual([]);
   });
 
+  test("a delivery that is applied after its call has timed out is stored once", () => {
+    const { harness, source, target } = setUp();
+    harness.refreshCatalogue();
+    const ids = deadLetters(harness, source, "a");
+    harness.settle({ rounds: 4, down: 2 });
+    harness.arrive(must(harness.network[0], "a delivery"), false);
+    harness.settle();
+    expect(harness.contents(target)).toEqual(ids);
+  });
+
   test("an unavailable group is retried at intervals, and does not delay a queue's messages for another group", () => {
     const { harness, source, target } = setUp();
     const other = harness.create(3);
