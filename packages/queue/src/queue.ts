@@ -68,7 +68,7 @@ export class QueueState implements Unit {
   inFlight = 0;
   delayed = 0;
   outbox = 0;
-  /** The number of the next message that enters the outbox, which holds the messages in transit to other Raft groups. */
+  /** The number of the next message in the outbox, which holds the messages in transit to other Raft groups. */
   nextOutboxNumber = 1;
   /** The outbox messages by target queue. Derived from the pages. */
   lanes: Map<number, OutboxLane> | undefined = undefined;

@@ -1,7 +1,7 @@
 /**
  * Applies `deliver` in a transfer's target group. The group keeps the number and the results of the last shipment from
- * each source. A source begins a shipment only after it has logged the results of the previous one, so nobody needs
- * the results of an older shipment.
+ * each source. A source begins a shipment only after it has logged the results of the previous one, so the results
+ * of an older shipment are no longer needed.
  */
 import { DELIVERY, type LocatedMessage, readDeliver } from "../commands/transfer-commands.ts";
 import { type Core, STEP } from "../core.ts";
