@@ -152,7 +152,7 @@ export {
 } from "./commands/transfer-commands.ts";
 export type { ArchivedGeneration } from "./dedup/archived-generation.ts";
 export { KEY_BYTES } from "./dedup/key-index.ts";
-export { asKeyHash, withContent } from "./dedup/request-hash.ts";
+export { asKeyHash, isKeyHash, withContent } from "./dedup/request-hash.ts";
 export type { FencingToken, QueueId, Sequence, SessionId } from "./ids.ts";
 export { fencingToken, ID_END, queueId, sequence, sessionId } from "./ids.ts";
 export {

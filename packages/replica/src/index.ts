@@ -36,6 +36,7 @@ export { DirectoryRestorer, type DirectoryRestorerOptions } from "./offline/rest
 export type { Salvage } from "./offline/salvage.ts";
 export { DirectoryVerifier, type VerifiedQueue, type VerifyResult } from "./offline/verify.ts";
 export type { GroupPlacement, Layout } from "./placement/layout.ts";
+export { METADATA_GROUP } from "./placement/layout.ts";
 export { DRAINED, LEAVING, ZONES } from "./placement/node-settings.ts";
 export type { Plan, PlanStep } from "./placement/plan.ts";
 export { isFreshGrant } from "./receives/fresh-grant.ts";

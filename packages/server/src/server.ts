@@ -12,6 +12,7 @@ import type { NodeEvents, NodeReport } from "@kqueuey/replica";
 import { ADMIN_RELAY, NodeEngine } from "@kqueuey/replica";
 import type { DiskResult, OpenRejection, SyncMode } from "@kqueuey/storage";
 import { PeerRelay } from "./api/admin/peer-relay.ts";
+import { leaderOfQueue } from "./api/rpc/leader-hint.ts";
 import { peerExposureWarning } from "./auth/exposure-warning.ts";
 import { NodeAccess } from "./auth/node-access.ts";
 import { CATALOGUE } from "./broker/queue-directory.ts";
@@ -377,7 +378,7 @@ class ServerNode implements RunningServer {
         freeBytes: () => this.#freeBytes(),
       },
       clientUrl: () => this.clientUrl,
-      leaderUrl: () => this.#leaderUrl(),
+      leaderUrl: (queue) => this.#leaderUrl(queue),
       onAcceptError: this.#acceptFailed,
     });
   }
@@ -458,12 +459,11 @@ class ServerNode implements RunningServer {
   readonly #peerReports = (): readonly NodeReport[] =>
     this.#engine.peerReports(nodeClock.monotonicMs());
 
-  #leaderUrl(): string | undefined {
-    const leader = this.#engine.replica(CATALOGUE)?.role.leader ?? 0;
+  #leaderUrl(queue: string | undefined): string | undefined {
+    const leader = leaderOfQueue(this.#engine, queue);
     if (leader === 0) return undefined;
     if (leader === this.#config.nodeId) return this.clientUrl;
-    const reports = this.#engine.reports(nodeClock.monotonicMs());
-    const url = reports.find((report) => report.id === leader)?.clientUrl ?? "";
+    const url = this.#peerReports().find((report) => report.id === leader)?.clientUrl ?? "";
     return url === "" ? undefined : url;
   }
 

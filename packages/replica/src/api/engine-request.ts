@@ -30,6 +30,8 @@ export type EngineRequest =
   /** An inspection query. It is sent only to a leader that has the `looks` feature. */
   | { readonly kind: "inspect"; readonly query: InspectQuery }
   | { readonly kind: "find"; readonly name: string }
+  /** Asks whether a command with this request id hash was applied. It is sent only to data groups. */
+  | { readonly kind: "isKnown"; readonly hash: Uint8Array }
   | {
       readonly kind: "list";
       readonly prefix: string;
@@ -58,6 +60,11 @@ interface Conditional {
    * leader's attributes differ, it executes nothing and replies with `described`.
    */
   readonly precondition?: number | undefined;
+  /**
+   * True if the caller states that the command is not a retry. If the leader knows its request id, it executes nothing
+   * and replies with `known`. It is set only for data groups.
+   */
+  readonly isFirstTry?: boolean | undefined;
 }
 
 /** The reason why a request failed. Clients see `code`. */
@@ -101,6 +108,7 @@ export type EngineReply =
   /** The queue's most recent move tasks, newest first, or undefined if the queue does not exist. */
   | { readonly kind: "tasks"; readonly tasks: readonly MoveTaskView[] | undefined }
   | { readonly kind: "found"; readonly entry: CatalogueEntry | undefined }
+  | { readonly kind: "known"; readonly isKnown: boolean }
   | { readonly kind: "listed"; readonly names: readonly string[] }
   | { readonly kind: "inspected"; readonly result: InspectResult }
   | Failure

@@ -9,6 +9,7 @@ import {
   COMMAND,
   commandVersion,
   GROUPS_LEVEL,
+  isKeyHash,
   leasesOf,
   requestIdBytes,
   SENDS,
@@ -92,6 +93,7 @@ export class RequestAdmission {
       case "describe":
       case "moveTasks":
       case "find":
+      case "isKnown":
       case "list":
         this.#submitRead(ticket, () => ticket.reply(this.#read(request)));
         return;
@@ -151,6 +153,7 @@ export class RequestAdmission {
       ticket.reply({ kind: "outcome", outcome: { kind: "rejected", reason: "wrong-state" } });
       return;
     }
+    if (this.#collides(ticket, request)) return;
     const earlierOutcome = this.#deps
       .machine()
       .archivedOutcome(command, { kind: valid.kind, queueId });
@@ -249,7 +252,7 @@ export class RequestAdmission {
       ticket.reply(failure("MALFORMED_REQUEST", why));
       return;
     }
-    if (this.#throttled(ticket, command.length)) return;
+    if (this.#collides(ticket, request) || this.#throttled(ticket, command.length)) return;
     if (this.#failsPrecondition(ticket, valid.queueId, request)) return;
     this.#deps.receives.submit(ticket, {
       command,
@@ -258,6 +261,22 @@ export class RequestAdmission {
       waitMs,
       nowMs,
     });
+  }
+
+  /**
+   * Returns true if a first attempt has a known request id, which is a collision with another caller. The caller is
+   * told to use another id. The id of a deduplication key is meant to be shared.
+   */
+  #collides(
+    ticket: Ticket,
+    request: Extract<EngineRequest, { kind: "command" | "receive" }>,
+  ): boolean {
+    const hash =
+      request.isFirstTry === true ? requestIdBytes(request.command)?.subarray(1) : undefined;
+    if (hash === undefined || isKeyHash(hash)) return false;
+    if (!this.#deps.machine().isKnownRequestHash(hash)) return false;
+    ticket.reply({ kind: "known", isKnown: true });
+    return true;
   }
 
   /**
@@ -299,6 +318,8 @@ export class RequestAdmission {
         return { kind: "tasks", tasks: machine.moveTasks(request.queueId) };
       case "find":
         return { kind: "found", entry: machine.findQueue(request.name) };
+      case "isKnown":
+        return { kind: "known", isKnown: machine.isKnownRequestHash(request.hash) };
       case "list":
         return { kind: "listed", names: machine.list(request).map((each) => each.name) };
     }

@@ -63,7 +63,7 @@ export type RequestHandle = number;
 interface Call {
   readonly serial: number;
   readonly group: GroupId;
-  readonly request: TracedRequest;
+  request: TracedRequest;
   /** When a receive stops waiting for messages. The call itself may take longer. */
   waitUntilMs: number;
   deadlineMs: number;
@@ -449,6 +449,10 @@ export class Router {
 
   #retryLater(call: Call): void {
     if (call.state.kind !== "waiting") call.mayHaveExecuted = true;
+    // From now on, a known request id may stem from an earlier attempt, or from the caller's retry at another node.
+    const { request } = call;
+    if ("command" in request && request.isFirstTry)
+      call.request = { ...request, isFirstTry: false };
     const pause = between(this.#deps.random, RETRY_DELAY_MS.from, RETRY_DELAY_MS.to);
     call.state = { kind: "waiting", untilMs: this.#nowMs + pause };
     this.#waiting.add(call);

@@ -20,6 +20,7 @@ const FAILED = 6;
 const NOT_LEADER = 7;
 const TASKS = 8;
 const INSPECTED = 9;
+const KNOWN = 16;
 const CATALOGUE_STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
 
 /** Encodes a reply. */
@@ -57,6 +58,10 @@ export function encodeReply(reply: EngineReply): Uint8Array {
     case "inspected":
       writer.u8(INSPECTED);
       encodeInspectResult(writer, reply.result);
+      break;
+    case "known":
+      writer.u8(KNOWN);
+      writer.u8(reply.isKnown ? 1 : 0);
       break;
     case "failed":
       writer.u8(FAILED);
@@ -110,6 +115,8 @@ function decodeSmall(kind: number, reader: ByteReader): EngineReply | undefined 
       const result = decodeInspectResult(reader);
       return result === undefined ? undefined : { kind: "inspected", result };
     }
+    case KNOWN:
+      return { kind: "known", isKnown: reader.u8() === 1 };
     case FAILED: {
       const code = reader.text();
       const message = reader.text();

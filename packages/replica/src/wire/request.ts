@@ -11,17 +11,22 @@ const FIND = 4;
 const LIST = 5;
 const MOVE_TASKS = 6;
 const INSPECT = 7;
+/** The kinds from here on need the feature `level-3`. */
+const IS_KNOWN = 16;
+const FIRST_COMMAND = 17;
+const FIRST_RECEIVE = 18;
+const HASH_BYTES = 16;
 
 /** Encodes a request, without its precondition, which the frame carries. */
 export function encodeRequest(request: EngineRequest): Uint8Array {
   const writer = new ByteWriter();
   switch (request.kind) {
     case "command":
-      writer.u8(COMMAND);
+      writer.u8(request.isFirstTry === true ? FIRST_COMMAND : COMMAND);
       writer.raw(request.command);
       break;
     case "receive":
-      writer.u8(RECEIVE);
+      writer.u8(request.isFirstTry === true ? FIRST_RECEIVE : RECEIVE);
       writer.u32(request.waitMs);
       writer.raw(request.command);
       break;
@@ -36,6 +41,10 @@ export function encodeRequest(request: EngineRequest): Uint8Array {
     case "find":
       writer.u8(FIND);
       writer.text(request.name);
+      break;
+    case "isKnown":
+      writer.u8(IS_KNOWN);
+      writer.raw(request.hash);
       break;
     case "list":
       writer.u8(LIST);
@@ -59,14 +68,22 @@ export function decodeRequest(bytes: Uint8Array, precondition?: number): EngineR
   const reader = new ByteReader(bytes);
   const kind = reader.u8();
   switch (kind) {
-    case COMMAND: {
+    case COMMAND:
+    case FIRST_COMMAND: {
       const command = reader.raw(reader.remaining);
-      return reader.ok ? { kind: "command", command, precondition } : undefined;
+      const isFirstTry = kind === FIRST_COMMAND ? true : undefined;
+      return reader.ok ? { kind: "command", command, precondition, isFirstTry } : undefined;
     }
-    case RECEIVE: {
+    case RECEIVE:
+    case FIRST_RECEIVE: {
       const waitMs = reader.u32();
       const command = reader.raw(reader.remaining);
-      return reader.ok ? { kind: "receive", command, waitMs, precondition } : undefined;
+      const isFirstTry = kind === FIRST_RECEIVE ? true : undefined;
+      return reader.ok ? { kind: "receive", command, waitMs, precondition, isFirstTry } : undefined;
+    }
+    case IS_KNOWN: {
+      const hash = reader.raw(HASH_BYTES);
+      return reader.ok && reader.remaining === 0 ? { kind: "isKnown", hash } : undefined;
     }
     case DESCRIBE:
     case MOVE_TASKS: {

@@ -36,6 +36,9 @@ function join(chunks: readonly Uint8Array[]): Uint8Array {
 const requests: EngineRequest[] = [
   { kind: "command", command: new Uint8Array([1, 2, 3]) },
   { kind: "receive", command: new Uint8Array([9]), waitMs: 20_000 },
+  { kind: "command", command: new Uint8Array([1, 2, 3]), isFirstTry: true },
+  { kind: "receive", command: new Uint8Array([9]), waitMs: 0, isFirstTry: true },
+  { kind: "isKnown", hash: new Uint8Array(16).fill(4) },
   { kind: "describe", queueId: queueId(77) },
   { kind: "moveTasks", queueId: queueId(78) },
   { kind: "find", name: "orders" },
@@ -260,6 +263,7 @@ const replies: EngineReply[] = [
   },
   { kind: "found", entry: undefined },
   { kind: "listed", names: ["a", "b"] },
+  { kind: "known", isKnown: true },
   { kind: "failed", code: "THROTTLED", message: "later" },
   { kind: "not-leader", leader: nodeId(3) },
   ...results.map((result) => ({ kind: "inspected", result }) as const),

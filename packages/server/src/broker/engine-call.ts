@@ -7,12 +7,13 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { RejectionReason } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest, NodeEngine } from "@kqueuey/replica";
 import type { CallSignal } from "./call-signal.ts";
+import { withRandomRequestId } from "./request-ids.ts";
 
 type SuccessReply = Exclude<EngineReply, { kind: "failed" } | { kind: "not-leader" }>;
 
 /**
  * Sends a request to the group's leader. Rejects with the engine's failure, or with CANCELLED if the caller's signal
- * aborts.
+ * aborts. A first attempt whose request id the leader already knows is sent again with a random id.
  */
 export function callEngine(
   engine: Pick<NodeEngine, "call" | "cancel">,
@@ -37,7 +38,10 @@ export function callEngine(
             "the cluster has no leader at the moment: try again shortly",
           ),
         );
-      else resolve(reply);
+      else if (reply.kind === "known" && "command" in request) {
+        const command = withRandomRequestId(request.command);
+        resolve(callEngine(engine, group, { ...request, command, isFirstTry: false }));
+      } else resolve(reply);
     });
     function onAbort(): void {
       if (isDone) return;

@@ -3,7 +3,14 @@
  * and converting rejections to errors.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import type { GrantedOutcome, Outcome, QueueAttributes, RejectionReason } from "@kqueuey/queue";
+import type {
+  GrantedOutcome,
+  Outcome,
+  QueueAttributes,
+  RejectionReason,
+  RequestId,
+} from "@kqueuey/queue";
+import { COMMAND, isKeyHash } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
 import { ClusterSecret } from "./cluster-secret.ts";
@@ -15,7 +22,7 @@ import {
   unexpectedReply,
 } from "./engine-call.ts";
 import { CATALOGUE, QueueDirectory, type QueueLocation } from "./queue-directory.ts";
-import { RequestIds } from "./request-ids.ts";
+import { isFirstTryAt, RequestIds } from "./request-ids.ts";
 
 /** The outcome of a command other than a receive. */
 export type CommandOutcome = Exclude<Outcome, GrantedOutcome>;
@@ -118,6 +125,17 @@ export class QueueCalls {
     if (queueId !== location.queueId) throw queueNotFound(queue);
   }
 
+  /** Returns whether the group has applied an earlier attempt of a call. A retry then gets the original result. */
+  async isRetry(context: CallContext, { group }: QueueLocation, id: RequestId): Promise<boolean> {
+    if (group === CATALOGUE) return this.ids.isRetry(id);
+    const mayBeRetry = context.requestId !== undefined && context.isFirstTry !== true;
+    if (id.kind !== "hash" || !(mayBeRetry || isKeyHash(id.hash))) return false;
+    const request = { kind: "isKnown", hash: id.hash, caller: context.signal } as const;
+    const reply = await callEngine(this.engine, group, request);
+    if (reply.kind !== "known") throw unexpectedReply(reply);
+    return reply.isKnown;
+  }
+
   /** Proposes a command, and throws if the state machine rejects it. */
   async command(context: CallContext, to: Target, command: Uint8Array): Promise<Done> {
     const outcome = await this.#propose(context, to, command);
@@ -147,7 +165,9 @@ export class QueueCalls {
     conditional: { readonly command: Uint8Array; readonly precondition: number },
   ): Promise<(Done & { readonly wasResent?: true }) | PreconditionFailed> {
     const { command, precondition } = conditional;
-    const request = { kind: "command", command, precondition, caller: context.signal } as const;
+    const isFirstTry = isFirstTryAt(group, context);
+    const { signal: caller } = context;
+    const request = { kind: "command", command, precondition, isFirstTry, caller } as const;
     const reply = await callEngine(this.engine, group, request);
     if (reply.kind === "described") {
       if (reply.view === undefined) throw queueNotFound(queue);
@@ -163,7 +183,9 @@ export class QueueCalls {
     { group }: Target,
     command: Uint8Array,
   ): Promise<CommandOutcome> {
-    const request = { kind: "command", command, caller: context.signal } as const;
+    // A move task is named after the request id that started it, so that id cannot be replaced.
+    const isFirstTry = isFirstTryAt(group, context) && command[0] !== COMMAND.startMove;
+    const request = { kind: "command", command, isFirstTry, caller: context.signal } as const;
     const reply = await callEngine(this.engine, group, request);
     if (reply.kind !== "outcome") throw unexpectedReply(reply);
     return reply.outcome;

@@ -5,8 +5,15 @@
  */
 import { randomFillSync } from "node:crypto";
 import { crc32 } from "node:zlib";
-import type { Crc32 } from "@kqueuey/base";
-import { asKeyHash, type QueueId, type RequestId, withContent } from "@kqueuey/queue";
+import type { Crc32, GroupId } from "@kqueuey/base";
+import {
+  asKeyHash,
+  type QueueId,
+  type RequestId,
+  requestIdBytes,
+  withContent,
+} from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, ReceiveOptions } from "./broker.ts";
 import { digestOf } from "./digests.ts";
 
@@ -64,6 +71,22 @@ export class RequestIds {
     this.#at += ID_BYTES;
     return this.#pool.subarray(this.#at - ID_BYTES, this.#at);
   }
+}
+
+/**
+ * Returns true if the leader must check that a call's request id is new. For group 0, `RequestIds` checks that against
+ * the local replica, but a node may have no replica of a data group.
+ */
+export function isFirstTryAt(group: GroupId, context: CallContext): boolean {
+  return context.isFirstTry === true && context.requestId !== undefined && group !== METADATA_GROUP;
+}
+
+/** Returns a copy of a command with a random request id, after the leader found its id to be a collision. */
+export function withRandomRequestId(command: Uint8Array): Uint8Array {
+  const copy = new Uint8Array(command);
+  const hash = requestIdBytes(copy)?.subarray(1);
+  if (hash !== undefined) randomFillSync(hash);
+  return copy;
 }
 
 /** Returns the id for a deduplication key. It depends only on the queue and the key, not on the sender or the body. */

@@ -97,9 +97,9 @@ export interface ClientPortDeps {
     MetricSources,
     "version" | "syncTimes" | "commitTimes" | "isPeerUp" | "freeBytes"
   >;
-  /** The client URL of this node. `leaderUrl` returns the leader's, if it is known. */
+  /** The client URL of this node. `leaderUrl` returns that of the leader of a queue's group or of group 0. */
   clientUrl(): string;
-  leaderUrl(): string | undefined;
+  leaderUrl(queue?: string): string | undefined;
   /** Called when accepting a connection fails. */
   onAcceptError(error: Error): void;
 }

@@ -3,6 +3,7 @@
  * with optional fault injection.
  */
 import { randomUUID } from "node:crypto";
+import { leaderOfQueue } from "../api/rpc/leader-hint.ts";
 import { createSqsApi } from "../api/sqs/sqs-api.ts";
 import type { Broker } from "../broker/broker.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
@@ -125,8 +126,8 @@ export class MemoryEndpoints {
         clusterId: "memory",
         nodeId: node.id,
         clientUrl: () => clientUrl(node.id),
-        leaderUrl: () => {
-          const leader = node.isUp ? (node.engine.replica(CATALOGUE)?.role.leader ?? 0) : 0;
+        leaderUrl: (queue) => {
+          const leader = node.isUp ? leaderOfQueue(node.engine, queue) : 0;
           return leader === 0 ? undefined : clientUrl(leader);
         },
         featureLevel: () => node.engine.replica(CATALOGUE)?.machine.level ?? 1,

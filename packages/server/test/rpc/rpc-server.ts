@@ -24,6 +24,8 @@ export interface RpcServerOptions {
   readonly limits?: Partial<StreamLimits>;
   readonly bodyBytesInFlightMax?: number;
   readonly monotonicMs?: () => number;
+  /** Replaces the server's fixed `leaderUrl`. */
+  readonly leaderUrl?: (queue?: string) => string;
 }
 
 /** Starts a server for `broker`. Dispose of it with `await using`. */
@@ -39,7 +41,7 @@ export async function startRpcServer(
     clusterId: "memory",
     nodeId: 1,
     clientUrl: () => server.url,
-    leaderUrl: () => server.leaderUrl,
+    leaderUrl: options.leaderUrl ?? (() => server.leaderUrl),
     featureLevel: () => server.featureLevel,
   };
   const stream = new StreamEndpoint(broker, { ...options, node, onFault });

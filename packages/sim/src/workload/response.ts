@@ -42,6 +42,7 @@ export function responseOf(reply: EngineReply, triedBefore: boolean): ClientResp
     case "listed":
       return { kind: "listed", queues: reply.names };
     case "tasks":
+    case "known":
     case "inspected":
       return { kind: "done", changed: false };
     case "failed":

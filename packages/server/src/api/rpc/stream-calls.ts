@@ -61,13 +61,18 @@ export interface StreamResponse {
   readonly encode: (writer: WireWriter) => void;
   /** Set for a receive. The connection must report to it whether the response was written. */
   readonly delivery: Delivery | undefined;
+  /** The queue that the call addressed. The leader hint names the leader of its group. */
+  readonly queue?: string | undefined;
 }
 
 /** Executes the request in `frame`. On failure it throws or rejects with a `KQueueyError`. */
 export type StreamCall = (caller: Caller, frame: Frame) => Promise<StreamResponse>;
 
-function respondWith(encode: (writer: WireWriter) => void): StreamResponse {
-  return { encode, delivery: undefined };
+function respondWith(
+  queue: string | undefined,
+  encode: (writer: WireWriter) => void,
+): StreamResponse {
+  return { encode, delivery: undefined, queue };
 }
 
 /** Creates one `StreamCall` per method. */
@@ -87,39 +92,46 @@ function messageCalls(broker: Broker): Readonly<Record<MessageMethod, StreamCall
           ? await send(broker, caller, request)
           : await sendPacked(broker, caller, { queue, packed, requestId });
       if ("count" in results) {
-        if (omitSuccesses) return respondWith(encodeEmpty);
+        if (omitSuccesses) return respondWith(queue, encodeEmpty);
         const { firstSequence } = results;
         const messageIds = results.messageIds();
-        return respondWith((writer) =>
+        return respondWith(queue, (writer) =>
           encodePackedSendResponse(writer, { firstSequence, messageIds }),
         );
       }
-      return respondWith((writer) => encodeSendResponse(writer, results, omitSuccesses));
+      return respondWith(queue, (writer) => encodeSendResponse(writer, results, omitSuccesses));
     },
     async receive(caller, frame) {
       const request = decodeReceiveRequest(frame.bytes, frame.payloadStart);
+      const { queue } = request;
       const delivery = await receive(broker, caller, request);
       const packed = request.packed ? delivery.packed() : undefined;
       if (packed !== undefined) {
-        return { encode: (writer) => encodePacked(writer, packed), delivery };
+        return { encode: (writer) => encodePacked(writer, packed), delivery, queue };
       }
       const { messages } = delivery;
-      return { encode: (writer) => encodeReceiveResponse(writer, messages), delivery };
+      return { encode: (writer) => encodeReceiveResponse(writer, messages), delivery, queue };
     },
     async tombstone(caller, frame) {
       const request = decodeTombstoneRequest(frame.bytes, frame.payloadStart);
       const results = await tombstone(broker, caller, request);
-      return respondWith((writer) => encodeReceiptResponse(writer, results, request.omitSuccesses));
+      return respondWith(request.queue, (writer) =>
+        encodeReceiptResponse(writer, results, request.omitSuccesses),
+      );
     },
     async extend(caller, frame) {
       const request = decodeMessage(ExtendRequestSchema, frame.bytes, frame.payloadStart);
       const results = await extend(broker, caller, request);
-      return respondWith((writer) => encodeReceiptResponse(writer, results, request.omitSuccesses));
+      return respondWith(request.queue, (writer) =>
+        encodeReceiptResponse(writer, results, request.omitSuccesses),
+      );
     },
     async release(caller, frame) {
       const request = decodeMessage(ReleaseRequestSchema, frame.bytes, frame.payloadStart);
       const results = await release(broker, caller, request);
-      return respondWith((writer) => encodeReceiptResponse(writer, results, request.omitSuccesses));
+      return respondWith(request.queue, (writer) =>
+        encodeReceiptResponse(writer, results, request.omitSuccesses),
+      );
     },
   };
 }
@@ -238,6 +250,12 @@ function schemaCall<I extends DescMessage, O extends DescMessage>(
   return async (caller, frame) => {
     const request = decodeMessage(input, frame.bytes, frame.payloadStart);
     const bytes = toBinary(output, create(output, await call(caller, request)));
-    return respondWith((writer) => writer.raw(bytes));
+    return respondWith(queueOf(request), (writer) => writer.raw(bytes));
   };
+}
+
+/** Returns the queue that a request names. The queue administration calls it `name`, and all other calls `queue`. */
+function queueOf(request: object): string | undefined {
+  if ("queue" in request && typeof request.queue === "string") return request.queue;
+  return "name" in request && typeof request.name === "string" ? request.name : undefined;
 }

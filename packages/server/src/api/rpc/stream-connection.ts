@@ -81,8 +81,11 @@ export interface StreamNode {
   readonly nodeId: number;
   /** This node's own client URL. */
   readonly clientUrl: () => string;
-  /** The client URL of the leader of Raft group 0, which may be this node. Undefined while the leader is unknown. */
-  readonly leaderUrl: () => string | undefined;
+  /**
+   * The client URL of the leader of the queue's Raft group, or of group 0 if there is no such queue. It may be this
+   * node's. Undefined while the leader is unknown.
+   */
+  readonly leaderUrl: (queue?: string) => string | undefined;
   /** The cluster's feature level, as far as this node knows. */
   readonly featureLevel: () => number;
   /** The cluster's identity and members. It returns the same object for as long as they do not change. */
@@ -409,7 +412,10 @@ export class StreamConnection {
       }
       if (!delivery.stillFresh()) {
         delivery.undelivered();
-        this.#respond({ requestId, kind: FRAME_KIND.response, method }, EMPTY_RESPONSE);
+        this.#respond(
+          { requestId, kind: FRAME_KIND.response, method },
+          { ...EMPTY_RESPONSE, queue: response.queue },
+        );
         return;
       }
     }
@@ -427,7 +433,7 @@ export class StreamConnection {
 
   #respond(header: FrameHeader, response: StreamResponse, done?: SendDone): void {
     const { node } = this.#context;
-    const leaderUrl = node.leaderUrl();
+    const leaderUrl = node.leaderUrl(response.queue);
     // The leader hint saves the next call a forwarding hop. A client that is connected to the leader does not need it.
     const isHintUnneeded = leaderUrl === undefined || leaderUrl === node.clientUrl();
     this.#send(isHintUnneeded ? header : { leaderUrl, ...header }, response.encode, done);

@@ -11,7 +11,7 @@ import type { CallSignal } from "../call-signal.ts";
 import { callEngine, queueNotFound, rejectionError, unexpectedReply } from "../engine-call.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
-import { ReceiveContents } from "../request-ids.ts";
+import { isFirstTryAt, ReceiveContents } from "../request-ids.ts";
 import { makeDelivery } from "./delivery.ts";
 import { keyOf } from "./fifo-messages.ts";
 
@@ -35,6 +35,7 @@ interface Poll {
   readonly queue: string;
   readonly location: QueueLocation;
   readonly command: Uint8Array;
+  readonly isFirstTry: boolean;
   /** When the call arrived. The queue may have been deleted and recreated since then. */
   readonly startedMs: MonotonicMs;
   readonly signal: CallSignal;
@@ -78,7 +79,8 @@ export class Receiver {
       });
       const { group } = location;
       const command = writer.view();
-      const poll = { queue, location, command, startedMs, signal: context.signal };
+      const isFirstTry = isFirstTryAt(group, context);
+      const poll = { queue, location, command, isFirstTry, startedMs, signal: context.signal };
       const granted = await this.#poll(poll, await this.#waitTime(poll, options.waitMs));
       return makeDelivery(granted, {
         group,
@@ -120,6 +122,7 @@ export class Receiver {
         command,
         waitMs: leftMs,
         precondition,
+        isFirstTry: poll.isFirstTry,
         caller: signal,
       } as const;
       const reply = await callEngine(this.#calls.engine, location.group, request);

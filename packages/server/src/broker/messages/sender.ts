@@ -198,7 +198,7 @@ export class Sender {
         messageErrors === undefined ? messages : messages.filter((_, at) => !messageErrors.has(at));
       const isRejected = batchError !== undefined || accepted.length === 0;
       // For a retry, the engine reports what the earlier attempt stored, regardless of the current attributes.
-      if (isRejected && !this.#calls.ids.isRetry(sent.requestId)) {
+      if (isRejected && !(await this.#calls.isRetry(sent.context, sent.location, sent.requestId))) {
         if (batchError !== undefined) throw batchError;
         return this.#results(messages, validation, undefined);
       }
