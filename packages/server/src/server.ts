@@ -516,11 +516,11 @@ class ServerNode implements RunningServer {
       resign: () => engine.beginStop(),
       endPolls: () => engine.endPolls(),
       endCalls: () => engine.endCalls(),
-      hasSuccessor: () => {
-        const role = engine.replica(CATALOGUE)?.role;
-        return role === undefined || role.role !== "leader" || reachablePeers() === 0;
-      },
-      hasQuorum: () => (reachablePeers() + 1) * 2 > others.length + 1,
+      hasSuccessor: () =>
+        reachablePeers() === 0 || [...engine.replicas()].every(({ isLeader }) => !isLeader),
+      hasQuorum: () =>
+        (reachablePeers() + 1) * 2 > others.length + 1 ||
+        engine.layout?.groups.some(({ id }) => engine.leaderOf(id) !== 0) === true,
       close: (graceMs) => this.#clients.close(graceMs),
     };
   }

@@ -1,6 +1,6 @@
 /** Derives the engine's configuration from the server configuration. */
 import { nodeId } from "@kqueuey/base";
-import { FEATURES_WITH_GROUPS, type NodeConfig } from "@kqueuey/replica";
+import { FEATURES, FEATURES_WITH_GROUPS, type NodeConfig } from "@kqueuey/replica";
 import { clusterIdBytes } from "../config/cluster-id.ts";
 import { TEST_GROUPS_VARIABLE } from "../config/load.ts";
 import { formatAddress } from "../config/parse.ts";
@@ -14,6 +14,11 @@ const CHECKPOINT_EVERY_BYTES = 64 * MIB;
 type RuntimeConfig = Pick<NodeConfig, "walSyncMode" | "clientUrl"> &
   Required<Pick<NodeConfig, "conditions" | "joins" | "nodeInfo">>;
 
+/** Returns the features that this process advertises to its peers. */
+export function nodeFeatures(): readonly string[] {
+  return process.env[TEST_GROUPS_VARIABLE] === "1" ? FEATURES_WITH_GROUPS : FEATURES;
+}
+
 /** Builds the `NodeConfig` of this node's engine. */
 export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): NodeConfig {
   return {
@@ -24,7 +29,7 @@ export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): Node
       id: nodeId(peer.id),
       address: formatAddress(peer.peerAddress),
     })),
-    ...(process.env[TEST_GROUPS_VARIABLE] === "1" && { features: FEATURES_WITH_GROUPS }),
+    features: nodeFeatures(),
     bootstrap: config.bootstrap,
     raft: {
       electionTimeoutMinMs: config.electionTimeoutMs,

@@ -27,7 +27,7 @@ export interface ShutdownSteps {
   endPolls(): void;
   /** Fails all other waiting calls, which can no longer complete. */
   endCalls(): void;
-  /** True if another node is the leader, or no other node is reachable. */
+  /** True if this node leads no group, or no other node is reachable. */
   hasSuccessor(): boolean;
   /** True if a quorum is reachable, so that calls can still complete. */
   hasQuorum(): boolean;

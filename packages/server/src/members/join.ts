@@ -6,11 +6,13 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { KQueueyError } from "@kqueuey/contract";
+import { highestLevel } from "@kqueuey/replica";
 import * as z from "zod";
 import { formatAddress, isWildcard, type PeerConfig, parseAddress } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { configInvalid } from "../config/startup-errors.ts";
 import { readSmallFile, writeSmallFile } from "../host/small-files.ts";
+import { nodeFeatures } from "../lifecycle/engine-config.ts";
 import { hasIdentity } from "./founding-check.ts";
 import {
   type HttpResponse,
@@ -99,8 +101,15 @@ export async function joinCluster(config: ServerConfig): Promise<ServerConfig | 
     peerListen: formatAddress(config.peerListen),
   };
   write(path, draft);
+  const level = highestLevel((feature) => nodeFeatures().includes(feature));
   const welcome = await requestJoin(config.join, {
-    body: JSON.stringify({ token, directory, peerAddress: formatAddress(address), security }),
+    body: JSON.stringify({
+      token,
+      directory,
+      peerAddress: formatAddress(address),
+      security,
+      level,
+    }),
     authorities: ownAuthorities(config),
     timeoutMs: JOIN_TIMEOUT_MS,
   });

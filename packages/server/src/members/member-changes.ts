@@ -47,7 +47,7 @@ export class MemberChanges {
       const { membership, membershipCommitted } = this.status();
       return membershipCommitted && membership.outgoing.length === 0;
     };
-    if (!(await this.#until(isCommitted))) {
+    if (!(await this.until(isCommitted))) {
       const next = "check kqueuey cluster nodes, and retry if it was not applied";
       throw new KQueueyError(
         "OUTCOME_UNKNOWN",
@@ -68,14 +68,14 @@ export class MemberChanges {
   /** Transfers leadership to a voter. Rejects if that node does not become leader in time. */
   async transfer(to: NodeId): Promise<void> {
     await this.#withRaft((raft) => raft.transferLeadership(to));
-    if (await this.#until(() => this.status().leader === to)) return;
+    if (await this.until(() => this.status().leader === to)) return;
     const why = `node ${to} did not become leader: it may be down, lagging or not a voter`;
     throw new KQueueyError("UNAVAILABLE", `${why}; see kqueuey cluster nodes`);
   }
 
-  /** Waits until `condition` holds. Returns false after `WAIT_MS_MAX`. */
-  async #until(condition: () => boolean): Promise<boolean> {
-    const untilMs = performance.now() + WAIT_MS_MAX;
+  /** Waits until `condition` holds. Returns false after `limitMs`. */
+  async until(condition: () => boolean, limitMs: number = WAIT_MS_MAX): Promise<boolean> {
+    const untilMs = performance.now() + limitMs;
     while (!condition()) {
       if (performance.now() > untilMs) return false;
       await pause();

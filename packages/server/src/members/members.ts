@@ -4,19 +4,30 @@
  */
 import { ByteWriter, type MonotonicMs, type NodeId, nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { encodeRaiseLevel, NO_REQUEST_ID } from "@kqueuey/queue";
+import { encodeRaiseLevel, GROUPS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
 import type { MembershipChange, RaftStatus } from "@kqueuey/raft";
-import { highestLevel, type NodeEngine, REMOVED } from "@kqueuey/replica";
+import { highestLevel, type Layout, LEAVING, type NodeEngine, REMOVED } from "@kqueuey/replica";
 import { callEngine } from "../broker/engine-call.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { requireSettingsLevel } from "../broker/settings/feature-level.ts";
 import { deleteZone, zoneOf } from "../broker/settings/zone-settings.ts";
 import { DRAINED, isServing } from "./drain-controller.ts";
+import {
+  groupsOn,
+  groupZoneRisk,
+  requireQuorumsWithout,
+  spreadOverZones,
+} from "./group-members.ts";
 import { type Invitation, Invitations } from "./invitations.ts";
 import { MemberChanges } from "./member-changes.ts";
 import type { NodeSecurity } from "./node-security.ts";
 import { zoneRisk } from "./zones.ts";
+
+/** How long one request waits for a node's replicas to move. The caller repeats the request until they have. */
+const MOVE_WAIT_MS = 700;
+/** The number of voters that the planner keeps in group 0, unless the replication factor is higher. */
+const METADATA_VOTERS = 5;
 
 /** A member as the leader sees it. */
 export interface MemberView {
@@ -62,6 +73,8 @@ interface JoinRequest {
   readonly peerAddress: string;
   /** Undefined if the node runs an older version. */
   readonly security?: NodeSecurity | undefined;
+  /** The highest feature level that the node supports. Undefined if the node runs an older version. */
+  readonly level?: number | undefined;
 }
 
 /** The response to a joining node. */
@@ -103,6 +116,8 @@ export class Members {
   #reservedId = 0;
   /** Serialises drains. Two concurrent drains would each count on the other node to keep serving clients. */
   readonly #drains = new SerialQueue();
+  /** Serialises the checks of removals. Two concurrent removals would each count on the other node to stay. */
+  readonly #removals = new SerialQueue();
   /** Serialises joins. Two concurrent joins with the same peer address would each find that address unused. */
   readonly #joins = new SerialQueue();
   /**
@@ -131,7 +146,7 @@ export class Members {
       const match = id === status.id ? status.lastIndex : (peer?.match ?? 0);
       return {
         id,
-        role: roleOf(id, status),
+        role: this.#isLeaving(id) && id !== status.leader ? "leaving" : roleOf(id, status),
         peerAddress: address,
         clientUrl: report?.clientUrl ?? "",
         healthy: report?.healthy ?? false,
@@ -142,16 +157,17 @@ export class Members {
     });
   }
 
-  /** Returns a warning if the cluster would not survive the loss of one zone. */
+  /** Returns a warning if the cluster, or one of its data groups, would not survive the loss of one zone. */
   risk(without?: number): string | undefined {
-    const { settings } = this.#deps;
+    const { engine, settings } = this.#deps;
     const voters = this.#voters().filter((id) => id !== without);
-    return zoneRisk(voters.map((id) => ({ id, zone: zoneOf(settings, id) })));
+    const risk = zoneRisk(voters.map((id) => ({ id, zone: zoneOf(settings, id) })));
+    return risk ?? (engine.layout && groupZoneRisk(engine.layout, (id) => zoneOf(settings, id)));
   }
 
   level(): LevelView {
     const { engine } = this.#deps;
-    const level = engine.replica(CATALOGUE)?.machine.level ?? 1;
+    const level = this.#level;
     const { id: self, membership } = this.#changes.status();
     const levelOf = (id: NodeId): number => highestLevel((name) => engine.understands(id, name));
     const next = levelOf(self);
@@ -245,7 +261,7 @@ export class Members {
   }
 
   /** Throws if the invited node cannot join as it is configured. The token then remains valid. */
-  #checkJoin(invitation: Invitation, { peerAddress, security }: JoinRequest): void {
+  #checkJoin(invitation: Invitation, { peerAddress, security, level = 0 }: JoinRequest): void {
     const { node: id, replaces } = invitation;
     if (this.#isRemoved(id) || !this.#isAuthorized(invitation)) {
       const why = this.#isRemoved(id)
@@ -256,7 +272,17 @@ export class Members {
         `${why}: create a new one with kqueuey cluster invite`,
       );
     }
-    const problems = security === undefined ? [] : this.#deps.security.joinProblems(id, security);
+    const problems =
+      security === undefined ? [] : [...this.#deps.security.joinProblems(id, security)];
+    const required = this.#level;
+    // Older versions do not report their level, so it is checked only from the first level that they all lack.
+    if (required >= GROUPS_LEVEL && level < required)
+      problems.push(
+        `its version does not support the cluster's feature level ${required}: upgrade it`,
+      );
+    const isReplacingDead =
+      replaces !== undefined && this.#isMember(replaces) && !this.#isHealthy(replaces);
+    if (isReplacingDead) this.#requireQuorumsWithout(replaces);
     if (problems.length > 0) {
       const text = `node ${id} was not admitted, and the token is still valid: ${problems.join("; ")}`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
@@ -274,13 +300,41 @@ export class Members {
   /** On the leader, returns a replacement whose successor votes and is ready while the old node is still a member. */
   dueReplacement(): { readonly replaced: number; readonly successor: number } | undefined {
     const { engine, monotonicMs } = this.#deps;
-    if (engine.replica(CATALOGUE)?.isLeader !== true) return undefined;
+    if (engine.replica(CATALOGUE)?.isLeader !== true || engine.layout !== undefined)
+      return undefined;
     for (const { node: successor, replaces: replaced } of this.#invitations.redeemed) {
       if (replaced === undefined || !this.#isMember(replaced)) continue;
       const report = engine.reports(monotonicMs()).find(({ id }) => id === successor);
       const isReady = report !== undefined && isServing(report);
       if (isReady && this.#voters().includes(successor)) return { replaced, successor };
     }
+    return undefined;
+  }
+
+  /**
+   * On the leader of a cluster with data groups, takes the next step of the removals that wait for replicas to move.
+   * Returns the node that it has removed, if any.
+   */
+  async continueRemovals(): Promise<number | undefined> {
+    const { engine, settings } = this.#deps;
+    if (engine.replica(CATALOGUE)?.isLeader !== true || engine.layout === undefined)
+      return undefined;
+    // The previous leader may have failed after it admitted a successor.
+    for (const { node, replaces } of this.#invitations.redeemed) {
+      if (replaces === undefined || !this.#isMember(replaces) || this.#isLeaving(replaces))
+        continue;
+      if (this.#isMember(node) && !this.#isLeaving(node))
+        await settings.put(LEAVING + replaces, "yes");
+    }
+    const empty = this.list().find(({ id }) => this.#isLeaving(id) && this.#replicasOn(id) === 0);
+    if (empty === undefined) return undefined;
+    if (empty.role !== "leader") {
+      await this.remove(empty.id);
+      return empty.id;
+    }
+    // A leader that removed itself would stop before it had deleted its own settings.
+    const successor = this.#serving().find(({ role }) => role === "voter");
+    if (successor !== undefined) await this.transfer(successor.id);
     return undefined;
   }
 
@@ -299,7 +353,8 @@ export class Members {
   planRemoval(id: number): RemovalPlan {
     if (!this.#isRemoved(id)) this.#requireMember(id);
     const voters = this.#voters().filter((voter) => voter !== id).length;
-    if (voters === 0) {
+    const { layout } = this.#deps.engine;
+    if (layout === undefined ? voters === 0 : this.#stayingWithout(id).length === 0) {
       throw new KQueueyError(
         "UNSAFE",
         `node ${id} is the last voter and holds the only replica of the data`,
@@ -312,18 +367,65 @@ export class Members {
       throw new KQueueyError("UNSAFE", `${why}: first undo the drain of another node`);
     }
     const does = `removes node ${id} permanently: its id is never reused`;
+    if (layout !== undefined) return { does, ...this.#planWithGroups(id, layout) };
     const mayFailAfter = Math.floor((voters - 1) / 2);
     return { does, votersAfter: voters, mayFailAfter, risk: this.risk(id) };
   }
 
+  /** Describes the cluster after the planner has replaced the node's replicas and its vote in group 0. */
+  #planWithGroups(id: number, { replicas }: Layout): Omit<RemovalPlan, "does"> {
+    // Once the moves have begun, the groups' leaders keep each step safe.
+    if (!this.#isLeaving(id) || !this.#isHealthy(id)) this.#requireQuorumsWithout(id);
+    const staying = this.#stayingWithout(id);
+    const metadata = spreadOverZones(staying, Math.max(METADATA_VOTERS, replicas));
+    const data = spreadOverZones(staying, replicas);
+    const risk = zoneRisk(metadata) ?? zoneRisk(data, "a data group");
+    return { votersAfter: metadata.length, mayFailAfter: Math.floor((data.length - 1) / 2), risk };
+  }
+
+  #requireQuorumsWithout(id: number): void {
+    const { layout, groups } = this.#deps.engine;
+    if (layout === undefined) return;
+    const healthy = new Set(this.list().flatMap((each) => (each.healthy ? [each.id] : [])));
+    const isHealthy = (node: number): boolean => healthy.has(node);
+    const staying = this.#stayingWithout(id);
+    requireQuorumsWithout({ id, healthy: isHealthy(id) }, { layout, groups, staying, isHealthy });
+  }
+
+  /**
+   * Removes a node. A healthy node's replicas of data groups are moved first. Until they are, this rejects with
+   * UNAVAILABLE, and the removal continues without the caller.
+   */
   async remove(id: number): Promise<RemovalPlan> {
-    const plan = this.planRemoval(id);
+    const plan = await this.#removals.run(() => this.#beginRemoval(id));
+    if (this.#isLeaving(id) && this.#isMember(id)) await this.#awaitMoves(id);
     // A leader that removes itself cannot respond, so a retry must succeed for a node that is already removed.
     if (!this.#isRemoved(id)) {
       await this.#applyRemoval(id, [{ kind: "remove", id: nodeId(id) }]);
     }
     await this.#clearSettings(id);
     return plan;
+  }
+
+  /** Checks the removal, and tells the planner to move a healthy node's replicas. */
+  async #beginRemoval(id: number): Promise<RemovalPlan> {
+    const { engine, settings } = this.#deps;
+    const plan = this.planRemoval(id);
+    if (engine.layout === undefined || !this.#isMember(id) || this.#isLeaving(id)) return plan;
+    if (this.#isHealthy(id)) await settings.put(LEAVING + id, "yes");
+    return plan;
+  }
+
+  /** Rejects unless the leaving node can be removed from group 0 now. A node that is down need not wait. */
+  async #awaitMoves(id: number): Promise<void> {
+    const isDone = (): boolean => this.#replicasOn(id) === 0 || !this.#isHealthy(id);
+    const hasMoved = await this.#changes.until(isDone, MOVE_WAIT_MS);
+    if (hasMoved && id !== this.#changes.status().id) return;
+    const why = hasMoved
+      ? "it is handing over its leadership"
+      : `it still has replicas of ${this.#replicasOn(id)} groups, which kqueuey cluster plan shows`;
+    const next = `the removal continues in the background, so keep the node running until it stops by itself, or cancel with kqueuey cluster drain ${id} --undo`;
+    throw new KQueueyError("UNAVAILABLE", `node ${id} is being removed, but ${why}: ${next}`);
   }
 
   /** Transfers leadership to the given node. */
@@ -339,7 +441,7 @@ export class Members {
     await this.#changes.transfer(nodeId(id));
   }
 
-  /** Drains a node, which keeps clients and leadership away from it, or undoes the drain. */
+  /** Drains a node, which keeps clients and leadership away from it, or undoes the drain and any pending removal. */
   drain(id: number, isDrained: boolean): Promise<void> {
     return this.#drains.run(() => this.#drain(id, isDrained));
   }
@@ -349,6 +451,7 @@ export class Members {
     const { settings } = this.#deps;
     if (!isDrained) {
       await settings.delete(DRAINED + id);
+      if (this.#isLeaving(id)) await settings.delete(LEAVING + id);
       return;
     }
     await requireSettingsLevel(this.#deps.engine, "draining a node");
@@ -366,27 +469,33 @@ export class Members {
     );
   }
 
-  /**
-   * Deletes the drain and zone settings of a removed node. If the leader fails before that, the caller's retry deletes
-   * them.
-   */
+  /** Deletes the settings of a removed node. If the leader fails before that, the caller's retry deletes them. */
   async #clearSettings(id: number): Promise<void> {
     const { settings } = this.#deps;
     await settings.delete(DRAINED + id);
     await deleteZone(settings, id);
+    if (this.#isLeaving(id)) await settings.delete(LEAVING + id);
+    // A node whose successor was removed stays in the cluster.
+    const replaced = this.#invitations.redeemed.find(({ node }) => node === id)?.replaces;
+    if (replaced !== undefined && this.#isLeaving(replaced))
+      await settings.delete(LEAVING + replaced);
   }
 
   /**
    * Adds the node. A node that it replaces is removed in the same change only if it is down. A healthy one keeps its
-   * vote until `Replacements` removes it.
+   * vote until `Replacements` removes it. With data groups, the planner decides whether the new node votes.
    */
   async #admit(id: NodeId, { replaces }: Invitation): Promise<void> {
-    const add = { kind: "add", id } as const;
+    const hasGroups = this.#level >= GROUPS_LEVEL;
+    const add = { kind: hasGroups ? "add-learner" : "add", id } as const;
     if (replaces !== undefined && this.#isMember(replaces) && !this.#isHealthy(replaces)) {
       const remove = { kind: "remove", id: nodeId(replaces) } as const;
       await this.#applyRemoval(replaces, this.#isMember(id) ? [remove] : [remove, add]);
     } else await this.#changes.apply([add]);
-    if (replaces !== undefined && !this.#isMember(replaces)) await this.#clearSettings(replaces);
+    if (replaces === undefined) return;
+    if (!this.#isMember(replaces)) await this.#clearSettings(replaces);
+    // The mark follows the admission, or the planner would shrink the groups for lack of nodes.
+    else if (hasGroups) await this.#deps.settings.put(LEAVING + replaces, "yes");
   }
 
   /**
@@ -404,6 +513,24 @@ export class Members {
       if (!isUndecided && !this.#isRemoved(id)) await settings.delete(REMOVED + id);
       throw error;
     }
+  }
+
+  get #level(): number {
+    return this.#deps.engine.replica(CATALOGUE)?.machine.level ?? 1;
+  }
+
+  #isLeaving(id: number): boolean {
+    return this.#deps.settings.get(LEAVING + id) !== undefined;
+  }
+
+  #replicasOn(id: number): number {
+    const { layout } = this.#deps.engine;
+    return layout === undefined ? 0 : groupsOn(layout, id).length;
+  }
+
+  #stayingWithout(id: number): readonly MemberView[] {
+    const stays = (node: number): boolean => this.#isMember(node) && !this.#isLeaving(node);
+    return this.list().filter((each) => each.id !== id && stays(each.id));
   }
 
   #voters(): readonly number[] {

@@ -1,7 +1,8 @@
 /**
  * Completes the replacement of a healthy node. The successor joins as an additional member, and the leader removes the
  * old node once the successor votes and is ready. The redeemed invitation is the only record of a pending replacement,
- * so a new leader continues where the previous one stopped.
+ * so a new leader continues where the previous one stopped. In a cluster with data groups, the leader instead removes
+ * every leaving node, replaced or not, once its replicas have moved.
  */
 import { errorMessage } from "@kqueuey/contract";
 import type { Logger } from "../observe/log.ts";
@@ -37,6 +38,8 @@ export class Replacements {
 
   async #step(): Promise<void> {
     const members = this.#members;
+    const removed = await members.continueRemovals();
+    if (removed !== undefined) this.#logger.info("replacement.finished", { replaced: removed });
     const due = members.dueReplacement();
     if (due === undefined) return;
     const { replaced, successor } = due;

@@ -18,15 +18,15 @@ export interface NodeZone {
   readonly zone: string;
 }
 
-/** Returns a warning if the loss of one zone would leave the voters without a quorum. */
-export function zoneRisk(voters: readonly NodeZone[]): string | undefined {
+/** Returns a warning if the loss of one zone would leave the voters without a quorum. `subject` names their group. */
+export function zoneRisk(voters: readonly NodeZone[], subject = "the cluster"): string | undefined {
   // Fewer than three voters tolerate no failure, whatever their zones.
   if (voters.length < 3) return undefined;
   const mayFail = Math.floor((voters.length - 1) / 2);
   for (const zone of new Set(voters.map((voter) => voter.zone))) {
     const count = voters.filter((voter) => voter.zone === zone).length;
     if (zone === "" || count <= mayFail) continue;
-    return `${count} of ${voters.length} voters are in zone ${zone}: if it fails, the cluster loses its quorum until the zone recovers`;
+    return `${count} of ${voters.length} voters are in zone ${zone}: if it fails, ${subject} loses its quorum until the zone recovers`;
   }
   return undefined;
 }
@@ -79,7 +79,9 @@ export class ZoneRegistrar {
     }
     const members = engine.replica(CATALOGUE)?.raft.status().membership.members ?? [];
     const risk = zoneRisk(
-      members.map((member) => ({ ...member, zone: zoneOf(settings, member.id) })),
+      members
+        .filter(({ role }) => role !== "learner")
+        .map((member) => ({ ...member, zone: zoneOf(settings, member.id) })),
     );
     if (risk === undefined) logger.info("zone.registered", { zone });
     else logger.warn("zone.registered", { zone, risk });

@@ -241,7 +241,9 @@ export class MemoryCluster {
     return this.nodes.every(({ engine }) => {
       const active = engine.layout?.groups.filter(({ state }) => state === "active") ?? [];
       return (
-        active.length >= this.nodes.length && active.every(({ id }) => engine.leaderOf(id) > 0)
+        engine.isMetadataCurrent &&
+        active.length >= this.nodes.length &&
+        active.every(({ id }) => engine.leaderOf(id) > 0)
       );
     });
   }

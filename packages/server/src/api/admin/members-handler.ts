@@ -40,6 +40,7 @@ const joinRequestSchema = z.object({
   directory: z.string().min(1).max(100),
   peerAddress: z.string().min(1).max(300),
   security: nodeSecuritySchema.optional(),
+  level: z.number().int().optional(),
 });
 
 /** Dependencies of the membership handlers. */

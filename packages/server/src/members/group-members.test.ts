@@ -1,0 +1,111 @@
+/** Tests the membership operations in a cluster with data groups. */
+import { monotonic, must } from "@kqueuey/base";
+import { LEAVING, REMOVED } from "@kqueuey/replica";
+import { expect, test } from "vitest";
+import { putZone } from "../broker/settings/zone-settings.ts";
+import { MemoryCluster } from "../testing/memory-cluster.ts";
+import { groupsOn, spreadOverZones } from "./group-members.ts";
+import { Invitations } from "./invitations.ts";
+import { MemberChanges } from "./member-changes.ts";
+import { Members } from "./members.ts";
+
+function membersOf(cluster: MemoryCluster): Members {
+  const { engine, settings } = cluster.leader;
+  return new Members({
+    clusterId: "prod",
+    engine,
+    settings,
+    security: { isAdministrator: () => true, joinProblems: () => [], joinFlags: () => [] },
+    monotonicMs: () => monotonic(cluster.time.nowMs),
+    wallMs: () => cluster.nowMs(),
+  });
+}
+
+function replicasOn(cluster: MemoryCluster, id: number): number {
+  return groupsOn(must(cluster.leader.engine.layout, "a layout"), id).length;
+}
+
+/** Runs the leader's periodic check until it has removed the node. */
+async function finishRemoval(cluster: MemoryCluster, id: number): Promise<void> {
+  cluster.advanceUntil("the node is empty", () => replicasOn(cluster, id) === 0);
+  await expect
+    .poll(() => {
+      cluster.advance(500);
+      return membersOf(cluster).continueRemovals();
+    })
+    .toBe(id);
+  expect(cluster.leader.settings.get(REMOVED + id)).toBe("yes");
+  expect(cluster.leader.settings.get(LEAVING + id)).toBeUndefined();
+}
+
+test.each(["follower", "leader"] as const)(
+  "a healthy %s is removed only after its replicas have moved",
+  async (role) => {
+    const cluster = new MemoryCluster({ nodes: 4, groups: true });
+    const { id } = cluster[role];
+    const members = membersOf(cluster);
+    await expect(members.remove(id)).rejects.toThrow("it still has replicas of 3 groups");
+    expect(await members.continueRemovals()).toBeUndefined();
+    expect(members.planRemoval(id)).toMatchObject({ votersAfter: 3, mayFailAfter: 1 });
+    await finishRemoval(cluster, id);
+    const sizes = cluster.leader.engine.layout?.groups.map(({ nodes }) => nodes.length);
+    expect(sizes).toEqual([3, 3, 3, 3]);
+  },
+);
+
+test("a node that a data group needs for its quorum cannot be removed, although group 0 does not need it", async () => {
+  const cluster = new MemoryCluster({ nodes: 4, groups: true });
+  const added = cluster.addNode();
+  cluster.advanceUntil("the new node votes and has replicas", () => {
+    const role = membersOf(cluster).list()[added.id - 1]?.role;
+    return role === "voter" && cluster.leader.engine.layout?.groups[4]?.state === "active";
+  });
+  const { nodes } = must(cluster.leader.engine.layout?.groups[0], "a group");
+  const [one = 0, other = 0] = nodes.filter((id) => id !== cluster.leader.id);
+  for (const node of cluster.nodes) if (node.id === one || node.id === other) cluster.crash(node);
+  cluster.advance(3_000);
+  await expect(membersOf(cluster).remove(one)).rejects.toMatchObject({
+    code: "UNSAFE",
+    message: expect.stringContaining("voters of group"),
+  });
+});
+
+test("a node joins as a learner, and only if it supports the cluster's level", async () => {
+  const cluster = new MemoryCluster({ nodes: 4, groups: true });
+  const members = membersOf(cluster);
+  const { id } = cluster.follower;
+  await members.remove(id).catch(() => undefined);
+  await finishRemoval(cluster, id);
+  // The in-memory network has no further node, so the removed one joins again.
+  const { settings } = cluster.leader;
+  await settings.delete(REMOVED + id);
+  const replaces = must(
+    cluster.nodes.findLast((node) => node.id !== id && !node.leads),
+    "a follower",
+  ).id;
+  const invitations = new Invitations({ clusterId: "prod", settings, wallMs: () => 0 });
+  const token = await invitations.create({ node: id, replaces, endsMs: cluster.nowMs() + 60_000 });
+  const request = { token, directory: "a", peerAddress: "127.0.0.4:9325" };
+  await expect(members.join(request)).rejects.toThrow("feature level 3");
+  await expect(members.join({ level: 2, ...request })).rejects.toThrow("feature level 3");
+  await members.join({ level: 3, ...request });
+  const { membership } = new MemberChanges(cluster.leader.engine).status();
+  expect(membership.members.find((member) => member.id === id)?.role).toBe("learner");
+  expect(members.list().find((member) => member.id === replaces)?.role).toBe("leaving");
+});
+
+test("the zone risk names a data group whose voters share a zone, although group 0's do not", async () => {
+  const cluster = new MemoryCluster({ nodes: 4, groups: true });
+  const added = cluster.addNode();
+  cluster.advanceUntil("the new node votes", () => {
+    return membersOf(cluster).list()[added.id - 1]?.role === "voter";
+  });
+  const [one = 0, other = 0] = cluster.leader.engine.layout?.groups[0]?.nodes ?? [];
+  for (const id of [one, other]) await putZone(cluster.leader.settings, id, "a");
+  expect(membersOf(cluster).risk()).toContain("in zone a: if it fails, group 1 loses its quorum");
+});
+
+test("spreadOverZones takes one node of each zone before a second of any", () => {
+  const nodes = ["a", "a", "a", "b", "", ""].map((zone, at) => ({ id: at + 1, zone }));
+  expect(spreadOverZones(nodes, 5).map(({ id }) => id)).toEqual([1, 4, 5, 6, 2]);
+});

@@ -1,0 +1,82 @@
+/**
+ * What a change of the members means for the data groups: which groups a node holds, whether each keeps its quorum
+ * without that node, and whether each survives the loss of a zone. See docs/internals/groups/routing.md.
+ */
+import { type GroupId, nodeId } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import { majoritySize } from "@kqueuey/raft";
+import type { Layout, NodeEngine } from "@kqueuey/replica";
+import { type NodeZone, zoneRisk } from "./zones.ts";
+
+/** A member of the cluster that is not being removed. */
+export interface StayingNode extends NodeZone {
+  readonly healthy: boolean;
+}
+
+/** Returns the data groups of which a node has a replica, or is about to get one. */
+export function groupsOn(layout: Layout, id: number): readonly GroupId[] {
+  const node = nodeId(id);
+  return layout.groups
+    .filter(({ nodes, leaving }) => nodes.includes(node) || leaving.includes(node))
+    .map((placement) => placement.id);
+}
+
+/**
+ * Throws UNSAFE if a data group would have no quorum after the removal of a node. A healthy node keeps its vote until a
+ * spare node has taken its place. A node that is down may be needed to restore a quorum, so each of its groups must
+ * have one without it.
+ */
+export function requireQuorumsWithout(
+  removed: { readonly id: number; readonly healthy: boolean },
+  cluster: {
+    readonly layout: Layout;
+    readonly groups: Pick<NodeEngine["groups"], "leaderOf" | "reportOf">;
+    /** The nodes that remain. */
+    readonly staying: readonly StayingNode[];
+    isHealthy(id: number): boolean;
+  },
+): void {
+  const { layout, groups, staying, isHealthy } = cluster;
+  for (const { id: group, state, nodes, leaving } of layout.groups) {
+    const members = groups.leaderOf(group)?.membership?.members;
+    const voters = members?.filter(({ role }) => role === "voter").map(({ id }) => id) ?? [
+      ...nodes,
+      ...leaving,
+    ];
+    if (state !== "active" || !voters.some((id) => id === removed.id)) continue;
+    const working = voters.filter((id) => {
+      const replica = groups.reportOf(id)?.replicas.find((each) => each.group === group);
+      return id !== removed.id && isHealthy(id) && replica?.isCounted === true;
+    }).length;
+    const hasSpare = staying.some(({ id, healthy }) => healthy && !voters.includes(nodeId(id)));
+    const added = removed.healthy && hasSpare ? 1 : 0;
+    const size = removed.healthy ? voters.length - 1 + added : voters.length;
+    if (working + added >= majoritySize(size)) continue;
+    throw new KQueueyError(
+      "UNSAFE",
+      `without node ${removed.id}, the reachable voters of group ${group} are not a quorum, so its queues would be unavailable: first bring a node back or add one`,
+    );
+  }
+}
+
+/** Returns a warning if the loss of one zone would leave a data group without a quorum. */
+export function groupZoneRisk(layout: Layout, zoneOf: (id: number) => string): string | undefined {
+  for (const { id: group, nodes } of layout.groups) {
+    const voters = nodes.map((id) => ({ id, zone: zoneOf(id) }));
+    const risk = zoneRisk(voters, `group ${group}`);
+    if (risk !== undefined) return risk;
+  }
+  return undefined;
+}
+
+/** Returns `count` of the nodes, spread over their zones as evenly as the planner would spread a group's replicas. */
+export function spreadOverZones(nodes: readonly NodeZone[], count: number): readonly NodeZone[] {
+  const seen = new Map<string, number>();
+  const ranked = nodes.map((node) => {
+    const rank = node.zone === "" ? 0 : (seen.get(node.zone) ?? 0);
+    seen.set(node.zone, rank + 1);
+    return { node, rank };
+  });
+  ranked.sort((one, other) => one.rank - other.rank);
+  return ranked.slice(0, count).map(({ node }) => node);
+}
