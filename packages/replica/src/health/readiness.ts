@@ -17,6 +17,9 @@ const REMIND_MS = 600_000;
  */
 const NEXT_AFTER_MS = 15_000;
 
+const ELECTING =
+  "no leader: an election is in progress; if this persists, check /readyz on the other nodes";
+
 /** The advice for the operator of a single-node cluster whose data is corrupt. */
 export const SINGLE_NODE_ADVICE =
   "no other node can repair it: restore a backup into an empty directory with kqueuey restore, or start a new cluster in one";
@@ -54,12 +57,17 @@ export function whyUnready(replica: ReadinessReplica, node: ReadinessDeps): stri
   const { leader } = role;
   const status = raft.status();
   const logsBoots = leader === status.id || (leader !== 0 && node.logsBoots(leader));
-  const boot = logsBoots ? node.boot : undefined;
+  const boot = logsBoots || node.hasGroups === true ? node.boot : undefined;
   const why = whyNotCounted(status, raft.recordedMatches(), boot, node.hasGroups);
   if (status.probation) {
     return node.isAlone ? `in probation: the data is corrupt, and ${SINGLE_NODE_ADVICE}` : why;
   }
-  if (leader === 0) return whyNoLeader(status, (id) => node.report(id));
+  if (leader === 0) {
+    const noLeader = whyNoLeader(status, (id) => node.report(id));
+    // The data groups keep serving during an election. If another node leads, this one is cut off from it instead.
+    const isLed = status.membership.members.some(({ id }) => node.report(id).role === "leader");
+    if (node.hasGroups !== true || noLeader !== ELECTING || isLed) return noLeader;
+  }
   return machine.secret === undefined ? "catching up" : why;
 }
 
@@ -80,7 +88,7 @@ function whyNoLeader(status: ReadinessStatus, report: (id: NodeId) => NodeReport
   const available = voters.length - absent.length;
   if (available >= needed) {
     // Only a node with later entries can detect a stale disk, so the cause may be visible only on another node.
-    return "no leader: an election is in progress; if this persists, check /readyz on the other nodes";
+    return ELECTING;
   }
   const missing = absent.join(", ");
   const next =

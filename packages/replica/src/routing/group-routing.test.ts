@@ -113,12 +113,13 @@ describe("calls to a data group", () => {
     expect(Math.abs(leaders - own)).toBeLessThan(100);
   });
 
-  test("calls succeed and nodes stay current while group 0 has no leader", () => {
+  test("calls succeed and nodes stay ready while group 0 has no leader", () => {
     const { cluster, call } = start();
     cluster.delivers = (frame) => !isMetadataTraffic(frame);
     expect(cluster.pass(10_000, () => cluster.leader === undefined)).toBe(true);
     cluster.pass(2 * METADATA_LAG_MS_MAX);
     expect(call(sendOf(QUEUE))).toMatchObject(SENT);
+    expect(cluster.nodes.flatMap(({ engine }) => engine.unreadyReason() ?? [])).toEqual([]);
   });
 });
 
