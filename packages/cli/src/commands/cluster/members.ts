@@ -219,10 +219,10 @@ async function waitForVoter(
       throw new KQueueyError("ACCESS_DENIED", text);
     }
     if (node === undefined) report(`waiting for node ${id} to join`);
-    else if (node.role === "joining") {
+    else if (node.role === "joining" || (node.role === "learner" && !node.healthy)) {
       report(`node ${id} is catching up`, `: ${formatCount(node.behind)} entries behind`);
     } else {
-      report(`node ${id} is a voter`);
+      report(node.role === "learner" ? `node ${id} has joined` : `node ${id} is a voter`);
       if (isTerminal) context.err("\n");
       return;
     }
