@@ -62,7 +62,7 @@ export {
 } from "./describe.ts";
 export type * from "./message.ts";
 export { majoritySize } from "./quorum/majority.ts";
-export { Raft } from "./raft.ts";
+export { Raft, RECORDED_BOOT_MAX } from "./raft.ts";
 export type * from "./ready.ts";
 export type * from "./results.ts";
 export type * from "./types.ts";

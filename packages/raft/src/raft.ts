@@ -68,7 +68,7 @@ import type { Entry, MembershipAt, RaftInitial, RecordedMatch, SnapshotMeta } fr
  */
 const TERM_MAX = 2 ** 48;
 /** A match record stores the boot number in 48 bits. A node with a higher boot number gets no record. */
-const RECORDED_BOOT_MAX = 2 ** 48 - 1;
+export const RECORDED_BOOT_MAX: number = 2 ** 48 - 1;
 
 /** One node's consensus state machine for one group. See index.ts for the driver's contract. */
 export class Raft {

@@ -37,6 +37,13 @@ test("a voter counts once the log records its current incarnation and boot", () 
   expect(why([])).toBeUndefined();
 });
 
+test("a voter whose boot number is too high for the log counts without a record", () => {
+  const status = { id: one, incarnation: incarnation(2), probation: false };
+  const voter = { ...status, membership: membershipOf("voter") };
+  expect(whyNotCounted(voter, [], 2 ** 48 - 1)).toMatch(/^catching up/);
+  expect(whyNotCounted(voter, [], 2 ** 48)).toBeUndefined();
+});
+
 test("a node that is not a voter does not count, even if its boot is logged", () => {
   const named = [record(1, 2, 7)];
   const status = { id: one, incarnation: incarnation(2), probation: false };

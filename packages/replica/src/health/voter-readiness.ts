@@ -7,7 +7,7 @@
  * its own boot also has everything that was acknowledged before.
  */
 import type { LogIndex, NodeId } from "@kqueuey/base";
-import type { RaftStatus, RecordedMatch } from "@kqueuey/raft";
+import { type RaftStatus, RECORDED_BOOT_MAX, type RecordedMatch } from "@kqueuey/raft";
 
 /**
  * Explains to an operator why the node does not count yet, or returns undefined if it does. `boot` is the node's boot
@@ -27,6 +27,8 @@ export function whyNotCounted(
   const hasRole = member?.role === "voter" || (mayBeLearner && member?.role === "learner");
   if (!hasRole) return "being readmitted: replicating data from the other nodes";
   if (boot === undefined) return undefined;
+  // The log cannot record a higher boot number, so waiting for it would keep the node unready for ever.
+  if (boot > RECORDED_BOOT_MAX) return undefined;
   const isLogged = recorded.some(
     (record) =>
       record.node === status.id &&
