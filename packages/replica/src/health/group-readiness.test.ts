@@ -44,6 +44,15 @@ describe("GroupReadiness", () => {
     expect(why()).toBeUndefined();
   });
 
+  test("a leaving node that has lost its replica is not ready until the group has removed it", () => {
+    const { state, why } = nodeWithoutDataReplicas();
+    const moved = { ...placementOf("active"), nodes: [nodeId(2)] };
+    state.groups.push({ ...moved, leaving: [SELF] });
+    expect(why()).toMatch("group 1: being removed");
+    state.groups[0] = moved;
+    expect(why()).toBeUndefined();
+  });
+
   test("an upgraded node stays ready until a group that lists it becomes active", () => {
     const { state, why } = nodeWithoutDataReplicas();
     state.groups.push(placementOf("founding"));

@@ -7,6 +7,10 @@ import type { Raft, RaftStatus, SoftState } from "@kqueuey/raft";
 import { type GroupPlacement, type Layout, METADATA_GROUP } from "../placement/layout.ts";
 import { whyNotCounted } from "./voter-readiness.ts";
 
+/** A node that has lost a replica cannot tell whether the group still counts it as a voter. */
+const LEAVING_WITHOUT_DATA =
+  "being removed: this node has no usable replica, and the group has not confirmed its removal yet";
+
 /** The part of a replica that {@link GroupReadiness} reads. */
 export interface GroupReadinessReplica {
   readonly role: SoftState;
@@ -67,10 +71,11 @@ export class GroupReadiness {
     const isListed = placement.nodes.includes(id);
     if (!isListed && !placement.leaving.includes(id)) return undefined;
     const replica = this.#deps.replica(placement.id);
-    if (replica === undefined) return isListed ? "opening the replica" : undefined;
+    if (replica === undefined) return isListed ? "opening the replica" : LEAVING_WITHOUT_DATA;
     const status = replica.raft.status();
     const own = status.membership.members.find((member) => member.id === id);
     // A leaving replica is part of the quorum until the group removes it.
+    if (!isListed && status.probation) return LEAVING_WITHOUT_DATA;
     if (!isListed && own?.role !== "voter") return undefined;
     if (status.probation) {
       return "in probation: the replica is new, or its data was corrupt or lost, and the group's leader has not admitted it yet";
